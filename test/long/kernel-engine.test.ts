@@ -19,7 +19,7 @@ const PORT = 5432;
 const BACKENDS = ['b1', 'b2', 'b3'] as const;
 const STREAMS = 30;
 const DOWNLOADS = 6;
-/** Others wait for the lease of a machine that lost its power, and TCP repeats what got lost after 0.2, 0.6, 1.4 and 3 s. */
+/** With room for a busy machine: TCP repeats what got lost after 0.2, 0.6, 1.4 and 3 s. `bench/kernel-engine.ts` measures it. */
 const SILENCE_MAX_MS = 4_500;
 
 const steering = {
@@ -117,8 +117,13 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
   it('go on when the machine of a balancer loses its power', async () => {
     const end = await open();
     const holder = await cluster.holder(V4);
+    const { namespace } = cluster.lan.machine('client');
+    const sentTo = () => /lladdr (\S+)/.exec(run('ip', ['-n', namespace, 'neighbor', 'show', V4]))?.[1];
+    const before = sentTo();
     cluster.lan.plug(holder, false);
     cluster.node(holder).signal('SIGKILL');
+    await waitFor('the client to send to another node', () => sentTo() !== before);
+    const heirs = cluster.watch.holders(V4).filter((name) => name !== holder);
     await moved(holder);
     const report = await end();
     console.log(`without power: longest silence ${report.silenceMs} ms`);
@@ -126,6 +131,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await cluster.node(holder).waitForEnd();
     cluster.node(holder).start();
     await cluster.settled();
+    expect(heirs, 'a node stands in before any may take the address').toEqual([]);
     expect(report).toMatchObject({ opened, broken: {} });
     expect(report.silenceMs).toBeLessThan(SILENCE_MAX_MS);
   });
@@ -220,14 +226,37 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await cluster.settled();
   });
 
+  it('are reset when their backend loses its power, also where the client only waits', async () => {
+    const [client, b3] = [cluster.lan.machine('client'), cluster.lan.machine('b3')];
+    const openOn = ({ namespace }: Machine, filter: string): number =>
+      run('ss', ['-N', namespace, '-Htn', 'state', 'established', filter]).split('\n').length - 1;
+    const ofBackend = () => [V4, `[${V6}]`].map((host) => openOn(b3, `src ${host}`));
+    const before = ofBackend();
+    const ends = await Promise.all(
+      [V4, V6].map((host) => holdStreams(client, { host, port: PORT, count: STREAMS, kind: 'download' })),
+    );
+    const own = ofBackend().map((count, at) => count - (before[at] ?? 0));
+    cluster.lan.plug('b3', false);
+    await waitFor('the first of them to end', () => openOn(client, `dport = ${PORT}`) < 2 * STREAMS, {
+      timeoutMs: 20_000,
+    });
+    const reports = await Promise.all(ends.map((end) => end()));
+    cluster.lan.plug('b3', true);
+    await waitFor('another verdict', async () => (await downCount('b3')) === 0, { timeoutMs: 20_000 });
+    expect(reports.map(({ broken }) => broken)).toEqual(own.map((count) => ({ ECONNRESET: count })));
+  });
+
+  /** Of both families of a machine. */
+  async function downCount(name: string): Promise<number> {
+    const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/health'));
+    const { items } = body as { readonly items: readonly { backend: string; verdict: string }[] };
+    return items.filter(({ backend, verdict }) => backend.startsWith(name) && verdict === 'down').length;
+  }
+
   it('break with their own backend only, and begin with the others', async () => {
     const end = await open();
     servers.get('b2')?.kill('SIGKILL');
-    const isDown = async (): Promise<boolean> => {
-      const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/health'));
-      const { items } = body as { readonly items: readonly { backend: string; verdict: string }[] };
-      return items.filter(({ backend, verdict }) => backend.startsWith('b2') && verdict === 'down').length === 2;
-    };
+    const isDown = async (): Promise<boolean> => (await downCount('b2')) === 2;
     await waitFor('the verdict', isDown, { timeoutMs: 20_000 });
     const endOthers = await open();
     await serve('b2');
@@ -333,7 +362,7 @@ describe.skipIf(!isPossible)('a node without nft', () => {
   let cluster: SteeredCluster;
 
   beforeAll(async () => {
-    for (const tool of ['ip', 'sh', 'arping']) symlinkSync(run('which', [tool]).trim(), join(tools, tool));
+    for (const tool of ['ip', 'sh', 'perl']) symlinkSync(run('which', [tool]).trim(), join(tools, tool));
     cluster = new SteeredCluster([V4], (name) => (name === 'n3' ? { PATH: tools } : {}), ['b1']);
     await once(streamAgent(cluster.lan.machine('b1'), ['serve', String(PORT)]), 'message');
     for (const node of cluster.nodes.values()) node.start();

@@ -196,6 +196,9 @@ export const renewEveryMs = 250;
 /** Renewals under way at the same time: without a leader they would pile up. */
 export const renewalsMax = 6;
 export const steeringCheckMs = 250;
+/** How often a node with the kernel engine looks for silent holders, and for how long it may act on what it has found. */
+export const standInLookMs = 40;
+export const standInValidMs = 400;
 /** What one node lacks: more would not fit into its report. */
 export const steeringReasonsMax = 256;
 /** How often a node that stops looks whether others have its addresses, and how long neighbours take to hear of it. */

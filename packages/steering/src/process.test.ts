@@ -16,6 +16,7 @@ import type {
 } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ANNOUNCE_AGAIN_MS, ANNOUNCE_EVERY_MS } from './addresses/limits.ts';
 import { bucketsOf } from './kernel/buckets.ts';
 import { flowKey, packMemory, readMemory } from './kernel/memory.ts';
 
@@ -51,6 +52,21 @@ function areOn(addresses: readonly string[], device = 'eth0'): boolean {
 
 const isOn = (address: string, device?: string): boolean => areOn([address], device);
 
+const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+/** Answers how many announcements of an address the other end of the cable has got from now on. */
+function countAnnouncements(ip: string): () => number {
+  const table = `netdev heard_${ip.replace(/\W/g, '_')}`;
+  const frame = ip.includes(':') ? `ip6 saddr ${ip} icmpv6 type nd-neighbor-advert` : `arp saddr ip ${ip}`;
+  within(
+    'nft',
+    `table ${table} { chain frames { type filter hook ingress device far0 priority 0; ${frame} counter; }; }`,
+  );
+  return () => Number(/packets (\d+)/.exec(within('nft', `list table ${table}`))?.[1]);
+}
+const FIRST_ANNOUNCEMENTS = 1 + ANNOUNCE_AGAIN_MS.length;
+const BEFORE_ROUTINE = { timeoutMs: ANNOUNCE_EVERY_MS / 3 };
+
 describe.skipIf(!isPossible)('the process beside a node', () => {
   let child: ChildProcess;
   let tools: string;
@@ -71,7 +87,7 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
     }
     within('ip', 'link', 'set', 'lo', 'up');
     heard = [];
-    view = [];
+    view = services = fellows = [];
     returned = new Map();
   });
 
@@ -97,10 +113,11 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
       const of = view.find(({ token }) => token === message.token);
       returned.set(message.token, of !== undefined && isOn(of.address));
     });
-    renewing = setInterval(() => {
-      const untilMs = Number(process.hrtime.bigint()) / 1e6 + 2_500;
-      send({ type: 'renewed', tokens: view.map(({ token }) => token), untilMs });
-    }, 100);
+    renewing = setInterval(() => renew(2_500), 100);
+  }
+
+  function renew(forMs: number, some = view): void {
+    send({ type: 'renewed', tokens: some.map(({ token }) => token), untilMs: nowMs() + forMs });
   }
 
   const send = (message: ToSteering): void => void (child.connected && child.send(message));
@@ -161,7 +178,7 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
   });
 
   it('keeps no route to an address that it gave back, where it has no rules against answering for it', async () => {
-    for (const tool of ['ip', 'sh', 'arping'])
+    for (const tool of ['ip', 'sh', 'perl'])
       symlinkSync(execFileSync('which', [tool], { encoding: 'utf8' }).trim(), join(tools, tool));
     start(tools);
     want(web(0));
@@ -192,6 +209,39 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
     await waitFor('the interface to be missed', () => interfaceOf(0) === null);
   });
 
+  it('announces after a partition what it still has, and nothing whose lease is over', async () => {
+    const [lost, kept] = [web(0), web(1, { address: 'fd00::100/64', interface: 'eth0' })];
+    const [ofLost, ofKept] = [countAnnouncements('10.0.0.100'), countAnnouncements('fd00::100')];
+    start();
+    want(lost, kept);
+    await waitFor('the first announcements', () => ofLost() > 0 && ofKept() > 0);
+    clearInterval(renewing);
+    renew(60_000, [kept]);
+    renew(3_500, [lost]);
+    await waitFor('the end of the lease', () => !isOn(lost.address));
+    const before = { lost: ofLost(), kept: ofKept() };
+    fellows = [{ id: 'n2', url: 'http://10.0.0.9:7400' }];
+    want(lost, kept);
+    await waitFor('another announcement', () => ofKept() > before.kept, BEFORE_ROUTINE);
+    expect(ofLost()).toBe(before.lost);
+  });
+
+  it('announces an address again after a renewal so late that another node may have stood in', async () => {
+    const announced = countAnnouncements('10.0.0.100');
+    start();
+    want(web(0));
+    await waitFor('the address', () => isOn('10.0.0.100/24'));
+    clearInterval(renewing);
+    // The address must stay meanwhile: one that comes back is announced anyway.
+    renew(60_000);
+    await waitFor('a long life', () => /valid_lft \d\dsec/.test(within('ip', 'addr', 'show', 'dev', 'eth0')));
+    want(web(0, { token: 200 }));
+    await waitFor('the first announcements', () => announced() === FIRST_ANNOUNCEMENTS);
+    renew(400);
+    renew(60_000);
+    await waitFor('more announcements', () => announced() > FIRST_ANNOUNCEMENTS, BEFORE_ROUTINE);
+  });
+
   describe('with a listener for the kernel', () => {
     const backend = {
       id: 'b1',
@@ -218,7 +268,6 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
       backends: [backend],
     };
     const hasRules = (): boolean => within('nft', 'list', 'tables').includes('netdev flotilla_n1_kernel');
-    afterEach(() => (services = fellows = []));
 
     it('has its rules before an address comes, and until it is gone', async () => {
       services = [service];
@@ -233,6 +282,24 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
       await waitFor('the address to go', () => !isOn('10.0.0.100/24'));
       expect(hasRules()).toBe(true);
       await waitFor('the rules to go', () => !hasRules());
+    });
+
+    it('stands in without taking the address or resetting connections, unless it hears of it too late', async () => {
+      services = [service];
+      start();
+      want(web(0, { task: 'none' }), web(1));
+      await waitFor('the address', () => isOn('10.0.0.101/24'));
+      want(web(0, { task: 'none' }), web(1, { task: 'yield' }));
+      await waitFor('the lease back', () => returned.has(101));
+      const knock = () => within('bash', '-c', 'timeout 0.3 bash -c ": </dev/tcp/10.0.0.101/81" 2>&1 || true');
+      expect(knock()).toContain('refused');
+      const [ofLate, ofTimely] = [countAnnouncements('10.0.0.100'), countAnnouncements('10.0.0.101')];
+      send({ type: 'stand-in', addresses: [web(0).address], untilMs: nowMs() });
+      send({ type: 'stand-in', addresses: [web(1).address], untilMs: nowMs() + 60_000 });
+      await waitFor('the announcement', () => ofTimely() > 0);
+      expect(knock()).toBe('');
+      expect([ofLate(), isOn('10.0.0.101/24')]).toEqual([0, false]);
+      await waitFor('resets again', () => knock().includes('refused'));
     });
 
     it('learns which connections other nodes remember before an address comes, and tells others', async () => {
@@ -283,7 +350,7 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
     });
 
     it('says why the kernel does not serve it', async () => {
-      for (const tool of ['ip', 'sh', 'arping'])
+      for (const tool of ['ip', 'sh', 'perl'])
         symlinkSync(execFileSync('which', [tool], { encoding: 'utf8' }).trim(), join(tools, tool));
       services = [service, { ...service, listener: 'far', engine: 'auto', backends: [{ ...backend, ip: '10.9.0.2' }] }];
       start(tools);

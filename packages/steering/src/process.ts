@@ -42,11 +42,13 @@ function report(): void {
   void dns?.look();
 }
 
-function faults({ handoverFault }: Keeper): string[] {
+function faults({ handoverFault, announceFault }: Keeper): string[] {
   const found: string[] = [];
   const rights = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
   if (((BigInt(`0x${rights}`) >> CAP_NET_ADMIN) & 1n) === 0n)
     found.push('cannot set addresses: the capability CAP_NET_ADMIN is missing');
+  if (announceFault !== '' && view?.addresses.some(({ mode }) => mode === 'single') === true)
+    found.push(`clients are not told when an address moves: ${announceFault}`);
   if (handoverFault !== '') found.push(`connections break when an address moves: nft: ${handoverFault}`);
   if (strays.fault !== '') found.push(`connections break when routers change their ways: nft: ${strays.fault}`);
   return found;
@@ -106,6 +108,11 @@ function follow(next: SteeringView): void {
   report();
 }
 
+function standIn(addresses: readonly string[], untilMs: number): void {
+  const isServing = kernel?.status().some(({ fault }) => fault === '') === true;
+  if (isServing) void keeper?.standIn(addresses, untilMs);
+}
+
 function followDns(next: DnsView | null): void {
   if (next === null) {
     void dns?.close();
@@ -141,6 +148,8 @@ process.on('message', (message: ToSteering) => {
     case 'renewed':
       if (message.tokens.includes(0)) anycast?.renewed(message.untilMs);
       return keeper?.renewed(message.tokens, message.untilMs);
+    case 'stand-in':
+      return standIn(message.addresses, message.untilMs);
     case 'recall':
       return void recall(message.id, message.service);
     case 'answer':

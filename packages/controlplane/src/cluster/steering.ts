@@ -24,6 +24,7 @@ import {
   orphanTurnMs,
   renewalsMax,
   renewEveryMs,
+  standInLookMs,
   steeringBegunMs,
   steeringCheckMs,
   steeringClosingMaxMs,
@@ -36,6 +37,7 @@ import { clusterLevel, commandLevel, type SteererRow, steeringOf, TEXT_MAX_CHARS
 import { kernelServices } from '../views/kernel-view.ts';
 import { DnsFeed, type DnsPlace } from './dns-feed.ts';
 import { Recall } from './recall.ts';
+import { StandIn } from './stand-in.ts';
 import {
   anycastTask,
   isTrusted,
@@ -91,7 +93,18 @@ export class Steering {
     this.#options = options;
     this.#recall = new Recall(options);
     this.#dns = new DnsFeed({ node: options.host.nodeId, ...options.listen });
+    const standIn = new StandIn({
+      nodeId: options.host.nodeId,
+      state: () => options.host.state,
+      catchUp: () => options.host.read('linearizable'),
+      nowMs: monotonicMs,
+      onStandIn: (addresses, untilMs) => {
+        this.#port?.send({ type: 'stand-in', addresses, untilMs });
+        options.log.info({ addresses }, 'steering: their holder is silent; the kernel engine of this node stands in');
+      },
+    });
     this.#timers = [
+      setInterval(() => (this.#services.length === 0 ? undefined : void standIn.look()), standInLookMs),
       setInterval(() => this.#renew(), renewEveryMs),
       // Log time goes on without a change, and a plan may follow it.
       setInterval(() => this.follow(), steeringCheckMs),

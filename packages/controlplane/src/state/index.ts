@@ -24,7 +24,7 @@ export { readConfigAt } from './history.ts';
 export { differences } from './inspect.ts';
 export { KINDS } from './kinds.ts';
 export { leaseFreeMs } from './leases.ts';
-export { addressLease, foreignPlace, heldAddresses, planAddresses } from './steering-plan.ts';
+export { addressLease, foreignPlace, heldAddresses, planAddresses, standInOf } from './steering-plan.ts';
 export * from './limits.ts';
 
 export { announceFault, interlock } from './members.ts';

@@ -59,6 +59,14 @@ export function planAddresses(state: ReadonlyState): Plan {
   return plan;
 }
 
+/** The one node that may draw the packets for an address to itself while its holder is silent. */
+export function standInOf(state: ReadonlyState, { name, address, prefer }: VirtualAddress): string | null {
+  if (foreignPlace(state, name) !== null) return null;
+  const holder = state.leases.get(addressLease(address))?.holder;
+  const able = candidates(state).flatMap(({ id, can }) => (id !== holder && can.has(name) ? [id] : []));
+  return prefer.find((id) => able.includes(id)) ?? able[0] ?? null;
+}
+
 interface Candidate {
   readonly id: string;
   readonly can: ReadonlySet<string>;

@@ -11,6 +11,9 @@ import type { KernelCount, KernelRecall, KernelService, KernelStatus } from './k
 /** Token of addresses that are taken without a lease, because there is no majority to grant one. */
 export const ORPHAN_TOKEN = -1;
 
+/** With so little left of a lease, the holder's kernel is about to remove the address, and another node may stand in. */
+export const LEASE_OVERDUE_LEFT_MS = 500;
+
 export interface SteeredAddress {
   readonly name: string;
   /** With the prefix length of its network. */
@@ -54,6 +57,8 @@ export type ToSteering =
   | { readonly type: 'dns'; readonly dns: DnsView | null }
   /** The leases with these tokens hold until then. */
   | { readonly type: 'renewed'; readonly tokens: readonly number[]; readonly untilMs: number }
+  /** The holder of these is silent: draw their packets here, for the kernel engine. Later than `untilMs`, it may be back. */
+  | { readonly type: 'stand-in'; readonly addresses: readonly string[]; readonly untilMs: number }
   /** Another node wants to know what is remembered of a listener's connections; `recalled` answers. */
   | { readonly type: 'recall'; readonly id: number; readonly service: string }
   /** To `ask`. */

@@ -1,35 +1,32 @@
 /** Tells the neighbours of this machine where an address is now: they would go on sending to the node that had it before. */
-import { readFile, writeFile } from 'node:fs/promises';
-import { placeOf } from './device.ts';
+import { type Device, forwards, placeOf } from './device.ts';
+import { arpAnnouncement, neighborAdvertisement } from './frames.ts';
 import { runTool } from './run-tool.ts';
 
-/** Resolves with what is missing for it, '' where it was done. */
-export async function announce(address: string, device: string): Promise<string> {
-  const { ip, isV6 } = placeOf(address);
-  if (isV6) return '';
-  const fault = await runTool('arping', ['-q', '-U', '-c', '1', '-I', device, ip]);
-  // Its own right to do so does not count for a service with NoNewPrivileges.
-  return /not permitted/i.test(fault) ? `the capability CAP_NET_RAW is missing (${fault})` : fault;
-}
-
-let adding: Promise<unknown> = Promise.resolve();
-
 /**
- * Runs `add`, and has the kernel announce the IPv6 address that it adds. It does so only at the end of its own search for other
- * holders, which takes a second: without that search, the end comes at once. The interface has it back afterwards.
+ * Sends each line of hex digits as a frame on the interface that it is given. Node.js has no packet sockets, `arping` knows neither IPv6
+ * nor addresses that the machine does not have, and the kernel announces only by sysctls that a protected service cannot write. Every
+ * Debian and Ubuntu has Perl. 17: AF_PACKET, 3: SOCK_RAW, 0x8933: SIOCGIFINDEX.
  */
-export function announcedByKernel(device: string, add: () => Promise<string>): Promise<string> {
-  const setting = (name: string): string => `/proc/sys/net/ipv6/conf/${device}/${name}`;
-  const added = adding.then(async () => {
-    const searches = await readFile(setting('accept_dad'), 'utf8').catch(() => null);
-    await writeFile(setting('ndisc_notify'), '1').catch(() => undefined);
-    if (searches !== null) await writeFile(setting('accept_dad'), '0').catch(() => undefined);
-    const fault = await add();
-    if (searches !== null) await writeFile(setting('accept_dad'), searches).catch(() => undefined);
-    return fault;
-  });
-  adding = added.catch(() => undefined);
-  return added;
+const SENDER = String.raw`
+  socket(my $socket, 17, 3, 0) or die "$!\n";
+  ioctl($socket, 0x8933, my $interface = pack("Z40", $ARGV[0])) or die "$!\n";
+  my $to = pack("S x2 i x12", 17, unpack("x16 i", $interface));
+  while (<STDIN>) { chomp; send($socket, pack("H*", $_), 0, $to) or die "$!\n" }`;
+
+/** What tunnels have, whose other end needs no announcement. */
+const NO_LINK = '00:00:00:00:00:00';
+
+/** The machine need not have the addresses. Resolves with what is missing for it, '' where it was done. */
+export async function announce(addresses: readonly string[], { name, link }: Device): Promise<string> {
+  if (link === NO_LINK) return '';
+  const frames = addresses
+    .map(placeOf)
+    .map(({ ip, isV6 }) => (isV6 ? neighborAdvertisement(ip, link, forwards(true)) : arpAnnouncement(ip, link)));
+  const lines = frames.map((frame) => `${frame.toString('hex')}\n`);
+  const fault = await runTool('perl', ['-e', SENDER, '--', name], lines.join(''));
+  if (fault.includes('ENOENT')) return 'the program perl is missing';
+  return /not permitted/i.test(fault) ? 'the capability CAP_NET_RAW is missing' : fault;
 }
 
 /** Whether another machine has the address. One that cannot be looked for counts as there. */

@@ -1,6 +1,8 @@
 /** Which interface of this machine a virtual address belongs on. */
+import { readFileSync } from 'node:fs';
 import { BlockList, isIPv6 } from 'node:net';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
+import { canonicalIp } from '@flotilla/shared';
 
 export interface Device {
   readonly name: string;
@@ -49,4 +51,14 @@ export function findDevice(address: string, wanted: string | null, devices = dev
     if (wanted === null ? holds : name === wanted) return { name, link: first.mac };
   }
   return null;
+}
+
+/** Whether this machine routes packets of others. */
+export function forwards(isV6: boolean): boolean {
+  return readFileSync(`/proc/sys/net/${isV6 ? 'ipv6/conf/all/forwarding' : 'ipv4/ip_forward'}`, 'utf8').trim() !== '0';
+}
+
+export function isOnDevice(address: string, device: string, devices = devicesHere()): boolean {
+  const ip = canonicalIp(placeOf(address).ip);
+  return devices[device]?.some((place) => place.address === ip) === true;
 }

@@ -5,7 +5,7 @@
  */
 import { execFile } from 'node:child_process';
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
-import { placeOf } from './device.ts';
+import { isOnDevice, placeOf } from './device.ts';
 import { FOREIGN_GONE_MS, FOREIGN_NEW_MS, TOOL_MAX_MS } from './limits.ts';
 
 /** `2: eth0    inet 10.0.0.1/24 … valid_lft forever preferred_lft forever` */
@@ -34,7 +34,7 @@ export class ForeignAddresses {
   get fresh(): readonly (readonly [address: string, device: string])[] {
     const nowMs = this.#nowMs();
     const fresh = [...this.#found].filter(([, { sinceMs }]) => nowMs - sinceMs < FOREIGN_NEW_MS);
-    return fresh.map(([address, { device }]) => [address, device]);
+    return fresh.flatMap(([address, { device }]) => (isOnDevice(address, device) ? [[address, device] as const] : []));
   }
 
   /** `isOwn`: this process put the address there. */

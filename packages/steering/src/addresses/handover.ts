@@ -9,7 +9,7 @@
  */
 import { devicesHere, placeOf } from './device.ts';
 import type { IpTool } from './ip-tool.ts';
-import { OWN_FLOW_IDLE_S, OWN_FLOWS_MAX_COUNT, RULES_MAX_MS } from './limits.ts';
+import { OWN_FLOW_IDLE_S, OWN_FLOWS_MAX_COUNT, RULES_MAX_MS, STAND_IN_MAX_MS } from './limits.ts';
 import { runTool } from './run-tool.ts';
 
 /** Marks our routes, so that those of a former process are found. */
@@ -35,13 +35,19 @@ export interface Moves {
   readonly adopted: readonly Adopted[];
   /** There are no listeners any more, only the connections that they took. */
   readonly isClosing: boolean;
+  /** Packets of the holder's connections come here for a moment. They must not be reset: the holder may come back. */
+  readonly isStandingIn?: boolean;
 }
 
 /**
  * All rules of this node as one transaction that replaces the former ones. `name`: of the tables. `fresh`: have just been adopted.
  * What is known of the connections through other addresses stays.
  */
-export function ruleset(name: string, { left, adopted, isClosing }: Moves, fresh: readonly string[] = []): string {
+export function ruleset(
+  name: string,
+  { left, adopted, isClosing, isStandingIn = false }: Moves,
+  fresh: readonly string[] = [],
+): string {
   const devices = Map.groupBy(adopted, ({ device }) => device);
   const tables = [
     `table arp ${name}`,
@@ -50,6 +56,7 @@ export function ruleset(name: string, { left, adopted, isClosing }: Moves, fresh
     `table inet ${name}`,
     `delete table inet ${name}`,
     ...(isClosing ? silence(name, left) : []),
+    ...(isStandingIn ? noResets(name, left) : []),
     `table netdev ${name}`,
   ];
   if (devices.size === 0) tables.push(`delete table netdev ${name}`);
@@ -88,6 +95,14 @@ function silence(name: string, left: readonly Left[]): string[] {
     return `  ${isV6 ? 'ip6' : 'ip'} daddr ${ip} tcp flags & (syn | ack) == syn drop`;
   });
   return [`table inet ${name} {`, ' chain closing {', '  type filter hook input priority 0;', ...drops, ' }', '}'];
+}
+
+function noResets(name: string, left: readonly Left[]): string[] {
+  const drops = left.map(({ address }) => {
+    const { ip, isV6 } = placeOf(address);
+    return `  ${isV6 ? 'ip6' : 'ip'} saddr ${ip} tcp flags & rst != 0 drop`;
+  });
+  return [`table inet ${name} {`, ' chain standing_in {', '  type filter hook output priority 0;', ...drops, ' }', '}'];
 }
 
 /** The address of the machine itself on that interface. */
@@ -151,6 +166,7 @@ export class Handover {
   /** A load that has not begun yet, and will see whatever changes until then. */
   #next: Promise<void> | null = null;
   #isClosing = false;
+  #standingIn: NodeJS.Timeout | undefined;
 
   constructor(node: string, ip: IpTool) {
     this.#ip = ip;
@@ -194,6 +210,17 @@ export class Handover {
     await this.#load();
   }
 
+  /** Before the packets for these addresses are drawn to this node. */
+  async standIn(addresses: readonly string[]): Promise<void> {
+    if (!addresses.some((address) => this.#left.has(address))) return;
+    clearTimeout(this.#standingIn);
+    this.#standingIn = setTimeout(() => {
+      this.#standingIn = undefined;
+      void this.#load();
+    }, STAND_IN_MAX_MS);
+    await this.#load();
+  }
+
   async close(): Promise<void> {
     this.#isClosing = true;
     await this.#load();
@@ -212,7 +239,12 @@ export class Handover {
     this.#next ??= this.#loaded = this.#loaded.then(async () => {
       this.#next = null;
       const left = [...this.#left].map(([address, own]) => ({ address, own }));
-      const moves = { left, adopted: [...this.#adopted.values()], isClosing: this.#isClosing };
+      const moves = {
+        left,
+        adopted: [...this.#adopted.values()],
+        isClosing: this.#isClosing,
+        isStandingIn: this.#standingIn !== undefined,
+      };
       const rules = ruleset(this.#name, moves, [...this.#fresh]);
       this.#fresh.clear();
       this.fault = await runTool('nft', ['-f', '-'], rules, RULES_MAX_MS);

@@ -5,8 +5,9 @@
  * it. Renewing asks for another scope than the address has: the kernel ignores that for an address that is there, and refuses it
  * for one that has ended meanwhile, so a renewal that comes late brings nothing back.
  */
-import type { AddressStatus, SteeredAddress } from '@flotilla/shared';
-import { announce, announcedByKernel, isAnswered } from './announce.ts';
+import { type AddressStatus, LEASE_OVERDUE_LEFT_MS, type SteeredAddress } from '@flotilla/shared';
+import { announce, isAnswered } from './announce.ts';
+import { Announcer } from './announcer.ts';
 import { type Device, devicesHere, findDevice, LOOPBACK, placeOf } from './device.ts';
 import { ForeignAddresses } from './foreign.ts';
 import { Handover } from './handover.ts';
@@ -51,6 +52,10 @@ export class Keeper {
   readonly #held = new Map<string, Held>();
   readonly #foreign: ForeignAddresses;
   readonly #faults = new Map<string, string>();
+  readonly #announcer = new Announcer(
+    (address) => this.#announcedOn(address),
+    (address, fault) => this.#faults.set(address, fault === '' ? '' : `cannot be announced to neighbours: ${fault}`),
+  );
   readonly #refused = new Map<string, Refused>();
   /** Of leases that were given back: others may have the addresses, whatever is said of them later. */
   #returned = new Set<number>();
@@ -73,13 +78,13 @@ export class Keeper {
     this.#foreign = new ForeignAddresses(options.nowMs);
     this.#announcing = setInterval(() => this.announceAll(), ANNOUNCE_EVERY_MS);
     this.#looking = setInterval(() => {
-      for (const [address, device] of this.#foreign.fresh) void announce(address, device);
+      for (const [address, device] of this.#foreign.fresh) announceOn([address], device);
       this.#run();
     }, LOOK_EVERY_MS);
   }
 
   async start(): Promise<void> {
-    await this.#handover.clean();
+    await Promise.all([this.#handover.clean(), this.#announcer.check()]);
   }
 
   want(addresses: readonly SteeredAddress[]): void {
@@ -89,6 +94,10 @@ export class Keeper {
   }
 
   renewed(tokens: readonly number[], untilMs: number): void {
+    const overdueMs = this.#options.nowMs() + LEASE_OVERDUE_LEFT_MS;
+    const late = new Set(tokens.filter((token) => (this.#until.get(token) ?? Infinity) <= overdueMs));
+    // Another node may have stood in meanwhile.
+    for (const { address, token } of this.#wanted.values()) if (late.has(token)) this.#announcer.repeatedly(address);
     for (const token of tokens) this.#until.set(token, Math.max(untilMs, this.#until.get(token) ?? 0));
     this.#run();
   }
@@ -119,8 +128,25 @@ export class Keeper {
     return this.#handover.fault;
   }
 
+  get announceFault(): string {
+    return this.#announcer.fault;
+  }
+
   announceAll(): void {
-    for (const [address, { device }] of this.#held) if (device !== LOOPBACK) void this.#announce(address, device);
+    for (const address of this.#held.keys()) this.#announcer.once(address);
+  }
+
+  /** Draws the packets for addresses of another node to this machine, without taking the addresses. */
+  async standIn(addresses: readonly string[], untilMs: number): Promise<void> {
+    await this.#handover.standIn(addresses);
+    if (this.#options.nowMs() >= untilMs) return;
+    const usable = this.status().filter(({ address }) => addresses.includes(address));
+    for (const [device, some] of Map.groupBy(usable, (one) => one.interface))
+      if (device !== null)
+        announceOn(
+          some.map(({ address }) => address),
+          device,
+        );
   }
 
   /** No listener takes connections any more. */
@@ -232,7 +258,7 @@ export class Keeper {
     if (life === 0) return !isLate || !(await this.#remove(address));
     const scope = held.device === LOOPBACK || placeOf(address).isV6 ? '' : 'scope link ';
     const fault = await this.#ip.run(
-      `addr change ${onDevice(address, held.device)} ${scope}valid_lft ${life} preferred_lft 0`,
+      `addr change ${onDevice(address, held.device)} ${scope}${search(one)}valid_lft ${life} preferred_lft 0`,
     );
     if (fault !== '' && !isUnanswered(fault)) {
       this.#held.delete(address);
@@ -254,17 +280,12 @@ export class Keeper {
     if (device !== LOOPBACK && formerLink !== null && formerLink !== '')
       await this.#handover.adopt({ address, device: device.name, link: device.link, formerLink });
     else if (device !== LOOPBACK) await this.#handover.forget(address);
-    let life = 0;
-    const add = (): Promise<string> => {
-      // Looked at last: whatever was done before may have taken long.
-      life = this.#lifeSeconds(one);
-      if (life === 0) return Promise.resolve('');
-      return this.#ip.run(`addr add ${onDevice(address, device)} valid_lft ${life} preferred_lft 0`);
-    };
-    // Where no lease says that it is free, the kernel has to look for another holder.
-    const isAnnounced = placeOf(address).isV6 && device !== LOOPBACK && !one.isOrphan;
-    const fault = await (isAnnounced ? announcedByKernel(device.name, add) : add());
+    // Looked at last: whatever was done before may have taken long.
+    const life = this.#lifeSeconds(one);
     if (life === 0) return;
+    const fault = await this.#ip.run(
+      `addr add ${onDevice(address, device)} ${search(one)}valid_lft ${life} preferred_lft 0`,
+    );
     const wasThere = /exists|already assigned/i.test(fault);
     if (wasThere) {
       await this.#look();
@@ -281,8 +302,7 @@ export class Keeper {
     if ((wasThere || this.#isTooLong(one, life)) && !(await this.#renew(one, held, true))) return;
     this.#refused.delete(address);
     this.#faults.delete(address);
-    // Takes a second, in which leases must be renewed.
-    if (device !== LOOPBACK) void this.#announce(address, device);
+    this.#announcer.repeatedly(address);
   }
 
   #refuse(address: string, fault: string): void {
@@ -320,15 +340,26 @@ export class Keeper {
     return false;
   }
 
-  async #announce(address: string, device: Device): Promise<void> {
-    const fault = await announce(address, device.name);
-    if (this.#held.has(address))
-      this.#faults.set(address, fault === '' ? '' : `cannot be announced to neighbours: ${fault}`);
+  /** Nowhere if the kernel may have found another holder. */
+  #announcedOn(address: string): Device | undefined {
+    const isSearched = this.#wanted.get(address)?.isOrphan === true && placeOf(address).isV6;
+    return isSearched ? undefined : this.#held.get(address)?.device;
   }
 
   #deviceOf({ mode, address, interface: wanted }: SteeredAddress, devices = devicesHere()): Device | null {
     return mode === 'anycast' ? LOOPBACK : findDevice(address, wanted, devices);
   }
+}
+
+/** For addresses that this process does not hold. */
+function announceOn(addresses: readonly string[], name: string): void {
+  const link = devicesHere()[name]?.[0]?.mac;
+  if (link !== undefined) void announce(addresses, { name, link });
+}
+
+/** The kernel's search for another holder of an IPv6 address takes a second. A lease makes it needless. */
+function search({ address, isOrphan }: SteeredAddress): string {
+  return placeOf(address).isV6 && !isOrphan ? 'nodad ' : '';
 }
 
 /** What says where an address belongs. */

@@ -17,6 +17,10 @@ export const FOREIGN_GONE_MS = 5_000;
 export const FOREIGN_NEW_MS = 5_000;
 /** Neighbours that missed an announcement hear the next one. */
 export const ANNOUNCE_EVERY_MS = 30_000;
+/** After the first announcement. The last one is later than that of any node that stands in. */
+export const ANNOUNCE_AGAIN_MS = [100, 500, 2_000];
+/** By then the holder has announced its address again, or another node has. */
+export const STAND_IN_MAX_MS = 3_000;
 /** Any command but `ip`. */
 export const TOOL_MAX_MS = 5_000;
 /** Rules for connections that outlive a move: no address waits longer for them. */

@@ -2,9 +2,8 @@
  * Keeps the rules by which the kernel of this machine serves listeners as the node says. They are loaded before an address comes and
  * taken away after it went: in between, the machine would refuse connections that are under way.
  */
-import { readFileSync } from 'node:fs';
 import type { KernelCount, KernelRecall, KernelService, KernelStatus } from '@flotilla/shared';
-import { type Devices, devicesHere, findDevice } from '../addresses/device.ts';
+import { type Devices, devicesHere, findDevice, forwards } from '../addresses/device.ts';
 import { runTool } from '../addresses/run-tool.ts';
 import { Counters } from './counters.ts';
 import { Exchange, type ExchangeOptions, type Remembered } from './exchange.ts';
@@ -14,6 +13,7 @@ import { answerRules } from './answer-rules.ts';
 import { keyOf } from './rule-names.ts';
 import type { ServedService, Way } from './service-rules.ts';
 import { Transition } from './transition.ts';
+import { Waker } from './wake.ts';
 
 export interface EngineOptions extends Omit<ExchangeOptions, 'table' | 'onLearned'> {
   readonly node: string;
@@ -35,6 +35,7 @@ export class KernelEngine {
   /** What was passed on to each backend, as the kernel last said. */
   counts: readonly KernelCount[] = [];
   readonly #exchange: Exchange;
+  readonly #waker: Waker;
   /** Of the other nodes that are there. */
   #fellows: readonly string[] = [];
   /** This node knows what the others remember, or they do not say. */
@@ -49,6 +50,7 @@ export class KernelEngine {
     this.#options = options;
     const table = (this.#table = `flotilla_${options.node.replaceAll('-', '_')}_kernel`);
     this.#counters = new Counters(table);
+    this.#waker = new Waker(table);
     this.#exchange = new Exchange({ ...options, table, onLearned: () => this.#do(() => this.#load()) });
     this.#looking = setInterval(() => void this.#look(), LOOK_EVERY_MS);
   }
@@ -129,6 +131,7 @@ export class KernelEngine {
     // Former rules would send connections elsewhere than the other nodes do.
     if (fault !== '') await this.#remove();
     else this.#loaded = ruleset;
+    this.#waker.follow(fault === '' ? served : []);
     this.#entrances = entrances.join();
     this.#fault = fault;
     if (JSON.stringify(this.status()) !== before) this.#options.onStatus();
@@ -228,10 +231,6 @@ function entrancesOf(devices: Devices): string[] {
 /** Resolves with it, or without it when a node that starts has waited long enough. */
 function within(work: Promise<void>): Promise<void> {
   return Promise.race([work, new Promise<void>((resolve) => void setTimeout(resolve, START_MAX_MS).unref())]);
-}
-
-function forwards(isV6: boolean): boolean {
-  return readFileSync(`/proc/sys/net/${isV6 ? 'ipv6/conf/all/forwarding' : 'ipv4/ip_forward'}`, 'utf8').trim() !== '0';
 }
 
 /** What `nft` complains of, in words for people who do not know it. */

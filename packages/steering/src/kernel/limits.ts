@@ -43,3 +43,16 @@ export const ASK_MAX_MS = 40_000;
 export const LIST_MAX_MS = 30_000;
 /** Connections that one call of `nft` gets. */
 export const FLOWS_AT_ONCE_COUNT = 8_192;
+/** TCP connections of one listener whose clients can be told that their backend is gone. The others notice when they send. */
+export const OPEN_MAX_COUNT = 262_144;
+/** To list that many takes `nft` 26 s on a slow machine. */
+export const OPEN_LIST_MAX_MS = 120_000;
+/** Packets that follow the end of a connection come within this time. */
+export const ENDED_S = 5;
+/** Twice: a packet can get lost, and the node that gets the answer may not have the new rules yet. */
+export const WAKE_AFTER_MS = [0, 3_000];
+/** So many clients are woken between two rests, in which the process renews its addresses. */
+export const WAKE_AT_ONCE_COUNT = 64;
+export const WAKE_REST_MS = 5;
+/** The rule for that ends by itself if the process dies. */
+export const WAKE_RULE_S = 30;

@@ -19,3 +19,7 @@ export function counterNames(service: KernelService, slot: number): Record<'all'
 export function flowsName(service: Pick<KernelService, 'listener' | 'isV6'>): string {
   return `${keyOf(service)}_flows`;
 }
+
+export function openName(service: Pick<KernelService, 'listener' | 'isV6'>): string {
+  return `${keyOf(service)}_open`;
+}

@@ -6,6 +6,7 @@
  */
 import { limitsOf } from './limit-rules.ts';
 import { REFUSALS_PRIORITY, RULES_PRIORITY } from './limits.ts';
+import { openSets } from './open-rules.ts';
 import { type Block, counterNames, keyOf } from './rule-names.ts';
 import { memoryOf, type ServedService, serviceChains, tablesOf } from './service-rules.ts';
 
@@ -50,7 +51,10 @@ export function rulesetOf(devices: readonly string[], served: readonly ServedSer
   return {
     counters: new Map(counters),
     maps: new Map([...memories.map(({ map }) => map), ...served.flatMap((one) => Object.values(tablesOf(one)))]),
-    sets: new Map([...memories, ...limits].map(({ set }) => set)),
+    sets: new Map([
+      ...[...memories, ...limits].map(({ set }) => set),
+      ...served.flatMap(({ service }) => openSets(service)),
+    ]),
     chains: new Map<string, readonly string[]>([
       [witness, []],
       ...entrances,
@@ -114,6 +118,6 @@ export function removal(table: string): string[] {
 }
 
 /** The first line makes sure that there is something to delete. */
-function deletion(table: string): string[] {
+export function deletion(table: string): string[] {
   return [`table ${table}`, `delete table ${table}`];
 }

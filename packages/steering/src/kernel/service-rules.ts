@@ -11,6 +11,7 @@ import type { KernelService } from '@flotilla/shared';
 import type { Buckets } from './buckets.ts';
 import { limitsOf } from './limit-rules.ts';
 import { BUCKETS_COUNT, CLOSING_S, FLOWS_MAX_COUNT, HASH_SEED, TOLD_MAX_PER_SECOND } from './limits.ts';
+import { openRules } from './open-rules.ts';
 import { BEGINS, type Block, counterNames, ENDS, flowsName, keyOf } from './rule-names.ts';
 
 /** How a backend is reached from this machine. */
@@ -92,7 +93,7 @@ export function serviceChains(served: ServedService): Block[] {
   const refuse = isTcp ? 'meta mark set 0 accept' : 'drop';
   const slots = ways.map(({ slot }) => `${slot} : goto ${key}_${slot}`);
   const leave = slots.length === 0 ? [] : [`meta mark vmap { ${slots.join(', ')} }`];
-  const exits = ways.flatMap((way) => exitOf(service, way));
+  const exits = [...(isTcp ? [openRules(service).chain] : []), ...ways.flatMap((way) => exitOf(service, way))];
   if (!isLearning) return [[key, [choose(tables.open), ...leave, refuse]], ...exits];
 
   const shortFlow = isV6 ? `${SHORT_ADDRESS} . ${protocol} sport` : flow;
@@ -142,7 +143,7 @@ function exitOf(service: KernelService, { slot, ip, port, device }: Way): Block[
   const { isV6, isRouted, protocol } = service;
   const { all, begun } = counterNames(service, slot);
   const family = isV6 ? 'ip6' : 'ip';
-  const count = protocol === 'tcp' ? [`${BEGINS}counter name ${begun}`] : [];
+  const count = protocol === 'tcp' ? [`${BEGINS}counter name ${begun}`, openRules(service).rule] : [];
   // A backend that answers directly has the virtual address itself.
   const address = isRouted ? `${family} daddr set ${ip} ${protocol} dport set ${port} ` : '';
   const pass = `${address}fwd ${family} to ${ip} device "${device}"`;

@@ -1,4 +1,4 @@
-/** IP addresses as A and AAAA records have them. */
+/** IP addresses as packets and records have them. */
 import { isIPv4 } from 'node:net';
 import { canonicalIp } from '@flotilla/shared';
 

@@ -1,0 +1,76 @@
+/**
+ * Draws the packets of the kernel engine away from a silent holder before its lease is over. The engine needs no address on an interface,
+ * so announcing it is enough, and there is still only one holder.
+ *
+ * TCP repeats a lost packet after about 0.2, 0.6, 1.4 and 3 s. A lease ends just after the third try, which doubles the pause.
+ */
+import { LEASE_OVERDUE_LEFT_MS } from '@flotilla/shared';
+import { standInValidMs } from '../limits.ts';
+import { addressLease, type ReadonlyState, standInOf, steeringOf } from '../state/index.ts';
+
+export interface StandInOptions {
+  readonly nodeId: string;
+  readonly state: () => ReadonlyState;
+  /** Resolves when the state has all that was committed before. A node that is cut off misses renewals, too, but gets no further. */
+  readonly catchUp: () => Promise<void>;
+  readonly nowMs: () => number;
+  readonly onStandIn: (addresses: readonly string[], untilMs: number) => void;
+}
+
+interface Renewal {
+  /** Differs from that of every other renewal. */
+  readonly stamp: string;
+  /** By this node's clock, which has heard of it later than the holder asked for it. */
+  readonly overdueMs: number;
+  isAnswered: boolean;
+}
+
+export class StandIn {
+  readonly #options: StandInOptions;
+  /** The last one of each address. */
+  #renewals = new Map<string, Renewal>();
+  #isAsking = false;
+
+  constructor(options: StandInOptions) {
+    this.#options = options;
+  }
+
+  /** To be called often while the kernel of this node serves listeners. */
+  async look(): Promise<void> {
+    const { nowMs, catchUp, onStandIn } = this.#options;
+    const askedMs = nowMs();
+    if (this.#overdue(askedMs).size === 0 || this.#isAsking) return;
+    this.#isAsking = true;
+    const isCurrent = await catchUp().then(
+      () => true,
+      () => false,
+    );
+    this.#isAsking = false;
+    // A late answer leaves no time to act on it. The next look asks again.
+    if (!isCurrent || nowMs() - askedMs > standInValidMs / 2) return;
+    const overdue = this.#overdue(askedMs);
+    for (const renewal of overdue.values()) renewal.isAnswered = true;
+    if (overdue.size > 0) onStandIn([...overdue.keys()], askedMs + standInValidMs);
+  }
+
+  /** Those that this node is to stand in for, by address. */
+  #overdue(atMs: number): Map<string, Renewal> {
+    const { nodeId, nowMs } = this.#options;
+    const state = this.#options.state();
+    const before = this.#renewals;
+    const overdue = new Map<string, Renewal>();
+    this.#renewals = new Map();
+    for (const one of steeringOf(state).addresses) {
+      const lease = one.mode === 'single' ? state.leases.get(addressLease(one.address)) : undefined;
+      if (lease === undefined) continue;
+      const stamp = `${lease.token} ${lease.renewedMs}`;
+      const known = before.get(one.address);
+      const overdueMs = nowMs() + lease.ttlMs - LEASE_OVERDUE_LEFT_MS;
+      const renewal = known?.stamp === stamp ? known : { stamp, overdueMs, isAnswered: false };
+      this.#renewals.set(one.address, renewal);
+      if (!renewal.isAnswered && atMs >= renewal.overdueMs && standInOf(state, one) === nodeId)
+        overdue.set(one.address, renewal);
+    }
+    return overdue;
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Ends the TCP connections of backends that are gone, also where the client only waits. A reset needs a sequence number, which no node
+ * knows. But a client acknowledges a SYN on an open connection (RFC 5961 section 4.2); the rules pass that to another backend, or to this
+ * machine, which does not know the connection and resets it. A connection that is well takes no harm.
+ *
+ * The SYN is that of an ordinary socket, and a rule gives it the address and port of the listener.
+ */
+import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KernelService } from '@flotilla/shared';
+import { runTool, streamTool } from '../addresses/run-tool.ts';
+import {
+  FLOWS_AT_ONCE_COUNT,
+  LOAD_MAX_MS,
+  OPEN_LIST_MAX_MS,
+  WAKE_AFTER_MS,
+  WAKE_AT_ONCE_COUNT,
+  WAKE_REST_MS,
+  WAKE_RULE_S,
+} from './limits.ts';
+import { keyOf, openName } from './rule-names.ts';
+import { deletion } from './ruleset.ts';
+import type { ServedService } from './service-rules.ts';
+
+interface Connection {
+  readonly host: string;
+  readonly port: number;
+  /** The virtual one. */
+  readonly address: string;
+}
+
+const ELEMENT = /([0-9a-f.:]+) \. (\d+) \. ([0-9a-f.:]+) \. (0x[0-9a-f]+)/g;
+
+export class Waker {
+  readonly #table: string;
+  #served = new Map<string, ServedService>();
+  /** Slots of backends whose clients are still to be woken, by listener. */
+  readonly #due = new Map<string, Set<number>>();
+  #isWaking = false;
+
+  constructor(table: string) {
+    this.#table = table;
+  }
+
+  /** To be called with what the kernel has just loaded. */
+  follow(served: readonly ServedService[]): void {
+    const before = this.#served;
+    const streams = served.filter(({ service }) => service.protocol === 'tcp');
+    this.#served = new Map(streams.map((one) => [keyOf(one.service), one]));
+    for (const [key, now] of this.#served) {
+      const gone = slotsOf(before.get(key)).difference(slotsOf(now));
+      if (gone.size === 0) continue;
+      for (const laterMs of WAKE_AFTER_MS) setTimeout(() => void this.#wake(key, gone), laterMs).unref();
+    }
+  }
+
+  async #wake(listener: string, gone: ReadonlySet<number>): Promise<void> {
+    this.#due.set(listener, gone.union(this.#due.get(listener) ?? new Set<number>()));
+    if (this.#isWaking) return;
+    this.#isWaking = true;
+    // Also reaches those that become due meanwhile.
+    for (const [key, slots] of this.#due) {
+      this.#due.delete(key);
+      const served = this.#served.get(key);
+      if (served === undefined) continue;
+      const open = await this.#list(served.service, slots.difference(slotsOf(served)));
+      for (const [address, all] of Map.groupBy(open, (one) => one.address))
+        for (const some of chunks(all, FLOWS_AT_ONCE_COUNT)) await this.#send(served.service, address, some);
+    }
+    this.#isWaking = false;
+  }
+
+  async #list(service: KernelService, slots: ReadonlySet<number>): Promise<Connection[]> {
+    const found: Connection[] = [];
+    let rest = '';
+    const read = (text: string): void => {
+      const lines = (rest + text).split('\n');
+      rest = lines.pop() ?? '';
+      for (const [, host = '', port, address = '', slot] of lines.join('\n').matchAll(ELEMENT))
+        if (slots.has(Number(slot))) found.push({ host, port: Number(port), address });
+    };
+    if (slots.size > 0)
+      await streamTool('nft', ['list', 'set', 'netdev', this.#table, openName(service)], read, OPEN_LIST_MAX_MS);
+    return found;
+  }
+
+  async #send({ isV6, port }: KernelService, address: string, clients: readonly Connection[]): Promise<void> {
+    const table = `inet ${this.#table}_wake`;
+    const family = isV6 ? 'ip6' : 'ip';
+    const rules = [
+      ...deletion(table),
+      `table ${table} {`,
+      ` set clients { type ${isV6 ? 'ipv6_addr' : 'ipv4_addr'} . inet_service; timeout ${WAKE_RULE_S}s;`,
+      `  elements = { ${clients.map((one) => `${one.host} . ${one.port}`).join(', ')} }; }`,
+      ' chain out { type filter hook output priority raw;',
+      `  tcp flags & (syn | ack) == syn ${family} daddr . tcp dport @clients ${family} saddr set ${address} tcp sport set ${port}; }`,
+      '}',
+    ];
+    if ((await nft(rules)) !== '') return;
+    for (const some of chunks(clients, WAKE_AT_ONCE_COUNT)) {
+      const sockets = some.map((one) => connect(one.port, one.host).on('error', () => undefined));
+      await sleep(WAKE_REST_MS);
+      for (const socket of sockets) socket.destroy();
+    }
+    await nft(deletion(table));
+  }
+}
+
+function nft(lines: readonly string[]): Promise<string> {
+  return runTool('nft', ['-f', '-'], `${lines.join('\n')}\n`, LOAD_MAX_MS);
+}
+
+function slotsOf(served: ServedService | undefined): Set<number> {
+  return new Set(served?.ways.map(({ slot }) => slot));
+}
+
+function* chunks<T>(all: readonly T[], count: number): Generator<readonly T[]> {
+  for (let at = 0; at < all.length; at += count) yield all.slice(at, at + count);
+}
