@@ -15,3 +15,8 @@ export const FLOTILLA = isClone ? './flotilla' : installed;
 
 /** With a slash at its end. */
 export const HERE = isClone ? fileURLToPath(new URL('../../../', import.meta.url)) : join(process.cwd(), '/');
+
+/** Examples at the end of `--help`. */
+export function examples(...lines: readonly string[]): string {
+  return `\nExamples:\n${lines.map((line) => `  $ ${FLOTILLA} ${line}`).join('\n')}\n`;
+}

@@ -5,14 +5,13 @@ import { X509Certificate } from 'node:crypto';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
 import { readTextFile } from '@flotilla/shared/runtime';
-import { FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
 import { ApiClient } from '../client/api-client.ts';
 import { DEFAULT_SERVERS, parseServers } from '../client/servers.ts';
 import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
 import { jsonText, OUTPUT_FORMATS, renderValue } from '../output/render.ts';
 import type { OutputFormat } from '../output/render.ts';
-import { writeError, writeOut } from '../output/terminal.ts';
+import { writeOut } from '../output/terminal.ts';
 
 interface ApiOptions {
   readonly server: URL[];
@@ -132,14 +131,4 @@ export function showDone(format: OutputFormat, sentence: string, value: unknown)
 export function showStep(format: OutputFormat, sentence: string, value: unknown): void {
   if (format === 'table') show(sentence);
   else show(format === 'json' ? jsonText(value) : `---\n${renderValue(format, value)}`);
-}
-
-/** Writes a remark that is not part of the result to standard error. */
-export function remark(text: string): void {
-  writeError(`${text}\n`);
-}
-
-/** Examples at the end of `--help`. */
-export function examples(...lines: readonly string[]): string {
-  return `\nExamples:\n${lines.map((line) => `  $ ${FLOTILLA} ${line}`).join('\n')}\n`;
 }

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { EXIT, errorText, FlotillaError } from '@flotilla/shared';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
 import { readDocument } from '../document/document-file.ts';
@@ -16,8 +16,8 @@ import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import type { ConfigDiff } from '../output/diff.ts';
 import { describePoolsDown, findPoolsDown } from '../output/pools-down.ts';
 import { renderValue } from '../output/render.ts';
-import { colors, oneLine } from '../output/terminal.ts';
-import { apiCommand, apiContext, examples, remark, show, showDone, waitOption } from './api-command.ts';
+import { colors, oneLine, remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, show, showDone, waitOption } from './api-command.ts';
 import { confirm } from './confirm.ts';
 
 export interface Written {

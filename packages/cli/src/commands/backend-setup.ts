@@ -6,7 +6,9 @@ import { spawnSync } from 'node:child_process';
 import { type Command, InvalidArgumentError } from 'commander';
 import { EXIT, canonicalIp, isIpv6 } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { apiCommand, apiContext, examples, remark, show } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, show } from './api-command.ts';
 
 /** In this order: a machine that has an address before it knows to be silent about it would draw clients to itself. */
 const SETTINGS = [

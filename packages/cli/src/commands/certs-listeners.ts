@@ -11,8 +11,9 @@ import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { certificateText } from '../output/certificate-text.ts';
 import { renderList } from '../output/render.ts';
-import { colors, oneLine } from '../output/terminal.ts';
-import { apiCommand, apiContext, examples, remark, show, showDone, waitOption } from './api-command.ts';
+import { colors, oneLine, remark } from '../output/terminal.ts';
+import { examples } from '../invocation.ts';
+import { apiCommand, apiContext, show, showDone, waitOption } from './api-command.ts';
 
 const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----[^-]+-----END ([A-Z]+ )?PRIVATE KEY-----/;
 const DAY_MS = 86_400_000;

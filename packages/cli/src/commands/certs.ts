@@ -8,12 +8,13 @@ import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import type { CertificateView } from '../certs/authority.ts';
 import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writePair, writeWhole } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import { type OutputFormat, OUTPUT_FORMATS, renderList, renderRecord } from '../output/render.ts';
-import { apiCommand, apiContext, examples, remark, show, wholeNumber } from './api-command.ts';
+import { remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, show, wholeNumber } from './api-command.ts';
 import { listCommand, putCommand } from './certs-listeners.ts';
 
 const DIRECTORY_DEFAULT = 'certs';

@@ -5,7 +5,8 @@ import type { Command } from 'commander';
 import { describePoolsDown, findPoolsDown } from '../output/pools-down.ts';
 import { duration, renderList, renderRecord } from '../output/render.ts';
 import type { Column } from '../output/render.ts';
-import { apiCommand, apiContext, examples, numberBetween, show } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { apiCommand, apiContext, numberBetween, show } from './api-command.ts';
 import { colors } from '../output/terminal.ts';
 
 interface Items {

@@ -3,7 +3,8 @@
  * options that have a fixed set, made from the commands themselves.
  */
 import { Argument, Command } from 'commander';
-import { examples, show } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { show } from './api-command.ts';
 
 export function registerCompletion(program: Command): void {
   program.addCommand(

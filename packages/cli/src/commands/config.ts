@@ -8,17 +8,9 @@ import { CliError } from '../cli-error.ts';
 import type { HistoryItem } from '../document/others.ts';
 import { revisionLine } from '../document/revision-line.ts';
 import { renderValue } from '../output/render.ts';
-import {
-  apiCommand,
-  apiContext,
-  examples,
-  numberBetween,
-  remark,
-  show,
-  showDone,
-  waitOption,
-  wholeNumber,
-} from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, numberBetween, show, showDone, waitOption, wholeNumber } from './api-command.ts';
 import { applyCommand, diffCommand, type Written } from './apply.ts';
 import { registerHistory } from './history.ts';
 import { rollbackCommand } from './rollback.ts';

@@ -6,8 +6,8 @@ import { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { Demo } from '../demo/demo.ts';
 import { planDemo } from '../demo/plan.ts';
-import { HERE } from '../invocation.ts';
-import { examples, numberBetween, show } from './api-command.ts';
+import { examples, HERE } from '../invocation.ts';
+import { numberBetween, show } from './api-command.ts';
 
 /** The highest port of the demo, that of backend b3, stays one. */
 const PORT_SHIFT_MAX = 65_535 - 9_103;

@@ -8,7 +8,8 @@ import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { examples, show } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { show } from './api-command.ts';
 
 const CLONE = fileURLToPath(new URL('../../../../', import.meta.url));
 const SIMULATOR = join(CLONE, 'packages/simulator/src/main.ts');

@@ -6,7 +6,8 @@ import { EXIT, targetText } from '@flotilla/shared';
 import type { ApiClient } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
 import { renderList, renderValue } from '../output/render.ts';
-import { apiCommand, apiContext, examples, show } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { apiCommand, apiContext, show } from './api-command.ts';
 import { readAnyway } from './stale-read.ts';
 
 interface Options {

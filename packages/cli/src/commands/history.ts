@@ -2,13 +2,13 @@
  * Who changed what, and when: `history` of the configuration, and `audit` of everything. Both by person and time.
  */
 import type { Command } from 'commander';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import type { HistoryItem } from '../document/others.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import type { ConfigDiff } from '../output/diff.ts';
 import { type Column, renderList, renderRecord, renderValue } from '../output/render.ts';
 import { parseWhen } from '../output/when.ts';
-import { apiCommand, apiContext, examples, numberBetween, show, wholeNumber } from './api-command.ts';
+import { apiCommand, apiContext, numberBetween, show, wholeNumber } from './api-command.ts';
 
 export function registerHistory(program: Command): void {
   program.addCommand(historyCommand());

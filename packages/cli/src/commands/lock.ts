@@ -10,7 +10,9 @@ import { EXIT, errorText } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { type ApiClient, ApiError } from '../client/api-client.ts';
 import { LOCK_RETRY_MS } from '../limits.ts';
-import { apiCommand, apiContext, examples, numberBetween, remark } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, numberBetween } from './api-command.ts';
 
 interface LockOptions {
   readonly ttl: number;

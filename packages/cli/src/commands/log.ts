@@ -10,8 +10,9 @@ import type { StoredLog } from '@flotilla/node';
 import { CliError } from '../cli-error.ts';
 import { entryLine, LOG_HEAD, snapshotLine, timeOf } from '../output/log-line.ts';
 import { jsonText } from '../output/render.ts';
-import { colors, oneLine } from '../output/terminal.ts';
-import { examples, remark, show, wholeNumber } from './api-command.ts';
+import { colors, oneLine, remark } from '../output/terminal.ts';
+import { examples } from '../invocation.ts';
+import { show, wholeNumber } from './api-command.ts';
 
 interface LogOptions {
   readonly data: string;

@@ -2,8 +2,9 @@
  * `flotilla members remove`: a node leaves the cluster for good, alive or dead.
  */
 import type { Command } from 'commander';
-import { FLOTILLA } from '../invocation.ts';
-import { apiCommand, apiContext, examples, remark, showDone } from './api-command.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
+import { remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, showDone } from './api-command.ts';
 
 /** Below `members`, which lists them. */
 export function registerMembers(program: Command): void {

@@ -15,9 +15,9 @@ import {
   writePidFile,
 } from '@flotilla/node';
 import type { SettingKey } from '@flotilla/node';
-import { startSampleBackend } from '../backend/sample-backend.ts';
 import { CliError } from '../cli-error.ts';
-import { examples, remark } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { remark } from '../output/terminal.ts';
 
 const PORT_MAX = 65_535;
 
@@ -102,6 +102,8 @@ function backendCommand(): Command {
 
 async function runBackend(options: BackendOptions): Promise<void> {
   const { host, port } = options.listen;
+  // The main thread of a node needs no HTTP.
+  const { startSampleBackend } = await import('../backend/sample-backend.ts');
   const backend = await startSampleBackend({ id: options.id, host, port }).catch((error: unknown) => {
     throw new CliError(EXIT.unavailable, `cannot listen on ${host}:${port}: ${errorText(error)}`);
   });

@@ -4,17 +4,17 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import { writeSecret } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { DRAIN_POLL_MS } from '../limits.ts';
 import { jsonText, renderValue } from '../output/render.ts';
 import type { OutputFormat } from '../output/render.ts';
-import { apiCommand, apiContext, examples, numberBetween, remark, show, showDone, showStep } from './api-command.ts';
+import { apiCommand, apiContext, numberBetween, show, showDone, showStep } from './api-command.ts';
 import { poolAndBackend, resourcePath } from './config.ts';
 import { readAnyway } from './stale-read.ts';
-import { colors, writeOut } from '../output/terminal.ts';
+import { colors, remark, writeOut } from '../output/terminal.ts';
 
 export function registerOperate(program: Command): void {
   program.addCommand(drainCommand());

@@ -6,10 +6,10 @@ import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
 import { recoverDataDir } from '@flotilla/node';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
-import { examples, remark, show } from './api-command.ts';
-import { colors } from '../output/terminal.ts';
+import { show } from './api-command.ts';
+import { colors, remark } from '../output/terminal.ts';
 
 const WARNING = `This creates a NEW cluster with ONE member from this data directory.
   - Use it only if a majority of disks is lost permanently. If the nodes are only down or unreachable, start them again

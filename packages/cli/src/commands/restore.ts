@@ -7,11 +7,11 @@ import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
 import { restoreInto } from '@flotilla/node';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
 import { readDocument } from '../document/document-file.ts';
-import { colors } from '../output/terminal.ts';
-import { examples, remark, show } from './api-command.ts';
+import { colors, remark } from '../output/terminal.ts';
+import { show } from './api-command.ts';
 
 type Backup = Parameters<typeof restoreInto>[1];
 

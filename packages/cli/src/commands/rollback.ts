@@ -5,7 +5,9 @@ import type { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { type ApiClient, ApiError } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
-import { apiCommand, apiContext, examples, remark, show, showDone, wholeNumber } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, show, showDone, wholeNumber } from './api-command.ts';
 import { type Written } from './apply.ts';
 import { confirm } from './confirm.ts';
 

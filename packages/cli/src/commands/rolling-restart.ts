@@ -6,12 +6,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
 import { EXIT } from '@flotilla/shared';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { DRAIN_POLL_MS, RESTART_WAIT_MS } from '../limits.ts';
-import { colors } from '../output/terminal.ts';
-import { apiCommand, apiContext, examples, remark, showStep } from './api-command.ts';
+import { colors, remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, showStep } from './api-command.ts';
 import { drainMs } from './operate.ts';
 
 interface Options {

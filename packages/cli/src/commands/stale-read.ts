@@ -4,7 +4,7 @@
 import { type ApiAnswer, type ApiClient, ApiError } from '../client/api-client.ts';
 import { QUORUM_WAIT_MS } from '../limits.ts';
 import { duration } from '../output/render.ts';
-import { remark } from './api-command.ts';
+import { remark } from '../output/terminal.ts';
 
 /** `isLocal`: one node was asked for. */
 export async function readAnyway<T>(client: ApiClient, path: string, isLocal: boolean): Promise<T> {

@@ -1,7 +1,9 @@
 /** `flotilla steering`: which node holds which virtual address, and which nodes could; and what DNS names answer with. */
 import type { Command } from 'commander';
 import { type Column, renderList } from '../output/render.ts';
-import { apiCommand, apiContext, examples, remark, show } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, show } from './api-command.ts';
 
 interface Address {
   readonly name: string;

@@ -5,13 +5,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT } from '@flotilla/shared';
-import { FLOTILLA } from '../invocation.ts';
+import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { TRACE_POLL_MS } from '../limits.ts';
 import { type OutputFormat, renderList } from '../output/render.ts';
-import { colors, oneLine } from '../output/terminal.ts';
-import { apiCommand, apiContext, examples, numberBetween, remark, show, showDone, showStep } from './api-command.ts';
+import { colors, oneLine, remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, numberBetween, show, showDone, showStep } from './api-command.ts';
 
 const MINUTES_MAX = 60;
 const ID = /^[0-9a-f]{8}$/;

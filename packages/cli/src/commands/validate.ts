@@ -6,9 +6,10 @@ import type { Command } from 'commander';
 import { checkDocument, type DocumentCheck } from '@flotilla/node';
 import type { ApiClient } from '../client/api-client.ts';
 import { readDocument } from '../document/document-file.ts';
-import { oneLine } from '../output/terminal.ts';
+import { oneLine, remark } from '../output/terminal.ts';
 import type { OutputFormat } from '../output/render.ts';
-import { apiCommand, apiContext, examples, remark, showDone } from './api-command.ts';
+import { examples } from '../invocation.ts';
+import { apiCommand, apiContext, showDone } from './api-command.ts';
 
 export function registerValidate(program: Command): void {
   program.addCommand(

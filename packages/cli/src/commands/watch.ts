@@ -8,8 +8,9 @@ import { ApiError, UnreachableError } from '../client/api-client.ts';
 import type { ApiClient, ServerEvent } from '../client/api-client.ts';
 import { RETRY_PAUSE_MS } from '../limits.ts';
 import { eventText } from '../output/events.ts';
-import { apiCommand, apiContext, examples, remark, showStep, wholeNumber } from './api-command.ts';
-import { colors } from '../output/terminal.ts';
+import { examples } from '../invocation.ts';
+import { apiCommand, apiContext, showStep, wholeNumber } from './api-command.ts';
+import { colors, remark } from '../output/terminal.ts';
 
 const TOO_OLD = 410;
 const UNAVAILABLE = 503;

@@ -64,3 +64,8 @@ export function writeOut(text: string): void {
 export function writeError(text: string): void {
   process.stderr.write(presentable(text));
 }
+
+/** Writes a remark that is not part of the result to standard error. */
+export function remark(text: string): void {
+  writeError(`${text}\n`);
+}

@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import { type ErrorCode, FlotillaError } from '@flotilla/shared';
-import { Ajv, type AnySchema } from 'ajv';
+import { Ajv, type AnySchema, type ErrorObject, type ValidateFunction } from 'ajv';
 import { fastify, type FastifyInstance, type FastifyRequest, type RouteOptions } from 'fastify';
 import { CALL_FIELD } from '../calls/node-identity.ts';
 import { apiConnectionsMax, bodyLimitBytes, urlParameterMaxBytes } from '../limits.ts';
@@ -87,14 +87,29 @@ const secureContext = ({ certPem: cert, keyPem: key }: TlsFiles) => ({ cert, key
 
 /** Queries are text and are coerced; bodies are JSON and are not. Unknown fields are refused, never dropped. */
 function addValidation(app: FastifyInstance): void {
-  const shared = { removeAdditional: false, useDefaults: false, allErrors: true, strict: false } as const;
+  const shared = {
+    removeAdditional: false,
+    useDefaults: false,
+    allErrors: true,
+    strict: false,
+    validateSchema: false,
+  } as const;
   const strict = new Ajv(shared);
   const coercing = new Ajv({ ...shared, coerceTypes: true });
   app.setValidatorCompiler<AnySchema>(({ schema, httpPart }) => {
-    if (httpPart !== 'body') return coercing.compile(schema);
-    return typeof schema === 'object' && JUDGED_LATER in schema ? () => true : strict.compile(schema);
+    if (httpPart !== 'body') return onFirstUse(coercing, schema);
+    return typeof schema === 'object' && JUDGED_LATER in schema ? () => true : onFirstUse(strict, schema);
   });
   app.setSerializerCompiler(() => (value) => JSON.stringify(value));
+}
+
+/** To compile the schemas of all routes takes a tenth of a node's start, and most nodes are asked for few of them. */
+function onFirstUse(ajv: Ajv, schema: AnySchema): (value: unknown) => true | { error: ErrorObject[] } {
+  let validate: ValidateFunction | undefined;
+  return (value) => {
+    validate ??= ajv.compile(schema);
+    return validate(value) || { error: validate.errors ?? [] };
+  };
 }
 
 /** Roles per route: to ask a request for its route costs more than all the rest of this. */
