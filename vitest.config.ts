@@ -37,6 +37,8 @@ export default defineConfig({
           name: 'unit',
           include: ['packages/*/src/**/*.test.ts', 'bench/**/*.test.ts'],
           maxWorkers: UNIT_WORKERS,
+          // A new process for each file takes half as long again. So helpers clean up by `onTestFinished`: they are loaded only once.
+          isolate: false,
           sequence: { groupOrder: 0 },
           testTimeout: UNIT_TIMEOUT_MS,
           hookTimeout: UNIT_TIMEOUT_MS,

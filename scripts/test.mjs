@@ -83,7 +83,8 @@ function execute(name, args) {
     cwd: root,
     detached: true,
     stdio: ['ignore', 'inherit', 'inherit'],
-    env: { ...process.env, PATH: path, UV_THREADPOOL_SIZE: process.env.UV_THREADPOOL_SIZE ?? '16' },
+    // As `flotilla` sets them. Without the cache, each thread and process of a test strips the types of its code again.
+    env: { UV_THREADPOOL_SIZE: '16', NODE_COMPILE_CACHE: join(tools, 'compile-cache'), ...process.env, PATH: path },
   });
   const end = (signal) => {
     try {

@@ -40,10 +40,16 @@ const install = (file: string): Promise<string> => on(`DEBIAN_FRONTEND=nonintera
 describe.skipIf(!hasEngine)('the Debian package', () => {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-debian-'));
   let file = '';
+  let lintianSays: Promise<string>;
 
   beforeAll(async () => {
     const { stdout } = await run(join(REPOSITORY, 'deploy/debian/build'), [directory], { maxBuffer: 1 << 24 });
     file = stdout.trim();
+    // It needs one core for as long as all the rest takes.
+    lintianSays = run('lintian', ['--fail-on', 'none', file], { maxBuffer: 1 << 24 }).then(
+      (said) => said.stdout,
+      String,
+    );
     mkdirSync(join(directory, 'image'));
     writeFileSync(join(directory, 'image/Dockerfile'), DOCKERFILE);
     await run('docker', ['build', '--tag', IMAGE, join(directory, 'image')], { maxBuffer: 1 << 24 });
@@ -128,7 +134,6 @@ describe.skipIf(!hasEngine)('the Debian package', () => {
   });
 
   it.skipIf(spawnSync('lintian', ['--version']).status !== 0)('has no fault that lintian knows', async () => {
-    const { stdout } = await run('lintian', ['--fail-on', 'none', file], { maxBuffer: 1 << 24 });
-    expect(stdout).toBe('');
+    expect(await lintianSays).toBe('');
   });
 });

@@ -84,7 +84,7 @@ export class ClusterNode {
   }
 
   waitReady(timeoutMs = READY_WITHIN_MS): Promise<boolean> {
-    return waitFor(`${this.id} to be ready`, () => this.isReady(), { timeoutMs, everyMs: 20 });
+    return waitFor(`${this.id} to be ready`, () => this.isReady(), { timeoutMs });
   }
 
   /** What this node itself knows, never asking others. Throws while it is still reading its state. */

@@ -1,18 +1,12 @@
 /**
  * A proxy before raw backends, all closed when the test is over.
  */
-import { afterEach } from 'vitest';
+import { onTestFinished } from 'vitest';
 import type { ListenerSpec, PoolSpec, RoutingSnapshot } from '@flotilla/shared';
 import { InProcessProxy } from './in-process-proxy.ts';
 import { OK_RESPONSE, RawBackend, rawRequest } from './raw-tcp.ts';
 import type { RawPeer } from './raw-tcp.ts';
 import { backendSpec, listenerSpec, poolSpec, routingSnapshot } from './snapshots.ts';
-
-const closers: (() => Promise<void>)[] = [];
-
-afterEach(async () => {
-  for (const close of closers.splice(0).reverse()) await close();
-});
 
 export interface HttpBedOptions {
   readonly listener?: Partial<ListenerSpec>;
@@ -29,7 +23,7 @@ export async function startBackend(
   port = 0,
 ): Promise<RawBackend> {
   const backend = await RawBackend.start(answer, port);
-  closers.push(() => backend.close());
+  onTestFinished(() => backend.close());
   return backend;
 }
 
@@ -49,7 +43,7 @@ export async function startProxy(ports: readonly number[], options: HttpBedOptio
   const proxy = new InProcessProxy(bedSnapshot(ports, options));
   if (options.spans === true) proxy.spans = [];
   await proxy.listen(options.tls === undefined ? {} : { tls: options.tls });
-  closers.push(() => proxy.close());
+  onTestFinished(() => proxy.close());
   return proxy;
 }
 

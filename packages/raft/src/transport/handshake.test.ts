@@ -224,6 +224,10 @@ describe('links', () => {
     const metrics = { messageDropped: (lane: string, reason: string) => void dropped.push(`${lane} ${reason}`) };
     const [a, b] = [await node('n1#a', { metrics }), await node('n2#b')];
     await introduce(a, b);
+    // A peer counts as linked before this lane is.
+    await waitFor('the bulk lane', () => a.transport.send('n2#b', { type: 'timeout-now', term: 1 }, 'bulk'));
+    await waitFor('its first message', () => b.messages.shift());
+    dropped.length = 0;
     const big = { seq: 1, data: Buffer.alloc(900_000) };
     // Nothing is read within one turn of the loop: to the sender the receiver does not read.
     for (let i = 0; i < 40; i++) a.transport.send('n2#b', { type: 'forward', term: 1, proposals: [big] }, 'bulk');

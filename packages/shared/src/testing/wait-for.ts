@@ -9,7 +9,8 @@ export async function waitFor<T>(
   condition: () => T | Promise<T>,
   options: { readonly timeoutMs?: number; readonly everyMs?: number } = {},
 ): Promise<NonNullable<T>> {
-  const deadline = performance.now() + (options.timeoutMs ?? 30_000);
+  const startMs = performance.now();
+  const deadline = startMs + (options.timeoutMs ?? 30_000);
   let last: unknown;
   for (;;) {
     try {
@@ -21,8 +22,13 @@ export async function waitFor<T>(
     }
     if (performance.now() > deadline)
       throw new Error(`waited in vain for ${what}; last: ${describe(last)}`, { cause: last });
-    await sleep(options.everyMs ?? 10);
+    await sleep(options.everyMs ?? pauseMs(performance.now() - startMs));
   }
+}
+
+/** Longer as time passes: on two cores, asking all the time takes the processor from what is being waited for. */
+function pauseMs(waitedMs: number): number {
+  return Math.min(Math.max(10, waitedMs / 20), 100);
 }
 
 function describe(value: unknown): string {
