@@ -124,6 +124,9 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const [, , third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     const rest = ALL.filter((address) => address !== addressOf('n3'));
     await third.process.end('SIGKILL');
+    const startMs = performance.now();
+    await expect.poll(() => lookUp(portOf(first), `www.${ZONE}`), { timeout: 30_000 }).toEqual(rest);
+    console.log(`a dead node left the answers after ${Math.round(performance.now() - startMs)} ms`);
     const ports = [portOf(first), ...resolvers.map(({ port }) => port)];
     const ask = () => Promise.all(ports.map((port) => lookUp(port, `www.${ZONE}`)));
     await expect.poll(ask, { timeout: 30_000 }).toEqual(ports.map(() => rest));

@@ -212,6 +212,12 @@ describe('what it does not answer', () => {
     expect(send(Buffer.alloc(11))).toBeNull();
   });
 
+  it.each([0x2e, 0xff])('repeats a label with the byte %i as it came, or resolvers would drop the answer', (byte) => {
+    const message = question('www', 'A');
+    message[14] = byte;
+    expect(send(message)?.subarray(12, message.length)).toEqual(message.subarray(12));
+  });
+
   it('reads any bytes', () => {
     const message = question('www', 'A', { additionals: [EDNS] });
     for (let at = 0; at < message.length; at++)

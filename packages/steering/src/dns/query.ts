@@ -1,6 +1,6 @@
 /**
  * Reads a DNS query as far as an authoritative server must (RFC 1035, 6891). Names stay as they came, byte by byte: answers repeat
- * them, and labels may have any bytes.
+ * them, and labels may have any bytes. `dns-packet` reads labels as text, which changes some, and compresses no names.
  */
 import { NAME_MAX_BYTES } from './names.ts';
 

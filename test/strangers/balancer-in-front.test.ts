@@ -1,0 +1,52 @@
+/** HAProxy in front of three nodes, configured as docs/steering.md says. */
+import { spawn, spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { waitFor } from '@flotilla/shared/testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { Cluster } from '../harness/cluster.ts';
+import { stablePorts } from '../harness/ports.ts';
+import { flotilla, REPOSITORY } from '../harness/process.ts';
+
+const env = { PATH: `${process.env['PATH']}:/usr/sbin` };
+const hasHaproxy = spawnSync('haproxy', ['-v'], { env }).status === 0;
+if (!hasHaproxy) console.log('no haproxy here: the balancer in front is left out');
+
+it.runIf(hasHaproxy)('loses no request to a drain, and leaves a node that is silent', async () => {
+  await using cluster = await Cluster.start({ backends: 1 });
+  const [port] = await stablePorts(1);
+  const page = readFileSync(join(REPOSITORY, 'docs/steering.md'), 'utf8');
+  const recipe = (/```haproxy\n([^`]+)/.exec(page)?.[1] ?? '')
+    .replace('bind :80', `bind 127.0.0.1:${port}`)
+    .replace(/10\.0\.0\.(\d):80 port 7400/g, (_, number) => {
+      const { webPort, api } = cluster.nodes[Number(number) - 1]!;
+      return `127.0.0.1:${webPort} port ${api.split(':')[1]}`;
+    });
+  expect(recipe).not.toContain('10.0.0.');
+  const file = join(cluster.directory, 'haproxy.cfg');
+  writeFileSync(file, recipe);
+  const haproxy = spawn('haproxy', ['-db', '-f', file], { env });
+  onTestFinished(() => void haproxy.kill('SIGKILL'));
+  let log = '';
+  haproxy.stderr.on('data', (text: Buffer) => (log += String(text)));
+  const ask = async (): Promise<number> => {
+    const answer = await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } });
+    await answer.arrayBuffer();
+    return answer.status;
+  };
+  await waitFor('HAProxy', async () => (await ask()) === 200);
+
+  const drain = flotilla(['drain', 'n2', '--wait', '--server', cluster.nodes[0]!.api]);
+  const statuses = new Set<number>();
+  while ((await Promise.race([drain, Promise.resolve(null)])) === null) statuses.add(await ask());
+  expect(await drain).toMatchObject({ code: 0 });
+  expect([...statuses]).toEqual([200]);
+  expect(log).toContain('flotilla/n2 is DOWN');
+
+  const silent = cluster.nodes[2]!.process;
+  const startMs = performance.now();
+  silent.signal('SIGSTOP');
+  await waitFor('HAProxy to notice', () => log.includes('flotilla/n3 is DOWN')).finally(() => silent.end('SIGKILL'));
+  console.log(`a silent node was left after ${Math.round(performance.now() - startMs)} ms`);
+  expect(await ask()).toBe(200);
+});
