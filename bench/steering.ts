@@ -1,6 +1,6 @@
 /**
  * How long clients of a virtual address get no answer when something happens to the node that holds it, and for how long the address
- * stands on two nodes, beside keepalived with HAProxy on the same machines. Needs root: the machines are network namespaces.
+ * stands on two nodes, beside keepalived with HAProxy on the same machines. Needs both, and root: the machines are network namespaces.
  *
  *   ./scripts/with-node node bench/steering.ts [--rounds 3] [--only flotilla,keepalived] [--cases killed,paused]
  *

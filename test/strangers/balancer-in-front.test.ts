@@ -46,7 +46,7 @@ it.runIf(hasHaproxy)('loses no request to a drain, and leaves a node that is sil
   const silent = cluster.nodes[2]!.process;
   const startMs = performance.now();
   silent.signal('SIGSTOP');
-  await waitFor('HAProxy to notice', () => log.includes('flotilla/n3 is DOWN')).finally(() => silent.end('SIGKILL'));
+  await waitFor('HAProxy to notice', () => log.includes('flotilla/n3 is DOWN')).finally(() => silent.signal('SIGKILL'));
   console.log(`a silent node was left after ${Math.round(performance.now() - startMs)} ms`);
   expect(await ask()).toBe(200);
 });

@@ -2,7 +2,7 @@
  * Draws the packets of the kernel engine away from a silent holder before its lease is over. The engine needs no address on an interface,
  * so announcing it is enough, and there is still only one holder.
  *
- * TCP repeats a lost packet after about 0.2, 0.6, 1.4 and 3 s. A lease ends just after the third try, which doubles the pause.
+ * TCP doubles its wait after each retransmission. The next holder comes too late for the one at 1.4 to 1.7 s, which would double the pause.
  */
 import { LEASE_OVERDUE_LEFT_MS } from '@flotilla/shared';
 import { standInValidMs } from '../limits.ts';
