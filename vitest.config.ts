@@ -28,12 +28,16 @@ const LONG = [
   STRANGERS_BESIDE_HAPROXY,
 ];
 
+/** A failure is read from a summary long after its run: it has to say what the values were. */
+const chaiConfig = { truncateThreshold: 600 };
+
 export default defineConfig({
   test: {
     passWithNoTests: true,
     projects: [
       {
         test: {
+          chaiConfig,
           name: 'unit',
           include: ['packages/*/src/**/*.test.ts', 'bench/**/*.test.ts'],
           maxWorkers: UNIT_WORKERS,
@@ -47,6 +51,7 @@ export default defineConfig({
       { test: { name: 'repo', include: ['test/repo/**/*.test.ts'], testTimeout: 60_000, sequence: { groupOrder: 1 } } },
       {
         test: {
+          chaiConfig,
           name: 'integration',
           include: ['test/{fuzz,harness,integration,linearizability,strangers}/**/*.test.ts'],
           exclude: [LINEARIZABILITY, STRANGERS_BESIDE_HAPROXY],
@@ -58,6 +63,7 @@ export default defineConfig({
       },
       {
         test: {
+          chaiConfig,
           name: 'long',
           include: LONG,
           env: { FLOTILLA_TEST_LONG: '1' },
@@ -69,6 +75,7 @@ export default defineConfig({
       },
       {
         test: {
+          chaiConfig,
           name: 'containers',
           include: ['test/containers/**/*.test.ts'],
           testTimeout: CONTAINERS_TIMEOUT_MS,

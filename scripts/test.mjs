@@ -38,7 +38,7 @@ const steps = [
  */
 const RETOLD_MAX = 2;
 const COUNTEREXAMPLE = /Property failed after/;
-const MESSAGE_MAX_CHARS = 400;
+const MESSAGE_MAX_CHARS = 1_000;
 
 function usage(fault) {
   const names = steps.map((step) => step.name).join(',');

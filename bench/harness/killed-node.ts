@@ -5,13 +5,11 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
-import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { encodeCommand } from '@flotilla/controlplane/state';
 import { EntryKind, LevelStorage } from '@flotilla/raft';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { LAUNCHER } from './demo-run.ts';
 
 const READY_WITHIN_MS = 600_000;
@@ -177,13 +175,4 @@ async function lengthen(directory: string, count: number): Promise<void> {
     await storage.persist({ hard: { ...hard, commit }, truncateFrom: null, append, installSnapshot: null });
   }
   await storage.close();
-}
-
-/** Held until all are known, so that they differ. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  await Promise.all(servers.map((server) => new Promise<void>((done) => server.listen(0, '127.0.0.1', done))));
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
 }

@@ -6,10 +6,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from './api.ts';
 import type { ApiCall } from './api.ts';
-import { stablePorts } from './ports.ts';
 import { FlotillaProcess } from './process.ts';
 
 /** Listener `web` as configured; each node adds its offset to get at its own port. */
@@ -139,9 +138,9 @@ export class Cluster {
   static async prepare(options: ClusterOptions = {}): Promise<Cluster> {
     const directory = mkdtempSync(join(tmpdir(), 'flotilla-cluster-'));
     const ids = Array.from({ length: options.nodes ?? 3 }, (_, index) => `n${index + 1}`);
-    const ports = await stablePorts(ids.length * 3);
+    const ports = await freePorts(ids.length * 3);
     const portOf = (index: number, which: number): number => ports[index * 3 + which]!;
-    const backendPorts = await stablePorts(options.backends ?? 3);
+    const backendPorts = await freePorts(options.backends ?? 3);
     const backends = backendPorts.map((port, index) => new BackendProcess(`b${index + 1}`, port));
     const initialConfig = join(directory, 'cluster.yaml');
     const { document } = options;
@@ -191,7 +190,7 @@ export class Cluster {
     member: ClusterNode,
     settings: Readonly<Record<string, unknown>> = {},
   ): Promise<ClusterNode> {
-    const [api = 0, raft = 0, web = 0] = await stablePorts(3);
+    const [api = 0, raft = 0, web = 0] = await freePorts(3);
     const settingsFile = join(this.directory, `${id}-${api}.yaml`);
     const own = {
       nodeId: id,

@@ -5,10 +5,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
+import { freePorts } from '@flotilla/shared/testing';
 import { Cluster } from './cluster.ts';
 import type { ClusterNode, ClusterOptions } from './cluster.ts';
 import { MachineFaults } from './machine-faults.ts';
-import { stablePorts } from './ports.ts';
 import { Network } from './relay.ts';
 
 const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
@@ -85,7 +85,7 @@ async function openNetwork(cluster: Cluster): Promise<Network> {
   const settingsOf = (node: ClusterNode): Record<string, string> =>
     parse(readFileSync(node.settingsFile, 'utf8')) as Record<string, string>;
   const targets = cluster.nodes.map((node) => ({ id: node.id, port: portOf(settingsOf(node)['raftListen'] ?? '') }));
-  const ports = await stablePorts(targets.length);
+  const ports = await freePorts(targets.length);
   const network = await Network.open(targets, ports);
   const peers = targets.map(({ id }, at) => `${id}=127.0.0.1:${ports[at]}`).join(',');
   for (const node of cluster.nodes) writeFileSync(node.settingsFile, stringify({ ...settingsOf(node), peers }));

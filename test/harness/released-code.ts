@@ -4,7 +4,7 @@
  * more is fetched.
  */
 import { execFile, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { REPOSITORY } from './process.ts';
@@ -66,9 +66,12 @@ export async function releasedCode(commit: string): Promise<string> {
   return directory;
 }
 
-/** Puts the present code in the place of what a clone has, as its owner does before a restart in place. */
-export function replaceWithPresent(clone: string): void {
-  for (const part of ['packages', 'node_modules']) rmSync(join(clone, part), { recursive: true, force: true });
-  cpSync(join(REPOSITORY, 'packages'), join(clone, 'packages'), { recursive: true, verbatimSymlinks: true });
+/**
+ * Puts the present code in the place of what a clone has, as its owner does before a restart in place. In other processes: it takes
+ * seconds, in which the clients of a test have to go on.
+ */
+export async function replaceWithPresent(clone: string): Promise<void> {
+  await run('rm', ['-rf', 'packages', 'node_modules'], { cwd: clone });
+  await run('cp', ['-RP', join(REPOSITORY, 'packages'), clone]);
   symlinkSync(join(REPOSITORY, 'node_modules'), join(clone, 'node_modules'));
 }

@@ -15,16 +15,15 @@ const PROPAGATION_MS = 2_000;
 
 /** What a balancer in front does: asks every node's /ready and sends new work only where it says 200. */
 export async function balance(nodes: readonly ClusterNode[], traffic: Traffic, signal: AbortSignal): Promise<void> {
-  while (!signal.aborted) {
-    await Promise.all(
-      nodes.map(async (node) => {
-        const ready = await node.isReady().catch(() => false);
-        if (ready) traffic.restore(node.id);
-        else traffic.withdraw(node.id);
-      }),
-    );
-    await sleep(ASKS_EVERY_MS);
-  }
+  // Each by itself: a slow answer of one node must not hide that another one drains.
+  const check = async (node: ClusterNode): Promise<void> => {
+    while (!signal.aborted) {
+      if (await node.isReady().catch(() => false)) traffic.restore(node.id);
+      else traffic.withdraw(node.id);
+      await sleep(ASKS_EVERY_MS);
+    }
+  };
+  await Promise.all(nodes.map(check));
 }
 
 /** Drained, stopped, started again and taken back. */

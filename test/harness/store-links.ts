@@ -2,7 +2,7 @@
  * The network between each node and the members of the database that keeps its log: relays of their own for each node, so that one can be
  * cut off while the others are not.
  */
-import { stablePorts } from './ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { type LinkRule, Network } from './relay.ts';
 
 /** Whoever dials through a relay of a node is that node, and need not say so. */
@@ -21,7 +21,7 @@ export class StoreLinks {
     const targets = ports.map((port, at) => ({ id: `m${at}`, port }));
     const links = new StoreLinks(targets.map(({ id }) => id));
     for (const node of nodes) {
-      const relays = await stablePorts(ports.length);
+      const relays = await freePorts(ports.length);
       links.#ports.set(node, relays);
       links.#networks.set(node, await Network.open(targets, relays));
     }

@@ -3,10 +3,9 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { type ApiCall, apiOf } from '../harness/api.ts';
 import { Cluster } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-backup-'));
@@ -64,12 +63,14 @@ it('makes a new cluster with everything that the old one knew', async () => {
         .join() === 'r1,r2'
     );
   });
+  // It votes as soon as it has the log, and answers once it has asked the leader that there is no more.
+  await waitFor('the state on r2', async () => (await second.call('GET', known[2]!)).status === 200);
   expect((await second.call('GET', known[2]!)).body).toEqual((await call('GET', known[2]!)).body);
   await Promise.all([first.process.end(), second.process.end()]);
 });
 
 async function started(id: string, data: string, more: readonly string[]) {
-  const [api, raft, web] = await stablePorts(3);
+  const [api, raft, web] = await freePorts(3);
   const address = `127.0.0.1:${api}`;
   const settings = ['--node-id', id, '--data-dir', data, '--port-offset', String(web! - 8080), '--stop-on-stdin-close'];
   const listen = ['--api-listen', address, '--raft-listen', `127.0.0.1:${raft}`];

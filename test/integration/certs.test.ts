@@ -112,7 +112,8 @@ it.each([
     const told = (): boolean => refusal.test(process.output.slice(seen[at]));
     await waitFor(`the refusal in the log of ${id}`, told, { timeoutMs: 20_000 });
   }
-  const { role, quorum } = await node.status();
+  // Its connections are refused before it has read its state.
+  const { role, quorum } = await waitFor('its status', () => node.status());
   expect({ role, quorum }).toEqual({ role: expect.stringMatching(/follower|candidate/), quorum: false });
 });
 

@@ -1,8 +1,7 @@
 /** Story: the whole configuration is replaced again and again, through every node, while traffic flows: nothing is lost. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { isFree, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
-import { isFree } from '../harness/ports.ts';
 import { Traffic } from '../harness/traffic.ts';
 
 const SWAPS = 24;

@@ -3,9 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
 
 /** An address of this machine that is not the usual one. */
@@ -21,7 +20,7 @@ const tlsIn = (directory: string) => ({
 });
 
 beforeAll(async () => {
-  const [port = 0] = await stablePorts(1);
+  const [port = 0] = await freePorts(1);
   address = `${INNER}:${port}`;
   cluster = await Cluster.prepare({
     nodes: 1,

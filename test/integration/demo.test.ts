@@ -9,7 +9,7 @@ import { afterAll, expect, it } from 'vitest';
 import { readPidFile } from '@flotilla/node';
 import { waitFor } from '@flotilla/shared/testing';
 import { apiOf } from '../harness/api.ts';
-import { freeDemoShift } from '../harness/ports.ts';
+import { freeDemoShift } from '../harness/demo-ports.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 
 /** Beside whatever demo a developer may have running. */

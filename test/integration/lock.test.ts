@@ -1,5 +1,4 @@
 /** `flotilla lock`: one command at a time, also where its machine fails or the cluster is away. */
-import { spawn } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -21,7 +20,7 @@ const stay = (name: string): string[] => [
   '--',
   'sh',
   '-c',
-  `printf %s "$FLOTILLA_LOCK_TOKEN" > ${file(name)}; exec sleep 600`,
+  `echo $$ > ${file(name)}.pid; printf %s "$FLOTILLA_LOCK_TOKEN" > ${file(name)}; exec sleep 600`,
 ];
 
 it('gives the answer of the command, and the lock back', async () => {
@@ -55,7 +54,7 @@ it('ends the command before somebody else can have the lock, where the cluster i
   expect(holder.output).toContain('the lock two could not be kept');
   cluster.nodes[0]?.process.signal('SIGCONT');
   // What it ran is gone, too.
-  expect(await exitOf('pgrep', ['-f', file('two')])).toBe(1);
+  expect(isRunning(tokenIn('two.pid'))).toBe(false);
 });
 
 it('ends what the command started, too', async () => {
@@ -69,10 +68,11 @@ it('ends what the command started, too', async () => {
   cluster.nodes[0]?.process.signal('SIGSTOP');
   expect((await holder.waitForEnd()).code).toBe(69);
   cluster.nodes[0]?.process.signal('SIGCONT');
-  const commandLine = `/proc/${tokenIn('inner')}/cmdline`;
-  expect(existsSync(commandLine) && readFileSync(commandLine, 'utf8')).toBeFalsy();
+  expect(isRunning(tokenIn('inner'))).toBe(false);
 });
 
-function exitOf(program: string, args: readonly string[]): Promise<number | null> {
-  return new Promise((settle) => spawn(program, args, { stdio: 'ignore' }).on('close', settle));
+/** One that has ended and was not collected yet has no command line. */
+function isRunning(pid: number): boolean {
+  const commandLine = `/proc/${pid}/cmdline`;
+  return existsSync(commandLine) && readFileSync(commandLine, 'utf8') !== '';
 }

@@ -16,7 +16,8 @@ const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 if (!hasEtcd) console.log('a log in etcd is not tried: etcd is not installed');
 
 const weightOf = async (node: ClusterNode, consistency = 'linearizable'): Promise<number> => {
-  const { body } = await node.call('GET', `/v1/pools/api?consistency=${consistency}`);
+  const { status, body } = await node.call('GET', `/v1/pools/api?consistency=${consistency}`);
+  if (status !== 200) throw new Error(`${node.id} does not read: ${JSON.stringify(body)}`);
   return (body.backends as { id: string; weight: number }[]).find(({ id }) => id === 'b1')?.weight ?? -1;
 };
 
@@ -77,7 +78,8 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     traffic.markUp('n2');
     for (const member of etcd.members.keys()) etcd.restart(member);
     await waitFor('a write to succeed', async () => (await setWeight(second(), 40)).status === 200);
-    expect(await weightOf(first())).toBe(40);
+    // Each node finds the database again by itself. Until then it refuses to read, and its first answer must be the new one.
+    expect(await waitFor('n1 to read again', () => weightOf(first()))).toBe(40);
     const report = await traffic.stop();
     expect(report).toMatchObject({ failed: 0, wrong: 0, faults: [] });
     expect(report.ok).toBeGreaterThan(500);

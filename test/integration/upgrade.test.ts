@@ -6,12 +6,11 @@ import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from '../harness/api.ts';
 import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { FIRST_RELEASE, hasRelease, releasedCode, replaceWithPresent } from '../harness/released-code.ts';
 import { balance, stopDrained, takeBack } from '../harness/rolling.ts';
@@ -37,7 +36,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))('from the first release', () => {
   beforeAll(async () => {
     const released = await releasedCode(FIRST_RELEASE);
     cpSync(released, clone, { recursive: true, verbatimSymlinks: true });
-    const [deadPort = 0] = await stablePorts(1);
+    const [deadPort = 0] = await freePorts(1);
     cluster = await Cluster.prepare({
       document: (backends) => storedDocument(backends, deadPort),
       settings: { key: Buffer.alloc(32, 7).toString('base64') },
@@ -99,7 +98,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))('from the first release', () => {
       // In place, as the manual has it: new code on the disk, then the command. The process stays.
       const { pid } = n1.process;
       const balancer = balance(cluster.nodes, traffic, stop.signal);
-      replaceWithPresent(clone);
+      await replaceWithPresent(clone);
       const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '2000', '--server', n2.api];
       const done = await flotilla(command);
       expect(done.code, done.stderr + done.stdout + n1.process.output.slice(-2_000)).toBe(0);
@@ -128,7 +127,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))('from the first release', () => {
       const data = join(scratch, 'restored');
       const restored = await flotilla(['restore', backup, '--data', data]);
       expect(restored.code, restored.stderr).toBe(0);
-      const [api, raft, web = 0] = await stablePorts(3);
+      const [api, raft, web = 0] = await freePorts(3);
       const addresses = ['--api-listen', `127.0.0.1:${api}`, '--raft-listen', `127.0.0.1:${raft}`];
       const own = ['--node-id', 'r1', '--data-dir', data, '--port-offset', String(web - 8080), '--stop-on-stdin-close'];
       const node = new FlotillaProcess(['node', ...own, ...addresses]);

@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { TestBackend } from '@flotilla/dataplane/testing';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Beside, WEB_WAYS } from '../strangers/beside.ts';
 import { startOrigin } from '../strangers/origin.ts';
 import { ForeignServer, has, run, Scratch } from '../strangers/tools.ts';
@@ -150,7 +150,7 @@ describe.skipIf(!has('go'))('Go', () => {
   beforeAll(async () => {
     const built = await run('go', ['build', '-o', program, scratch.file('main.go', GO)]);
     if (built.code !== 0) throw new Error(built.stderr);
-    const [port = 0] = await stablePorts(1);
+    const [port = 0] = await freePorts(1);
     server = await ForeignServer.start(program, ['serve', `127.0.0.1:${port}`], [port]);
     beside = await Beside.start(scratch, { go: { port } });
   });

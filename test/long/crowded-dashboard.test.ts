@@ -4,12 +4,11 @@
  */
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
 import { Cluster } from '../harness/cluster.ts';
 import { Crowd, crowdedDocument } from '../harness/crowd.ts';
-import { stablePorts } from '../harness/ports.ts';
 
 const ROUNDS_WATCHED = 4;
 const WITHIN = { timeout: 20_000 };
@@ -20,7 +19,7 @@ let browser: OpenBrowser;
 let page: Page;
 beforeAll(async () => {
   if (!hasBrowser) return;
-  const [closed = 0] = await stablePorts(1);
+  const [closed = 0] = await freePorts(1);
   const document = ([backend]: readonly { readonly port: number }[]) => crowdedDocument(backend?.port ?? 0, closed);
   cluster = await Cluster.start({ nodes: 1, backends: 1, document });
   const isUp = async () => {

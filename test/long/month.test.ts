@@ -6,10 +6,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from '../harness/api.ts';
 import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { balance } from '../harness/rolling.ts';
 import { Traffic } from '../harness/traffic.ts';
@@ -88,7 +87,7 @@ it('a nightly backup starts beside the cluster, and leaves it its virtual addres
   const data = join(cluster.directory, 'elsewhere');
   await run('backup', file, '--secrets');
   expect(await run('restore', file, '--data', data)).toContain(`takes the virtual addresses ${VIP}`);
-  const [api, raft, offset] = await stablePorts(3);
+  const [api, raft, offset] = await freePorts(3);
   const ports = { FLOTILLA_API_LISTEN: `127.0.0.1:${api}`, FLOTILLA_RAFT_LISTEN: `127.0.0.1:${raft}` };
   const settings = { FLOTILLA_NODE_ID: 'r1', FLOTILLA_DATA_DIR: data, FLOTILLA_PORT_OFFSET: String(offset! - 8080) };
   const other = new FlotillaProcess(['node', '--stop-on-stdin-close'], { ...ports, ...settings });

@@ -2,10 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 
 const FOUND_WITHIN_MS = 30_000;
 let cluster: Cluster;
@@ -33,7 +32,7 @@ const withMoved = (peers: string, moved: ReadonlyMap<string, string>): string =>
 
 /** Other Raft addresses for these nodes, which are stopped; only they are told. */
 async function move(nodes: readonly ClusterNode[]): Promise<Map<string, string>> {
-  const ports = await stablePorts(nodes.length);
+  const ports = await freePorts(nodes.length);
   const moved = new Map(nodes.map(({ id }, at) => [id, `127.0.0.1:${ports[at]}`] as const));
   for (const node of nodes)
     set(node, { raftListen: moved.get(node.id) ?? '', peers: withMoved(settingsOf(node)['peers'] ?? '', moved) });

@@ -9,7 +9,7 @@ import { delimiter, join } from 'node:path';
 import { runReadmeExample } from '@flotilla/raft/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freeDemoShift } from '../harness/ports.ts';
+import { freeDemoShift } from '../harness/demo-ports.ts';
 import { REPOSITORY } from '../harness/process.ts';
 
 const COMMAND_LIMIT_MS = 300_000;

@@ -1,6 +1,6 @@
 /** Servers that reload and recycle their workers while they are asked, as in any deployment: behind a node nobody who may ask again sees it. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from '../strangers/edge.ts';
 import { ForeignServer, has, run, Scratch } from '../strangers/tools.ts';
 
@@ -39,7 +39,7 @@ describe.skipIf(!has('nginx') || !has('gunicorn') || !has('python3'))('servers t
   let edge: Edge;
 
   beforeAll(async () => {
-    const [nginx = 0, gunicorn = 0, recycled = 0] = await stablePorts(3);
+    const [nginx = 0, gunicorn = 0, recycled = 0] = await freePorts(3);
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'];
     const paths = temporary.map((name) => `${name}_temp_path ${directory}/${name};`).join(' ');
     const site = `server { listen 127.0.0.1:${nginx}; location / { return 200 ok; } }`;

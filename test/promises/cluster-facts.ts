@@ -4,10 +4,9 @@
  */
 import { connect } from 'node:net';
 import { errorText } from '@flotilla/shared';
-import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import type { BackendProcess, ClusterNode } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 import { accessLogFacts, addAnswer, metricFacts, requestFacts } from './facts.ts';
 import type { Facts } from './facts.ts';
 import { QUESTIONS } from './questions.ts';
@@ -22,7 +21,7 @@ export type ClusterFacts = Record<'requests' | 'answers' | 'events' | 'metrics' 
 
 /** Starts a cluster of the code of `clone`, asks it everything, and ends it. */
 export async function clusterFacts(clone: string): Promise<ClusterFacts> {
-  const [deadPort = 0] = await stablePorts(1);
+  const [deadPort = 0] = await freePorts(1);
   await using cluster = await Cluster.prepare({
     backends: 2,
     document: (backends) => document(backends, deadPort),

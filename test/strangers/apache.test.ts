@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Beside, WEB_WAYS } from './beside.ts';
 import type { Way } from './beside.ts';
 import { ForeignServer, has, run, Scratch } from './tools.ts';
@@ -94,7 +94,7 @@ describe.skipIf(!programs)('Apache', () => {
       ...['git', 'svn', 'files', 'locked'].map((name) => `${directory}/${name}`),
     ]);
     chmodSync(directory, 0o777);
-    const [port = 0] = await stablePorts(1);
+    const [port = 0] = await freePorts(1);
     const file = scratch.file('httpd.conf', configuration(directory, port));
     apache = await ForeignServer.start('apache2', ['-f', file, '-DFOREGROUND'], [port]);
     beside = await Beside.start(scratch, { web: { port } });

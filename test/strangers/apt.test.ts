@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Beside, TCP_WAYS, WEB_WAYS } from './beside.ts';
 import { ForeignServer, has, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
@@ -47,7 +47,7 @@ describe.skipIf(!programs)('apt', () => {
   beforeAll(async () => {
     mkdirSync(`${directory}/mirror`);
     createRepository(`${directory}/mirror`);
-    const [port = 0, proxy = 0] = await stablePorts(2);
+    const [port = 0, proxy = 0] = await freePorts(2);
     mirror = port;
     const args = ['-m', 'http.server', `${port}`, '--bind', '127.0.0.1', '--directory', `${directory}/mirror`];
     servers.push(await ForeignServer.start(PYTHON, args, [port]));

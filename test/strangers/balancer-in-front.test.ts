@@ -2,10 +2,9 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
 
 const env = { PATH: `${process.env['PATH']}:/usr/sbin` };
@@ -14,7 +13,7 @@ if (!hasHaproxy) console.log('no haproxy here: the balancer in front is left out
 
 it.runIf(hasHaproxy)('loses no request to a drain, and leaves a node that is silent', async () => {
   await using cluster = await Cluster.start({ backends: 1 });
-  const [port] = await stablePorts(1);
+  const [port] = await freePorts(1);
   const page = readFileSync(join(REPOSITORY, 'docs/steering.md'), 'utf8');
   const recipe = (/```haproxy\n([^`]+)/.exec(page)?.[1] ?? '')
     .replace('bind :80', `bind 127.0.0.1:${port}`)

@@ -3,7 +3,7 @@
  * through the other. Without HAProxy the node is tried alone.
  */
 import { TestAuthority } from '@flotilla/dataplane/testing';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { ForeignServer, has } from './tools.ts';
 import type { Scratch } from './tools.ts';
@@ -106,7 +106,7 @@ async function startHaproxy(
   const ports = new Map<string, number>();
   let text = HAPROXY;
   for (const [name, { port, protocol = 'http', server = '' }] of Object.entries(sites)) {
-    const [plain = 0, secure = 0] = await stablePorts(2);
+    const [plain = 0, secure = 0] = await freePorts(2);
     text += `listen ${name}\n  bind 127.0.0.1:${plain}\n`;
     ports.set(`${name}-${protocol}`, plain);
     if (protocol === 'tcp') text += '  mode tcp\n  timeout client 1h\n  timeout server 1h\n';

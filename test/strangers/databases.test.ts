@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Beside, TCP_WAYS } from './beside.ts';
 import type { Way } from './beside.ts';
 import { ForeignServer, has, run, Scratch } from './tools.ts';
@@ -43,7 +43,7 @@ describe.skipIf(programs === null || !has('psql') || !has('setpriv'))('PostgreSQ
     if (user.length > 0) execFileSync('chown', ['postgres', data]);
     const create = [...user, `${programs}/initdb`, '-A', 'trust', '-U', 'postgres', '-N', '-D', data];
     execFileSync('setpriv', create, { cwd: directory, stdio: 'ignore' });
-    const [port = 0] = await stablePorts(1);
+    const [port = 0] = await freePorts(1);
     const settings = ['listen_addresses=127.0.0.1', `unix_socket_directories=${directory}`, 'fsync=off'];
     const args = [
       ...user,
@@ -100,7 +100,7 @@ describe.skipIf(!has('redis-server'))('Redis', () => {
   let port = 0;
 
   beforeAll(async () => {
-    [port = 0] = await stablePorts(1);
+    [port = 0] = await freePorts(1);
     const args = ['--port', `${port}`, '--bind', '127.0.0.1', '--save', '', '--dir', scratch.directory];
     server = await ForeignServer.start('redis-server', args, [port]);
     beside = await Beside.start(scratch, { redis: { port, protocol: 'tcp' } });

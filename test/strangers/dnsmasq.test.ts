@@ -3,8 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
 import { ForeignServer, has, Scratch } from './tools.ts';
@@ -21,7 +20,7 @@ describe.skipIf(!has('dnsmasq'))('dnsmasq', () => {
 
   beforeAll(async () => {
     const origin = await startOrigin('origin');
-    const [port = 0] = await stablePorts(1);
+    const [port = 0] = await freePorts(1);
     mkdirSync(join(scratch.directory, 'hosts'));
     host('one', '127.0.0.1');
     host('service', '127.0.0.1');

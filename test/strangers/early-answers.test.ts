@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startHttpBackend, TestAuthority } from '@flotilla/dataplane/testing';
 import type { TestBackend } from '@flotilla/dataplane/testing';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { ForeignServer, has, run, Scratch } from './tools.ts';
 
@@ -54,7 +54,7 @@ describe.skipIf(!has('curl') || !has('python3'))('an answer that overtakes an up
   let edge: Edge;
 
   beforeAll(async () => {
-    const [port = 0, securePort = 0] = await stablePorts(2);
+    const [port = 0, securePort = 0] = await freePorts(2);
     const { certPem, keyPem } = await (await TestAuthority.create()).issue('localhost');
     const [program, ...files] = [
       scratch.file('server.py', PYTHON),

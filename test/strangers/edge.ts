@@ -1,7 +1,7 @@
 /**
  * One real node for strangers to talk to: listeners on ports of this machine, pools that lead to whatever a test has started.
  */
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 
@@ -32,7 +32,7 @@ export class Edge {
   /** Resolves when the node is ready and all its listeners are bound. */
   static async start({ listeners, pools, certificates = [], env = {} }: EdgeOptions): Promise<Edge> {
     const names = Object.keys(listeners);
-    const numbers = await stablePorts(names.length);
+    const numbers = await freePorts(names.length);
     const ports = new Map(names.map((name, at) => [name, numbers[at] ?? 0]));
     const [firstPool] = Object.keys(pools);
     const document = {

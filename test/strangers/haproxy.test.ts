@@ -2,7 +2,7 @@
 import { connect } from 'node:net';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
 import type { Told } from './origin.ts';
@@ -20,7 +20,7 @@ describe.skipIf(!has('haproxy'))('HAProxy', () => {
 
   beforeAll(async () => {
     const origin = await startOrigin('origin');
-    const [plain = 0, accepts = 0, v1 = 0, v2 = 0, h2 = 0, tcp = 0] = await stablePorts(6);
+    const [plain = 0, accepts = 0, v1 = 0, v2 = 0, h2 = 0, tcp = 0] = await freePorts(6);
     before = { v1, v2, h2, tcp };
     const behind = scratch.file(
       'behind.cfg',

@@ -4,8 +4,7 @@ import { WebSocket, WebSocketServer } from 'ws';
 import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
 import { chmodSync, existsSync } from 'node:fs';
-import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
-import { stablePorts } from '../harness/ports.ts';
+import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
 import type { Told } from './origin.ts';
@@ -36,7 +35,7 @@ describe.skipIf(!has('nginx'))('nginx', () => {
     chat.on('connection', (socket) => socket.on('message', (data) => socket.send(String(data))));
     await once(chat, 'listening');
     closers.push(() => chat.close());
-    const [front = 0, frontOfTcp = 0, plain = 0, accepts = 0, secure = 0] = await stablePorts(5);
+    const [front = 0, frontOfTcp = 0, plain = 0, accepts = 0, secure = 0] = await freePorts(5);
     const tls = { verify: false };
     const health = { path: '/who', intervalMs: 500, timeoutMs: 500 };
     inFront = front;

@@ -2,7 +2,7 @@
 import http from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { ForeignServer, has, run, Scratch } from './tools.ts';
 
@@ -55,7 +55,7 @@ describe.skipIf(!has('curl') || !has('python3'))('old servers', () => {
   let edge: Edge;
 
   beforeAll(async () => {
-    const [port = 0] = await stablePorts(1);
+    const [port = 0] = await freePorts(1);
     python = await ForeignServer.start('python3', [scratch.file('wsgi.py', WSGI), String(port)], [port]);
     await new Promise<void>((resolve) => void windows.listen(0, '127.0.0.1', resolve));
     const app = { pool: 'wsgi', headers: { set: { 'X-Tenant': 'ours' } } };

@@ -1,7 +1,7 @@
 /** PHP-FPM behind nginx, as most weblogs run, through a node as through HAProxy: uploads, sessions, redirects, paths of posts, output as it is made. */
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Beside, WEB_WAYS } from './beside.ts';
 import type { Way } from './beside.ts';
 import { ForeignServer, has, run, Scratch } from './tools.ts';
@@ -34,7 +34,7 @@ describe.skipIf(fpm === null || !has('nginx') || !has('curl'))('PHP', () => {
   let beside: Beside;
 
   beforeAll(async () => {
-    const [fpmPort = 0, port = 0] = await stablePorts(2);
+    const [fpmPort = 0, port = 0] = await freePorts(2);
     // Their workers are somebody else.
     chmodSync(directory, 0o777);
     mkdirSync(`${directory}/site/wp-admin`, { recursive: true });

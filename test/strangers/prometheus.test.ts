@@ -7,9 +7,8 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { TestAuthority } from '@flotilla/dataplane/testing';
-import { NameServer, waitFor } from '@flotilla/shared/testing';
+import { freePorts, NameServer, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
-import { stablePorts } from '../harness/ports.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { ForeignServer, has, Scratch } from './tools.ts';
 
@@ -86,7 +85,7 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
     names.set('app.test', { a: ['127.0.0.1'] });
     const authority = await TestAuthority.create();
     const shop = await authority.issue('shop.example.com');
-    const [closed = 0, port = 0] = await stablePorts(2);
+    const [closed = 0, port = 0] = await freePorts(2);
     cluster = await Cluster.start({
       nodes: 1,
       backends: 1,

@@ -1,6 +1,6 @@
 /** Python's clients before an aiohttp server: requests, httpx over HTTP/1.1 and HTTP/2, aiohttp and WebSocket, through a node as through HAProxy. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { Beside, WEB_WAYS } from './beside.ts';
 import { ForeignServer, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
@@ -131,7 +131,7 @@ describe.skipIf(!hasPython('aiohttp', 'httpx', 'h2', 'requests', 'websocket'))('
   let beside: Beside;
 
   beforeAll(async () => {
-    const [port = 0] = await stablePorts(1);
+    const [port = 0] = await freePorts(1);
     const files = [scratch.file('server.py', SERVER), String(port), scratch.file('file', 'abcdefghij')];
     server = await ForeignServer.start(PYTHON, files, [port]);
     beside = await Beside.start(scratch, { app: { port } });

@@ -1,5 +1,5 @@
 /** Resolvers of others, each for one zone whose servers are on this machine, and a client to ask them. */
-import { stablePorts } from '../harness/ports.ts';
+import { freePorts } from '@flotilla/shared/testing';
 import { ForeignServer, run, type Scratch } from './tools.ts';
 
 /** What `dig` prints for this port of 127.0.0.1. Like all clients, it asks again after a timeout. */
@@ -24,7 +24,7 @@ export async function startResolver(
   program: 'unbound' | 'dnsmasq',
   { zone, servers, scratch }: { readonly zone: string; readonly servers: readonly number[]; readonly scratch: Scratch },
 ): Promise<Resolver> {
-  const [port = 0] = await stablePorts(1);
+  const [port = 0] = await freePorts(1);
   const lines = program === 'unbound' ? unboundLines(port, zone, servers) : dnsmasqLines(port, zone, servers);
   const file = scratch.file(`${program}.conf`, `${lines.join('\n')}\n`);
   const args = program === 'unbound' ? ['-d', '-c', file] : ['--keep-in-foreground', `--conf-file=${file}`];

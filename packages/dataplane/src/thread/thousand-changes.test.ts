@@ -4,13 +4,14 @@
  * would end long before the last.
  */
 import { Agent, request } from 'node:https';
+import { getHeapStatistics } from 'node:v8';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import type { CertificateSpec, PoolSpec, RoutingSnapshot } from '@flotilla/shared';
 import { TestAuthority } from '../testing/certificates.ts';
 import { startHttpBackend } from '../testing/http-backend.ts';
 import { http2Client, http2Get } from '../testing/http2-peers.ts';
-import { startProxyThreads } from '../testing/proxy-threads.ts';
+import { startProxyThreads, type TestProxyThreads } from '../testing/proxy-threads.ts';
 import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
 
 const CHANGES = 1_000;
@@ -20,8 +21,8 @@ const CLIENTS = 4;
 const POOLS = 60;
 const BACKENDS = 4;
 const HEAP_MB = 64;
-/** Of the whole process over the second half; five hundred TLS contexts in each of two threads alone would be more. */
-const GROWTH_MAX_BYTES = 40_000_000;
+/** Outside of all heaps, over the second half; five hundred TLS contexts in each of two threads take 35 MB. */
+const GROWTH_MAX_BYTES = 20_000_000;
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
@@ -107,6 +108,12 @@ async function load(port: number, ca: string) {
   return { state, wrong, stop };
 }
 
+/** Without the heaps, which grow and shrink by tens of megabytes as their collectors please. */
+async function nativeBytes({ threads }: TestProxyThreads): Promise<number> {
+  const heaps = [...(await Promise.all(threads.map(({ worker }) => worker.getHeapStatistics()))), getHeapStatistics()];
+  return heaps.reduce((rest, heap) => rest - heap.total_physical_size, process.memoryUsage.rss());
+}
+
 test('fail nothing, close nothing, and leave nothing behind', { timeout: 120_000 }, async () => {
   const backends = await Promise.all([startHttpBackend('one'), startHttpBackend('two')]);
   for (const backend of backends) cleanups.push(() => backend.close());
@@ -129,10 +136,10 @@ test('fail nothing, close nothing, and leave nothing behind', { timeout: 120_000
     await Promise.all(threads.threads.map((thread) => thread.active(index)));
     await waitFor('requests under this table', () => traffic.state.served > before || traffic.wrong.length > 0);
     expect(traffic.wrong).toEqual([]);
-    if (index === CHANGES / 2) early = process.memoryUsage.rss();
+    if (index === CHANGES / 2) early = await nativeBytes(threads);
   }
   await Promise.all(threads.threads.map((thread) => thread.active(CHANGES + 1)));
-  expect(process.memoryUsage.rss() - early).toBeLessThan(GROWTH_MAX_BYTES);
+  expect((await nativeBytes(threads)) - early).toBeLessThan(GROWTH_MAX_BYTES);
   expect(await traffic.stop()).toEqual([]);
   expect(traffic.state.connections).toBe(CLIENTS);
   await waitFor('nothing in flight', () => new Int32Array(threads.memory.inFlight).every((count) => count === 0));
