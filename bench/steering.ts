@@ -32,8 +32,8 @@ interface Side {
   readonly watch: AddressWatch;
   signal(name: string, signal: NodeJS.Signals): void;
   start(name: string): void;
-  /** In order, with whatever this side offers for it. */
-  leave(name: string): Promise<void>;
+  /** Out of service, or back. keepalived is stopped and started for that. */
+  drain(name: string, isDrained: boolean): Promise<void>;
   settled(): Promise<void>;
   remove(): void;
 }
@@ -52,14 +52,17 @@ async function keepalivedSide(): Promise<Side> {
   };
   for (const node of nodes.values()) node.start();
   await settled();
-  return {
+  const side: Side = {
     lan,
     client,
     watch,
     settled,
     signal: (name, signal) => nodes.get(name)?.signal(signal),
     start: (name) => nodes.get(name)?.start(),
-    leave: (name) => Promise.resolve(nodes.get(name)?.signal('SIGTERM')),
+    async drain(name, isDrained) {
+      if (isDrained) nodes.get(name)?.signal('SIGTERM');
+      else await restart(side, name);
+    },
     remove() {
       for (const node of nodes.values()) node.remove();
       watch.end();
@@ -67,6 +70,7 @@ async function keepalivedSide(): Promise<Side> {
       lan.remove();
     },
   };
+  return side;
 }
 
 async function flotillaSide(): Promise<Side> {
@@ -80,7 +84,13 @@ async function flotillaSide(): Promise<Side> {
     settled: () => cluster.settled(),
     signal: (name, signal) => cluster.node(name).signal(signal),
     start: (name) => cluster.node(name).start(),
-    leave: (name) => Promise.resolve(cluster.node(name).signal('SIGTERM')),
+    async drain(name, isDrained) {
+      const { status } = await client.call(
+        isDrained ? 'PUT' : 'DELETE',
+        cluster.api(name, `/v1/members/${name}/drain`),
+      );
+      if (status !== 200) throw new Error(`the drain of ${name} got ${status}`);
+    },
     remove: () => cluster.remove(),
   };
 }
@@ -120,7 +130,12 @@ const CASES: readonly Case[] = [
     strike: (side, holder) => side.lan.separate(NAMES.filter((name) => name !== holder).map((name) => [holder, name])),
     mend: (side) => side.lan.separate([]),
   },
-  { name: 'stopped in order', strike: (side, holder) => side.leave(holder), mend: restart },
+  { name: 'stopped in order', strike: (side, holder) => side.signal(holder, 'SIGTERM'), mend: restart },
+  {
+    name: 'drained',
+    strike: (side, holder) => side.drain(holder, true),
+    mend: (side, holder) => side.drain(holder, false),
+  },
 ];
 
 /** What is left of it is ended first, and an address that nobody removed goes with it, as it would with the machine. */

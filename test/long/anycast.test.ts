@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { AnycastCluster, NODES } from '../harness/anycast-cluster.ts';
 import { canMakeNetworks } from '../harness/lan.ts';
+import { flotilla } from '../harness/process.ts';
 import { BirdRouter, FrrRouter, hasRouters } from '../harness/routers.ts';
 
 const V4 = '10.99.0.1';
@@ -15,6 +16,7 @@ const HOPS_V6 = ['fd77::1', 'fd77::2', 'fd77::3'];
 const STREAMS = 60;
 const PATIENCE_MS = 20_000;
 const DEATHS = 3;
+const GRACEFUL_MS = 5_000;
 /** By closed sessions and not by the hold time, which is 3 s. An idle machine needs less than 200 ms; a busy one may be late. */
 const WITHDRAWN_WITHIN_MS = 1_000;
 
@@ -124,6 +126,10 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     await hopsAre(V6, HOPS_V6);
     const { body } = await cluster.call('n1', 'GET', '/metrics');
     expect(body).toContain('flotilla_bgp_session_up{neighbor="10.77.0.4"} 1');
+    const { within } = cluster.lan.machine('n1');
+    const shown = async () => (await flotilla(['steering', '--server', '10.77.0.1:7400'], { within })).stdout;
+    const rows = /^n\d +10\.77\.0\.4 +65000 +established/gm;
+    await waitFor('the sessions of all nodes', async () => (await shown()).match(rows)?.length === NODES.length);
   });
 
   it('lose and regain a node that drains without a request or a connection that fails', () =>
@@ -143,10 +149,17 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   }
 
   it('lose a node that stops with its own connections, and no other one or request', async () => {
+    // Longer than a stop waits for anything else.
+    await cluster.configure({ addresses, bgp: { ...bgp, gracefulShutdownMs: GRACEFUL_MS } });
     const endStreams = await cluster.holdStreams(V4, STREAMS);
     const own = await streamsOn('n2');
     await cluster.client.startTraffic(`http://${V4}/`);
-    await cluster.node('n2').end();
+    const startMs = performance.now();
+    const ended = cluster.node('n2').end();
+    await waitFor('the address to go', () => !cluster.hasAddress('n2', V4), { timeoutMs: PATIENCE_MS });
+    expect(performance.now() - startMs, 'routers get all their time').toBeGreaterThan(GRACEFUL_MS);
+    await ended;
+    await cluster.configure({ addresses, bgp });
     await hopsAre(V4, ['10.77.0.1', '10.77.0.3']);
     expect((await cluster.client.stopTraffic()).failed).toEqual({});
     const { opened, broken } = await endStreams();
@@ -183,10 +196,14 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     await router.end();
     const told = async (): Promise<boolean> => {
       const { body } = await cluster.call('n1', 'GET', '/v1/steering');
-      const { nodes } = body as { nodes: { reasons: string[] }[] };
-      return nodes.length === NODES.length && nodes.every(({ reasons }) => reasons.join().includes('BGP 10.77.0.4: '));
+      const { nodes } = body as { nodes: { bgp: { established: boolean; reason: string }[] }[] };
+      const down = nodes.flatMap(({ bgp }) => bgp.filter(({ established, reason }) => !established && reason !== ''));
+      return down.length === NODES.length;
     };
     await waitFor('the reasons of all nodes', told, { timeoutMs: PATIENCE_MS });
+    const { items } = (await cluster.call('n1', 'GET', '/v1/events')).body as { items: readonly object[] };
+    const summary = expect.stringMatching(/^BGP session with 10.77.0.4 ended: ./);
+    for (const target of NODES) expect(items).toContainEqual(expect.objectContaining({ target, summary }));
     router.start();
     await sessionsAreUp();
     await spread();

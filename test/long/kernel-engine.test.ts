@@ -34,7 +34,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
   const servers = new Map<string, ChildProcess>();
 
   beforeAll(async () => {
-    cluster = new SteeredCluster([V4, V6], () => ({}), BACKENDS);
+    cluster = new SteeredCluster([V4, V6], () => ({ FLOTILLA_DEBUG: 'diverge' }), BACKENDS);
     for (const name of BACKENDS) {
       const { within } = cluster.lan.machine(name);
       const { code, stderr } = await flotilla(['backend-setup', '--apply', V4, V6], { within });
@@ -264,6 +264,19 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     expect(count).toBeGreaterThan(opened / 6);
     expect(count).toBeLessThan(opened / 2);
     expect(await endOthers()).toMatchObject({ opened, broken: {} });
+  });
+
+  it('go on when their node is fenced, which gives up its addresses and then its rules', async () => {
+    const end = await open();
+    const holder = await cluster.holder(V4);
+    const { namespace } = cluster.lan.machine(holder);
+    const hasRules = (): boolean =>
+      run('ip', ['netns', 'exec', namespace, 'nft', 'list', 'tables']).includes('_kernel');
+    expect(hasRules()).toBe(true);
+    cluster.node(holder).signal('SIGUSR2');
+    await waitFor('the rules to go', () => !hasRules());
+    expect([V4, V6].flatMap((address) => cluster.watch.holders(address))).not.toContain(holder);
+    expect(await end()).toMatchObject({ opened, broken: {} });
   });
 });
 

@@ -1,7 +1,9 @@
 /** Story: the nodes answer DNS queries of clients and resolvers, and a node that drains goes from the answers before it goes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
+import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { dig, lookUp, type Resolver, startResolver } from './resolvers.ts';
 import { has, Scratch } from './tools.ts';
 
@@ -23,6 +25,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     cluster = await Cluster.start({
       backends: 2,
       document: (backends: readonly { id: string; port: number }[]) => ({
+        listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'api' }] }],
         pools: [
           {
             name: 'api',
@@ -73,6 +76,17 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     expect(await lookUp(port, ZONE, 'NS')).toEqual(['n1', 'n2', 'n3'].map((id) => `${id}.ns.${ZONE}.`));
   });
 
+  it('counts its responses, and explains a request from its name on', async () => {
+    await dig(portOf(first), `nobody.${ZONE}`);
+    const metrics = async (): Promise<string> => (await first.call('GET', '/metrics')).body;
+    await waitFor('the count', async () =>
+      /^flotilla_dns_responses_total{result="nxdomain"} [1-9]/m.test(await metrics()),
+    );
+    expect(await metrics()).toContain(`flotilla_dns_targets{name="www.${ZONE}"} 3\n`);
+    const { stdout } = await flotilla(['explain', `http://www.${ZONE}:8080/`, '--server', first.api]);
+    expect(stdout.split('\n')[0]).toBe(`DNS answers www.${ZONE} with n1, n2, n3`);
+  });
+
   it('has the same serial on all nodes, and a higher one after each change', async () => {
     const serials = async (): Promise<number[]> => {
       const found = await Promise.all(cluster.nodes.map((node) => lookUp(portOf(node), ZONE, 'SOA')));
@@ -112,7 +126,11 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
         async () => String(await lookUp(portOf(node), `www.${ZONE}`)) === String(rest),
       );
     const state = async () => (await second.call('GET', '/v1/members/n2/drain')).body;
-    expect(await state()).toMatchObject({ phase: 'withdrawing', propagationMs: TTL_SECONDS * 1_000 + 5_000 });
+    expect(await state()).toMatchObject({
+      phase: 'withdrawing',
+      waitsFor: 'resolvers',
+      propagationMs: TTL_SECONDS * 1_000 + 5_000,
+    });
     await waitFor('resolvers to forget it', async () => (await ask()).every((found) => String(found) === String(rest)));
     expect((await state()).phase).toBe('withdrawing');
     await waitFor('the next phase', async () => (await state()).phase !== 'withdrawing', { timeoutMs: 15_000 });
@@ -130,5 +148,42 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const ports = [portOf(first), ...resolvers.map(({ port }) => port)];
     const ask = () => Promise.all(ports.map((port) => lookUp(port, `www.${ZONE}`)));
     await expect.poll(ask, { timeout: 30_000 }).toEqual(ports.map(() => rest));
+  });
+
+  it.runIf(hasBrowser)('shows on the dashboard what a name answers with, and what not', async () => {
+    const browser = await openBrowser();
+    try {
+      const { page, faults } = await browser.open(`http://${first.api}/`);
+      const row = page.locator(`tr[data-name="www.${ZONE}"]`);
+      await row.locator('.badge', { hasText: 'n1, n2' }).waitFor();
+      expect(await row.locator('td[data-title="Without"]').innerText()).toBe('n3');
+      expect(faults).toEqual([]);
+    } finally {
+      await browser.close();
+    }
+  });
+
+  it('stops a node only when resolvers have forgotten it, and the last one although it has no quorum', async () => {
+    const [, second] = cluster.nodes as [ClusterNode, ClusterNode];
+    const watch = new FlotillaProcess([
+      'watch',
+      '--from',
+      String((await first.status()).appliedIndex),
+      '--server',
+      first.api,
+    ]);
+    watch.start();
+    try {
+      const ended = second.process.end('SIGTERM');
+      const ask = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
+      await expect.poll(ask, { timeout: 30_000 }).toEqual(resolvers.map(() => [addressOf('n1')]));
+      expect((await fetch(`http://127.0.0.1:${second.webPort}/`)).status).toBe(200);
+      expect(await second.call('GET', '/ready')).toMatchObject({ status: 503, body: { reasons: ['stopping'] } });
+      expect((await ended).code).toBe(0);
+      expect(watch.output).toContain(`www.${ZONE}: n2 removed`);
+    } finally {
+      await watch.end('SIGKILL');
+    }
+    expect((await first.process.end('SIGTERM')).code).toBe(0);
   });
 });

@@ -19,12 +19,13 @@ import { EventList } from './views/events.ts';
 import { Boot } from './cluster/boot.ts';
 import { FullDisk } from './cluster/full-disk.ts';
 import { Session } from './cluster/session.ts';
+import { withdraw } from './cluster/withdrawal.ts';
 import { formatHostPort } from './calls/host-port.ts';
 import { NodeIdentity } from './calls/node-identity.ts';
 import { NodeContext } from './answers/node-context.ts';
 import { Prober } from './health/prober.ts';
 import { probeTargets } from './health/target.ts';
-import { apiCloseMs, expiryWarnEveryMs, threadsHeardMs, withdrawMaxMs } from './limits.ts';
+import { apiCloseMs, expiryWarnEveryMs, threadsHeardMs } from './limits.ts';
 import { ControlMetrics } from './metrics/control-metrics.ts';
 import type { ControlHandle, ControlLinks, ControlSettings, Credentials, HostPort } from './ports.ts';
 import { Publisher } from './publish/publisher.ts';
@@ -165,8 +166,8 @@ class Control implements ControlHandle {
     this.#warnOfExpiry();
   }
 
-  async withdraw(): Promise<void> {
-    await this.#session?.steering.leave(withdrawMaxMs);
+  async withdraw(onWait: (waitMs: number) => void): Promise<void> {
+    if (this.#session?.opened === true) await withdraw(this.#session, this.#log, onWait);
   }
 
   close(options: { readonly deadlineMs: number }): Promise<void> {

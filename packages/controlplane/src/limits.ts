@@ -223,6 +223,8 @@ export const recallAgainMs = 250;
 export const recallLookMs = 10;
 /** A node that stops waits so long for others to take its addresses. */
 export const withdrawMaxMs = 2_000;
+/** … and so much longer for routers and resolvers. Whoever sent the signal does not wait for ever; a drain does. */
+export const withdrawWaitMaxMs = 60_000;
 /** How long requests are followed, where nobody says and at most. */
 export const traceDefaultSeconds = 300;
 export const traceMaxSeconds = 3_600;

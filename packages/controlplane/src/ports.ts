@@ -3,7 +3,14 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { RaftLogger, RaftNodeOptions, Recovered, ReplicatedLog } from '@flotilla/raft';
-import type { ExplainRequest, NodeCondition, RoutingSnapshot, SharedMemory, StartSteering } from '@flotilla/shared';
+import type {
+  ExplainRequest,
+  KernelService,
+  NodeCondition,
+  RoutingSnapshot,
+  SharedMemory,
+  StartSteering,
+} from '@flotilla/shared';
 
 export interface HostPort {
   readonly host: string;
@@ -101,6 +108,8 @@ export interface ControlLinks {
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
   /** The data plane's own choice, as a pure function of the snapshot; null where there is no such listener. */
   readonly explain?: (snapshot: RoutingSnapshot, request: ExplainRequest) => object | null;
+  /** The backend to which the kernel engine sends that client; null where its address does not decide. */
+  readonly kernelChoice?: (service: KernelService, clientIp: string) => string | null;
   readonly pages?: readonly StaticPage[];
   /** Starts the process that holds virtual addresses; without it this node holds none. */
   readonly steering?: StartSteering;
@@ -128,8 +137,8 @@ export interface ControlHandle {
    * cannot be used; nothing changes then.
    */
   renew(credentials: Credentials): void;
-  /** Gives the virtual addresses of this node to others; resolves when they have them, or nobody takes them. */
-  withdraw(): Promise<void>;
+  /** Steers clients to other nodes. `onWait`: called at once where routers or resolvers need time for it, with how much. */
+  withdraw(onWait: (waitMs: number) => void): Promise<void>;
   /** Hands leadership over, stops everything in reverse order. Idempotent; resolves within `deadlineMs`. */
   close(options: { readonly deadlineMs: number }): Promise<void>;
 }

@@ -3,6 +3,7 @@
 import { fail } from './actions.js';
 import { get, part } from './api.js';
 import { cell, element, show, table } from './dom.js';
+import { listed } from './steering.js';
 import { badge, foreign, percent } from './words.js';
 
 const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS'];
@@ -43,6 +44,16 @@ function poolPart({ pool, splitRatio, why, choice, key, candidates }) {
     element('p', {}, why, key !== '' && ' Key: ', key !== '' && foreign(key)),
     element('div', { class: 'panel scroll' }, whole),
   );
+}
+
+/** How the request finds a node. @param {any} answer */
+function wayParts({ resolvedBy: dns, reachedBy }) {
+  return [
+    dns !== null && element('p', {}, `DNS answers ${dns.name} with ${listed(dns.answers) || 'nothing'}.`),
+    ...reachedBy.map((/** @type {any} */ { address, holders }) =>
+      element('p', {}, `${address.split('/')[0]} leads to ${listed(holders) || 'no node'}.`),
+    ),
+  ];
 }
 
 /** @param {any} answer */
@@ -88,7 +99,7 @@ export function explainPage() {
       const answer = await get(
         `/v1/explain?consistency=local&${query.map(([name, value]) => `${name}=${part(value ?? '')}`).join('&')}`,
       );
-      result.replaceChildren(...answerParts(answer).filter((one) => one !== false));
+      result.replaceChildren(...[...wayParts(answer), ...answerParts(answer)].filter((one) => one !== false));
     } catch (error) {
       result.replaceChildren();
       fail(error);

@@ -1,10 +1,11 @@
 // @ts-check
 /** The first page, which people leave open: how it is, how it was, what happened. */
 import { get } from './api.js';
-import { byId, cell, element, show, table } from './dom.js';
+import { byId, element, show } from './dom.js';
 import { eventText, showEvents } from './events.js';
+import { steeringSections } from './steering.js';
 import { isDown, needyFirst, standing } from './summary.js';
-import { badge, clock, count } from './words.js';
+import { badge, count } from './words.js';
 
 const EVENTS_SHOWN_COUNT = 30;
 
@@ -59,26 +60,6 @@ function nodeCard(member) {
         element('strong', {}, member.id),
         badge(tone, word),
         element('small', {}, why || role),
-      ),
-  };
-}
-
-/** @param {any} one of the virtual addresses */
-function addressRow({ name, address, holders, since, movingTo, reason }) {
-  const held = holders.length === 0 ? 'nobody' : holders.join(', ');
-  const tone = holders.length === 0 ? 'bad' : movingTo === null ? 'good' : 'warn';
-  return {
-    key: name,
-    data: [address, held, since, movingTo, reason],
-    make: () =>
-      element(
-        'tr',
-        { 'data-address': name },
-        element('td', { class: 'name' }, element('strong', {}, name)),
-        cell('Address', { class: 'num' }, address),
-        cell('Held by', {}, badge(tone, movingTo === null ? held : `${held} → ${movingTo}`)),
-        cell('Since', { class: 'num' }, since === null ? '–' : clock(since)),
-        cell('Why', {}, reason),
       ),
   };
 }
@@ -149,7 +130,7 @@ function chartsIn(app, place) {
 
 /** @param {import('./app.js').App} app */
 export function overviewPage(app) {
-  const addresses = table('Virtual addresses', ['Name', 'Address', 'Held by', 'Since', 'Why']);
+  const sections = steeringSections();
   const root = element(
     'div',
     { class: 'split' },
@@ -160,7 +141,7 @@ export function overviewPage(app) {
       firstSteps(),
       element('section', { id: 'charts', 'aria-label': 'Charts' }),
       element('section', {}, element('h2', {}, 'Nodes'), element('div', { id: 'nodes', class: 'cards' })),
-      element('section', { id: 'steering', hidden: true }, element('h2', {}, 'Virtual addresses'), addresses.table),
+      ...sections.map((one) => one.root),
     ),
     element(
       'section',
@@ -180,8 +161,7 @@ export function overviewPage(app) {
       byId('charts').hidden = isEmpty;
       show(byId('tiles'), tiles(data));
       show(byId('nodes'), needyFirst(members.items).map(nodeCard));
-      byId('steering').hidden = !steering?.addresses.length;
-      show(addresses.body, (steering?.addresses ?? []).map(addressRow));
+      for (const one of sections) one.update(steering);
       showEvents(byId('events'), (events?.items ?? []).slice(0, EVENTS_SHOWN_COUNT), app.goBack);
       charts.setMarks(events?.items ?? []);
     },

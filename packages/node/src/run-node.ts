@@ -29,12 +29,13 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
   log.info({ version: VERSION, pid: process.pid, proxyThreads: settings.proxyThreads }, 'starting node');
   closeToOthers(settings, log);
   const manager = serviceManagerOf(process.env, log);
+  const stopMaxMs = settings.drainMs + WITHDRAW_MAX_MS + STOP_GRACE_MS;
   return new Promise((settle) => {
     /** Of the stop that is under way; null where none is. */
     let stopCode: number | null = null;
     const stop = (exitCode: number, reason: string): void => {
       stopCode = exitCode;
-      manager?.stopping(reason, settings.drainMs + WITHDRAW_MAX_MS + STOP_GRACE_MS);
+      manager?.stopping(reason, stopMaxMs);
       void supervisor.stop(settings.drainMs).then(() => {
         if (settings.pidFile !== null) removePidFile(settings.pidFile);
         log.info({ exitCode }, 'node stopped');
@@ -48,6 +49,10 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
         log.info({ apiUrl }, 'node started');
       },
       onStop: () => onSignal('API request'),
+      onWithdrawing(waitMs) {
+        const text = `stopping; routers and resolvers get ${Math.ceil(waitMs / 1_000)} s to forget the node`;
+        if (stopCode !== null) manager?.stopping(text, waitMs + stopMaxMs);
+      },
       onCondition: (condition) => manager?.condition(condition),
       onFatal(exitCode, message) {
         if (stopCode !== null) return;

@@ -2,6 +2,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import type { StartSteering, SteeringPort, ToSteering } from '@flotilla/shared';
 
+export { kernelChoice } from './kernel/choice.ts';
+
 const ENTRY = new URL('process.ts', import.meta.url);
 const RESTART_AFTER_MS = 500;
 /** It takes the addresses away and ends within milliseconds; the kernel does the same where it does not. */

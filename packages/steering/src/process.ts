@@ -36,7 +36,7 @@ function report(): void {
   const addresses = keeper?.status() ?? [];
   anycast?.noteHeld(addresses);
   const found = [...(keeper === null ? [] : faults(keeper)), ...(kernel?.faults() ?? []), ...(dns?.faults ?? [])];
-  const served = { services: kernel?.status() ?? [], counts: kernel?.counts ?? [] };
+  const served = { services: kernel?.status() ?? [], counts: kernel?.counts ?? [], responses: dns?.responses ?? {} };
   tell({ type: 'status', addresses, faults: found, secretHash, neighbors: anycast?.neighbors ?? [], ...served });
   // An address may have come or gone.
   void dns?.look();

@@ -53,6 +53,8 @@ interface Candidate {
 
 interface Explanation {
   readonly revision: number;
+  /** The cluster's own DNS record for the host; nodes of before do not say it. */
+  readonly resolvedBy?: { readonly name: string; readonly answers: readonly string[] } | null;
   /** Virtual addresses and who has them; nodes of before do not say it. */
   readonly reachedBy?: readonly { readonly address: string; readonly holders: readonly string[] }[];
   /** -1: no route takes it. */
@@ -90,10 +92,7 @@ export function registerExplain(program: Command): void {
         if (options.clientIp !== undefined) query.set('clientIp', options.clientIp);
         for (const header of options.header) query.append('header', header);
         const explanation = await readAnyway<Explanation>(client, `/v1/explain?${query}`, options.local === true);
-        const ways = (explanation.reachedBy ?? []).map(
-          ({ address, holders }) => `${address.split('/')[0]} leads to ${holders.join(', ') || 'no node'}`,
-        );
-        const text = [...ways, picture(listener, explanation)].join('\n');
+        const text = [...waysOf(explanation), picture(listener, explanation)].join('\n');
         show(format === 'table' ? text : renderValue(format, explanation));
       })
       .addHelpText(
@@ -114,6 +113,13 @@ function targetOf(text: string): { readonly host: string; readonly path: string 
   if (!isPath && URL.parse(`http://${authority}`) === null)
     throw new CliError(EXIT.usage, `"${text}" is not a URL or path, such as http://example.com/api or /api`);
   return { host: isPath ? '' : authority, path: targetText(target.startsWith('/') ? target : `/${target}`) };
+}
+
+function waysOf({ resolvedBy: dns = null, reachedBy = [] }: Explanation): string[] {
+  return [
+    ...(dns === null ? [] : [`DNS answers ${dns.name} with ${dns.answers.join(', ') || 'nothing'}`]),
+    ...reachedBy.map(({ address, holders }) => `${address.split('/')[0]} leads to ${holders.join(', ') || 'no node'}`),
+  ];
 }
 
 function picture(listener: string, { route, refusal, match, action, pools }: Explanation): string {

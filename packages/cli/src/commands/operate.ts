@@ -71,17 +71,24 @@ async function followDrain(client: ApiClient, path: string, format: OutputFormat
   let shown = '';
   for (;;) {
     const drain = await client.get<DrainProgress>(path);
-    const { phase, connections, addresses = [], resolversUntil = null } = drain;
-    const moving = `${phase}: waiting for other nodes to take ${addresses.join(', ')}`;
-    const known = `${phase}: waiting until resolvers have forgotten the node`;
-    const left = connections === null ? phase : `${phase}: ${connections} connections left`;
-    const waits = addresses.length > 0 ? moving : resolversUntil === null ? left : known;
-    const line = phase === 'withdrawing' ? waits : left;
+    const line = progressText(drain);
     if (line !== shown) showStep(format, line, drain);
     shown = line;
-    if (phase === 'drained') return;
+    if (drain.phase === 'drained') return;
     await sleep(DRAIN_POLL_MS);
   }
+}
+
+function progressText({ phase, connections, waitsFor, addresses = [] }: DrainProgress): string {
+  const layers: Readonly<Record<string, string>> = {
+    addresses: `waiting for other nodes to take ${addresses.join(', ')}`,
+    routers: 'waiting for routers to use other nodes',
+    resolvers: 'waiting until resolvers have forgotten the node',
+    balancers: 'waiting for load balancers in front to notice',
+  };
+  const left = connections === null ? undefined : `${connections} connections left`;
+  const text = layers[waitsFor ?? ''] ?? left;
+  return text === undefined ? phase : `${phase}: ${text}`;
 }
 
 interface DrainProgress {
@@ -89,7 +96,7 @@ interface DrainProgress {
   readonly connections: number | null;
   /** Not told by nodes of the first release. */
   readonly addresses?: readonly string[];
-  readonly resolversUntil?: number | null;
+  readonly waitsFor?: string | null;
 }
 
 interface DrainOptions {

@@ -1,5 +1,6 @@
-/** `flotilla steering`: which node holds which virtual address, and which nodes could; and what DNS names answer with. */
+/** `flotilla steering`: which node holds which virtual address, the BGP sessions of all nodes, and what DNS names answer with. */
 import type { Command } from 'commander';
+import type { BgpSession } from '@flotilla/shared';
 import { type Column, renderList } from '../output/render.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
@@ -25,7 +26,11 @@ interface Name {
 interface Steering {
   readonly addresses: readonly Address[];
   readonly dns: readonly Name[];
-  readonly nodes: readonly { readonly id: string; readonly reasons: readonly string[] }[];
+  readonly nodes: readonly {
+    readonly id: string;
+    readonly reasons: readonly string[];
+    readonly bgp: readonly BgpSession[];
+  }[];
 }
 
 const COLUMNS: readonly Column<Address>[] = [
@@ -39,6 +44,15 @@ const COLUMNS: readonly Column<Address>[] = [
   { title: 'why', of: ({ reason }) => reason },
 ];
 
+const SESSION_COLUMNS: readonly Column<BgpSession & { readonly node: string }>[] = [
+  { title: 'node', of: ({ node }) => node },
+  { title: 'bgp neighbor', of: ({ neighbor }) => neighbor },
+  { title: 'as', of: ({ asn }) => String(asn) },
+  { title: 'session', of: ({ established }) => (established ? 'established' : 'down') },
+  { title: 'since', of: ({ since }) => new Date(since).toISOString() },
+  { title: 'why', of: ({ reason }) => reason || null, isOptional: true },
+];
+
 const NAME_COLUMNS: readonly Column<Name>[] = [
   { title: 'dns name', of: ({ name }) => name },
   { title: 'answers with', of: ({ answers }) => answers.join(', ') || 'nothing' },
@@ -47,7 +61,7 @@ const NAME_COLUMNS: readonly Column<Name>[] = [
 
 export function registerSteering(program: Command): void {
   program.addCommand(
-    apiCommand('steering', 'Show which node holds which virtual address, and what DNS names answer with')
+    apiCommand('steering', 'Show virtual addresses and their nodes, BGP sessions, and what DNS names answer with')
       .option('--local', 'show the local state of the queried node, without asking the leader')
       .action(async (options: { local?: boolean }, command: Command) => {
         const { client, format } = apiContext(command);
@@ -56,6 +70,8 @@ export function registerSteering(program: Command): void {
         if (format !== 'table' || addresses.length > 0 || dns.length === 0)
           show(renderList(format, { value, rows: addresses, columns: COLUMNS }));
         if (format !== 'table') return;
+        const sessions = value.nodes.flatMap(({ id, bgp }) => bgp.map((one) => ({ node: id, ...one })));
+        if (sessions.length > 0) show(renderList(format, { value, rows: sessions, columns: SESSION_COLUMNS }));
         if (dns.length > 0) show(renderList(format, { value, rows: dns, columns: NAME_COLUMNS }));
         for (const { id, reasons } of value.nodes) for (const reason of reasons) remark(`${id}: ${reason}`);
       })

@@ -23,6 +23,10 @@ it.each([
   ['drain', { id: 'n3', phase: 'draining', connections: 2 }, 'n3 draining: 2 connections left'],
   ['drain', { id: 'n3', phase: null }, 'n3 is in service again'],
   ['session', { pool: 'api', key: 'alice', backend: null }, 'api: alice is no longer pinned'],
+  ['steering', { name: 'web', address: '10.0.0.9/24', holder: 'n2' }, 'n2 holds 10.0.0.9/24 (web)'],
+  ['steering', { name: 'web', address: '10.0.0.9/24', holder: null }, 'no node holds 10.0.0.9/24 (web)'],
+  ['bgp', { node: 'n1', neighbor: '10.0.0.1', established: true }, 'n1: session with 10.0.0.1 established'],
+  ['dns', { names: ['www.test'], added: [], removed: ['n2'] }, 'www.test: n2 removed'],
   ['something new', { a: 1 }, '{"a":1}'],
 ])('tells of %s', (type, data, text) => {
   expect(eventText(type, data)).toBe(text);

@@ -13,15 +13,19 @@ export function eventText(type: string, data: Data): string {
 const SENTENCES: Readonly<Record<string, (data: Data) => string>> = {
   config: ({ revision, author, summary }) => `revision ${revision} by ${author}: ${summary}`,
   verdict: ({ pool, backend, from, verdict, reason }) => `${pool}/${backend}: ${from} → ${verdict} (${reason})`,
-  discovery: ({ pool, added, removed }) => `${pool}: ${discoveryText(added, removed)} by DNS`,
+  discovery: ({ pool, added, removed }) => `${pool}: ${changeText(added, removed)} by DNS`,
   member: (data) => `${data.id} ${memberText(data)}`,
   leader: ({ id, term }) => (id === null ? `no leader (term ${term})` : `${id} is the leader (term ${term})`),
   drain: (data) => `${data.id} ${drainText(data)}`,
+  steering: ({ name, address, holder }) => `${holder ?? 'no node'} holds ${address} (${name})`,
+  bgp: ({ node, neighbor, established, reason }) =>
+    `${node}: session with ${neighbor} ${established === true ? 'established' : `ended: ${reason}`}`,
+  dns: ({ names, added, removed }) => `${(names as string[]).join(' ')}: ${changeText(added, removed)}`,
   session: ({ pool, key, backend }) =>
     backend === null ? `${pool}: ${key} is no longer pinned` : `${pool}: ${key} is pinned to ${backend}`,
 };
 
-function discoveryText(added: unknown, removed: unknown): string {
+function changeText(added: unknown, removed: unknown): string {
   const part = (ids: unknown, verb: string) =>
     (ids as string[]).length === 0 ? [] : [`${(ids as string[]).join(' ')} ${verb}`];
   return [...part(added, 'added'), ...part(removed, 'removed')].join(', ');

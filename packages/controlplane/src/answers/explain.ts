@@ -1,15 +1,17 @@
 /**
  * Where a request would go and why, with the state of this node: `GET /v1/explain`.
  */
-import { type ExplainRequest, FlotillaError } from '@flotilla/shared';
+import { canonicalIp, type ExplainRequest, FlotillaError } from '@flotilla/shared';
 import type { Session } from '../cluster/session.ts';
 import { sessionName } from '../pins/session-names.ts';
 import type { ControlLinks } from '../ports.ts';
 import { readSession } from '../state/index.ts';
+import { dnsNameOf } from '../views/dns-view.ts';
+import { kernelServices } from '../views/kernel-view.ts';
 import { steeringStatus } from '../views/steering-view.ts';
 
 export function explainHere(
-  explain: ControlLinks['explain'],
+  { explain, kernelChoice }: Pick<ControlLinks, 'explain' | 'kernelChoice'>,
   session: Session | null,
   request: ExplainRequest,
 ): object {
@@ -26,7 +28,14 @@ export function explainHere(
   const shown = pools.map((one) =>
     isLearned(one.pool) ? { ...one, key: sessionName(state, one.pool, one.key) } : one,
   );
-  // The way of a request begins at the node that its address leads to.
-  const reachedBy = steeringStatus(state).addresses.map(({ name, address, holders }) => ({ name, address, holders }));
-  return { reachedBy, ...answer, pools: shown };
+  const services = kernelServices(state).filter(({ listener }) => listener === request.listener);
+  const clientIp = canonicalIp(request.clientIp);
+  const choices = clientIp === null ? [] : services.flatMap((one) => kernelChoice?.(one, clientIp) ?? []);
+  // A listener of the kernel engine has one pool.
+  const byKernel = choices.length === 0 ? {} : { choice: choices[0], key: clientIp, deterministic: true };
+  // The way of a request begins with its name, and at the node that its address leads to.
+  const { addresses, dns } = steeringStatus(state);
+  const resolvedBy = dnsNameOf(dns, request.host.replace(/:\d+$/, ''));
+  const reachedBy = addresses.map(({ name, address, holders }) => ({ name, address, holders }));
+  return { resolvedBy, reachedBy, ...answer, pools: shown.map((one) => ({ ...one, ...byKernel })) };
 }

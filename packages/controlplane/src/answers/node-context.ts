@@ -130,7 +130,7 @@ export class NodeContext implements ApiContext, OwnView {
   }
 
   explain(request: ExplainRequest): object {
-    return explainHere(this.#options.links.explain, this.#opening.session, request);
+    return explainHere(this.#options.links, this.#opening.session, request);
   }
 
   askMember(id: string, call: MemberCall): Promise<unknown> {

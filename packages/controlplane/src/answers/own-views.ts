@@ -74,7 +74,7 @@ export class OwnViews implements NodeViews {
       isolated: isIsolated(state, nodeId),
       noQuorum: quorum ? null : (storeFault ?? 'no quorum'),
       readyWithoutQuorum: readSettings(state).readyWithoutQuorum,
-      stopping: this.#opening.stopping,
+      stopping: this.#opening.stopping || session.steering.isLeaving,
       quarantine: session.healing.text,
       witness: settings.witness === true,
       fullDisk: session.peers.someoneServes ? fullDisk : '',

@@ -13,14 +13,7 @@ import {
   pinFamily,
 } from '../metrics/backend-families.ts';
 import type { ControlMetrics, RaftFigures } from '../metrics/control-metrics.ts';
-import {
-  addressFamily,
-  chainFamily,
-  expiryFamily,
-  kernelFamilies,
-  sessionFamily,
-  trafficFamilies,
-} from '../metrics/exposition.ts';
+import { chainFamily, expiryFamily, trafficFamilies } from '../metrics/exposition.ts';
 import { freeBytesOf } from '../metrics/free-space.ts';
 import { kernelStats } from '../metrics/kernel-stats.ts';
 import { nodeFamilies, type NodeFigures } from '../metrics/node-families.ts';
@@ -28,6 +21,8 @@ import { Shares } from '../metrics/shares.ts';
 import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { CredentialStore } from '../secrets/credential-store.ts';
+import { steeringFamilies } from '../metrics/steering-families.ts';
+import { dnsNames } from '../views/dns-view.ts';
 
 export interface ScrapeOptions {
   readonly links: ControlLinks;
@@ -75,8 +70,8 @@ export class Scrape {
       freeBytes: await freeBytesOf(settings.dataDir),
     });
     const discoveries = discoveryFamilies(session?.host.state.discoveries.entries() ?? []);
-    const { neighbors = [], addresses = [], counts = [] } = session?.steering.status ?? {};
-    const steering = [sessionFamily(neighbors), addressFamily(addresses), ...kernelFamilies(counts)];
+    const names = session === null ? [] : dnsNames(session.host.state);
+    const steering = steeringFamilies(session?.steering.status ?? null, names);
     const families = [...trafficFamilies(stats), ...backends, ...discoveries, pins, ...certificates, ...steering];
     return metrics.text(figuresOf(session), [...node, ...families]);
   }

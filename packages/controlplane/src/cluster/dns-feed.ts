@@ -1,8 +1,8 @@
 /** Tells the process beside this node what DNS answers with, whenever that changed. */
-import type { SteeringPort } from '@flotilla/shared';
+import type { DnsView, SteeringPort } from '@flotilla/shared';
 import { dnsRestRatio } from '../limits.ts';
 import { dnsSerial, type ReadonlyState, steeringOf } from '../state/index.ts';
-import { dnsView } from '../views/dns-view.ts';
+import { type AnswersChange, answersChanges, dnsView } from '../views/dns-view.ts';
 
 export interface DnsPlace {
   readonly node: string;
@@ -12,12 +12,15 @@ export interface DnsPlace {
 
 export class DnsFeed {
   readonly #place: DnsPlace;
+  readonly #onAnswers: (change: AnswersChange) => void;
+  #sets: DnsView['sets'] = {};
   /** Null: it was told that there are no zones, or nothing yet. */
   #serial: number | null = null;
   #restUntilMs = 0;
 
-  constructor(place: DnsPlace) {
+  constructor(place: DnsPlace, onAnswers: (change: AnswersChange) => void) {
     this.#place = place;
+    this.#onAnswers = onAnswers;
   }
 
   /** To be called again and again: where zones are so large that this takes long, changes wait for one another. */
@@ -29,6 +32,8 @@ export class DnsFeed {
     const { node, bindAddress, portOffset } = this.#place;
     port.send({ type: 'dns', dns: view && { ...view, node, bindAddress, port: view.port + portOffset } });
     this.#serial = serial;
+    if (view !== null) for (const change of answersChanges(this.#sets, view)) this.#onAnswers(change);
+    this.#sets = view?.sets ?? {};
     const endMs = performance.now();
     this.#restUntilMs = endMs + (endMs - startMs) * dnsRestRatio;
   }

@@ -184,6 +184,7 @@ export class Session {
       fellows: () => this.#others(),
       askMember: (id, call) => own.askMember(id, call),
       tls: () => own.nodeTls,
+      onAnswers: (data) => options.watch.noticed({ type: 'dns', data }, host.state.meta.index),
       log,
     });
     this.#leaseWatch = new LeaseWatch(host, log);

@@ -10,6 +10,7 @@ import {
   type KernelService,
   ORPHAN_TOKEN,
   type SteeringPort,
+  type SteeringReport,
   type SteeringView,
   type StartSteering,
 } from '@flotilla/shared';
@@ -30,14 +31,15 @@ import {
   steeringClosingMaxMs,
   steeringHeardMs,
   steeringLookMs,
-  steeringReasonsMax,
   steeringSettledMs,
 } from '../limits.ts';
-import { clusterLevel, commandLevel, type SteererRow, steeringOf, TEXT_MAX_CHARS } from '../state/index.ts';
+import { clusterLevel, commandLevel, type SteererRow, steeringOf } from '../state/index.ts';
+import type { AnswersChange } from '../views/dns-view.ts';
 import { kernelServices } from '../views/kernel-view.ts';
 import { DnsFeed, type DnsPlace } from './dns-feed.ts';
 import { Recall } from './recall.ts';
 import { StandIn } from './stand-in.ts';
+import { steererFacts, unknownFacts } from './steerer-report.ts';
 import {
   anycastTask,
   isTrusted,
@@ -58,10 +60,10 @@ export interface SteeringOptions {
   readonly fellows: () => readonly { readonly id: string; readonly api: string }[];
   readonly askMember: (id: string, call: MemberCall) => Promise<unknown>;
   readonly tls: () => NodeTls | null;
+  /** Told what DNS names have gained and lost. */
+  readonly onAnswers: (change: AnswersChange) => void;
   readonly log: Logger;
 }
-
-type Status = Extract<FromSteering, { type: 'status' }>;
 
 /** A copy that is tried beside the original would take the addresses of that, and clients would find nothing there. */
 const OFFSET_FAULT = 'holds no virtual addresses: its portOffset puts the listeners on other ports than clients use';
@@ -74,7 +76,7 @@ export class Steering {
   readonly #dns: DnsFeed;
   readonly #recall: Recall;
   #port: SteeringPort | null = null;
-  #status: Status | null = null;
+  #status: SteeringReport | null = null;
   #services: readonly KernelService[] = [];
   #sent = '';
   #renewing = 0;
@@ -92,7 +94,7 @@ export class Steering {
   constructor(options: SteeringOptions) {
     this.#options = options;
     this.#recall = new Recall(options);
-    this.#dns = new DnsFeed({ node: options.host.nodeId, ...options.listen });
+    this.#dns = new DnsFeed({ node: options.host.nodeId, ...options.listen }, options.onAnswers);
     const standIn = new StandIn({
       nodeId: options.host.nodeId,
       state: () => options.host.state,
@@ -112,7 +114,7 @@ export class Steering {
   }
 
   /** What the process says; null where there is none. */
-  get status(): Status | null {
+  get status(): SteeringReport | null {
     return this.#status;
   }
 
@@ -158,20 +160,30 @@ export class Steering {
     void this.#report();
   }
 
-  /** Gives all addresses to other nodes, in order; resolves when they have them, or nobody takes them. */
-  async leave(deadlineMs: number): Promise<void> {
+  /** The node is about to stop. */
+  get isLeaving(): boolean {
+    return this.#leaving;
+  }
+
+  /** Gives all addresses to other nodes, in order; resolves when they have them, or nobody takes them. False: it had none. */
+  async leave(deadlineMs: number): Promise<boolean> {
     const { host } = this.#options;
     const names = ownLeases(host.state, this.#own()).map(({ name }) => name);
-    if (names.length === 0 && !this.#hasAnycast) return;
     this.#leaving = true;
+    if (names.length === 0 && !this.hasAnycast) return false;
     const endMs = performance.now() + deadlineMs;
-    const isOver = (): boolean => !this.#hasAnycast && names.every((name) => this.#isTaken(name));
+    const isOver = (): boolean => !this.hasAnycast && names.every((name) => this.#isTaken(name));
     while (!isOver() && performance.now() < endMs) {
       await this.#report();
       this.follow();
       await pause(steeringLookMs);
     }
     await pause(steeringHeardMs);
+    return true;
+  }
+
+  /** Right before the listeners close: a client that still comes by a former address is to try again, at its new holder. */
+  async turnAway(): Promise<void> {
     if (this.#port === null) return;
     const closed = new Promise<void>((resolve) => (this.#closed = resolve));
     this.#port.send({ type: 'closing' });
@@ -180,7 +192,7 @@ export class Steering {
   }
 
   /** Routers may still send to it. */
-  get #hasAnycast(): boolean {
+  get hasAnycast(): boolean {
     const anycast = steeringOf(this.#options.host.state).addresses.filter(({ mode }) => mode === 'anycast');
     const names = new Set(anycast.map(({ name }) => name));
     return this.#status?.addresses.some(({ name, held }) => held && names.has(name)) === true;
@@ -326,20 +338,10 @@ export class Steering {
     if (this.#status === null || !isSettled) {
       // Others would give addresses to the earlier run, and nobody would have them until those leases are over.
       const isEarlier = row !== undefined && row.session !== session;
-      return isEarlier ? { ...row, session, can: [], reasons: [] } : null;
+      return isEarlier ? { session, sinceMs: 0, ...unknownFacts(row) } : null;
     }
-    const { addresses, faults, secretHash, neighbors } = this.#status;
-    const own = addresses.flatMap(({ name, fault }) => (fault === '' ? [] : [`${name}: ${fault}`]));
-    const unheard = neighbors.flatMap(({ neighbor, reason }) => (reason === '' ? [] : [`BGP ${neighbor}: ${reason}`]));
-    const cannot = faults.some((fault) => fault.startsWith('cannot'));
-    const can = addresses.flatMap(({ name, interface: device }) => (device === null || cannot ? [] : [name]));
     const beside = this.#isBeside && steeringOf(this.#options.host.state).addresses.length > 0 ? [OFFSET_FAULT] : [];
-    const reasons = [...beside, ...faults, ...unheard, ...own]
-      .slice(0, steeringReasonsMax)
-      .map((text) => text.slice(0, TEXT_MAX_CHARS));
-    const foreign = addresses.flatMap((one) => (one.foreign ? [one.name] : []));
-    const wanted = { session, sinceMs: 0, can: this.#leaving ? [] : can, reasons, secretHash };
-    return foreign.length === 0 ? wanted : { ...wanted, foreign };
+    return { session, sinceMs: 0, ...steererFacts(this.#status, this.#leaving, beside) };
   }
 }
 

@@ -10,7 +10,17 @@ import { randomBytes } from 'node:crypto';
 import { FlotillaError } from '@flotilla/shared';
 import { watchBufferCount, watchClientsMax } from '../limits.ts';
 
-export type WatchType = 'config' | 'discovery' | 'verdict' | 'member' | 'leader' | 'drain' | 'session' | 'steering';
+export type WatchType =
+  | 'config'
+  | 'discovery'
+  | 'verdict'
+  | 'member'
+  | 'leader'
+  | 'drain'
+  | 'session'
+  | 'steering'
+  | 'bgp'
+  | 'dns';
 
 export interface WatchChange {
   readonly type: WatchType;

@@ -2,13 +2,7 @@
  * Prometheus text from the counters of the proxy threads: adds the threads up and writes the families of the contract.
  * Not prom-client, because that one counts by itself and cannot take finished histograms.
  */
-import {
-  type AddressStatus,
-  type BgpNeighborStatus,
-  DURATION_BUCKETS_SECONDS,
-  type KernelCount,
-  type ProxyStats,
-} from '@flotilla/shared';
+import { DURATION_BUCKETS_SECONDS, type ProxyStats } from '@flotilla/shared';
 import type { CertificateAge } from '../secrets/credential-store.ts';
 
 export type Labels = Readonly<Record<string, string>>;
@@ -73,16 +67,6 @@ export function expiryFamily(ages: readonly CertificateAge[]): Family {
   };
 }
 
-export function sessionFamily(neighbors: readonly BgpNeighborStatus[]): Family {
-  const name = 'flotilla_bgp_session_up';
-  return {
-    name,
-    help: '1 if the BGP session with this neighbor is established.',
-    type: 'gauge',
-    lines: neighbors.map(({ neighbor, state }) => sample(name, { neighbor }, state === 'established' ? 1 : 0)),
-  };
-}
-
 /** Whether each certificate of a listener comes with that of its issuer. */
 export function chainFamily(ages: readonly CertificateAge[]): Family {
   const name = 'flotilla_certificate_chain_complete';
@@ -94,39 +78,6 @@ export function chainFamily(ages: readonly CertificateAge[]): Family {
       missingIssuer === undefined ? [] : [sample(name, { name: certificate }, Number(missingIssuer === null))],
     ),
   };
-}
-
-export function addressFamily(addresses: readonly AddressStatus[]): Family {
-  const name = 'flotilla_steering_address_held';
-  return {
-    name,
-    help: '1 if this node has the virtual address on an interface.',
-    type: 'gauge',
-    lines: addresses.map((one) => sample(name, { name: one.name, address: one.address }, one.held ? 1 : 0)),
-  };
-}
-
-/** What the kernel passed on to backends for listeners that it serves. */
-export function kernelFamilies(counts: readonly KernelCount[]): Family[] {
-  const family = (name: string, help: string, valueOf: (count: KernelCount) => number): Family => ({
-    name,
-    help,
-    type: 'counter',
-    lines: counts.map((one) => sample(name, { listener: one.listener, backend: one.backend }, valueOf(one))),
-  });
-  return [
-    family(
-      'flotilla_kernel_connections_total',
-      'TCP connections that the kernel passed on to a backend.',
-      ({ connections }) => connections,
-    ),
-    family(
-      'flotilla_kernel_limited_total',
-      'Attempts to connect that the kernel dropped at a limit of connections.',
-      ({ limited }) => limited,
-    ),
-    family('flotilla_kernel_bytes_total', 'Bytes from clients that the kernel passed on.', ({ bytes }) => bytes),
-  ];
 }
 
 /** The families that come from proxy threads. */

@@ -2,6 +2,7 @@
 import type { Verdict } from '@flotilla/shared';
 import type {
   BackendKey,
+  BgpChange,
   Changes,
   DiscoveryChange,
   Happening,
@@ -34,6 +35,7 @@ export class ChangeSet {
   readonly forgotten = new Set<string>();
   /** Names; '' where it changed who can hold addresses. */
   readonly leases = this.#notedSet();
+  readonly bgp: BgpChange[] = [];
   readonly discovered: DiscoveryChange[] = [];
   readonly unpinned: SessionKey[] = [];
   readonly fenced: string[] = [];
@@ -96,6 +98,7 @@ export class ChangeSet {
       drains: [...this.drains],
       isolated: [...this.isolated],
       leases: [...this.leases],
+      bgp: this.bgp,
       forgotten: [...this.forgotten],
       discovered: this.discovered,
       unpinned: this.unpinned,

@@ -2,6 +2,7 @@
 import { KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import {
   ADDRESSES_MAX_COUNT,
+  BGP_NEIGHBORS_MAX_COUNT,
   closed,
   ConfigSchema,
   DISCOVERED_MAX_COUNT,
@@ -178,6 +179,11 @@ export const COMMAND_SCHEMAS: Readonly<Record<Exclude<CommandType, 'pins.put'>, 
     reasons: Type.Array(text, { maxItems: ADDRESSES_MAX_COUNT }),
     secretHash: text,
     foreign: Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT })),
+    bgp: Type.Optional(
+      Type.Array(closed({ neighbor: text, asn: count, established: Type.Boolean(), since: count, reason: text }), {
+        maxItems: BGP_NEIGHBORS_MAX_COUNT,
+      }),
+    ),
   }),
   'steerer.leave': command({ id: node, session: text }),
   'features.raise': command({ level: Type.Integer({ minimum: 1, maximum: 1_000_000 }) }),

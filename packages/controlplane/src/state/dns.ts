@@ -28,7 +28,7 @@ export function resolversKeepMs(state: ReadonlyState): number {
 }
 
 /** How long routers can still send clients to a node that drains. */
-function routersKeepMs(state: ReadonlyState): number {
+export function routersKeepMs(state: ReadonlyState): number {
   const { bgp } = steeringOf(state);
   return bgp === null ? 0 : bgp.gracefulShutdownMs + WITHDRAWAL_MARGIN_MS;
 }

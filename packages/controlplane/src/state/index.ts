@@ -6,7 +6,7 @@ export { decodeCommand, encodeCommand } from './codec.ts';
 export type * from './commands.ts';
 export { type ConfigChange, type ConfigDiff, type ConfigImpact, diffConfig } from './diff.ts';
 export { discoveredId, discoverySource, readDiscover } from './discovery.ts';
-export { dnsSerial, propagationMs, resolversKeepMs } from './dns.ts';
+export { dnsSerial, propagationMs, resolversKeepMs, routersKeepMs } from './dns.ts';
 export { fenceText, readFence } from './fence.ts';
 export { featureLevel } from '../limits.ts';
 export {

@@ -88,6 +88,24 @@ describe('virtual addresses', () => {
     expect(log.state.steerers.has('n1')).toBe(false);
   });
 
+  it('have the reason for each move in the audit trail', () => {
+    configure(web(0));
+    for (const id of ['n1', 'n2', 'n3']) come(id);
+    log.run({ type: 'drain.set', id: 'n1', force: true });
+    log.run({ type: 'lease.release', name: addressLease(web(0).address), token: leaseOf(0)?.token ?? 0 });
+    log.run({ type: 'drain.cancel', id: 'n1' });
+    log.run({ type: 'steerer.leave', id: 'n2', session: 'n2-1' });
+    log.pass(TTL_MS + LEASE_SLACK_MS);
+    log.run({ type: 'tick' });
+    const lines = [...log.state.audit.entries()].map(([, { target, summary }]) => `${target} ${summary}`);
+    expect(lines.filter((line) => line.includes(' holds '))).toEqual([
+      'n1 holds 10.0.0.100/24 (web-0): no node had it',
+      'n2 holds 10.0.0.100/24 (web-0): n1 gave it back',
+      'n1 holds 10.0.0.100/24 (web-0): the process of n2 ended',
+      'n3 holds 10.0.0.100/24 (web-0): n1 did not renew its lease',
+    ]);
+  });
+
   it('belong to one run of a node: another one of the same name waits, and speaks only for itself', () => {
     configure(web(0));
     come('n1');

@@ -2,6 +2,7 @@
  * Leases: the right to something that only one may have at a time, such as a virtual address. Time is log time, which never
  * runs ahead of what has passed: who renewed at a moment of its own clock keeps the lease for at least `ttlMs` from then on.
  */
+import type { BgpSession } from '@flotilla/shared';
 import type { LeaseRelease, LeaseRenew, LeaseTake, SteererLeave, SteererReport } from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
 import { LEASE_LEAP_MS, LEASE_SLACK_MS, LEASE_SLACK_RATIO, LEASES_MAX_COUNT } from './limits.ts';
@@ -66,22 +67,36 @@ export function applyLeaseRelease(context: Context, { name, token, link }: Lease
   const row = state.leases.get(name);
   if (row?.token !== token) return ok(context, false);
   drop(context, name);
-  reviewAddresses(context, link === undefined ? {} : { [name]: { node: row.holder, link } });
+  const former = link === undefined ? {} : { former: { node: row.holder, link } };
+  reviewAddresses(context, new Map([[name, { why: `${row.holder} gave it back`, ...former }]]));
   return ok(context, true);
 }
 
 /** A node says which addresses it can hold. A new session of it holds nothing yet: what the former one had ends by itself. */
 export function applySteererReport(context: Context, command: SteererReport): CommandResult {
   const { state, timeMs } = context;
-  const { id, session, can, reasons, secretHash, foreign } = command;
+  const { id, session, can, reasons, secretHash, foreign, bgp } = command;
   if (!state.members.has(id)) return refuse(context, 'NOT_FOUND', `there is no member ${id}`);
   const before = state.steerers.get(id);
   const sinceMs = before?.session === session ? before.sinceMs : timeMs;
   const row = { session, sinceMs, can, reasons, secretHash };
-  state.steerers.set(id, foreign === undefined ? row : { ...row, foreign });
+  state.steerers.set(id, { ...row, ...(foreign && { foreign }), ...(bgp && { bgp }) });
+  noteSessions(context, command, before?.bgp ?? []);
   context.changes.leases.add('');
   reviewAddresses(context);
   return ok(context, true);
+}
+
+/** Not in the audit trail: a router that comes and goes would push out what people did. */
+function noteSessions(context: Context, { id, bgp = [] }: SteererReport, before: readonly BgpSession[]): void {
+  const { changes, index, timeMs } = context;
+  for (const one of bgp) {
+    const { neighbor, established, reason } = one;
+    if (established === before.some((known) => known.neighbor === neighbor && known.established)) continue;
+    changes.bgp.push({ node: id, ...one });
+    const summary = `BGP session with ${neighbor} ${established ? 'established' : `ended: ${reason}`}`;
+    changes.happened.push({ index, timeMs, kind: 'steering', target: id, summary });
+  }
 }
 
 /** All that a session holds is free at once: it is off its interfaces. */
@@ -91,18 +106,25 @@ export function applySteererLeave(context: Context, { id, session }: SteererLeav
   const held = [...state.leases.entries()].filter(([, row]) => row.session === session && row.holder === id);
   for (const [name] of held) drop(context, name);
   context.changes.leases.add('');
-  reviewAddresses(context);
+  reviewAddresses(context, new Map(held.map(([name]) => [name, { why: `the process of ${id} ended` }])));
   return ok(context, true);
 }
 
-/** Gives free addresses to whom the plan names, and forgets leases of users that are over. */
-export function reviewAddresses(context: Context, former: Readonly<Record<string, FormerHolder>> = {}): void {
+/** How a lease ended. */
+interface Ended {
+  readonly why: string;
+  readonly former?: FormerHolder;
+}
+
+/** Gives free addresses to whom the plan names, and forgets leases of users that are over. `ended`: by this command, by name. */
+export function reviewAddresses(context: Context, ended = new Map<string, Ended>()): void {
   const { state } = context;
   const addresses = singleAddresses(state);
   const wanted = new Set(addresses.map(({ address }) => addressLease(address)));
   for (const [name, row] of [...state.leases.entries()]) {
     if (!isFree(context, row)) continue;
     drop(context, name);
+    ended.set(name, { why: `${row.holder} did not renew its lease` });
     // It did not renew, so it is not there, whatever else is known of it. It reports again when it is. Nobody renews what was
     // taken out of the configuration.
     if (wanted.has(name) && state.steerers.get(row.holder)?.session === row.session) state.steerers.delete(row.holder);
@@ -116,9 +138,9 @@ export function reviewAddresses(context: Context, former: Readonly<Record<string
     const session = holder === null ? undefined : state.steerers.get(holder)?.session;
     if (holder === null || session === undefined) continue;
     const key = addressLease(address);
-    const before = former[key];
-    grant(context, key, { holder, session, ttlMs, ...(before === undefined ? {} : { former: before }) });
-    recordAudit(context, holder, `holds ${address} (${name})`);
+    const { why, ...before } = ended.get(key) ?? { why: 'no node had it' };
+    grant(context, key, { holder, session, ttlMs, ...before });
+    recordAudit(context, holder, `holds ${address} (${name}): ${why}`);
   }
 }
 

@@ -1,5 +1,5 @@
 /** What applying a command gives: the answer for its proposer, and what readers of the state must look at again. */
-import type { ErrorCode, FaultDetail, Verdict } from '@flotilla/shared';
+import type { BgpSession, ErrorCode, FaultDetail, Verdict } from '@flotilla/shared';
 
 export interface CommandOk {
   readonly ok: true;
@@ -64,12 +64,16 @@ export interface Inspection {
   readonly sections: readonly SectionDigest[];
 }
 
+export interface BgpChange extends BgpSession {
+  readonly node: string;
+}
+
 /** What happened without anybody's doing, for people. The audit trail has what was done. */
 export interface Happening {
   readonly index: number;
   /** Log time. */
   readonly timeMs: number;
-  readonly kind: 'backend' | 'drain' | 'leader' | 'node';
+  readonly kind: 'backend' | 'drain' | 'leader' | 'node' | 'steering';
   readonly target: string;
   readonly summary: string;
 }
@@ -90,6 +94,8 @@ export interface Changes {
   isolated: string[];
   /** Leases that were granted or ended; '' where it changed who can hold addresses. */
   leases: string[];
+  /** BGP sessions that were established or ended. */
+  bgp: BgpChange[];
   /** Nodes whose observations were dropped: each must say again all that it knows. */
   forgotten: string[];
   /** Backends that came and went by DNS. */

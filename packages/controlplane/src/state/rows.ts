@@ -1,5 +1,6 @@
 /** The rows of the replicated state, section by section: plain immutable data, nothing but JSON values. */
 import type {
+  BgpSession,
   ListName,
   StoredBackend,
   StoredConfig,
@@ -280,4 +281,6 @@ export interface SteererRow {
   readonly secretHash: string;
   /** Addresses that another program has on its machine; left out where there are none. */
   readonly foreign?: readonly string[];
+  /** Left out where it has no neighbors. */
+  readonly bgp?: readonly BgpSession[];
 }

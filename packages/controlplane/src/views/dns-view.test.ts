@@ -6,7 +6,7 @@ import { ClusterStateMachine } from '../state-machine.ts';
 import { readConfig } from '../state/index.ts';
 import { step, WORLD } from '../state/testing/arbitrary.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand, TestLog } from '../state/testing/log.ts';
-import { dnsView } from './dns-view.ts';
+import { answersChanges, dnsNameOf, dnsView } from './dns-view.ts';
 
 const ROUNDS_COUNT = 60;
 const RECORDS = [
@@ -115,4 +115,28 @@ describe('a drain', () => {
     log.run({ type: 'drain.set', id: 'n1' });
     expect(propagationMs(log)).toBe(3_000);
   });
+});
+
+it('tells which names have gained or lost what, and nothing of records that are new', () => {
+  const log = cluster();
+  setZone(log, { records: [...RECORDS, { name: '@', nodes: true }] });
+  const before = dnsView(log.state)!;
+  expect(answersChanges({}, before)).toEqual([]);
+  log.run({ type: 'drain.set', id: 'n2', force: true });
+  const after = dnsView(log.state)!;
+  const names = ['www.lb.example.com', 'lb.example.com'];
+  expect(answersChanges(before.sets, after)).toEqual([{ names, added: [], removed: ['n2'] }]);
+  expect(answersChanges(after.sets, before)).toEqual([{ names, added: ['n2'], removed: [] }]);
+});
+
+it.each([
+  ['WWW.lb.test.', 'www.lb.test'],
+  ['a.b.lb.test', '*.lb.test'],
+  ['a.www.lb.test', undefined],
+  ['eu.lb.test', undefined],
+  ['example.org', undefined],
+  ['', undefined],
+])('finds the record for "%s"', (host, found) => {
+  const names = ['www.lb.test', '*.lb.test', 'api.eu.lb.test'].map((name) => ({ name, answers: [], missing: [] }));
+  expect(dnsNameOf(names, host)?.name).toBe(found);
 });

@@ -35,8 +35,10 @@ export interface DnsNameView {
 /** Without the names of name servers, which every zone has. */
 export function dnsNames(state: ReadonlyState): readonly DnsNameView[] {
   const view = dnsView(state);
-  const names = (view?.zones ?? []).flatMap(({ names: all }) => all.filter(({ set }) => !set.startsWith('node ')));
-  return names.map(({ name, set }) => {
+  // Of two zones that have the same name, the inner one answers.
+  const zones = (view?.zones ?? []).toSorted((a, b) => a.name.length - b.name.length);
+  const names = zones.flatMap(({ names: all }) => all.filter(({ set }) => !set.startsWith('node ')));
+  return [...new Map(names.map(({ name, set }) => [name, set]))].map(([name, set]) => {
     const endpoints = view?.sets[set] ?? [];
     const told = (isIn: boolean): string[] =>
       endpoints.flatMap(({ id, hosts, available }) =>
@@ -44,6 +46,43 @@ export function dnsNames(state: ReadonlyState): readonly DnsNameView[] {
       );
     return { name, answers: told(true), missing: told(false) };
   });
+}
+
+/** The record that answers for a host name: its own, or the wildcard below the closest name that exists (RFC 4592). */
+export function dnsNameOf(names: readonly DnsNameView[], host: string): DnsNameView | null {
+  const labels = absolute(host).split('.');
+  const endings = labels.map((_, at) => labels.slice(at).join('.'));
+  const closest = endings.find((ending) => names.some(({ name }) => `.${name}`.endsWith(`.${ending}`)));
+  const wanted = closest === endings[0] ? closest : `*.${closest}`;
+  return names.find(({ name }) => name === wanted) ?? null;
+}
+
+/** What names that stand for the same things have gained and lost. */
+export interface AnswersChange {
+  readonly names: readonly string[];
+  readonly added: readonly string[];
+  readonly removed: readonly string[];
+}
+
+/** Records that came or went, and fixed ones, are changes of the configuration. */
+export function answersChanges(before: DnsView['sets'], view: Pick<DnsView, 'zones' | 'sets'>): AnswersChange[] {
+  const idsOf = (endpoints: readonly DnsEndpoint[] = []): Set<string> =>
+    new Set(endpoints.flatMap(({ id, available }) => (available ? [id] : [])));
+  const bySet = Map.groupBy(
+    view.zones.flatMap(({ names }) => names),
+    ({ set }) => set,
+  );
+  return [...bySet].flatMap(([set, names]) => {
+    if (before[set] === undefined || set.startsWith('values ')) return [];
+    const [was, is] = [idsOf(before[set]), idsOf(view.sets[set])];
+    const [added, removed] = [[...is.difference(was)], [...was.difference(is)]];
+    return added.length + removed.length === 0 ? [] : [{ names: names.map(({ name }) => name), added, removed }];
+  });
+}
+
+/** The nodes that are available to records with `nodes: true`. */
+export function answeredNodes(state: ReadonlyState): string[] {
+  return nodeEndpoints(state).flatMap(({ id, available }) => (available ? [id] : []));
 }
 
 function zoneView(state: ReadonlyState, zone: DnsZoneConfig, sets: Sets): DnsZone {

@@ -1,5 +1,6 @@
 /** Who holds which virtual address, who could, and why, as people ask for it. */
-import type { FormerHolder, ReadonlyState } from '../state/index.ts';
+import type { BgpSession } from '@flotilla/shared';
+import type { FormerHolder, ReadonlyState, SteererRow } from '../state/index.ts';
 import { type DnsNameView, dnsNames } from './dns-view.ts';
 import { addressLease, foreignPlace, planAddresses, steeringOf } from '../state/index.ts';
 
@@ -27,6 +28,7 @@ export interface SteererView {
   readonly can: readonly string[];
   /** What it lacks. */
   readonly reasons: readonly string[];
+  readonly bgp: readonly BgpSession[];
 }
 
 export interface SteeringStatus {
@@ -59,8 +61,15 @@ export function steeringStatus(state: ReadonlyState): SteeringStatus {
       };
     }),
     dns: dnsNames(state),
-    nodes: [...state.steerers.entries()].map(([id, { can, reasons }]) => ({ id, can, reasons })),
+    nodes: [...state.steerers.entries()].map(([id, row]) => steererView(state, id, row)),
   };
+}
+
+/** What a silent node last said of its sessions is not true any more. */
+function steererView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteererRow): SteererView {
+  const { alive = false, aliveSinceMs: since = 0 } = state.members.get(id) ?? {};
+  const silent = { established: false, since, reason: 'the node does not respond' };
+  return { id, can, reasons, bgp: alive ? bgp : bgp.map((one) => ({ ...one, ...silent })) };
 }
 
 function formerOf(state: ReadonlyState, former: FormerHolder | undefined): string | null {

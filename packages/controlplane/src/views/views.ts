@@ -2,7 +2,14 @@
  * What a node says of itself and of the members, as the API shows it. Pure: facts in, plain objects out.
  */
 import type { RaftStatus } from '@flotilla/raft';
-import { type DrainRow, heldAddresses, type MemberRow, type ReadonlyState, resolversKeepMs } from '../state/index.ts';
+import {
+  type DrainRow,
+  heldAddresses,
+  type MemberRow,
+  type ReadonlyState,
+  resolversKeepMs,
+  routersKeepMs,
+} from '../state/index.ts';
 import { finite, incarnationOf, nameOf } from '../host/cluster-host.ts';
 import type { CertificateAge } from '../secrets/credential-store.ts';
 import type { PeerView } from '../calls/peers.ts';
@@ -77,6 +84,8 @@ export interface DrainView {
   readonly deadlineMs: number;
   readonly reason: string;
   readonly connections: number | null;
+  /** What keeps it in its phase; `balancers` are those in front, which ask `/ready`. Null: it is drained. */
+  readonly waitsFor: 'addresses' | 'routers' | 'resolvers' | 'balancers' | 'connections' | null;
   /** Virtual addresses that are still to move to other nodes, which comes first. */
   readonly addresses: readonly string[];
   /** Log time until which resolvers may keep its address; null: no DNS name has addresses of nodes. */
@@ -92,7 +101,19 @@ export function drainView(row: DrainRow, state: ReadonlyState): DrainView {
   const times = { since: phaseSinceMs, startedAt: startedMs, propagationMs, deadlineMs };
   const keptMs = resolversKeepMs(state);
   const resolversUntil = keptMs === 0 ? null : startedMs + keptMs;
-  return { id, phase, ...times, reason, connections, addresses: heldAddresses(state, id), resolversUntil, fence };
+  const addresses = heldAddresses(state, id);
+  const waitsFor = awaited(row, state);
+  return { id, phase, ...times, reason, connections, waitsFor, addresses, resolversUntil, fence };
+}
+
+function awaited({ id, phase, startedMs, propagationMs }: DrainRow, state: ReadonlyState): DrainView['waitsFor'] {
+  if (phase !== 'withdrawing') return phase === 'draining' ? 'connections' : null;
+  if (heldAddresses(state, id).length > 0) return 'addresses';
+  // The one that takes longest lasts until the leader ends the phase.
+  const isAwaited = (keptMs: number): boolean =>
+    keptMs > 0 && (keptMs >= propagationMs || state.meta.logTimeMs < startedMs + keptMs);
+  if (isAwaited(routersKeepMs(state))) return 'routers';
+  return isAwaited(resolversKeepMs(state)) ? 'resolvers' : 'balancers';
 }
 
 export function healedView({ healed }: Pick<MemberRow, 'healed'>): MemberView['healed'] {

@@ -37,6 +37,7 @@ function* changesOf(state: ReadonlyState, changes: Changes): Generator<WatchChan
       type: 'steering',
       data: { name, address, holder: state.leases.get(addressLease(address))?.holder ?? null },
     };
+  for (const change of changes.bgp) yield { type: 'bgp', data: change };
   for (const id of changes.drains) {
     const row = state.drains.get(id);
     yield { type: 'drain', data: row === undefined ? { id, phase: null } : drainView(row, state) };

@@ -36,6 +36,8 @@ export interface SupervisorEvents {
   readonly onStarted: (apiUrl: string) => void;
   /** Somebody asked through the API that the node stop. */
   readonly onStop: () => void;
+  /** Routers or resolvers need so much time before the node's connections can be closed. */
+  readonly onWithdrawing: (waitMs: number) => void;
   /** What the control thread says when it is asked for a sign of life. */
   readonly onCondition: (condition: NodeCondition) => void;
   /** The node cannot go on: stop it and end the process with this code. */
@@ -57,6 +59,8 @@ export class Supervisor {
   /** Whether the control thread ever came up: before, a crash is the end; after, it is started again. */
   #wasUp = false;
   #withdrawn: () => void = () => undefined;
+  /** Ends the wait for a control thread that hangs. */
+  #withdrawLimit: NodeJS.Timeout | undefined;
   #ending = false;
   #stopped = false;
 
@@ -152,10 +156,15 @@ export class Supervisor {
     const done = new Promise<void>((settle) => {
       this.#withdrawn = settle;
       control.once('exit', () => settle());
-      setTimeout(settle, WITHDRAW_MAX_MS).unref();
     });
+    this.#limitWithdrawal(0);
     control.postMessage({ type: 'withdraw' });
     await done;
+  }
+
+  #limitWithdrawal(waitMs: number): void {
+    clearTimeout(this.#withdrawLimit);
+    this.#withdrawLimit = setTimeout(this.#withdrawn, WITHDRAW_MAX_MS + waitMs).unref();
   }
 
   #proxyThread(threadId: number): KeptThread {
@@ -225,6 +234,9 @@ export class Supervisor {
         return this.#events.onFatal(message.exitCode, message.message);
       case 'stopped':
         return undefined;
+      case 'withdrawing':
+        this.#limitWithdrawal(message.waitMs);
+        return this.#events.onWithdrawing(message.waitMs);
       case 'withdrawn':
         return this.#withdrawn();
       case 'stop':

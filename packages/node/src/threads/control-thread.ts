@@ -11,7 +11,7 @@ import { explain } from '@flotilla/dataplane/table';
 import { errorText } from '@flotilla/shared';
 import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
-import { startSteering } from '@flotilla/steering';
+import { kernelChoice, startSteering } from '@flotilla/steering';
 import { CONTROL_NICENESS } from '../limits.ts';
 import type { ControlThreadData, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
@@ -40,6 +40,7 @@ try {
       onEnd,
       onStartAgain,
       explain,
+      kernelChoice,
       pages: dashboardFiles(),
       steering: startSteering,
       ...(store === null ? {} : { openLog: outsideLog(store) }),
@@ -60,7 +61,9 @@ try {
       case 'debug-crash':
         throw new Error('crashed on request (SIGUSR2 with FLOTILLA_DEBUG=1)');
       case 'withdraw':
-        return void control.withdraw().finally(() => tell({ type: 'withdrawn' }));
+        return void control
+          .withdraw((waitMs) => tell({ type: 'withdrawing', waitMs }))
+          .finally(() => tell({ type: 'withdrawn' }));
       case 'stop':
         return void control.close({ deadlineMs: message.deadlineMs }).finally(() => {
           tell({ type: 'stopped' });

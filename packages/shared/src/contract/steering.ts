@@ -95,20 +95,36 @@ export interface BgpNeighborStatus {
   readonly reason: string;
 }
 
+/** What all nodes know of it. */
+export interface BgpSession {
+  /** Its address, with the port where that is not 179. */
+  readonly neighbor: string;
+  readonly asn: number;
+  readonly established: boolean;
+  /** Since when it is established, or not, by the node's clock: milliseconds since 1970. */
+  readonly since: number;
+  /** Why it is down, or what the router does not take; '' where nothing is wrong. */
+  readonly reason: string;
+}
+
+/** What this machine can do, and where everything stands. */
+export interface SteeringReport {
+  readonly type: 'status';
+  readonly addresses: readonly AddressStatus[];
+  /** What is missing on this machine, for people. */
+  readonly faults: readonly string[];
+  /** SHA-256 of the secret by which the process speaks for a dead node. */
+  readonly secretHash: string;
+  readonly neighbors: readonly BgpNeighborStatus[];
+  readonly services: readonly KernelStatus[];
+  /** As it was a few seconds ago at most. */
+  readonly counts: readonly KernelCount[];
+  /** DNS responses by their result, as it was a second ago at most. */
+  readonly responses: Readonly<Record<string, number>>;
+}
+
 export type FromSteering =
-  /** What this machine can do, and where everything stands. */
-  | {
-      readonly type: 'status';
-      readonly addresses: readonly AddressStatus[];
-      /** What is missing on this machine, for people. */
-      readonly faults: readonly string[];
-      /** SHA-256 of the secret by which the process speaks for a dead node. */
-      readonly secretHash: string;
-      readonly neighbors: readonly BgpNeighborStatus[];
-      readonly services: readonly KernelStatus[];
-      /** As it was a few seconds ago at most. */
-      readonly counts: readonly KernelCount[];
-    }
+  | SteeringReport
   /** What does that node remember of a listener's connections? */
   | { readonly type: 'ask'; readonly id: number; readonly node: string; readonly service: string }
   | { readonly type: 'recalled'; readonly id: number; readonly memory: KernelRecall }

@@ -191,6 +191,8 @@ export type ControlToSupervisor =
   | { readonly type: 'started'; readonly apiUrl: string }
   | { readonly type: 'alive'; readonly condition: NodeCondition }
   | { readonly type: 'stopped' }
+  /** Routers or resolvers need so much longer to forget the node. */
+  | { readonly type: 'withdrawing'; readonly waitMs: number }
   | { readonly type: 'withdrawn' }
   /** End all threads; start them again in the same process, or end it, too. */
   | { readonly type: 'restart' | 'stop' }

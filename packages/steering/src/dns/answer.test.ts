@@ -2,7 +2,7 @@
 import type { DnsEndpoint, DnsView } from '@flotilla/shared';
 import { AUTHORITATIVE_ANSWER, decode, encode, type Packet, type Question, TRUNCATED_RESPONSE } from 'dns-packet';
 import { describe, expect, it } from 'vitest';
-import { answerQuery } from './answer.ts';
+import { answerQuery, resultOf } from './answer.ts';
 import { UDP_MAX_BYTES } from './limits.ts';
 import { Zones } from './zones.ts';
 
@@ -281,4 +281,17 @@ describe('EDNS (RFC 6891)', () => {
     const { opt } = ask('www', 'A', { additionals: [{ ...EDNS, options } as unknown as typeof EDNS] });
     expect(opt).toMatchObject({ options: [{ code: 3, data: Buffer.from('n1') }] });
   });
+});
+
+it('names the result of each answer, for counting', () => {
+  const resultFor = (first: string, more: Partial<Packet> = {}, isLimited = false): string => {
+    const query = encode({ type: 'query', id: 1, questions: [{ name: first, type: 'A' }], ...more });
+    return resultOf(answerQuery(query, { zones, overTcp: false, isLimited, node: 'n1', random: Math.random })!);
+  };
+  const www = `www.${ZONE}`;
+  const opt = { type: 'OPT', name: '.', udpPayloadSize: 1_232, ednsVersion: 1 };
+  expect([www, `none.${ZONE}`, 'example.org'].map((one) => resultFor(one))).toEqual(['noerror', 'nxdomain', 'refused']);
+  expect(resultFor(www, { questions: [] })).toBe('formerr');
+  expect(resultFor(www, { additionals: [opt] as never })).toBe('badvers');
+  expect(resultFor(www, {}, true)).toBe('truncated');
 });

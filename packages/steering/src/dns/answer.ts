@@ -58,6 +58,17 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
   return Buffer.from(buffer.subarray(0, end));
 }
 
+const RESULTS = new Map<number, string>(Object.entries(RCODE).map(([name, code]) => [code, name.toLowerCase()]));
+
+/** For counting: the name of the code of an answer that `answerQuery` gave. */
+export function resultOf(answer: Buffer): string {
+  if (((answer[2] ?? 0) & 0x02) !== 0) return 'truncated';
+  const code = (answer[3] ?? 0) & 0x0f;
+  // The upper bits of BADVERS are in the OPT record. No other complete answer without an error lacks authority.
+  const isOurs = ((answer[2] ?? 0) & 0x04) !== 0;
+  return RESULTS.get(code === RCODE.NOERROR && !isOurs ? RCODE.BADVERS : code) ?? '';
+}
+
 function answerMaxBytes({ edns }: Query, overTcp: boolean): number {
   if (overTcp) return TCP_MAX_BYTES;
   return Math.min(Math.max(edns?.maxBytes ?? 0, UDP_PLAIN_MAX_BYTES), UDP_MAX_BYTES);

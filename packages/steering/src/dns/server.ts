@@ -7,7 +7,7 @@ import { isIP, type Server } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { DnsView } from '@flotilla/shared';
 import { errorText } from '@flotilla/shared';
-import { answerQuery } from './answer.ts';
+import { answerQuery, resultOf } from './answer.ts';
 import { LOOK_EVERY_MS } from './limits.ts';
 import { NetworkCounts } from './networks.ts';
 import { Connections, listenTcp } from './tcp.ts';
@@ -22,7 +22,9 @@ interface Listening {
 }
 
 export class DnsServer {
-  readonly #onFaults: () => void;
+  /** By result. Those that alerts look for are there from the start. */
+  readonly responses: Record<string, number> = { noerror: 0, nxdomain: 0, refused: 0, limited: 0 };
+  readonly #onStatus: () => void;
   readonly #listening = new Map<string, Listening>();
   readonly #faults = new Map<string, string>();
   readonly #counts = new NetworkCounts();
@@ -31,14 +33,20 @@ export class DnsServer {
   #view: DnsView;
   #zones: Zones;
   #looking: Promise<void> | null = null;
+  /** Something was answered since the last look. */
+  #isCounted = false;
   #isClosed = false;
 
-  /** `onFaults`: called whenever `faults` has changed. */
-  constructor(view: DnsView, onFaults: () => void) {
+  /** `onStatus`: called whenever `faults` has changed, and now and then while `responses` do. */
+  constructor(view: DnsView, onStatus: () => void) {
     this.#view = view;
     this.#zones = new Zones(view);
-    this.#onFaults = onFaults;
-    this.#timer = setInterval(() => void this.look(), LOOK_EVERY_MS);
+    this.#onStatus = onStatus;
+    this.#timer = setInterval(() => {
+      if (this.#isCounted) onStatus();
+      this.#isCounted = false;
+      void this.look();
+    }, LOOK_EVERY_MS);
   }
 
   follow(view: DnsView): void {
@@ -76,7 +84,7 @@ export class DnsServer {
     for (const key of this.#listening.keys()) if (!wanted.has(key)) this.#leave(key);
     for (const key of this.#faults.keys()) if (!wanted.has(key)) this.#faults.delete(key);
     for (const [key, address] of wanted) if (!this.#listening.has(key)) await this.#listen(key, { address, port });
-    if (this.faults.join('\n') !== before) this.#onFaults();
+    if (this.faults.join('\n') !== before) this.#onStatus();
   }
 
   async #listen(key: string, place: { readonly address: string; readonly port: number }): Promise<void> {
@@ -107,7 +115,12 @@ export class DnsServer {
     return (message, client) => {
       const { node, maxAnswersPerSecond: max } = this.#view;
       const isLimited = !overTcp && max > 0 && this.#counts.count(client, performance.now()) > max;
-      return answerQuery(message, { zones: this.#zones, overTcp, isLimited, node, random: Math.random });
+      const answer = answerQuery(message, { zones: this.#zones, overTcp, isLimited, node, random: Math.random });
+      if (answer === null) return null;
+      const result = isLimited ? 'limited' : resultOf(answer);
+      this.responses[result] = (this.responses[result] ?? 0) + 1;
+      this.#isCounted = true;
+      return answer;
     };
   }
 }

@@ -24,7 +24,11 @@ export function steeringRoutes(app: FastifyInstance, context: ApiContext): void 
     '/v1/steering',
     {
       config: { role: 'viewer' },
-      schema: { tags, summary: 'Show which node holds which virtual address', querystring: ReadQuery },
+      schema: {
+        tags,
+        summary: 'Show who holds which virtual address, the BGP sessions, and what DNS names answer with',
+        querystring: ReadQuery,
+      },
     },
     async (request, reply) => {
       const { state } = await fresh(context, request, reply);

@@ -166,6 +166,9 @@ const arbitraries: readonly fc.Arbitrary<object>[] = [
     reasons: fc.array(fc.string(), { maxLength: 1 }),
     secretHash: fc.constant('aa'),
     foreign: maybe(fc.uniqueArray(addressName, { maxLength: 1 })),
+    bgp: maybe(
+      fc.boolean().map((established) => [{ neighbor: '10.0.0.1', asn: 1, established, since: 1, reason: '' }]),
+    ),
   }),
   fc.record({ type: fc.constant('steerer.leave'), id: node, session: fc.constantFrom('1', '2') }),
   fc.record({ type: fc.constant('drain.set'), id: node, force: fc.boolean(), reason: fc.string() }),

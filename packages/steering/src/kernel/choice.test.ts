@@ -1,0 +1,85 @@
+/** What `explain` says of a client, against what the kernel does with its packets. */
+import { spawnSync } from 'node:child_process';
+import type { KernelBackend, KernelService } from '@flotilla/shared';
+import { expect, it } from 'vitest';
+import { bucketsOf } from './buckets.ts';
+import { kernelChoice } from './choice.ts';
+import { rulesetOf, transaction } from './ruleset.ts';
+
+const BACKENDS_COUNT = 20;
+const CLIENTS_COUNT = 12;
+
+/** Clients and the virtual address are on the loopback interface, where the rules see their packets, too. */
+const NETWORK = `
+  ip link set lo up; ip link add back up type veth peer name nobody
+  for address in $TO $CLIENTS; do ip addr add $address dev lo $FLAGS; done
+  nft -f -
+  "$NODE" -e "$SENDER"
+  nft list counters`;
+
+/** Each client twice as many datagrams as the one before: the count of a backend then says whose it got. */
+const SENDER = `
+  const { TO, CLIENTS } = process.env;
+  for (const [at, address] of CLIENTS.split(' ').entries()) {
+    const socket = dgram.createSocket(TO.includes(':') ? 'udp6' : 'udp4');
+    const send = (left) => (left === 0 ? socket.close() : socket.send('x', 53, TO, () => send(left - 1)));
+    socket.bind(0, address, () => send(2 ** at));
+  }`;
+
+function serviceOf(isV6: boolean): KernelService {
+  const backends = Array.from({ length: BACKENDS_COUNT }, (_, at): KernelBackend => {
+    const ip = isV6 ? `fd02::${at + 1}` : `10.2.0.${at + 1}`;
+    return {
+      id: `b${at}`,
+      ip,
+      port: 53,
+      slot: at,
+      weight: 1 + at,
+      priority: 0,
+      takesNew: at % 3 > 0,
+      keepsOpen: at % 3 > 0,
+    };
+  });
+  return {
+    listener: 'names',
+    engine: 'kernel',
+    protocol: 'udp',
+    port: 53,
+    isV6,
+    addresses: [isV6 ? 'fd00::100' : '10.0.0.100'],
+    isRouted: false,
+    isBySource: true,
+    idleMs: 30_000,
+    maxConnections: 0,
+    maxPerBackend: 0,
+    backends,
+  };
+}
+
+const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
+if (!isPossible) console.log('no root or no nftables here: the choice of the kernel is left out');
+
+it.runIf(isPossible).each([false, true])('names the backend that gets the packets of a client (IPv6: %s)', (isV6) => {
+  const service = serviceOf(isV6);
+  const clients = Array.from({ length: CLIENTS_COUNT }, (_, at) =>
+    isV6 ? `fd01:f${at}:${at}:ff:${at}:fff::f${at}` : `10.${at}.200.${at * 20 + 1}`,
+  );
+  const ways = service.backends.map((one) => ({ ...one, device: 'back' }));
+  const served = { service, buckets: bucketsOf(service.backends, null), isLearning: false, ways };
+  const own = { TO: service.addresses.join(), CLIENTS: clients.join(' '), FLAGS: isV6 ? 'nodad' : '' };
+  const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
+    input: transaction('test', rulesetOf(['lo'], [served], 'alive'), null),
+    env: { ...process.env, ...own, NODE: process.execPath, SENDER },
+    encoding: 'utf8',
+  });
+  expect(stderr).toBe('');
+  const counts = [...stdout.matchAll(/counter l_names_v\d_(\d+) {\s+packets (\d+)/g)];
+  const chosen = clients.map((_, at) => `b${counts.find(([, , count]) => (Number(count) >> at) % 2 === 1)?.[1]}`);
+  expect(clients.map((client) => kernelChoice(service, client))).toEqual(chosen);
+});
+
+it('names none where the address alone does not decide', () => {
+  expect(kernelChoice({ ...serviceOf(false), isBySource: false }, '10.1.0.1')).toBeNull();
+  expect(kernelChoice(serviceOf(true), '10.1.0.1')).toBeNull();
+  expect(kernelChoice({ ...serviceOf(false), backends: [] }, '10.1.0.1')).toBeNull();
+});
