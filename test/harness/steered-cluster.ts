@@ -66,7 +66,7 @@ export class SteeredCluster {
 
   /** Resolves when all nodes are ready and every address is held. */
   async start(
-    steering: { readonly addresses: readonly object[]; readonly dns?: object },
+    steering: { readonly addresses: readonly object[]; readonly dns?: object; readonly leaseMs?: number },
     more: { readonly listeners?: readonly object[]; readonly pools?: readonly object[] } = {},
   ): Promise<void> {
     for (const node of this.nodes.values()) node.start();

@@ -20,6 +20,8 @@ const DOWNLOADS = 6;
 const SILENCE_MAX_MS = 4_500;
 
 const steering = {
+  // A commit of a busy machine can be so late that a node stands in without need, and counts packets that the test expects elsewhere.
+  leaseMs: 2_000,
   addresses: [
     { name: 'db', address: `${V4}/24` },
     { name: 'db-v6', address: `${V6}/64` },

@@ -47,23 +47,31 @@ async function heldByFirst() {
 
 it('is the next preferred node alone, once for each silence', async () => {
   const world = await heldByFirst();
-  expect([await world.after(999), await world.after(1), await world.after(100)]).toEqual([[], ['n3'], []]);
+  expect([await world.after(599), await world.after(1)]).toEqual([[], []]);
+  expect([await world.after(40), await world.after(40)]).toEqual([['n3'], []]);
   world.renew();
-  expect([await world.after(100), await world.after(1_000)]).toEqual([[], ['n3']]);
+  expect([await world.after(100), await world.after(600), await world.after(40)]).toEqual([[], [], ['n3']]);
+});
+
+it('is nobody where the renewal has only waited for an election', async () => {
+  const world = await heldByFirst();
+  expect(await world.after(700)).toEqual([]);
+  world.renew();
+  expect([await world.after(40), await world.after(40)]).toEqual([[], []]);
 });
 
 it('is not a node that is cut off itself, or only behind', async () => {
   const world = await heldByFirst();
   world.catchUp = () => Promise.reject(new Error('no quorum'));
-  expect(await world.after(1_000)).toEqual([]);
+  expect([await world.after(1_000), await world.after(40)]).toEqual([[], []]);
   world.catchUp = () => Promise.resolve(world.renew());
-  expect(await world.after(100)).toEqual([]);
+  expect([await world.after(1_000), await world.after(1_000)]).toEqual([[], []]);
 });
 
 it('asks again after an answer that took long, as during an election', async () => {
   const world = await heldByFirst();
   world.catchUp = () => Promise.resolve((world.nowMs += 300));
-  expect(await world.after(1_000)).toEqual([]);
+  expect([await world.after(1_000), await world.after(40)]).toEqual([[], []]);
   world.catchUp = () => Promise.resolve();
   expect(await world.after(40)).toEqual(['n3']);
 });

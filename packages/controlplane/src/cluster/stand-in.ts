@@ -2,7 +2,7 @@
  * Draws the packets of the kernel engine away from a silent holder before its lease is over. The engine needs no address on an interface,
  * so announcing it is enough, and there is still only one holder.
  *
- * TCP doubles its wait after each retransmission. The next holder comes too late for the one at 1.4 to 1.7 s, which would double the pause.
+ * TCP doubles its wait after each retransmission. This is in time for the one at 0.8 s; the next holder misses even that at 1.7 s.
  */
 import { LEASE_OVERDUE_LEFT_MS } from '@flotilla/shared';
 import { standInValidMs } from '../limits.ts';
@@ -22,7 +22,8 @@ interface Renewal {
   readonly stamp: string;
   /** By this node's clock, which has heard of it later than the holder asked for it. */
   readonly overdueMs: number;
-  isAnswered: boolean;
+  /** suspected: it was overdue in a state that was current. */
+  stage: 'awaited' | 'suspected' | 'answered';
 }
 
 export class StandIn {
@@ -46,11 +47,19 @@ export class StandIn {
       () => false,
     );
     this.#isAsking = false;
+    if (!isCurrent) return;
     // A late answer leaves no time to act on it. The next look asks again.
-    if (!isCurrent || nowMs() - askedMs > standInValidMs / 2) return;
-    const overdue = this.#overdue(askedMs);
-    for (const renewal of overdue.values()) renewal.isAnswered = true;
-    if (overdue.size > 0) onStandIn([...overdue.keys()], askedMs + standInValidMs);
+    const isTimely = nowMs() - askedMs <= standInValidMs / 2;
+    const silent: string[] = [];
+    for (const [address, renewal] of this.#overdue(askedMs)) {
+      // Not at first sight: after an election, the renewals of a healthy holder come a moment later than the answer.
+      if (renewal.stage === 'awaited') renewal.stage = 'suspected';
+      else if (isTimely) {
+        renewal.stage = 'answered';
+        silent.push(address);
+      }
+    }
+    if (silent.length > 0) onStandIn(silent, askedMs + standInValidMs);
   }
 
   /** Those that this node is to stand in for, by address. */
@@ -66,9 +75,9 @@ export class StandIn {
       const stamp = `${lease.token} ${lease.renewedMs}`;
       const known = before.get(one.address);
       const overdueMs = nowMs() + lease.ttlMs - LEASE_OVERDUE_LEFT_MS;
-      const renewal = known?.stamp === stamp ? known : { stamp, overdueMs, isAnswered: false };
+      const renewal: Renewal = known?.stamp === stamp ? known : { stamp, overdueMs, stage: 'awaited' };
       this.#renewals.set(one.address, renewal);
-      if (!renewal.isAnswered && atMs >= renewal.overdueMs && standInOf(state, one) === nodeId)
+      if (renewal.stage !== 'answered' && atMs >= renewal.overdueMs && standInOf(state, one) === nodeId)
         overdue.set(one.address, renewal);
     }
     return overdue;

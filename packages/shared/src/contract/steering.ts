@@ -11,8 +11,8 @@ import type { KernelCount, KernelRecall, KernelService, KernelStatus } from './k
 /** Token of addresses that are taken without a lease, because there is no majority to grant one. */
 export const ORPHAN_TOKEN = -1;
 
-/** With so little left of a lease, the holder's kernel is about to remove the address, and another node may stand in. */
-export const LEASE_OVERDUE_LEFT_MS = 500;
+/** With so little left of a lease, its holder has missed two renewals or more, and another node may stand in. */
+export const LEASE_OVERDUE_LEFT_MS = 900;
 
 export interface SteeredAddress {
   readonly name: string;
