@@ -130,6 +130,8 @@ http {
     scratch.file('large.bin', 'nginx '.repeat(500_000));
     const server = await ForeignServer.start('nginx', ['-c', configuration, '-p', directory], [front, plain]);
     closers.push(() => server.end());
+    // The node was there first, and has found its backends down.
+    await waitFor('nginx to pass the checks', async () => /^up(,up)*$/.test(await verdicts()));
   });
   afterAll(async () => {
     for (const close of closers.splice(0).reverse()) await close();
@@ -206,11 +208,11 @@ http {
   );
 
   it('behind us with TLS and PROXY headers it is healthy', async () => {
-    const verdicts = async (): Promise<string> => {
-      const { body } = await edge.node.call('GET', '/v1/health');
-      return (body as { items: { verdict: string }[] }).items.map(({ verdict }) => verdict).join();
-    };
-    await waitFor('three verdicts', async () => !(await verdicts()).includes('unknown'));
     expect(await verdicts()).toMatch(/^up(,up)*$/);
   });
+
+  async function verdicts(): Promise<string> {
+    const { body } = await edge.node.call('GET', '/v1/health');
+    return (body as { items: { verdict: string }[] }).items.map(({ verdict }) => verdict).join();
+  }
 });
