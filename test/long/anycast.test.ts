@@ -16,7 +16,7 @@ const HOPS_V6 = ['fd77::1', 'fd77::2', 'fd77::3'];
 const STREAMS = 60;
 const PATIENCE_MS = 20_000;
 const DEATHS = 3;
-const GRACEFUL_MS = 5_000;
+const GRACEFUL_MS = 3_500;
 /** By closed sessions and not by the hold time, which is 3 s. An idle machine needs less than 200 ms; a busy one may be late. */
 const WITHDRAWN_WITHIN_MS = 1_000;
 

@@ -82,6 +82,15 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   });
 
+  it('leave a node that is paused, before another one has them', async () => {
+    const holder = await cluster.holder(WEB);
+    cluster.node(holder).signal('SIGSTOP');
+    await moved(holder);
+    cluster.node(holder).signal('SIGCONT');
+    await cluster.settled();
+    expect(cluster.watch.overlaps).toEqual([]);
+  });
+
   it('return to a node whose machine was restarted, without a pause', async () => {
     const holder = await cluster.holder(WEB);
     const others = [...cluster.nodes.keys()].filter((name) => name !== holder);
@@ -108,15 +117,6 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     expect(silenceMs).toBeLessThan(LONG_LEASE_MS / 2);
     await cluster.configure({ addresses: BOTH });
     await cluster.settled();
-  });
-
-  it('leave a node that is paused, before another one has them', async () => {
-    const holder = await cluster.holder(WEB);
-    cluster.node(holder).signal('SIGSTOP');
-    await moved(holder);
-    cluster.node(holder).signal('SIGCONT');
-    await cluster.settled();
-    expect(cluster.watch.overlaps).toEqual([]);
   });
 
   it('never stand on two interfaces, whatever happens to the nodes', async () => {

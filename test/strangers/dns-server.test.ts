@@ -157,6 +157,11 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
       const row = page.locator(`tr[data-name="www.${ZONE}"]`);
       await row.locator('.badge', { hasText: 'n1, n2' }).waitFor();
       expect(await row.locator('td[data-title="Without"]').innerText()).toBe('n3');
+      await page.goto(`http://${first.api}/#/explain`);
+      await page.locator('option[value="web"]').waitFor({ state: 'attached' });
+      await page.locator('input[name="host"]').fill(`www.${ZONE}`);
+      await page.getByRole('button', { name: 'Explain' }).click();
+      await page.getByText(`DNS answers www.${ZONE} with n1, n2.`).waitFor();
       expect(faults).toEqual([]);
     } finally {
       await browser.close();

@@ -43,12 +43,13 @@ function report(): void {
 }
 
 function faults({ handoverFault, announceFault }: Keeper): string[] {
-  const found: string[] = [];
   const rights = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1] ?? '0';
-  if (((BigInt(`0x${rights}`) >> CAP_NET_ADMIN) & 1n) === 0n)
-    found.push('cannot set addresses: the capability CAP_NET_ADMIN is missing');
+  const found: string[] = [];
   if (announceFault !== '' && view?.addresses.some(({ mode }) => mode === 'single') === true)
     found.push(`clients are not told when an address moves: ${announceFault}`);
+  // What nft says then follows from it.
+  if (((BigInt(`0x${rights}`) >> CAP_NET_ADMIN) & 1n) === 0n)
+    return ['cannot set addresses: the capability CAP_NET_ADMIN is missing', ...found];
   if (handoverFault !== '') found.push(`connections break when an address moves: nft: ${handoverFault}`);
   if (strays.fault !== '') found.push(`connections break when routers change their ways: nft: ${strays.fault}`);
   return found;

@@ -67,12 +67,15 @@ export function registerSteering(program: Command): void {
         const { client, format } = apiContext(command);
         const value = await client.get<Steering>(options.local ? '/v1/steering?consistency=local' : '/v1/steering');
         const { addresses, dns } = value;
-        if (format !== 'table' || addresses.length > 0 || dns.length === 0)
-          show(renderList(format, { value, rows: addresses, columns: COLUMNS }));
-        if (format !== 'table') return;
+        const ofAddresses = renderList(format, { value, rows: addresses, columns: COLUMNS });
+        if (format !== 'table') return show(ofAddresses);
         const sessions = value.nodes.flatMap(({ id, bgp }) => bgp.map((one) => ({ node: id, ...one })));
-        if (sessions.length > 0) show(renderList(format, { value, rows: sessions, columns: SESSION_COLUMNS }));
-        if (dns.length > 0) show(renderList(format, { value, rows: dns, columns: NAME_COLUMNS }));
+        const tables = [
+          ...(addresses.length > 0 ? [ofAddresses] : []),
+          ...(sessions.length > 0 ? [renderList(format, { value, rows: sessions, columns: SESSION_COLUMNS })] : []),
+          ...(dns.length > 0 ? [renderList(format, { value, rows: dns, columns: NAME_COLUMNS })] : []),
+        ];
+        show(tables.map((table) => table.trimEnd()).join('\n\n') || ofAddresses);
         for (const { id, reasons } of value.nodes) for (const reason of reasons) remark(`${id}: ${reason}`);
       })
       .addHelpText('after', examples('steering', 'steering --output json')),

@@ -61,7 +61,9 @@ export function steeringStatus(state: ReadonlyState): SteeringStatus {
       };
     }),
     dns: dnsNames(state),
-    nodes: [...state.steerers.entries()].map(([id, row]) => steererView(state, id, row)),
+    nodes: [...state.steerers.entries()]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([id, row]) => steererView(state, id, row)),
   };
 }
 
