@@ -191,9 +191,9 @@ const slowDisk: Fault['begin'] = ({ faulty, random }, node) => {
   return Promise.resolve(() => faulty.machine.slowDisk(node.id, 0));
 };
 
-const fillDisk: Fault['begin'] = ({ faulty }, node) => {
-  faulty.machine.fillDisk(faulty.dataOf(node));
-  return Promise.resolve(() => faulty.machine.freeDisk(faulty.dataOf(node)));
+const fillDisk: Fault['begin'] = async ({ faulty }, node) => {
+  await faulty.machine.fillDisk(faulty.dataOf(node));
+  return () => faulty.machine.freeDisk(faulty.dataOf(node));
 };
 
 /** The node must end by itself: a disk that failed a sync cannot be trusted any more. */

@@ -3,7 +3,8 @@
  * small preloaded library, compiled here), disks that are full (a file system of a few hundred MB, as root). What the
  * machine does not offer is named in plain words and its faults are left out.
  */
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -133,14 +134,20 @@ export class MachineFaults {
     }
   }
 
-  /** Nearly full: below what a node keeps free for itself; with 0 to the last byte. */
-  fillDisk(dataDirectory: string, leftMib = LEFT_WHEN_FULL_MIB): void {
+  /**
+   * Nearly full: below what a node keeps free for itself; with 0 to the last byte. That can take seconds, in which this process has to go on
+   * relaying between the nodes.
+   */
+  async fillDisk(dataDirectory: string, leftMib = LEFT_WHEN_FULL_MIB): Promise<void> {
     const free = spawnSync('df', ['--output=avail', '-m', dataDirectory], { encoding: 'utf8' });
     const availableMib = Number(free.stdout.trim().split('\n').at(-1));
     const fillMib = Math.max(0, availableMib - leftMib);
     const filler = join(dataDirectory, 'filler');
-    if (leftMib > 0) spawnSync('fallocate', ['-l', `${fillMib}M`, filler]);
-    else spawnSync('dd', ['if=/dev/zero', `of=${filler}`, 'bs=4k']);
+    const filling =
+      leftMib > 0
+        ? spawn('fallocate', ['-l', `${fillMib}M`, filler], { stdio: 'ignore' })
+        : spawn('dd', ['if=/dev/zero', `of=${filler}`, 'bs=4k'], { stdio: 'ignore' });
+    await once(filling, 'close');
   }
 
   freeDisk(dataDirectory: string): void {

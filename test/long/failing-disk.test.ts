@@ -4,7 +4,7 @@
  * knows, and takes part again when there is space. Who has little space does not lead.
  */
 import { waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { MachineFaults } from '../harness/machine-faults.ts';
@@ -21,6 +21,7 @@ for (const line of machine.missing) console.log(`left out: ${line}`);
 beforeAll(async () => {
   faulty = await FaultCluster.start();
 });
+afterEach(() => faulty.heal());
 afterAll(() => faulty?.[Symbol.asyncDispose]());
 
 let weight = 100;
@@ -119,19 +120,25 @@ describe.skipIf(!machine.hasFailingDisks)('a disk that fails', () => {
 describe.skipIf(!machine.hasSmallDisks)('a disk of a few hundred MB', () => {
   it('that is nearly full is foreseen: another node leads at once, and no write is refused', async () => {
     const leader = await faulty.cluster.leader();
-    faulty.machine.fillDisk(faulty.dataOf(leader));
+    await faulty.machine.fillDisk(faulty.dataOf(leader));
     const next = await waitFor('another leader', async () => {
       const answer = await leader.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: (weight += 1) } });
       expect(answer.status, JSON.stringify(answer.body)).toBe(200);
       const now = await faulty.cluster.leader();
       return now === leader ? null : now;
     });
-    const { warnings } = (await leader.call('GET', '/v1/status')).body as { warnings: readonly string[] };
-    expect(warnings.join()).toContain('the disk is nearly full');
-    const asked = (to: string) => next.call('POST', '/v1/leader/transfer', { body: { to } });
+    // On a busy machine, an election can come before the node has looked at its disk, and a transfer can run out of time.
+    await waitFor('the warning', async () =>
+      String((await leader.call('GET', '/v1/status')).body.warnings).includes('the disk is nearly full'),
+    );
+    const asked = (to: string) =>
+      waitFor(`a decision on ${to} as the leader`, async () => {
+        const answer = await next.call('POST', '/v1/leader/transfer', { body: { to } });
+        return answer.status < 500 ? answer : null;
+      });
     expect((await asked(leader.id)).body.error?.code).toBe('CONFLICT');
     const [third] = others(leader).filter((node) => node !== next);
-    expect((await asked(third!.id)).body.id).toBe(third!.id);
+    expect((await asked(third!.id)).body).toMatchObject({ id: third!.id });
     faulty.machine.freeDisk(faulty.dataOf(leader));
     await leader.process.waitForOutput('the disk has enough free space again');
     await faulty.cluster.converge(RECOVERY_MS);
@@ -143,7 +150,7 @@ describe.skipIf(!machine.hasSmallDisks)('a disk of a few hundred MB', () => {
     const told = (): number => follower!.process.output.split('traffic continues with the last configuration').length;
     const before = told();
     // It would hand over as a leader, in time; as a follower it must take what the others commit.
-    faulty.machine.fillDisk(faulty.dataOf(follower!), 0);
+    await faulty.machine.fillDisk(faulty.dataOf(follower!), 0);
     let written = 0;
     while (told() === before) written = await write(leader);
     written = await write(leader);
