@@ -38,7 +38,7 @@ STOPSIGNAL SIGTERM
 # /live: the process works. Whether it should get traffic is /ready, which docker-compose.yml asks for.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
   CMD ["node", "/opt/flotilla/deploy/healthcheck.mjs", "/live"]
-# The process is PID 1 and handles its signals itself; it starts threads, never processes, so nothing needs reaping.
+# The process is PID 1 and handles its signals itself.
 # V8 marks in short steps on the thread whose heap it is: helper threads would take every core from the proxy threads meanwhile.
 ENTRYPOINT ["node", "--no-concurrent-marking", "/opt/flotilla/packages/cli/src/main.ts"]
 CMD ["node"]
