@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { AgentAnswer, AgentTask, TrafficReport } from './lan-agent.ts';
 import type { StreamKind, StreamReport } from './stream-agent.ts';
+import { SwitchWatch } from './switch-watch.ts';
 
 const AGENT = fileURLToPath(new URL('lan-agent.ts', import.meta.url));
 const STREAM_AGENT = fileURLToPath(new URL('stream-agent.ts', import.meta.url));
@@ -42,6 +43,7 @@ export interface Machine {
 export class Lan {
   readonly machines: readonly Machine[];
   readonly #bridge: string;
+  readonly #switch: SwitchWatch;
 
   /** `names`: of the machines; they get 10.77.0.1, 10.77.0.2 … and fd77::1, fd77::2 … */
   constructor(names: readonly string[]) {
@@ -67,6 +69,7 @@ export class Lan {
       run('ip', [...own, 'addr', 'add', `fd77::${at + 1}/64`, 'dev', 'eth0', 'nodad']);
       return { name, address, namespace, within: ['ip', 'netns', 'exec', namespace] };
     });
+    this.#switch = new SwitchWatch(this.#bridge);
   }
 
   machine(name: string): Machine {
@@ -106,12 +109,13 @@ export class Lan {
     endAll(this.machine(name).namespace, isWatching);
   }
 
-  /** Ends what still runs there, and the network. */
+  /** Ends what still runs there, and the network. Throws where a machine has misled the switch. */
   remove(): void {
     for (const { namespace } of [...this.machines, { namespace: this.#bridge }]) {
       endAll(namespace);
       run('ip', ['netns', 'del', namespace]);
     }
+    this.#switch.check();
   }
 }
 

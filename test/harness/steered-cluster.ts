@@ -117,7 +117,10 @@ export class SteeredCluster {
   remove(): void {
     this.watch.end();
     this.client.end();
-    this.lan.remove();
-    rmSync(this.#directory, { recursive: true, force: true });
+    try {
+      this.lan.remove();
+    } finally {
+      rmSync(this.#directory, { recursive: true, force: true });
+    }
   }
 }

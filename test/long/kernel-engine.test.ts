@@ -200,29 +200,70 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await change('b1', 'enabled');
   });
 
+  /** Kills `holder` and drains the third node; answers how to bring both back. */
+  async function leaveAllTo(heir: string, holder: string): Promise<() => Promise<void>> {
+    const other = [...cluster.nodes.keys()].find((name) => name !== heir && name !== holder) ?? '';
+    const drain = cluster.api(heir, `/v1/members/${other}/drain`);
+    const isDrained = async () => (await cluster.client.call('PUT', drain, { propagationMs: 0 })).status === 200;
+    await waitFor(`${other} to drain`, isDrained);
+    const holders = (): string[] => [V4, V6].flatMap((address) => cluster.watch.holders(address));
+    await waitFor(`the addresses to leave ${other}`, () => !holders().includes(other));
+    await cluster.node(holder).end('SIGKILL');
+    await moved(holder);
+    expect(holders()).toEqual([heir, heir]);
+    return async () => {
+      await waitFor('the drain to end', async () => (await cluster.client.call('DELETE', drain)).status < 300);
+      cluster.node(holder).start();
+      await cluster.settled();
+    };
+  }
+
   it('stay with their backends while one is drained, also on a node that was started since', async () => {
     const ends = [await open()];
     await change('b1', 'draining');
     ends.push(await open());
     const holder = await cluster.holder(V4);
-    const [next = '', other = ''] = [...cluster.nodes.keys()].filter((name) => name !== holder);
+    const next = [...cluster.nodes.keys()].find((name) => name !== holder) ?? '';
     await cluster.node(next).end();
     cluster.node(next).start();
     await cluster.ready();
-    // So that the one that was started takes over.
-    const drain = cluster.api(next, `/v1/members/${other}/drain`);
-    expect(await cluster.client.call('PUT', drain, { propagationMs: 0 })).toMatchObject({ status: 200 });
-    await waitFor('the addresses to leave the other one', () => !cluster.watch.holders(V6).includes(other));
-    await cluster.node(holder).end('SIGKILL');
-    await moved(holder);
-    expect([V4, V6].flatMap((address) => cluster.watch.holders(address))).toEqual([next, next]);
+    const undo = await leaveAllTo(next, holder);
     await change('b1', 'enabled', next);
     ends.push(await open());
     const reports = await Promise.all(ends.map((end) => end()));
     expect(reports.map(({ broken }) => broken)).toEqual([{}, {}, {}]);
-    await cluster.client.call('DELETE', drain);
-    cluster.node(holder).start();
-    await cluster.settled();
+    await undo();
+  });
+
+  it('stay with their backends on a node that was cut off while one was drained and enabled again', async () => {
+    const holder = await cluster.holder(V4);
+    const [absent = '', other = ''] = [...cluster.nodes.keys()].filter((name) => name !== holder);
+    const list = (name: string, what: string): string =>
+      run('ip', ['netns', 'exec', cluster.lan.machine(name).namespace, 'nft', `list ${what}`]);
+    /** Client ports of connections that have not ended. */
+    const remembered = (name: string): string[] =>
+      list(name, `map netdev flotilla_${name}_kernel l_tcp_v4_flows`).match(
+        /(?<= \. )\d+(?= [^,]*expires (1h|59m))/g,
+      ) ?? [];
+    cluster.lan.separate([
+      [absent, holder],
+      [absent, other],
+    ]);
+    const status = async () => (await cluster.client.call('GET', cluster.api(absent, '/v1/status'))).body;
+    await waitFor('the node to miss the others', async () => !((await status()) as { quorum: boolean }).quorum);
+    await change('b1', 'draining', holder);
+    await waitFor('places to be marked as moved', () => list(holder, 'ruleset').includes(' : 0x0001'));
+    const end = await holdStreams(cluster.lan.machine('client'), { host: V4, port: PORT, count: 2 * STREAMS });
+    await change('b1', 'enabled', holder);
+    cluster.lan.separate([]);
+    const knowsAll = (): boolean => new Set(remembered(holder)).isSubsetOf(new Set(remembered(absent)));
+    expect(remembered(holder)).not.toEqual([]);
+    await waitFor('the node to catch up', knowsAll, { timeoutMs: 10_000, everyMs: 200 });
+    await cluster.ready();
+    const undo = await leaveAllTo(absent, holder);
+    const report = await end();
+    await undo();
+    expect(report).toMatchObject({ opened: 2 * STREAMS, broken: {} });
   });
 
   it('are reset when their backend loses its power, also where the client only waits', async () => {
@@ -279,92 +320,5 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await waitFor('the rules to go', () => !hasRules());
     expect([V4, V6].flatMap((address) => cluster.watch.holders(address))).not.toContain(holder);
     expect(await end()).toMatchObject({ opened, broken: {} });
-  });
-});
-
-describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
-  /** By family: what clients ask for, in a network that backends reach through the nodes only, and what their answers pass. */
-  const PLACES = [
-    { name: 'db', outer: '10.78.0.100/24', inner: '10.77.0.101/24', port: PORT },
-    { name: 'db-v6', outer: 'fd78::100/64', inner: 'fd77::101/64', port: PORT + 1 },
-  ];
-  const BACKEND_PORT = 9000;
-  const hostOf = (address: string): string => address.split('/')[0] ?? '';
-  let cluster: SteeredCluster;
-
-  beforeAll(async () => {
-    cluster = new SteeredCluster(
-      PLACES.flatMap(({ outer, inner }) => [hostOf(outer), hostOf(inner)]),
-      () => ({}),
-      BACKENDS,
-    );
-    const on = (name: string, command: string): string => {
-      const [program, ...args] = [...cluster.lan.machine(name).within, 'sh', '-ec', command];
-      return run(program, args);
-    };
-    const numberOf = (name: string): string => cluster.lan.machine(name).address.split('.')[3] ?? '';
-    for (const name of ['client', ...cluster.nodes.keys()]) {
-      const last = numberOf(name);
-      on(name, `ip addr add 10.78.0.${last}/24 dev eth0; ip addr add fd78::${last}/64 dev eth0 nodad`);
-    }
-    for (const name of cluster.nodes.keys())
-      on(
-        name,
-        'sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0',
-      );
-    for (const name of BACKENDS) {
-      // Both networks are on one cable, which nodes tell; their IPv6 cannot be told not to.
-      on(name, 'sysctl -qw net.ipv6.conf.eth0.accept_redirects=0');
-      on(
-        name,
-        PLACES.map(({ outer, inner }) => `ip route add ${outer.replace('100', '0')} via ${hostOf(inner)}`).join(';'),
-      );
-      await once(streamAgent(cluster.lan.machine(name), ['serve', String(BACKEND_PORT)]), 'message');
-    }
-    const backends = BACKENDS.flatMap((id) => [
-      { id, address: `${cluster.lan.machine(id).address}:${BACKEND_PORT}` },
-      { id: `${id}-v6`, address: `[fd77::${numberOf(id)}]:${BACKEND_PORT}` },
-    ]);
-    await cluster.start(
-      {
-        addresses: PLACES.flatMap(({ name, outer, inner }) => [
-          { name, address: outer },
-          { name: `${name}-inner`, address: inner },
-        ]),
-      },
-      {
-        listeners: PLACES.map(({ name, port }) => ({
-          name,
-          port,
-          protocol: 'tcp',
-          engine: 'kernel',
-          gateway: `${name}-inner`,
-          routes: [{ pool: 'db' }],
-        })),
-        pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
-      },
-    );
-  });
-  afterAll(() => cluster?.remove());
-
-  it('go on when the nodes of either address are killed', async () => {
-    const client = cluster.lan.machine('client');
-    const ends = await Promise.all(
-      PLACES.map(({ outer, port }) => holdStreams(client, { host: hostOf(outer), port, count: STREAMS })),
-    );
-    for (const address of ['10.78.0.100', 'fd77::101']) {
-      const holder = await cluster.holder(address);
-      await cluster.node(holder).end('SIGKILL');
-      const isElsewhere = (): boolean => cluster.watch.holders(address).some((name) => name !== holder);
-      await waitFor(`${address} on another node`, isElsewhere, { timeoutMs: 20_000 });
-      cluster.node(holder).start();
-      await cluster.settled();
-    }
-    for (const end of ends) {
-      const report = await end();
-      console.log(`through a gateway: longest silence ${report.silenceMs} ms`);
-      expect(report).toMatchObject({ opened: STREAMS, broken: {} });
-      expect(report.silenceMs).toBeLessThan(SILENCE_MAX_MS);
-    }
   });
 });

@@ -127,7 +127,14 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
 
   function want(...addresses: readonly SteeredAddress[]): void {
     view = addresses;
-    const place = { node: 'n1', session: 'aa', fellows, ca: [], bgp: null } satisfies Partial<SteeringView>;
+    const place = {
+      node: 'n1',
+      session: 'aa',
+      fellows,
+      hasQuorum: true,
+      ca: [],
+      bgp: null,
+    } satisfies Partial<SteeringView>;
     send({ type: 'view', view: { ...place, addresses, services } });
   }
 

@@ -84,6 +84,7 @@ async function prepare(next: SteeringView): Promise<void> {
 
 function follow(next: SteeringView): void {
   const fellowsBefore = view?.fellows.length ?? 0;
+  if (view?.hasQuorum === false && next.hasQuorum) kernel?.catchUp();
   view = next;
   anycast ??= new Anycast({
     node: next.node,

@@ -249,6 +249,7 @@ export class Steering {
       session: this.session,
       addresses: this.#isBeside ? [] : steeredAddresses(host.state, this.#own()),
       fellows: fellows().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: `${scheme}://${api}` }] : [])),
+      hasQuorum: host.status().quorum,
       ca: secure?.ca ?? [],
       bgp: steeredBgp(host.state, host.nodeId),
       services: this.#services,

@@ -42,6 +42,8 @@ export interface SteeringView {
   readonly session: string;
   readonly addresses: readonly SteeredAddress[];
   readonly fellows: readonly FellowApi[];
+  /** Without it, the node may be cut off from its fellows. */
+  readonly hasQuorum: boolean;
   /** Authorities of the nodes' APIs, as PEM; none: the APIs speak http. */
   readonly ca: readonly string[];
   /** With the routers that this node announces anycast addresses to; null: it announces nothing. */

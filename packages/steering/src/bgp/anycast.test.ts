@@ -64,6 +64,7 @@ function viewWith(task: SteeredAddress['task']): SteeringView {
     session: '',
     addresses: [{ ...address, task, token: 0, isOrphan: false }],
     fellows: [],
+    hasQuorum: true,
     ca: [],
     bgp: { asn: 65_010, neighbors, communities: [], holdMs: 3_000, gracefulShutdownMs: 100 },
     services: [],

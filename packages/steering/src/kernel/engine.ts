@@ -30,7 +30,8 @@ export class KernelEngine {
   readonly #transitions = new Map<string, Transition>();
   /** What the kernel has; null: nothing, or nobody knows. */
   #loaded: Ruleset | null = null;
-  #entrances = '';
+  /** The interfaces that the rules were made for. */
+  #links = '';
   readonly #counters: Counters;
   /** What was passed on to each backend, as the kernel last said. */
   counts: readonly KernelCount[] = [];
@@ -72,6 +73,12 @@ export class KernelEngine {
       }
     }
     await Promise.all([this.#work, this.#informed]);
+  }
+
+  /** After a partition, which copies of packets did not pass. No address waits for it: one of the others may have just died. */
+  catchUp(): void {
+    this.#exchange.askAgain();
+    void this.#work.then(() => this.#learn());
   }
 
   /** What this node remembers of a listener, for another node. */
@@ -116,9 +123,8 @@ export class KernelEngine {
   async #load(): Promise<void> {
     const before = JSON.stringify(this.status());
     const devices = devicesHere();
-    const entrances = entrancesOf(devices);
     const served = this.#served(devices);
-    const ruleset = rulesetOf(entrances, served, this.#witness);
+    const ruleset = rulesetOf(entrancesOf(devices), served, this.#witness);
     const answers = answerRules(this.#table, served);
     const former = this.#loaded;
     let fault = await this.#nft(transaction(this.#table, ruleset, former) + answers);
@@ -132,7 +138,7 @@ export class KernelEngine {
     if (fault !== '') await this.#remove();
     else this.#loaded = ruleset;
     this.#waker.follow(fault === '' ? served : []);
-    this.#entrances = entrances.join();
+    this.#links = linksOf(devices);
     this.#fault = fault;
     if (JSON.stringify(this.status()) !== before) this.#options.onStatus();
   }
@@ -155,7 +161,7 @@ export class KernelEngine {
     await this.#count();
     const nowMs = this.#options.nowMs();
     const isDue = [...this.#transitions.values()].some((one) => one.isDue(nowMs));
-    const isSame = !isDue && this.#obstacles.size === 0 && entrancesOf(devicesHere()).join() === this.#entrances;
+    const isSame = !isDue && this.#obstacles.size === 0 && linksOf(devicesHere()) === this.#links;
     if (!isSame || this.#loaded === null || !(await this.#isThere())) await this.#do(() => this.#load());
     await this.#learn();
   }
@@ -191,11 +197,9 @@ export class KernelEngine {
     return services.flatMap((service) => {
       const ways = this.#ways(service, devices);
       if (ways === null) return [];
-      const transition =
-        this.#transitions.get(keyOf(service)) ?? new Transition(service, nowMs, this.#fellows.length > 0);
+      const transition = this.#transitions.get(keyOf(service)) ?? new Transition(service, nowMs);
       this.#transitions.set(keyOf(service), transition);
-      const buckets = transition.follow(service, nowMs);
-      return [{ service, buckets, isLearning: transition.isLearning, ways }];
+      return [{ service, buckets: transition.follow(service, nowMs), ways }];
     });
   }
 
@@ -215,7 +219,7 @@ export class KernelEngine {
         this.#obstacles.set(listener, `backend ${id} (${ip}) ${why}`);
         return null;
       }
-      if (keepsOpen || takesNew) ways.push({ slot, ip, port, device: device.name });
+      if (keepsOpen || takesNew) ways.push({ slot, ip, port, device });
     }
     return ways;
   }
@@ -226,6 +230,13 @@ function entrancesOf(devices: Devices): string[] {
   return Object.entries(devices).flatMap(([name, places = []]) =>
     places.some(({ internal, address }) => !internal && !address.startsWith('fe80')) ? [name] : [],
   );
+}
+
+/** Their names and hardware addresses: that of a bond can change while it runs. */
+function linksOf(devices: Devices): string {
+  return entrancesOf(devices)
+    .map((name) => `${name} ${devices[name]?.[0]?.mac}`)
+    .join();
 }
 
 /** Resolves with it, or without it when a node that starts has waited long enough. */

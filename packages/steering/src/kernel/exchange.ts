@@ -1,10 +1,10 @@
 /**
- * Learns from the other nodes which connections they remember: when this node starts, when its rules were lost, and again and again while
- * there is something to remember. In between, copies of packets tell of connections that begin and end.
+ * Learns from the other nodes which connections they remember: when this node starts, when its rules were lost, after a partition, and
+ * from time to time. In between, copies of packets tell of connections that begin and end.
  */
 import type { KernelRecall, KernelService } from '@flotilla/shared';
 import { type FlowMap, listFlows, putFlows } from './flow-store.ts';
-import { ASK_AGAIN_MS, ASK_REST_RATIO, ASKED_PER_IDLE_COUNT } from './limits.ts';
+import { ASK_AGAIN_MS, ASK_REST_RATIO, ASKED_PER_IDLE_COUNT, CLOSING_S } from './limits.ts';
 import { type Flow, type Flows, LIFE_PARTS, packMemory, readMemory } from './memory.ts';
 import { flowsName, keyOf } from './rule-names.ts';
 import type { Transition } from './transition.ts';
@@ -37,7 +37,7 @@ export class Exchange {
     this.#options = options;
   }
 
-  /** What this node knew is gone. */
+  /** What this node knew is gone, or it has missed something. */
   askAgain(): void {
     this.#nextMs.clear();
   }
@@ -45,7 +45,8 @@ export class Exchange {
   /** For another node. */
   async recall({ service, transition }: Remembered): Promise<KernelRecall> {
     const flows = transition.isLearning ? await this.#list(service) : new Map<number, Flow>();
-    return flows === null ? 'silent' : packMemory(transition.history(this.#options.nowMs()), flows);
+    if (flows === null) return 'silent';
+    return packMemory(transition.history(this.#options.nowMs()), withoutEnded(flows, service));
   }
 
   /** Asks for those whose turn it is; resolves when all have answered. */
@@ -53,17 +54,21 @@ export class Exchange {
     for (const one of all) {
       const key = keyOf(one.service);
       const startMs = this.#options.nowMs();
-      if (!one.transition.isLearning || startMs < (this.#nextMs.get(key) ?? 0)) continue;
+      if (startMs < (this.#nextMs.get(key) ?? 0)) continue;
       // Until there is an answer: whoever looks meanwhile does not ask, too.
       this.#nextMs.set(key, startMs + ASK_AGAIN_MS);
       const answers = await Promise.all(fellows.map((node) => this.#learnFrom(node, one)));
       if (answers.includes('silent')) continue;
       this.#nextMs.set(key, this.#nextAfter(startMs, one.service));
-      if (!one.transition.isSettled || answers.includes('some')) continue;
-      if ((await this.#list(one.service))?.size !== 0) continue;
-      one.transition.isLearning = false;
-      await this.#options.onLearned();
+      if (!answers.includes('some')) await this.#stopLearning(one);
     }
+  }
+
+  /** Where nothing is left to remember, questions are answered without a list from the kernel. */
+  async #stopLearning({ service, transition }: Remembered): Promise<void> {
+    if (!transition.isLearning || !transition.isSettled) return;
+    const flows = await this.#list(service);
+    if (flows?.size === 0 && transition.isSettled) transition.isLearning = false;
   }
 
   /** Soon, since copies of packets can get lost, but long lists more seldom; in any case before a silent connection is forgotten. */
@@ -79,6 +84,7 @@ export class Exchange {
     if (memory === null) return answer === 'none' ? 'none' : 'silent';
     if (transition.adopt(memory.history, this.#options.nowMs())) await this.#options.onLearned();
     if (memory.flows.size === 0) return 'none';
+    transition.isLearning = true;
     const isKept = this.#keeping.then(() => this.#keep(service, memory.flows));
     this.#keeping = isKept;
     return (await isKept) ? 'some' : 'silent';
@@ -102,6 +108,16 @@ export class Exchange {
     const { isV6, idleMs } = service;
     return { table: this.#options.table, name: flowsName(service), isV6, idleMs };
   }
+}
+
+/**
+ * By the time such a connection has reached the node that asks, its client may use the port for a new one, which would then be sent to
+ * the backend of the old one. They are known by the little time they have left, where that of others is much longer.
+ */
+function withoutEnded(flows: Flows, { protocol, idleMs }: KernelService): Flows {
+  const endedLife = Math.ceil(((CLOSING_S * 1_000) / idleMs) * LIFE_PARTS);
+  if (protocol !== 'tcp' || endedLife > LIFE_PARTS / ASKED_PER_IDLE_COUNT) return flows;
+  return new Map([...flows].filter(([, { life }]) => life > endedLife));
 }
 
 /** So much later that it was heard of since this node last asked. */

@@ -64,8 +64,8 @@ function play(more: Partial<KernelService>, client: string): string {
     backends: [{ ...backend, takesNew: true, keepsOpen: true }],
     ...more,
   };
-  const ways = [{ ...backend, device: 'back' }];
-  const served = { service, buckets: bucketsOf(service.backends, null), isLearning: true, ways };
+  const ways = [{ ...backend, device: { name: 'back', link: '02:00:00:00:00:01' } }];
+  const served = { service, buckets: bucketsOf(service.backends, null), ways };
   const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
     input: transaction('test', rulesetOf(['front'], [served], 'alive'), null),
     env: { ...process.env, NODE: process.execPath, SERVER, CLIENT: `${HELPERS}${client}; process.exit()` },

@@ -27,8 +27,8 @@ export type Flows = ReadonlyMap<number, Flow>;
 export const LIFE_PARTS = 0xffff;
 const PORTS_COUNT = 0x1_0000;
 const FLOW_BYTES = 10;
-const PLACE_BYTES = 2;
-const NOBODY = 0xffff;
+/** All values of two bytes are slots, and a place can have none. */
+const PLACE_BYTES = 4;
 
 /** Of 4 bytes that stand for a client's address, and its port. */
 export function flowKey(address: number, port: number): number {
@@ -76,17 +76,14 @@ function readFlows(value: unknown): Flows | null {
 
 function packTable(table: Int32Array): string {
   const bytes = Buffer.alloc(table.length * PLACE_BYTES);
-  for (const [place, slot] of table.entries()) bytes.writeUInt16BE(slot < 0 ? NOBODY : slot, place * PLACE_BYTES);
+  for (const [place, slot] of table.entries()) bytes.writeInt32BE(slot, place * PLACE_BYTES);
   return bytes.toString('base64');
 }
 
 function readTable(value: unknown): Int32Array | null {
   const bytes = readBytes(value);
   if (bytes?.length !== BUCKETS_COUNT * PLACE_BYTES) return null;
-  return Int32Array.from({ length: BUCKETS_COUNT }, (_, place) => {
-    const slot = bytes.readUInt16BE(place * PLACE_BYTES);
-    return slot === NOBODY ? -1 : slot;
-  });
+  return Int32Array.from({ length: BUCKETS_COUNT }, (_, place) => bytes.readInt32BE(place * PLACE_BYTES));
 }
 
 function readBytes(value: unknown): Buffer | null {

@@ -3,6 +3,9 @@ import type { KernelService } from '@flotilla/shared';
 
 export type Block = readonly [name: string, lines: readonly string[]];
 
+/** Added to the mark where the place has, or had lately, another backend. Slots are below it. */
+export const MOVED = 0x1_0000;
+
 export const BEGINS = 'tcp flags & (syn | ack) == syn ';
 export const ENDS = 'tcp flags & (fin | rst) != 0 ';
 

@@ -9,7 +9,7 @@ import type { ServedService } from './service-rules.ts';
 
 const TABLE = 'flotilla_n1_kernel';
 
-function served(more: Partial<KernelService> = {}, isLearning = false): ServedService {
+function served(more: Partial<KernelService> = {}): ServedService {
   const isV6 = more.isV6 === true;
   const backends = [1, 2, 3].map((slot): KernelBackend => {
     const ip = isV6 ? `fd00::${slot}` : `10.0.0.${slot}`;
@@ -30,26 +30,28 @@ function served(more: Partial<KernelService> = {}, isLearning = false): ServedSe
     backends,
     ...more,
   };
-  const ways = service.backends.map(({ slot, ip, port }) => ({ slot, ip, port, device: 'lo' }));
-  return { service, buckets: bucketsOf(service.backends, null), isLearning, ways };
+  const ways = service.backends.map(({ slot, ip, port }) => ({
+    slot,
+    ip,
+    port,
+    device: { name: 'lo', link: '02:00:00:00:00:01' },
+  }));
+  return { service, buckets: bucketsOf(service.backends, null), ways };
 }
 
-const ALL_KINDS = [false, true].flatMap((isLearning) =>
+const ALL_KINDS = [false, true].flatMap((isRouted) =>
   [false, true].flatMap((isV6) =>
     (['tcp', 'udp'] as const).map((protocol) =>
-      served(
-        {
-          listener: `${protocol}${isLearning ? '-learning' : ''}`,
-          port: isLearning ? 80 : 81,
-          protocol,
-          isV6,
-          isBySource: isV6,
-          isRouted: isLearning,
-          maxConnections: 100,
-          maxPerBackend: 50,
-        },
-        isLearning,
-      ),
+      served({
+        listener: `${protocol}${isRouted ? '-routed' : ''}`,
+        port: isRouted ? 80 : 81,
+        protocol,
+        isV6,
+        isBySource: isV6,
+        isRouted,
+        maxConnections: 100,
+        maxPerBackend: 50,
+      }),
     ),
   ),
 );

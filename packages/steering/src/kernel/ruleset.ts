@@ -32,9 +32,9 @@ const KINDS = [
 
 /** `witness`: a chain without rules that is to be there, too. */
 export function rulesetOf(devices: readonly string[], served: readonly ServedService[], witness: string): Ruleset {
-  const learning = served.filter(({ isLearning }) => isLearning);
-  const memories = learning.map(memoryOf);
-  const told = learning.filter(({ service }) => service.protocol === 'tcp');
+  // Also while no place has moved here: another node may load a change sooner, and tell of connections.
+  const memories = served.map(memoryOf);
+  const told = served.filter(({ service }) => service.protocol === 'tcp');
   const entrances = devices.map((device): Block => {
     const hook = `type filter hook ingress device "${device}" priority ${RULES_PRIORITY};`;
     // Passed here first, and then by the interface of their VLAN, where they belong.

@@ -4,35 +4,33 @@
  *
  * While backends are as they are configured, the hash alone says where a connection is. A place that another backend has now, or had
  * lately, has connections with both: those that begin there are remembered one by one, and so are the others, as they send. A copy of
- * the packets that begin and end them tells the other nodes, as a broadcast that all other machines ignore.
+ * the packets that begin and end them tells the other nodes: see `copy-rules.ts`.
  */
 import { createHash } from 'node:crypto';
 import type { KernelService } from '@flotilla/shared';
+import type { Device } from '../addresses/device.ts';
 import type { Buckets } from './buckets.ts';
+import { copyRules, TOLD_SLOT } from './copy-rules.ts';
 import { limitsOf } from './limit-rules.ts';
-import { BUCKETS_COUNT, CLOSING_S, FLOWS_MAX_COUNT, HASH_SEED, TOLD_MAX_PER_SECOND } from './limits.ts';
+import { BUCKETS_COUNT, CLOSING_S, FLOWS_MAX_COUNT, HASH_SEED } from './limits.ts';
 import { openRules } from './open-rules.ts';
-import { BEGINS, type Block, counterNames, ENDS, flowsName, keyOf } from './rule-names.ts';
+import { BEGINS, type Block, counterNames, ENDS, flowsName, keyOf, MOVED } from './rule-names.ts';
 
 /** How a backend is reached from this machine. */
 export interface Way {
   readonly slot: number;
   readonly ip: string;
   readonly port: number;
-  readonly device: string;
+  readonly device: Device;
 }
 
 export interface ServedService {
   readonly service: KernelService;
   readonly buckets: Buckets;
-  /** The hash alone does not say where each connection is. */
-  readonly isLearning: boolean;
   /** To all backends that connections can be under way to. */
   readonly ways: readonly Way[];
 }
 
-/** Added to the mark where the place has, or had lately, another backend. Slots are below it. */
-const MOVED = 0x1_0000;
 const IS_MOVED = `meta mark ${MOVED}-${2 * MOVED - 1}`;
 const NOT_MOVED = 0xfffe_ffff;
 /** Of a place that no backend has. */
@@ -61,14 +59,14 @@ export function memoryOf({ service: { isV6, idleMs, ...service } }: ServedServic
  * Which backend each place has, marked where that is not the one of before. Named by what is in them: listeners share them, and of
  * those that stay the same, new rules say nothing.
  */
-export function tablesOf({ buckets: { fresh, open, former }, isLearning }: ServedService): {
+export function tablesOf({ buckets: { fresh, open, former } }: ServedService): {
   open: Block;
   fresh: Block;
 } {
   const tableOf = (slots: Int32Array): Block => {
     const markOf = (slot: number, place: number): number => {
       if (slot < 0) return NOBODY;
-      return isLearning && fresh[place] !== former[place] ? slot + MOVED : slot;
+      return fresh[place] !== former[place] ? slot + MOVED : slot;
     };
     const places = [...slots].map((slot, place) => `${place} : ${markOf(slot, place)}`).join(', ');
     const name = createHash('sha256').update(places).digest('hex').slice(0, TABLE_NAME_CHARS);
@@ -78,7 +76,7 @@ export function tablesOf({ buckets: { fresh, open, former }, isLearning }: Serve
 }
 
 export function serviceChains(served: ServedService): Block[] {
-  const { service, isLearning, ways } = served;
+  const { service, ways } = served;
   const { protocol, isV6, isBySource } = service;
   const isTcp = protocol === 'tcp';
   const key = keyOf(service);
@@ -94,21 +92,17 @@ export function serviceChains(served: ServedService): Block[] {
   const slots = ways.map(({ slot }) => `${slot} : goto ${key}_${slot}`);
   const leave = slots.length === 0 ? [] : [`meta mark vmap { ${slots.join(', ')} }`];
   const exits = [...(isTcp ? [openRules(service).chain] : []), ...ways.flatMap((way) => exitOf(service, way))];
-  if (!isLearning) return [[key, [choose(tables.open), ...leave, refuse]], ...exits];
-
   const shortFlow = isV6 ? `${SHORT_ADDRESS} . ${protocol} sport` : flow;
   const remember = `update @${key}_flows { ${shortFlow} : meta mark }`;
   const forget = `delete @${key}_flows { ${shortFlow} : meta mark }`;
   const forgetSoon = `update @${key}_flows { ${shortFlow} timeout ${CLOSING_S}s : meta mark }`;
-  const copies = [...new Set(ways.map(({ device }) => device))].map((device) => `dup to "${device}"`);
-  const tell = `limit rate ${TOLD_MAX_PER_SECOND}/second ether daddr set ff:ff:ff:ff:ff:ff ${copies.join(' ')}`;
   const found = isV6 ? `${SHORT_ADDRESS} meta mark set meta mark . ${protocol} sport` : flow;
   const known = `meta mark set ${found} map @${key}_flows `;
   const first: Block[] = [
     [
       key,
       [
-        ...(isTcp ? [`${BEGINS}${chooseFresh} goto ${key}_begin`] : []),
+        ...(isTcp ? [`${BEGINS}goto ${key}_begin`] : []),
         `${known}goto ${key}_known`,
         `${choose(tables.open)} goto ${key}_unknown`,
       ],
@@ -119,22 +113,30 @@ export function serviceChains(served: ServedService): Block[] {
   ];
   if (!isTcp) return [...first, [`${key}_known`, [remember, `goto ${key}_to`]], ...exits];
   const closing = `@${key}_closing`;
+  const forgetAll = `delete ${closing} { ${flow} } ${forget}`;
+  const tell = copyRules(ways);
   return [
     ...first,
-    [`${key}_begin`, [`delete ${closing} { ${flow} }`, forget, `${IS_MOVED} ${tell}`, `goto ${key}_unknown`]],
+    [
+      `${key}_begin`,
+      [
+        // The client uses a port again: all nodes have to forget where its last connection was.
+        `${known}${chooseFresh} goto ${key}_tell`,
+        `${chooseFresh} ${IS_MOVED} goto ${key}_tell`,
+        `goto ${key}_to`,
+      ],
+    ],
+    [`${key}_tell`, [forgetAll, ...tell.begins, `goto ${key}_unknown`]],
     [
       `${key}_known`,
       [
-        `${ENDS}update ${closing} { ${flow} } ${forgetSoon} ${tell}`,
+        `${ENDS}update ${closing} { ${flow} } ${forgetSoon} ${tell.ends}`,
         `${flow} ${closing} goto ${key}_to`,
         remember,
         `goto ${key}_to`,
       ],
     ],
-    [
-      `${key}_heard`,
-      [`${BEGINS}${chooseFresh} ${unmark} ${forget} ${remember}`, `${ENDS}${known}${forgetSoon}`, 'drop'],
-    ],
+    [`${key}_heard`, [`${BEGINS}${forgetAll} ${TOLD_SLOT} ${remember}`, `${ENDS}${known}${forgetSoon}`, 'drop']],
     ...exits,
   ];
 }
@@ -146,7 +148,7 @@ function exitOf(service: KernelService, { slot, ip, port, device }: Way): Block[
   const count = protocol === 'tcp' ? [`${BEGINS}counter name ${begun}`, openRules(service).rule] : [];
   // A backend that answers directly has the virtual address itself.
   const address = isRouted ? `${family} daddr set ${ip} ${protocol} dport set ${port} ` : '';
-  const pass = `${address}fwd ${family} to ${ip} device "${device}"`;
+  const pass = `${address}fwd ${family} to ${ip} device "${device.name}"`;
   const limits = limitsOf(service, slot).map(({ chain }) => chain);
   const rules = [...limits.map(([name]) => `jump ${name}`), ...count, `counter name ${all} meta mark set 0 ${pass}`];
   return [...limits, [`${keyOf(service)}_${slot}`, rules]];

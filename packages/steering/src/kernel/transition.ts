@@ -19,15 +19,13 @@ export class Transition {
   #startedMs: number;
   /** What was made of its silence last. */
   #phase: Phase = 'new';
-  /** Connections have to be remembered one by one: the hash alone does not say any more where each of them is. */
-  isLearning: boolean;
+  /** The kernel may remember connections of which the hash alone does not say where they are. */
+  isLearning = false;
 
-  /** `isLearning`: others may remember connections that this node has not heard of. */
-  constructor({ backends, idleMs }: Pick<KernelService, 'backends' | 'idleMs'>, nowMs: number, isLearning = false) {
+  constructor({ backends, idleMs }: Pick<KernelService, 'backends' | 'idleMs'>, nowMs: number) {
     this.#idleMs = idleMs;
     this.#former = this.#fresh = configuredTable(backends);
     this.#changedMs = this.#startedMs = nowMs;
-    this.isLearning = isLearning;
   }
 
   follow({ backends }: Pick<KernelService, 'backends'>, nowMs: number): Buckets {
