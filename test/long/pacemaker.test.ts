@@ -6,9 +6,11 @@ import { execFile } from 'node:child_process';
 import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type BackendProcess, Cluster, type ClusterNode, TEST_SETTINGS } from '../harness/cluster.ts';
+import { MachineFaults } from '../harness/machine-faults.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
 import { has } from '../strangers/tools.ts';
@@ -20,6 +22,8 @@ const AGENT = join(INSTALLED, 'node');
 const INSTANCE = `flotilla-test-${process.pid}`;
 const LOG = `/var/log/${INSTANCE}.log`;
 const NOT_RUNNING = 7;
+/** Longer than the agent's pause between two looks. */
+const SLOW_SYNC_MS = 1_000;
 
 const document = ([backend]: readonly BackendProcess[]) => ({
   settings: { drainPropagationMs: 300 },
@@ -68,7 +72,7 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
 
   function agent(
     action: string,
-    { timeoutMs = 20_000, ...more }: { timeoutMs?: number; [name: string]: unknown } = {},
+    { timeoutMs = 90_000, ...more }: { timeoutMs?: number; [name: string]: unknown } = {},
   ) {
     const all = Object.entries({ ...parameters, ...more });
     return execute(AGENT, [action], {
@@ -106,7 +110,17 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
     expect((await drainOf()).body).toMatchObject({ phase: 'drained', reason: 'stopped by Pacemaker' });
     expect(await agent('monitor')).toMatchObject({ code: NOT_RUNNING });
 
-    expect(await agent('start')).toMatchObject({ code: 0 });
+    // As with a large state, the API answers long before the store is open.
+    const machine = new MachineFaults(join(cluster.directory, 'faults'));
+    const slow = Object.entries(machine.forContainer('n3').environment).map((entry) => `${entry.join('=')}\n`);
+    const file = join(cluster.directory, 'slow.env');
+    writeFileSync(file, readFileSync(parameters['env_file'] ?? '', 'utf8') + slow.join(''));
+    machine.slowDisk('n3', SLOW_SYNC_MS);
+    const started = agent('start', { env_file: file });
+    await waitFor('the API', () => node.call('GET', '/live').catch(() => null));
+    await Promise.race([started, sleep(2 * SLOW_SYNC_MS)]);
+    machine.slowDisk('n3', 0);
+    expect(await started).toMatchObject({ code: 0 });
     expect((await drainOf()).status).toBe(404);
   });
 
