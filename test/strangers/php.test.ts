@@ -94,8 +94,7 @@ http {
   });
 
   const curl = async (way: Way, path: string, ...args: string[]): Promise<string> => {
-    const jar = `${directory}/jar-${way.by}-${way.scheme}`;
-    const all = ['-sS', '--max-time', '20', '--cacert', beside.authorityFile, '-b', jar, '-c', jar, ...args];
+    const all = ['-sS', '--max-time', '20', '--cacert', beside.authorityFile, ...args];
     const { stdout, stderr } = await run('curl', [...all, `${beside.url('site', way)}${path}`]);
     return stdout + stderr;
   };
@@ -116,9 +115,11 @@ http {
   it.concurrent.each(WEB_WAYS)(
     '$by, $scheme: sessions, a login that redirects, paths of posts, a page that breaks',
     async (way) => {
-      const visits = [await curl(way, '/visits.php'), await curl(way, '/visits.php'), await curl(way, '/visits.php')];
-      expect(visits).toEqual(['1', '2', '3']);
-      expect(await curl(way, '/login.php', '-L', '-d', 'user=alice')).toBe(
+      // For this test alone: each curl writes the file anew when it ends.
+      const jar = `${directory}/jar-${way.by}-${way.scheme}`;
+      const cookies = ['-b', jar, '-c', jar];
+      for (const count of ['1', '2', '3']) expect(await curl(way, '/visits.php', ...cookies)).toBe(count);
+      expect(await curl(way, '/login.php', ...cookies, '-L', '-d', 'user=alice')).toBe(
         Buffer.from('alice|b%7C;é').toString('latin1'),
       );
       const post = '/2024/06/h%C3%A9llo/?p=1&tags[]=b';

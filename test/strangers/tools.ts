@@ -8,7 +8,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 
-const RUN_LIMIT_MS = 30_000;
+/** Four Java clients at once take more than 30 s on a busy machine. */
+const RUN_LIMIT_MS = 120_000;
 /** Where Debian keeps servers, which is not on everybody's path. */
 const PATH = [process.env.PATH ?? '', '/usr/sbin', '/usr/local/sbin'].join(delimiter);
 

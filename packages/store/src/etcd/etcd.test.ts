@@ -161,11 +161,14 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     for (let round = 0; errors.length === 0; round++) {
       const keys = Array.from({ length: 16 }, (_, at) => `space/${round * 16 + at}`);
       const write = async (key: string): Promise<void> => {
-        const isRefused = await store.replace({ key, value, version: null }).then(
-          () => false,
-          (error: StoreError) => errors.push(error) > 0,
+        const error = await store.replace({ key, value, version: null }).then(
+          () => null,
+          (thrown: StoreError) => thrown,
         );
-        expect((await store.get(key)) === null, 'what is refused is not written').toBe(isRefused);
+        // A member of a busy machine did not answer in time: the write may or may not have happened.
+        if (error?.fault === 'unreachable') return;
+        if (error !== null) errors.push(error);
+        expect((await store.get(key)) === null, 'what is refused is not written').toBe(error !== null);
       };
       await Promise.all(keys.map(write));
     }
