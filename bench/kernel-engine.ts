@@ -1,6 +1,7 @@
 /**
  * What becomes of 1,000 connections through the kernel engine while their balancers are killed, drained, cut off and restarted. On machines
- * of their own (network namespaces; needs root).
+ * of their own (network namespaces; needs root). Right before each fault a weight changes and more connections begin, so that the other
+ * nodes have to know which of them the hash does not find.
  *
  *   ./scripts/with-node node bench/kernel-engine.ts [--minutes 10]
  */
@@ -10,13 +11,15 @@ import { parseArgs } from 'node:util';
 import { holdStreams, type Machine, streamAgent } from '../test/harness/lan.ts';
 import { flotilla } from '../test/harness/process.ts';
 import { SteeredCluster } from '../test/harness/steered-cluster.ts';
-import type { StreamKind } from '../test/harness/stream-agent.ts';
+import type { StreamKind, StreamReport } from '../test/harness/stream-agent.ts';
 
 const VIRTUAL = '10.77.0.100';
 const BACKENDS = ['b1', 'b2', 'b3'];
 const STREAM_PORT = 5432;
 const KINDS: Readonly<Record<StreamKind, number>> = { download: 100, idle: 400, echo: 400, udp: 100 };
 const FAULT_EVERY_MS = 20_000;
+const WEIGHTS = [20, 300, 100, 50];
+const BEGUN_COUNT = 20;
 
 const { values } = parseArgs({ options: { minutes: { type: 'string', default: '10' } } });
 const cluster = new SteeredCluster([VIRTUAL], () => ({}), BACKENDS);
@@ -68,6 +71,15 @@ const FAULTS: readonly ((holder: string) => Promise<string>)[] = [
   },
 ];
 
+/** Does not wait until the nodes have loaded the change. */
+async function beginDuringChange(at: number, holder: string): Promise<() => Promise<StreamReport>> {
+  const url = cluster.api(holder, `/v1/pools/streams/backends/${BACKENDS[at % BACKENDS.length]}`);
+  const begun = holdStreams(machine('client'), { host: VIRTUAL, port: STREAM_PORT, count: BEGUN_COUNT });
+  const { status } = await cluster.client.call('PATCH', url, { weight: WEIGHTS[at % WEIGHTS.length] });
+  if (status !== 200) throw new Error(`the change of a weight was answered with ${status}`);
+  return begun;
+}
+
 async function faults(): Promise<void> {
   const held = await Promise.all(
     Object.entries(KINDS).map(async ([kind, count]) => ({
@@ -84,17 +96,20 @@ async function faults(): Promise<void> {
   const endMs = performance.now() + Number(values.minutes) * 60_000;
   for (let at = 0; performance.now() < endMs; at++) {
     const startMs = performance.now();
-    const what = (await FAULTS[at % FAULTS.length]?.(await cluster.holder(VIRTUAL))) ?? '';
+    const holder = await cluster.holder(VIRTUAL);
+    held.push({ kind: 'echo, begun during a change', end: await beginDuringChange(at, holder) });
+    const what = (await FAULTS[at % FAULTS.length]?.(holder)) ?? '';
     console.log(`${at + 1}: ${what}`);
     done[what] = (done[what] ?? 0) + 1;
     await sleep(Math.max(0, FAULT_EVERY_MS - (performance.now() - startMs)));
   }
   console.log(`balancers: ${JSON.stringify(done)}`);
   const rows = await Promise.all(
-    held.map(async ({ kind, end }) => {
-      const { opened, broken, silenceMs } = await end();
-      const lost = Object.values(broken).reduce((sum, count) => sum + count, 0);
-      return { kind, opened, lost, 'longest silence, ms': silenceMs };
+    [...Map.groupBy(held, ({ kind }) => kind)].map(async ([kind, groups]) => {
+      const reports = await Promise.all(groups.map(({ end }) => end()));
+      const opened = reports.reduce((sum, one) => sum + one.opened, 0);
+      const lost = reports.flatMap(({ broken }) => Object.values(broken)).reduce((sum, count) => sum + count, 0);
+      return { kind, opened, lost, 'longest silence, ms': Math.max(...reports.map((one) => one.silenceMs)) };
     }),
   );
   console.table(rows);

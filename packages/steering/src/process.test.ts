@@ -2,7 +2,7 @@
  * The process that holds addresses, as a node starts it, on a machine of its own (a network namespace): whatever `ip` and `nft` do, no
  * lease is given back while its address may still be on an interface.
  */
-import { type ChildProcess, execFileSync, fork, spawnSync } from 'node:child_process';
+import { type ChildProcess, execFileSync, fork } from 'node:child_process';
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -19,13 +19,9 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ANNOUNCE_AGAIN_MS, ANNOUNCE_EVERY_MS } from './addresses/limits.ts';
 import { bucketsOf } from './kernel/buckets.ts';
 import { flowKey, packMemory, readMemory } from './kernel/memory.ts';
+import { areOn, countAnnouncements, isOn, isPossible, NAMESPACE, within } from './testing/machine.ts';
 
 const ENTRY = new URL('process.ts', import.meta.url);
-const NAMESPACE = `fl-steer-${process.pid}`;
-const isPossible =
-  spawnSync('ip', ['netns', 'add', NAMESPACE]).status === 0 &&
-  spawnSync('ip', ['netns', 'exec', NAMESPACE, 'nft', 'list', 'tables']).status === 0;
-spawnSync('ip', ['netns', 'del', NAMESPACE]);
 if (!isPossible) console.log('no root or no nftables here: the process is not tried');
 
 const web = (at: number, more: Partial<SteeredAddress> = {}): SteeredAddress => ({
@@ -40,30 +36,8 @@ const web = (at: number, more: Partial<SteeredAddress> = {}): SteeredAddress => 
   ...more,
 });
 
-function within(...command: readonly string[]): string {
-  return execFileSync('ip', ['netns', 'exec', NAMESPACE, ...command], { encoding: 'utf8' });
-}
-
-/** Asked for once for all of them: leases are renewed by the same thread. */
-function areOn(addresses: readonly string[], device = 'eth0'): boolean {
-  const shown = within('ip', '-o', 'addr', 'show', 'dev', device);
-  return addresses.every((address) => shown.includes(` ${address} `));
-}
-
-const isOn = (address: string, device?: string): boolean => areOn([address], device);
-
 const nowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
-/** Answers how many announcements of an address the other end of the cable has got from now on. */
-function countAnnouncements(ip: string): () => number {
-  const table = `netdev heard_${ip.replace(/\W/g, '_')}`;
-  const frame = ip.includes(':') ? `ip6 saddr ${ip} icmpv6 type nd-neighbor-advert` : `arp saddr ip ${ip}`;
-  within(
-    'nft',
-    `table ${table} { chain frames { type filter hook ingress device far0 priority 0; ${frame} counter; }; }`,
-  );
-  return () => Number(/packets (\d+)/.exec(within('nft', `list table ${table}`))?.[1]);
-}
 const FIRST_ANNOUNCEMENTS = 1 + ANNOUNCE_AGAIN_MS.length;
 const BEFORE_ROUTINE = { timeoutMs: ANNOUNCE_EVERY_MS / 3 };
 
@@ -354,6 +328,28 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
       within('nft', 'flush', 'ruleset');
       await waitFor('the rules again', hasRules, { timeoutMs: 20_000 });
       await waitFor('the question again', () => asked().length === 2);
+    });
+
+    it('learns anew before an address comes when its interface was down', async () => {
+      services = [service];
+      fellows = [{ id: 'n2', url: 'http://10.0.0.9:7400' }];
+      start();
+      want(web(0, { task: 'none' }));
+      const asked = () => heard.filter((message) => message.type === 'ask');
+      await waitFor('the question', () => asked().length === 1);
+      send({ type: 'answer', id: 1, memory: 'none' });
+      for (const state of ['down', 'up']) {
+        within('ip', 'link', 'set', 'eth0', state);
+        await waitFor(
+          `the link to be seen ${state}`,
+          () => (status()?.services[0]?.fault === '') === (state === 'up') && status()?.services.length === 1,
+        );
+      }
+      want(web(0));
+      await waitFor('the question again', () => asked().length === 2, { timeoutMs: 10_000 });
+      expect(isOn('10.0.0.100/24')).toBe(false);
+      send({ type: 'answer', id: 2, memory: 'none' });
+      await waitFor('the address', () => isOn('10.0.0.100/24'));
     });
 
     it('says why the kernel does not serve it', async () => {

@@ -93,6 +93,17 @@ describe.runIf(isPossible)('a node that hears of connections', () => {
     expect(heard).toEqual(carried);
   });
 
+  it('knows the new backend when a port is used again', () => {
+    const rules = {
+      FIRST: rulesOf('carrier', [0xffff])(),
+      SECOND: rulesOf('carrier', [0xffff, 0])([0xffff]),
+      HEARER: rulesOf('hearer', [])(),
+    };
+    const [, , carried = {}, heard] = play(`round "$FIRST" '${SYN} ${FIN}'; round "$SECOND" ${SYN}`, rules);
+    expect(new Set(Object.values(carried))).toEqual(new Set([0x1234]));
+    expect(heard).toEqual(carried);
+  });
+
   it('forgets them when their ports are used again for connections that the hash finds', () => {
     const rules = {
       DRAINED: rulesOf('carrier', [0xffff])(),

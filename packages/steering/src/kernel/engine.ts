@@ -123,6 +123,7 @@ export class KernelEngine {
   async #load(): Promise<void> {
     const before = JSON.stringify(this.status());
     const devices = devicesHere();
+    const hindered = new Set(this.#obstacles.keys());
     const served = this.#served(devices);
     const ruleset = rulesetOf(entrancesOf(devices), served, this.#witness);
     const answers = answerRules(this.#table, served);
@@ -138,6 +139,14 @@ export class KernelEngine {
     if (fault !== '') await this.#remove();
     else this.#loaded = ruleset;
     this.#waker.follow(fault === '' ? served : []);
+    // While a listener could not be served, as when a cable was out, the kernel forgot its connections.
+    if (
+      fault === '' &&
+      served.some(({ service }) => hindered.has(service.listener) && !this.#obstacles.has(service.listener))
+    ) {
+      this.#exchange.askAgain();
+      this.#informed = this.#work.then(() => within(this.#learn()));
+    }
     this.#links = linksOf(devices);
     this.#fault = fault;
     if (JSON.stringify(this.status()) !== before) this.#options.onStatus();

@@ -28,6 +28,8 @@ export class Exchange {
   readonly #options: ExchangeOptions;
   /** When a listener is asked for next. */
   readonly #nextMs = new Map<string, number>();
+  /** The last question for each listener. */
+  readonly #asking = new Map<string, Promise<void>>();
   /** One list serves all who ask meanwhile. */
   readonly #listing = new Map<string, Promise<Flows | null>>();
   /** One after the other: each looks at what is there. */
@@ -53,15 +55,21 @@ export class Exchange {
   async learn(all: readonly Remembered[], fellows: readonly string[]): Promise<void> {
     for (const one of all) {
       const key = keyOf(one.service);
-      const startMs = this.#options.nowMs();
-      if (startMs < (this.#nextMs.get(key) ?? 0)) continue;
-      // Until there is an answer: whoever looks meanwhile does not ask, too.
-      this.#nextMs.set(key, startMs + ASK_AGAIN_MS);
-      const answers = await Promise.all(fellows.map((node) => this.#learnFrom(node, one)));
-      if (answers.includes('silent')) continue;
-      this.#nextMs.set(key, this.#nextAfter(startMs, one.service));
-      if (!answers.includes('some')) await this.#stopLearning(one);
+      if (this.#options.nowMs() >= (this.#nextMs.get(key) ?? 0)) this.#asking.set(key, this.#ask(one, fellows));
+      // Also where somebody else has just asked.
+      await this.#asking.get(key);
     }
+  }
+
+  async #ask(one: Remembered, fellows: readonly string[]): Promise<void> {
+    const key = keyOf(one.service);
+    const startMs = this.#options.nowMs();
+    // Until there is an answer: whoever looks meanwhile does not ask, too.
+    this.#nextMs.set(key, startMs + ASK_AGAIN_MS);
+    const answers = await Promise.all(fellows.map((node) => this.#learnFrom(node, one)));
+    if (answers.includes('silent')) return;
+    this.#nextMs.set(key, this.#nextAfter(startMs, one.service));
+    if (!answers.includes('some')) await this.#stopLearning(one);
   }
 
   /** Where nothing is left to remember, questions are answered without a list from the kernel. */

@@ -1,4 +1,5 @@
 /** What the chains, sets and counters of a listener are called in the kernel, and the conditions that several of its rules share. */
+import { createHash } from 'node:crypto';
 import type { KernelService } from '@flotilla/shared';
 
 export type Block = readonly [name: string, lines: readonly string[]];
@@ -8,6 +9,13 @@ export const MOVED = 0x1_0000;
 
 export const BEGINS = 'tcp flags & (syn | ack) == syn ';
 export const ENDS = 'tcp flags & (fin | rst) != 0 ';
+
+const CONTENT_NAME_CHARS = 16;
+
+/** For sets and maps whose elements never change: other elements get another name. */
+export function nameOfContent(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, CONTENT_NAME_CHARS);
+}
 
 export function keyOf({ listener, isV6 }: Pick<KernelService, 'listener' | 'isV6'>): string {
   return `l_${listener.replaceAll('-', '_')}_${isV6 ? 'v6' : 'v4'}`;

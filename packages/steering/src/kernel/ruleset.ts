@@ -4,11 +4,12 @@
  * Packets are caught where they come in, before the machine looks whether they are its own, and go on unchanged to the link-layer
  * address of a backend, which has the virtual address on its loopback interface and answers the client itself.
  */
+import type { KernelService } from '@flotilla/shared';
 import { limitsOf } from './limit-rules.ts';
 import { REFUSALS_PRIORITY, RULES_PRIORITY } from './limits.ts';
 import { openSets } from './open-rules.ts';
-import { type Block, counterNames, keyOf } from './rule-names.ts';
-import { memoryOf, type ServedService, serviceChains, tablesOf } from './service-rules.ts';
+import { type Block, counterNames, keyOf, nameOfContent } from './rule-names.ts';
+import { isRefusing, memoryOf, type ServedService, serviceChains, tablesOf } from './service-rules.ts';
 
 type Blocks = ReadonlyMap<string, readonly string[]>;
 
@@ -35,13 +36,14 @@ export function rulesetOf(devices: readonly string[], served: readonly ServedSer
   // Also while no place has moved here: another node may load a change sooner, and tell of connections.
   const memories = served.map(memoryOf);
   const told = served.filter(({ service }) => service.protocol === 'tcp');
+  const nets = netsOf(served);
   const entrances = devices.map((device): Block => {
     const hook = `type filter hook ingress device "${device}" priority ${RULES_PRIORITY};`;
     // Passed here first, and then by the interface of their VLAN, where they belong.
     const tagged = 'vlan id 1-4094 accept';
     // A switch may also show us what is meant for others.
     const ours = 'meta pkttype vmap { host : jump services, broadcast : jump told }';
-    return [`in_${device.replace(/[^A-Za-z0-9]/g, '_')}`, [hook, tagged, ours]];
+    return [`in_${device.replace(/[^A-Za-z0-9]/g, '_')}`, [hook, tagged, ours, ...nets.map(({ rule }) => rule)]];
   });
   // Also of backends that get nothing now: what they had may not have been read yet.
   const counters = served.flatMap(({ service }) =>
@@ -52,7 +54,7 @@ export function rulesetOf(devices: readonly string[], served: readonly ServedSer
     counters: new Map(counters),
     maps: new Map([...memories.map(({ map }) => map), ...served.flatMap((one) => Object.values(tablesOf(one)))]),
     sets: new Map([
-      ...[...memories, ...limits].map(({ set }) => set),
+      ...[...memories, ...limits, ...nets].map(({ set }) => set),
       ...served.flatMap(({ service }) => openSets(service)),
     ]),
     chains: new Map<string, readonly string[]>([
@@ -67,20 +69,39 @@ export function rulesetOf(devices: readonly string[], served: readonly ServedSer
 }
 
 /** Only what the ingress chains of these interfaces have not passed on comes so far. */
-function refusalsOf(devices: readonly string[], { service, buckets }: ServedService): string[] {
-  const { protocol, isV6, addresses, port } = service;
-  if (protocol !== 'tcp' || buckets.fresh.every((slot) => slot >= 0)) return [];
+function refusalsOf(devices: readonly string[], served: ServedService): string[] {
+  const { isV6, addresses, port } = served.service;
+  if (!isRefusing(served)) return [];
   const to = `${isV6 ? 'ip6' : 'ip'} daddr { ${addresses.join(', ')} } tcp dport ${port}`;
   return devices.map((device) => `iifname "${device}" ${to} reject with tcp reset`);
 }
 
-/** By address and port to the chains of each service. */
-function dispatch(served: readonly ServedService[], suffix: string): string[] {
-  const byKind = Map.groupBy(
+/**
+ * A packet that is in the old rules when a transaction ends finds their maps empty. It would reach this machine, which would reset its
+ * connection. These rules drop it instead, by sets that stay while the listeners do; TCP sends it again.
+ */
+function netsOf(served: readonly ServedService[]): { readonly set: Block; readonly rule: string }[] {
+  return [...byField(served)].map(([field, services]) => {
+    const places = services.flatMap(({ addresses, port }) => addresses.map((ip) => `${ip} . ${port}`)).join(', ');
+    const name = `n_${nameOfContent(field + places)}`;
+    return {
+      set: [name, [`typeof ${field};`, `elements = { ${places} }`]],
+      rule: `meta pkttype host ${field} @${name} drop`,
+    };
+  });
+}
+
+/** By what tells their packets apart. */
+function byField(served: readonly ServedService[]): Map<string, KernelService[]> {
+  return Map.groupBy(
     served.map(({ service }) => service),
     ({ isV6, protocol }) => `${isV6 ? 'ip6' : 'ip'} daddr . ${protocol} dport`,
   );
-  return [...byKind].map(([field, services]) => {
+}
+
+/** By address and port to the chains of each service. */
+function dispatch(served: readonly ServedService[], suffix: string): string[] {
+  return [...byField(served)].map(([field, services]) => {
     const places = services.flatMap((one) =>
       one.addresses.map((ip) => `${ip} . ${one.port} : goto ${keyOf(one)}${suffix}`),
     );

@@ -6,7 +6,6 @@
  * lately, has connections with both: those that begin there are remembered one by one, and so are the others, as they send. A copy of
  * the packets that begin and end them tells the other nodes: see `copy-rules.ts`.
  */
-import { createHash } from 'node:crypto';
 import type { KernelService } from '@flotilla/shared';
 import type { Device } from '../addresses/device.ts';
 import type { Buckets } from './buckets.ts';
@@ -14,7 +13,7 @@ import { copyRules, TOLD_SLOT } from './copy-rules.ts';
 import { limitsOf } from './limit-rules.ts';
 import { BUCKETS_COUNT, CLOSING_S, FLOWS_MAX_COUNT, HASH_SEED } from './limits.ts';
 import { openRules } from './open-rules.ts';
-import { BEGINS, type Block, counterNames, ENDS, flowsName, keyOf, MOVED } from './rule-names.ts';
+import { BEGINS, type Block, counterNames, ENDS, flowsName, keyOf, MOVED, nameOfContent } from './rule-names.ts';
 
 /** How a backend is reached from this machine. */
 export interface Way {
@@ -37,7 +36,6 @@ const NOT_MOVED = 0xfffe_ffff;
 const NOBODY = 2 * MOVED;
 /** nft 1.0.6 cannot write keys of more than 16 bytes into a map. Two clients share one of these and a port once in a billion times. */
 const SHORT_ADDRESS = 'jhash ip6 saddr mod 4294967295 seed 7';
-const TABLE_NAME_CHARS = 16;
 
 /** What is remembered of connections; new rules go on with it. */
 export function memoryOf({ service: { isV6, idleMs, ...service } }: ServedService): {
@@ -69,10 +67,14 @@ export function tablesOf({ buckets: { fresh, open, former } }: ServedService): {
       return fresh[place] !== former[place] ? slot + MOVED : slot;
     };
     const places = [...slots].map((slot, place) => `${place} : ${markOf(slot, place)}`).join(', ');
-    const name = createHash('sha256').update(places).digest('hex').slice(0, TABLE_NAME_CHARS);
-    return [`t_${name}`, ['type mark : mark;', `size ${BUCKETS_COUNT};`, `elements = { ${places} }`]];
+    return [`t_${nameOfContent(places)}`, ['type mark : mark;', `size ${BUCKETS_COUNT};`, `elements = { ${places} }`]];
   };
   return { open: tableOf(open), fresh: tableOf(fresh) };
+}
+
+/** No backend takes TCP connections, so this machine resets them. */
+export function isRefusing({ service, buckets }: ServedService): boolean {
+  return service.protocol === 'tcp' && buckets.fresh.some((slot) => slot < 0);
 }
 
 export function serviceChains(served: ServedService): Block[] {
@@ -88,7 +90,7 @@ export function serviceChains(served: ServedService): Block[] {
   const chooseFresh = choose(tables.fresh);
   const unmark = `meta mark set meta mark & ${NOT_MOVED}`;
   // The reset comes from the `refusals` of the ruleset.
-  const refuse = isTcp ? 'meta mark set 0 accept' : 'drop';
+  const refuse = isRefusing(served) ? 'meta mark set 0 accept' : 'drop';
   const slots = ways.map(({ slot }) => `${slot} : goto ${key}_${slot}`);
   const leave = slots.length === 0 ? [] : [`meta mark vmap { ${slots.join(', ')} }`];
   const exits = [...(isTcp ? [openRules(service).chain] : []), ...ways.flatMap((way) => exitOf(service, way))];

@@ -1,0 +1,85 @@
+/** Packets that are on their way through the rules at the very moment when a change replaces them. */
+import { spawnSync } from 'node:child_process';
+import type { KernelBackend, KernelService } from '@flotilla/shared';
+import { expect, it } from 'vitest';
+import { answerRules } from './answer-rules.ts';
+import { rulesetOf, transaction } from './ruleset.ts';
+import type { ServedService } from './service-rules.ts';
+import { Transition } from './transition.ts';
+
+const CHANGES_COUNT = 40;
+
+/** Counts what would make somebody reset a connection: requests that reach this machine, and answers that leave it as they came. */
+const NETWORK = `
+  ip link add front address 02:00:00:00:00:01 up type veth peer name client; ip link set client up
+  ip link add back address 02:00:00:00:00:02 up type veth peer name backend; ip link set backend up
+  ip addr add 10.0.0.100/24 dev front; ip addr add 10.2.0.99/24 dev back
+  for neighbor in '10.0.0.2 dev front' '10.2.0.1 dev back' '10.2.0.2 dev back'; do ip neigh add $neighbor lladdr 02:00:00:00:00:99; done
+  echo 1 > /proc/sys/net/ipv4/ip_forward
+  nft -f -
+  nft 'add table ip seen; add chain ip seen in { type filter hook input priority 0; }; add chain ip seen out { type filter hook postrouting priority 999; }
+    add rule ip seen in ip daddr 10.0.0.100 counter; add rule ip seen out ip saddr 10.2.0.1 counter; add rule ip seen out ip saddr 10.0.0.100 counter'
+  python3 -c "$FLOOD" & flood=$!
+  trap 'kill $flood' EXIT
+  until nft list counters | grep -q 'packets [1-9]'; do sleep 0.05; done
+  for _ in $(seq ${CHANGES_COUNT / 2}); do echo "$THERE" | nft -f -; echo "$BACK" | nft -f -; done
+  nft list table ip seen`;
+
+const FLOOD = `
+import socket, struct
+def frame(to, source, target, ports):
+    ip = struct.pack('!BBHHHBBH4s4s', 0x45, 0, 40, 1, 0, 64, 6, 0, socket.inet_aton(source), socket.inet_aton(target))
+    total = sum(struct.unpack('!10H', ip))
+    ip = ip[:10] + struct.pack('!H', ~(total + (total >> 16)) & 0xffff) + ip[12:]
+    return bytes.fromhex(to + '0200000000990800') + ip + struct.pack('!HHIIBBHHH', *ports, 1, 1, 0x50, 16, 1000, 0, 0)
+client, backend = [socket.socket(socket.AF_PACKET, socket.SOCK_RAW) for _ in range(2)]
+client.bind(('client', 0)); backend.bind(('backend', 0))
+request = frame('020000000001', '10.0.0.2', '10.0.0.100', (4000, 5432))
+answer = frame('020000000002', '10.2.0.1', '10.0.0.2', (9000, 4000))
+while True: client.send(request); backend.send(answer)`;
+
+function served(weight: number): ServedService[] {
+  const backends = [1, 2].map((slot): KernelBackend => {
+    const place = { id: `b${slot}`, ip: `10.2.0.${slot}`, port: 9000, slot };
+    return { ...place, weight: slot === 1 ? weight : 100, priority: 0, takesNew: true, keepsOpen: true };
+  });
+  const service: KernelService = {
+    listener: 'db',
+    engine: 'kernel',
+    protocol: 'tcp',
+    port: 5432,
+    isV6: false,
+    addresses: ['10.0.0.100'],
+    isRouted: true,
+    isBySource: false,
+    idleMs: 3_600_000,
+    maxConnections: 0,
+    maxPerBackend: 0,
+    backends,
+  };
+  const ways = backends.map((one) => ({ ...one, device: { name: 'back', link: '02:00:00:00:00:02' } }));
+  return [{ service, buckets: new Transition(service, 0).follow(service, 0), ways }];
+}
+
+function change(weight: number, former: number | null): string {
+  const rulesetWith = (one: number) => rulesetOf(['front', 'back'], served(one), 'alive');
+  return (
+    transaction('test', rulesetWith(weight), former === null ? null : rulesetWith(former)) +
+    answerRules('test', served(weight))
+  );
+}
+
+const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
+if (!isPossible) console.log('no root or no nftables here: changes of the rules under traffic are left out');
+
+it.runIf(isPossible)('no packet slips past the rules while they change', () => {
+  const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
+    input: change(100, null),
+    env: { ...process.env, FLOOD, THERE: change(10, 100), BACK: change(100, 10) },
+    encoding: 'utf8',
+  });
+  expect(stderr).toBe('');
+  const [requests, unchanged, changed] = [...stdout.matchAll(/packets (\d+)/g)].map(([, count]) => Number(count));
+  expect({ requests, unchanged }).toEqual({ requests: 0, unchanged: 0 });
+  expect(changed).toBeGreaterThan(CHANGES_COUNT);
+});
