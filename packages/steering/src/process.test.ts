@@ -345,9 +345,12 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
           () => (status()?.services[0]?.fault === '') === (state === 'up') && status()?.services.length === 1,
         );
       }
-      want(web(0));
       await waitFor('the question again', () => asked().length === 2, { timeoutMs: 10_000 });
-      expect(isOn('10.0.0.100/24')).toBe(false);
+      want(web(0), web(1));
+      // By this answer, a process that does not wait has reported the new address.
+      send({ type: 'recall', id: 1, service: 'l_db_v4' });
+      await waitFor('its answer', () => heard.some((message) => message.type === 'recalled'));
+      expect([isOn('10.0.0.100/24'), status()?.addresses.length]).toEqual([false, 1]);
       send({ type: 'answer', id: 2, memory: 'none' });
       await waitFor('the address', () => isOn('10.0.0.100/24'));
     });
