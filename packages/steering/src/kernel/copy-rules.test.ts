@@ -1,7 +1,8 @@
 /** What one node learns from the copies of packets that another one passes on, each with a kernel and rules of its own. */
 import { spawnSync } from 'node:child_process';
-import type { KernelBackend, KernelService } from '@flotilla/shared';
+import type { KernelBackend } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
+import { testService } from '../testing/service.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
 import { Transition } from './transition.ts';
 
@@ -39,20 +40,7 @@ function rulesOf(table: 'carrier' | 'hearer', drained: readonly number[]): (form
       const place = { id: `b${at}`, ip: `10.2.0.${at + 1}`, port: 5432, slot };
       return { ...place, weight: 1, priority: 0, takesNew: !slots.includes(slot), keepsOpen: true };
     });
-    const service: KernelService = {
-      listener: 'db',
-      engine: 'kernel',
-      protocol: 'tcp',
-      port: 5432,
-      isV6: false,
-      addresses: ['10.0.0.100'],
-      isRouted: false,
-      isBySource: false,
-      idleMs: 3_600_000,
-      maxConnections: 0,
-      maxPerBackend: 0,
-      backends,
-    };
+    const service = testService({ backends });
     const ways = backends.map((one) => ({ ...one, device: { name: 'back', link: '02:00:00:00:00:02' } }));
     const buckets = new Transition(service, 0).follow(service, 0);
     return rulesetOf([table === 'carrier' ? 'front' : 'hearer'], [{ service, buckets, ways }], 'alive');

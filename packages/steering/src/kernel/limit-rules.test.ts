@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import type { KernelService } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
+import { testService } from '../testing/service.ts';
 import { bucketsOf } from './buckets.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
 
@@ -49,21 +50,7 @@ const HELPERS = `
 
 function play(more: Partial<KernelService>, client: string): string {
   const backend = { id: 'b1', ip: '10.2.0.2', port: 5432, slot: 1, weight: 1, priority: 0 };
-  const service: KernelService = {
-    listener: 'db',
-    engine: 'kernel',
-    protocol: 'tcp',
-    port: 5432,
-    isV6: false,
-    addresses: ['10.0.0.100'],
-    isRouted: false,
-    isBySource: false,
-    idleMs: 3_600_000,
-    maxConnections: 0,
-    maxPerBackend: 0,
-    backends: [{ ...backend, takesNew: true, keepsOpen: true }],
-    ...more,
-  };
+  const service = testService({ backends: [{ ...backend, takesNew: true, keepsOpen: true }], ...more });
   const ways = [{ ...backend, device: { name: 'back', link: '02:00:00:00:00:01' } }];
   const served = { service, buckets: bucketsOf(service.backends, null), ways };
   const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {

@@ -1,7 +1,8 @@
 /** Packets that are on their way through the rules at the very moment when a change replaces them. */
 import { spawnSync } from 'node:child_process';
-import type { KernelBackend, KernelService } from '@flotilla/shared';
+import type { KernelBackend } from '@flotilla/shared';
 import { expect, it } from 'vitest';
+import { testService } from '../testing/service.ts';
 import { answerRules } from './answer-rules.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
 import type { ServedService } from './service-rules.ts';
@@ -43,20 +44,7 @@ function served(weight: number): ServedService[] {
     const place = { id: `b${slot}`, ip: `10.2.0.${slot}`, port: 9000, slot };
     return { ...place, weight: slot === 1 ? weight : 100, priority: 0, takesNew: true, keepsOpen: true };
   });
-  const service: KernelService = {
-    listener: 'db',
-    engine: 'kernel',
-    protocol: 'tcp',
-    port: 5432,
-    isV6: false,
-    addresses: ['10.0.0.100'],
-    isRouted: true,
-    isBySource: false,
-    idleMs: 3_600_000,
-    maxConnections: 0,
-    maxPerBackend: 0,
-    backends,
-  };
+  const service = testService({ backends, isRouted: true });
   const ways = backends.map((one) => ({ ...one, device: { name: 'back', link: '02:00:00:00:00:02' } }));
   return [{ service, buckets: new Transition(service, 0).follow(service, 0), ways }];
 }

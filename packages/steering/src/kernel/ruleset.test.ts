@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import type { KernelBackend, KernelService } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
+import { testService } from '../testing/service.ts';
 import { bucketsOf } from './buckets.ts';
 import { answerRules } from './answer-rules.ts';
 import { removal, rulesetOf, transaction } from './ruleset.ts';
@@ -15,21 +16,12 @@ function served(more: Partial<KernelService> = {}): ServedService {
     const ip = isV6 ? `fd00::${slot}` : `10.0.0.${slot}`;
     return { id: `b${slot}`, ip, port: 5432, slot, weight: 100, priority: 0, takesNew: true, keepsOpen: true };
   });
-  const service: KernelService = {
+  const service = testService({
     listener: 'my-db',
-    engine: 'kernel',
-    protocol: 'tcp',
-    port: 5432,
-    isV6,
     addresses: isV6 ? ['fd00::100'] : ['10.0.0.100', '10.0.0.101'],
-    isRouted: false,
-    isBySource: false,
-    idleMs: 3_600_000,
-    maxConnections: 0,
-    maxPerBackend: 0,
     backends,
     ...more,
-  };
+  });
   const ways = service.backends.map(({ slot, ip, port }) => ({
     slot,
     ip,
