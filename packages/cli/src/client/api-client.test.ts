@@ -45,11 +45,17 @@ describe('reads', () => {
       asked += 1;
       answer(200, { n: asked, auth: request.headers.authorization }, { etag: '"17"' })(request, response);
     });
-    const api = client([NOBODY, good]);
+    let failures = 0;
+    const broken = await serve((request) => {
+      failures += 1;
+      request.socket.destroy();
+    });
+    const api = client([NOBODY, broken, good]);
     const first = await api.call<{ auth: string }>({ path: '/v1/config' });
     expect(first.revision).toBe('17');
     expect(first.body.auth).toBe('Bearer secret');
     expect((await api.call<{ n: number }>({ path: '/v1/config' })).body.n).toBe(2);
+    expect(failures).toBe(1);
   });
 
   it('says which servers it tried', async () => {

@@ -41,6 +41,9 @@ describe('the plan of the demo', () => {
 
   it('moves every port where it is asked to', () => {
     const moved = planDemo('/tmp/x', 1_000);
+    const portsOf = ({ nodes, backends }: typeof plan) =>
+      [...nodes, ...backends].flatMap(({ ports }) => ports.map(({ port }) => port));
+    expect(portsOf(moved)).toEqual(portsOf(plan).map((port) => port + 1_000));
     expect(moved.nodes[0]?.ports.map(({ port }) => port)).toEqual([8401, 8501, 9081]);
     expect(parse(moved.nodes[0]?.settings ?? '')).toMatchObject({ portOffset: 1_001, apiListen: '127.0.0.1:8401' });
     expect(moved.config).toContain('127.0.0.1:10101');

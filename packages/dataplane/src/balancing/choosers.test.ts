@@ -113,7 +113,7 @@ describe.each(Object.entries(HASHING))('%s, as a hash', (_name, build) => {
     expect(moved(before, after)).toBeLessThan(mustMove + (build === HASHING.rendezvous ? 1e-9 : 0.06));
   });
 
-  test('a weight that grows draws keys in and pushes none around', () => {
+  test('a weight that grows draws keys in and moves few others (none with rendezvous)', () => {
     const ids = idsFor(Array.from({ length: 8 }));
     const before = answers(
       ids,

@@ -62,8 +62,8 @@ async function serve(connect: () => Promise<ClientHttp2Session>, until: (served:
 
 it('speaks h2 by ALPN, through a hundred changes of the configuration', async () => {
   const { threads, snapshot, connect, backend } = await start();
-  const load = serve(connect, () => threads.threads[0]?.of('active').some((message) => message.index >= 100) ?? false);
-  for (let index = 2; index <= 100; index++) await threads.follow({ ...snapshot, index, revision: index });
+  const load = serve(connect, () => threads.threads[0]?.of('active').some((message) => message.index >= 101) ?? false);
+  for (let index = 2; index <= 101; index++) await threads.follow({ ...snapshot, index, revision: index });
   expect(await load).toBeGreaterThan(0);
   expect(backend.sessions.length).toBe(1);
 });

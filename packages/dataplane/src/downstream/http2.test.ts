@@ -84,8 +84,13 @@ it('answers HEAD, 204 and 304 without a body', async () => {
   const { session } = await h2Bed((request) => `HTTP/1.1 ${heads[request]}\r\n\r\n`, {});
   const head = await http2Get(session, { ':path': '/', ':method': 'HEAD' });
   expect(head.headers['content-length']).toBe('7');
-  expect((await http2Get(session, { ':path': '/' })).headers[':status']).toBe(204);
-  expect((await http2Get(session, { ':path': '/' })).headers[':status']).toBe(304);
+  expect(head).toMatchObject({ body: '', code: 0 });
+  for (const status of [204, 304])
+    expect(await http2Get(session, { ':path': '/' })).toMatchObject({
+      headers: { ':status': status },
+      body: '',
+      code: 0,
+    });
 });
 
 it('sends events as they come', async () => {

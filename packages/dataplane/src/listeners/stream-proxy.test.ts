@@ -249,6 +249,11 @@ describe('the PROXY protocol', () => {
     socket.end('PROXY TCP4 192.0.2.1 198.51.100.2 1000 443\r\nhello');
     const text = (await received).toString('latin1');
     expect(text.endsWith('hello')).toBe(true);
+    const endpoints =
+      version === 'v1'
+        ? '192.0.2.1 198.51.100.2 1000 443'
+        : String.fromCharCode(192, 0, 2, 1, 198, 51, 100, 2, 3, 232, 1, 187);
+    expect(text).toContain(endpoints);
     expect(
       text.startsWith(version === 'v1' ? 'PROXY TCP4 192.0.2.1 198.51.100.2 1000 443\r\n' : '\r\n\r\n\0\r\nQUIT\n'),
     ).toBe(true);
@@ -387,4 +392,10 @@ test('udp: each client has its session, its backend, and an end', async () => {
       bytesIn: 2,
     }),
   ]);
+  // Two clients at the same address get two sessions, so two more log lines.
+  const second = createSocket('udp4');
+  cleanups.push(() => second.close());
+  for (const socket of [client, second]) socket.send('c', port, '127.0.0.1');
+  await waitFor('a log line for each client', () => lines.length === 3);
+  expect(new Set(lines.slice(1).map((line) => line['backend']))).toEqual(new Set(['b1', 'b2']));
 });

@@ -158,6 +158,7 @@ describe('RFC 9110', () => {
     expect((await through(get())).got).toMatch(/\r\nDate: \w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT\r\n/);
     const kept = await through(get(), response('Date: Thu, 01 Jan 1970 00:00:00 GMT\r\n'));
     expect(kept.got.match(/Date: /g)).toHaveLength(1);
+    expect(kept.got).toContain('\r\nDate: Thu, 01 Jan 1970 00:00:00 GMT\r\n');
   });
 
   test('MUST 14: a wrong Content-Length is never forwarded', async () => {

@@ -123,6 +123,11 @@ describe('RFC 9112', () => {
     await client.contains('Connection: keep-alive\r\n\r\nok');
     client.send('GET / HTTP/1.0\r\n\r\n');
     expect((await client.toEnd()).match(/200 OK/g)).toHaveLength(2);
+    const unknownLength = await through(
+      'GET / HTTP/1.0\r\nConnection: keep-alive\r\n\r\n',
+      'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\n\r\n',
+    );
+    expect(unknownLength.got).toMatch(/Connection: close\r\n\r\nok$/);
   });
 
   test('MUST 30: the last answer survives bytes that nobody asked for', async () => {

@@ -5,6 +5,7 @@ import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { startBackend, startProxy } from '../testing/http-bed.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
+import { backendSpec } from '../testing/snapshots.ts';
 
 const get = (target = '/') => `GET ${target} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`;
 const post = (body: string, fields = '') =>
@@ -218,14 +219,19 @@ describe('after the request was sent', () => {
       return null;
     });
     const good = await startBackend(named('good'));
-    const proxy = await startProxy([half.port, good.port], { pool: retry(['reset', 502]) });
+    // The second backend is a backup, so the first attempt always goes to the one that fails.
+    const backends = [
+      backendSpec('b1', { port: half.port }),
+      backendSpec('b2', { port: good.port, slot: 1, priority: 1 }),
+    ];
+    const proxy = await startProxy([], { pool: { ...retry(['reset', 502]), backends } });
     const client = await rawClient(proxy.port);
     client.send(get());
-    await client.until('the beginning', (received) => received.includes('abc') || received.includes('good'));
-    if (client.received.includes('good')) return;
+    await client.contains('\r\n\r\nabc');
     (await half.peer()).socket.destroy();
     await waitFor('the end', () => client.closed || client.ended);
     expect(client.received).not.toContain('good');
+    expect(good.received).toBe('');
   });
 });
 

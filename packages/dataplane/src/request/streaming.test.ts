@@ -268,9 +268,11 @@ describe('tunnels', () => {
 
   test('each half ends by itself', async () => {
     const { client, peer, inFlight } = await tunnel();
+    peer.socket.prependListener('end', () => peer.send('sent after FIN'));
     client.socket.end('bye');
     await peer.contains('bye');
     await waitFor('FIN at the backend', () => peer.ended);
+    expect(await client.toEnd()).toMatch(/sent after FIN$/);
     await waitFor('nothing in flight', () => inFlight() === 0);
   });
 

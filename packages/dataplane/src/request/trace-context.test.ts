@@ -43,6 +43,7 @@ test.each([0, 1])('of a request goes on byte for byte, whatever the share: %d', 
 test('is started where there is none, and told in the access log', async () => {
   const { received, line } = await sent(1, '');
   const [, id = ''] = /\r\ntraceparent: 00-([0-9a-f]{32})-[0-9a-f]{16}-01\r\n/.exec(received) ?? [];
+  expect(id).toHaveLength(32);
   expect(traceIdOf(`00-${id}-00f067aa0ba902b7-01`)).toBe(id);
   expect(line['traceId']).toBe(id);
   expect((await sent(0, '')).received).not.toContain('traceparent');

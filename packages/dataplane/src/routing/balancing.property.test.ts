@@ -139,6 +139,8 @@ describe.each(HASHING)('%s', (algorithm) => {
           );
           const strayed = whole.filter((id, key) => id !== gone && id !== without[key]).length;
           expect(strayed / keys).toBeLessThanOrEqual(few);
+          const share = (all[which % all.length] ?? 0) / all.reduce((sum, weight) => sum + weight, 0);
+          expect(Math.abs(whole.filter((id) => id === gone).length / keys - share)).toBeLessThan(0.03);
         },
       ),
       runs,

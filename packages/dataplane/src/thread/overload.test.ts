@@ -71,14 +71,17 @@ test('a thread that stays behind sheds some of its work and answers the rest; wh
     const ask = () => httpGet(port, { agent }).catch(() => null);
     await Promise.all(Array.from({ length: CLIENTS }, ask));
     let isBehind = true;
+    const statuses: (number | undefined)[] = [];
     const clients = Array.from({ length: CLIENTS }, async () => {
-      while (isBehind) await ask();
+      while (isBehind) statuses.push((await ask())?.status);
     });
     // Longer each than what is borne, and more in a row than are judged together.
     thread!.stall({ turns: 9, ms: 2_700 });
     await waitFor('requests to be shed', async () => (await shed()) > 0, { timeoutMs: 45_000 });
     isBehind = false;
     await Promise.all(clients);
+    expect(statuses).toContain(503);
+    expect(statuses.slice(statuses.indexOf(503))).toContain(200);
     const servesAll = async (): Promise<boolean> => {
       const answers = await Promise.all(Array.from({ length: CLIENTS }, ask));
       return answers.every((answer) => answer?.status === 200);

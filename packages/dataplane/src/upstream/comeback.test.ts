@@ -1,8 +1,9 @@
 /** The only backend of a pool restarts: requests wait for it where the pool says so. */
 import { waitFor } from '@flotilla/shared/testing';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { startBackend, startProxy } from '../testing/http-bed.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
+import { Comeback } from './comeback.ts';
 
 const POST = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\nConnection: close\r\n\r\nhi';
 
@@ -28,6 +29,10 @@ test.each(['http1', 'h2c'] as const)('%s: whoever stays away is waited for once'
   expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 502 [^]*upstream-connect-failure/);
   expect(performance.now() - begun).toBeGreaterThan(180);
   proxy.aheadMs += 3_600_000;
+  const isAwaited = vi.spyOn(Comeback.prototype, 'isAwaited', 'get');
+  onTestFinished(() => isAwaited.mockRestore());
   expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 502 /);
+  expect(isAwaited).toHaveReturnedWith(false);
+  expect(isAwaited).not.toHaveReturnedWith(true);
   expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
 });

@@ -131,13 +131,17 @@ describe('HTTP/2 to HTTP/2', () => {
     expect((await answer).code).toBe(2);
   });
 
-  it('refuses more than the declared length of a response', async () => {
+  it.each([
+    ['more', '2'],
+    ['less', '100'],
+  ])('refuses %s than the declared length of a response', async (_name, length) => {
     const { session } = await h2Bed((stream) => {
-      stream.respond({ ':status': 200, 'content-length': '100' }, {});
+      stream.respond({ ':status': 200, 'content-length': length }, {});
       stream.end('short');
     });
     const answer = await http2Get(session, { ':path': '/' });
-    expect(answer.headers[':status'] === 502 || answer.code !== 0).toBe(true);
+    // The proxy resets with INTERNAL_ERROR (2); a mismatch that only the client detects would be PROTOCOL_ERROR (1).
+    expect(answer.headers[':status'] === 502 || answer.code === 2).toBe(true);
   });
 });
 

@@ -53,7 +53,15 @@ describe('reuse', () => {
     client.send(GET);
     const busy = await backend.peer();
     await waitFor('the second request', () => busy.received.split('GET').length === 3);
+    const other = rawRequest(port, GET);
+    const idle = await backend.peer(1);
+    await idle.contains('\r\n\r\n');
+    idle.send(OK_RESPONSE);
+    await other;
+    expect(idle.ended || idle.closed).toBe(false);
     proxy.replace(bedSnapshot([]));
+    await waitFor('the idle connection to close', () => idle.ended || idle.closed);
+    expect(busy.ended || busy.closed).toBe(false);
     busy.send(OK_RESPONSE);
     expect(await client.toEnd()).toContain('\r\n\r\nok');
     await waitFor('the connection to close', () => busy.ended || busy.closed);

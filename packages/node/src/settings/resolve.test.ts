@@ -156,6 +156,7 @@ describe('sources', () => {
     expect(faultsOf({ FLOTILLA_KEY: 'hunter2' })).toEqual([
       expect.stringMatching(/^FLOTILLA_KEY: key 1 is not 32 bytes/),
     ]);
+    expect(faultsOf({ FLOTILLA_KEY: 'hunter2' }).join()).not.toContain('hunter2');
   });
 
   it('takes snapshots as often as a test wants them, within bounds', () => {
@@ -229,5 +230,6 @@ describe('faults', () => {
 
   it('says so when the named file does not exist, and needs none otherwise', () => {
     expect(faultsOf({}, join(directory, 'missing.yaml')).join()).toContain('cannot be read');
+    expect(resolveSettings({ file: undefined, environment: { FLOTILLA_NODE_ID: 'n1' }, flags: {} }).ok).toBe(true);
   });
 });

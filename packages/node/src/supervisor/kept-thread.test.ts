@@ -1,6 +1,6 @@
 /** A kept thread comes back after a crash, stays away after a stop, and is ended where it does not end by itself. */
 import { Worker } from 'node:worker_threads';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { KeptThread } from './kept-thread.ts';
@@ -26,6 +26,14 @@ function keep(codes: readonly string[], onCrash: (error: unknown) => boolean = (
   return { thread, started };
 }
 
+/** Starts the thread and waits for its exit, with fake timers so that a test can trigger a pending restart. */
+async function startUntilExit(thread: KeptThread): Promise<void> {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  thread.start();
+  await new Promise((resolve) => thread.worker?.once('exit', resolve));
+}
+
 it('starts a crashed thread again', async () => {
   const { thread, started } = keep([CRASHES, CRASHES, ENDS_WHEN_TOLD]);
   thread.start();
@@ -40,8 +48,9 @@ it('hands the failure over and does not start again where it is told not to', as
     failures.push(error);
     return false;
   });
-  thread.start();
-  await waitFor('the failure', () => failures.length === 1);
+  await startUntilExit(thread);
+  vi.runOnlyPendingTimers();
+  expect(failures).toHaveLength(1);
   expect((failures[0] as Error).message).toBe('crashed');
   await thread.stop(0);
   expect(started).toHaveLength(1);
@@ -56,9 +65,10 @@ it('ends a thread that does not end by itself', async () => {
 
 it('does not start again what was stopped between crash and restart', async () => {
   const { thread, started } = keep([CRASHES]);
-  thread.start();
-  await waitFor('the crash', () => thread.worker === null);
+  await startUntilExit(thread);
+  expect([thread.worker, vi.getTimerCount()]).toEqual([null, 1]);
   await thread.stop(1_000);
+  vi.runOnlyPendingTimers();
   expect(started).toHaveLength(1);
 });
 
