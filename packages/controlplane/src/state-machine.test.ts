@@ -77,12 +77,17 @@ describe('a snapshot', () => {
 
   it('gives others a turn between its slices', async () => {
     const log = new TestLog();
-    log.run({ type: 'config.replace', document: sampleDocument(5_000) });
+    const backends = Array.from({ length: 5_000 }, (_, at) => ({
+      id: `b${at}`,
+      address: `10.0.${at >> 8}.${at & 255}:80`,
+    }));
+    expect(log.run({ type: 'config.replace', document: sampleDocument(0, { backends }) })).toMatchObject({ ok: true });
     let turns = 0;
     const machine = new ClusterStateMachine({ pause: async () => void turns++ });
     machine.apply(log.entries);
     const chunks = await collect(machine.capture().chunks);
     expect(Math.max(...chunks.map((chunk) => chunk.length))).toBeLessThan(2 * 262_144);
+    expect(chunks.length).toBeGreaterThan(2);
     expect(turns).toBeGreaterThanOrEqual(chunks.length - 2);
   });
 

@@ -177,6 +177,7 @@ describe('waiting', () => {
     node.thread.acknowledge = false;
     const answer = await weigh(9, '?timeoutMs=50');
     expect([answer.status, answer.body.error.code]).toEqual([504, 'NOT_SERVED']);
+    expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(9);
     expect((await weigh(10, '?wait=commit')).status).toBe(200);
     expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(10);
   });
@@ -203,7 +204,12 @@ describe('a listener that cannot be bound', () => {
 
 describe('backup', () => {
   it('has the whole configuration and no secret unless asked', async () => {
+    const key: string = await waitFor(
+      'the affinity key',
+      async () => (await node.ask('/v1/backup?secrets=true')).body.meta.affinityKey || null,
+    );
     const answer = await node.ask('/v1/backup');
+    expect(answer.text).not.toContain(key);
     expect(answer.body).toMatchObject({
       kind: 'flotilla-backup',
       secrets: false,

@@ -155,6 +155,7 @@ describe('revisions in headers', () => {
 
   it('refuses any other revision and says the current one', () => {
     expect(codeOf(() => checkPrecondition(parseIfMatch('"3"'), 4))).toBe('REVISION_MISMATCH');
+    expect(() => checkPrecondition(parseIfMatch('"3"'), 4)).toThrow('the current revision is 4');
     expect(codeOf(() => checkPrecondition(parseIfMatch('"3", "4"'), 4))).toBe('none');
     expect(codeOf(() => checkPrecondition(null, 4))).toBe('none');
   });

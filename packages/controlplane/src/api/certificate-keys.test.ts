@@ -91,6 +91,12 @@ describe('a private key', () => {
     const tampered = JSON.parse(JSON.stringify(body.config).replaceAll('site', 'other')) as object;
     const refused = await node.ask('/v1/config', { method: 'PUT', body: tampered });
     expect([refused.status, refused.body.error.details[0].path]).toEqual([422, 'certificates[0].keyPem']);
+
+    await node.ask('/v1/config', { method: 'PUT', body: {} });
+    const rekeyed = await cluster.restart(node, { keys: [SECOND] });
+    await rekeyed.whenReady();
+    const unreadable = await rekeyed.ask('/v1/config', { method: 'PUT', body: body.config });
+    expect([unreadable.status, unreadable.body.error.details[0].path]).toEqual([422, 'certificates[0].keyPem']);
   });
 
   it('that a node cannot decrypt is not served there; the node is not ready and says why', async () => {

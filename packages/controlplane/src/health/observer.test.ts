@@ -76,9 +76,9 @@ const facts = (batch: readonly ObservationInput[]): string[] =>
 
 describe('observer', () => {
   it('proposes edges together, and says nothing while nothing changes', async () => {
-    const { observer, backend } = await probed();
+    const { observer, prober, backend } = await probed();
     const batches: string[][] = [];
-    observer((batch) => {
+    const own = observer((batch) => {
       if (batch.length > 0) batches.push(facts(batch));
       return Promise.resolve();
     });
@@ -86,6 +86,12 @@ describe('observer', () => {
     backend.status = 503;
     await waitFor('the fall', () => batches.flat().includes('b1:false') && batches.flat().includes('b2:false'));
     expect(batches.flat().filter((fact) => fact === 'b1:true')).toHaveLength(1);
+
+    // Opinions noted in one turn of the event loop share a batch.
+    batches.length = 0;
+    for (const opinion of prober.opinions()) own.note(opinion);
+    await waitFor('the next batch', () => batches.length > 0);
+    expect(batches).toEqual([['b1:false', 'b2:false']]);
   });
 
   it('proposes while news goes on coming, instead of waiting for a pause', async () => {

@@ -221,8 +221,10 @@ describe('prober', () => {
     await waitFor('down', () => opinions.length === 2);
     expect(opinions[1]).toMatchObject({ ok: false, detail: 'status 503' });
     expect(probes - before).toBeGreaterThanOrEqual(3);
+    const whileDown = probes;
     status = 200;
     await waitFor('up again', () => opinions.at(-1)?.ok === true);
+    expect(probes - whileDown).toBeGreaterThanOrEqual(HEALTH.healthyAfter);
   });
 
   it('tells when a backend is down for another reason, but not at every change', async () => {

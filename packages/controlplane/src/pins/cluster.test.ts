@@ -105,6 +105,7 @@ it('a node that starts again has the pins before it serves', async () => {
     const types = again.thread.messages.map(({ type }) => type);
     return types.includes('snapshot') ? types : null;
   });
+  expect(kinds).toContain('pins');
   expect(kinds.indexOf('pins')).toBeLessThan(kinds.indexOf('snapshot'));
   expect(users.map((user) => pinned(again, user))).toEqual(users.map(() => 2));
 });

@@ -9,6 +9,7 @@ class Log {
   readonly slots: number[][] = [];
   skipped = 0;
   quiet = false;
+  quietChecks = 0;
   fails = 0;
   stuck: (() => void)[] | null = null;
   readonly broker = new PinBroker({
@@ -17,7 +18,10 @@ class Log {
       if (this.stuck !== null) await new Promise<void>((resolve) => this.stuck?.push(resolve));
       this.slots.push(slotsOf(items));
     },
-    quiet: () => this.quiet,
+    quiet: () => {
+      this.quietChecks += 1;
+      return this.quiet;
+    },
     onSkipped: (count) => (this.skipped += count),
   });
 
@@ -53,6 +57,8 @@ describe('proposed pins', () => {
     log.quiet = true;
     log.fails = 2;
     log.broker.offer(words([1, 2]), 0);
+    await waitFor('two attempts to flush', () => log.quietChecks >= 2);
+    expect(log.fails, 'nothing was proposed').toBe(2);
     expect(log.broker.waiting).toBe(2);
     log.quiet = false;
     await waitFor('the command', () => log.committed.length === 2);

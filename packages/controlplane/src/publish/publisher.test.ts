@@ -1,4 +1,5 @@
 /** Publishing: order, late threads, acknowledgements, bind errors, counters across a restart of a thread. */
+import { MessageChannel } from 'node:worker_threads';
 import type { RoutingSnapshot } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -160,8 +161,12 @@ describe('publisher', () => {
     const made = (publisher = new Publisher(() => null));
     const hung = thread(1);
     made.addPort(1, hung.controlPort);
+    // Nothing reads the other end of this channel.
+    const { port1, port2 } = new MessageChannel();
+    made.addPort(2, port1);
     hung.close();
     expect(await made.collect(50)).toEqual([]);
+    port2.close();
     await waitFor('the link to go', () => made.threads.length === 0);
   });
 });

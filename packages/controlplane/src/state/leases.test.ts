@@ -48,6 +48,19 @@ describe('virtual addresses', () => {
       renew('n1');
     }
     expect(new Set(planAddresses(log.state).values())).toEqual(new Set(['n1', 'n2', 'n3']));
+
+    const plan = planAddresses(log.state);
+    const planned = [0, 1, 2].map((at) => plan.get(web(at).name));
+    for (const [at, id] of planned.entries())
+      if (id !== 'n1')
+        log.run({ type: 'lease.release', name: addressLease(web(at).address), token: leaseOf(at)?.token ?? 0 });
+    expect([0, 1, 2].map((at) => leaseOf(at)?.holder)).toEqual(planned);
+    log.run({ type: 'steerer.leave', id: 'n3', session: 'n3-1' });
+    const after = planAddresses(log.state);
+    expect(
+      planned.filter((id, at) => after.get(web(at).name) !== id),
+      'nodes that lose an address',
+    ).toEqual(['n3']);
   });
 
   it('go to the preferred node that is there, and back to it once it is settled', () => {

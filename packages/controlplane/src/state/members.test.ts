@@ -61,6 +61,14 @@ describe('a drain', () => {
     expect(log.run({ type: 'drain.cancel', id: 'n1' })).toMatchObject({ ok: true });
     expect(log.applied.at(-1)?.changes.drains).toEqual(['n1']);
     expect(log.run({ type: 'drain.cancel', id: 'n1' })).toMatchObject({ ok: false, code: 'NOT_FOUND' });
+
+    for (const phase of ['withdrawing', 'drained'] as const) {
+      log.run({ type: 'drain.set', id: 'n1' });
+      log.run({ type: 'drain.phase', id: 'n1', phase });
+      expect(log.state.drains.get('n1')?.phase).toBe(phase);
+      expect(log.run({ type: 'drain.cancel', id: 'n1' })).toMatchObject({ ok: true });
+      expect(log.state.drains.has('n1')).toBe(false);
+    }
   });
 
   it.each([

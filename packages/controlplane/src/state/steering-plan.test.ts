@@ -56,6 +56,17 @@ it('comes to rest after any events, evenly and by preference', () => {
         expect(stillFor, 'it goes on moving').toBe(8);
         expect(moves, 'moves').toBeLessThanOrEqual(2 * list.length);
         expect(Object.fromEntries(planAddresses(log.state))).toEqual(Object.fromEntries(holders()));
+
+        const { steerers, members, drains } = log.state;
+        const eligible = NODES.filter((id) => steerers.has(id) && members.get(id)?.ready === true && !drains.has(id));
+        const held = new Map(holders());
+        const load = (id: unknown) => [...held.values()].filter((holder) => holder === id).length;
+        for (const { name, prefer } of list) {
+          const able = eligible.filter((id) => can(id).includes(name));
+          const preferred = prefer.find((id) => able.includes(id));
+          if (preferred !== undefined) expect(held.get(name), name).toBe(preferred);
+          if (prefer.length === 0) for (const id of able) expect(load(held.get(name)) - load(id), name).toBeLessThan(2);
+        }
       };
       rest();
       for (const { node: id, what } of happened) {

@@ -64,6 +64,7 @@ describe('messages', () => {
     writer.u53(0);
     writer.u32(0xffffffff);
     expect(() => readMessage(3, writer.done())).toThrow(FormatError);
+    expect(() => readMessage(3, writer.done())).toThrow(/4294967295/);
   });
 
   test('entries that are not contiguous are refused', () => {

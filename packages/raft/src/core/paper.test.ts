@@ -121,6 +121,8 @@ describe('§5.2 leader election', () => {
       times.add(lone.nowMs);
     }
     expect(times.size).toBeGreaterThan(30);
+    expect(Math.min(...times)).toBeLessThan(450);
+    expect(Math.max(...times)).toBeGreaterThan(750);
   });
 
   it('a cluster that never had a leader does not wait that long', () => {
@@ -210,6 +212,15 @@ describe('§5.3 log replication', () => {
     const lone = new LoneCore({ terms: [1] });
     const hole: Message = appendOf(2, [1, 1], [2, 1]);
     expect(status(lone.receive('b', hole)).lastIndex).toBe(1);
+    const gap: Message = {
+      type: 'append',
+      term: 2,
+      prevIndex: 1,
+      prevTerm: 1,
+      entries: [entryOf(2, 2), entryOf(4, 2)],
+      commit: 0,
+    };
+    expect(status(lone.receive('b', gap))).toMatchObject({ lastIndex: 1, halted: false });
   });
 });
 
@@ -305,6 +316,7 @@ describe('§3.10, §4 and §9.6 of the thesis', () => {
   it('§3.10 TimeoutNow starts an election at once, without pre-vote', () => {
     const lone = new LoneCore({ hard: { term: 1 } }).receive('b', { type: 'timeout-now', term: 1 }).write();
     expect(status(lone)).toMatchObject({ role: 'candidate', term: 2 });
+    expect(lone.sent('vote').map(({ to }) => to)).toEqual(['b', 'c']);
     expect(lone.sent('vote').every(({ message }) => message.transfer && !message.pre)).toBe(true);
   });
 

@@ -45,7 +45,7 @@ test('reads through any node see what was acknowledged before', async () => {
   expect(follower.machine.commands).toContain('seen');
 });
 
-test('a killed leader is replaced at once and nothing acknowledged is lost', async () => {
+test('a killed leader is replaced and nothing acknowledged is lost', async () => {
   const c = await start();
   const acknowledged: string[] = [];
   for (let round = 0; round < 3; round++) {
@@ -217,6 +217,8 @@ test('an orderly stop keeps what was committed last: a node alone serves it afte
   const storage = new LevelStorage({ directory: leader.directory });
   expect((await storage.open()).hard.commit).toBeGreaterThanOrEqual(index);
   await storage.close();
+  const { machine } = await c.startMember(leader.name);
+  await waitFor('the command to be applied', () => machine.commands.includes('newest'));
 });
 
 test('a leader whose peers all stop does not wait for a successor', async () => {

@@ -5,7 +5,7 @@ import { EMPTY_CONF } from '../core/types.ts';
 import { MemoryDisk, MemoryStorage } from '../testing/memory-storage.ts';
 import { MemoryNetwork, MemoryTransport } from '../testing/memory-transport.ts';
 import { RecordingMachine } from '../testing/recording-machine.ts';
-import type { RaftError } from './errors.ts';
+import { RaftError } from './errors.ts';
 import { RaftNode } from './raft-node.ts';
 
 const VOTERS = ['n1#a', 'n2#b', 'n3#c'];
@@ -54,9 +54,10 @@ test('a node whose disk fails stops for good, with DISK, and the others go on', 
   await start();
   const failing = await leader();
   await failing.node.propose(Buffer.from('one'));
-  failing.disk.beforeWrite = () => Promise.reject(new Error('EIO'));
+  failing.disk.beforeWrite = () => Promise.reject(new RaftError('DISK', 'cannot write the store: EIO'));
   await expect(failing.node.propose(Buffer.from('two'))).rejects.toMatchObject({ code: 'UNKNOWN_OUTCOME' });
   const [halt] = await waitFor('the halt', () => (failing.halts.length > 0 ? failing.halts : null));
+  expect(halt?.code).toBe('DISK');
   expect(halt?.message).toContain('EIO');
   await expect(failing.node.propose(Buffer.from('three'))).rejects.toMatchObject({ code: 'STOPPED' });
   const next = await leader();

@@ -128,7 +128,11 @@ test('a barrier waits for the writes before it and writes nothing', async () => 
 test('after a failed write nothing is written or released any more', async () => {
   const disk = new MemoryDisk();
   const storage = await stored(disk);
-  disk.beforeWrite = () => Promise.reject(new Error('EIO'));
+  let attempts = 0;
+  disk.beforeWrite = () => {
+    attempts++;
+    return Promise.reject(new Error('EIO'));
+  };
   const durable: number[] = [];
   const errors: unknown[] = [];
   const persister = new Persister({
@@ -145,6 +149,7 @@ test('after a failed write nothing is written or released any more', async () =>
   for (const write of list) persister.add(write);
   await waitFor('the error', () => errors.length > 0);
   await persister.idle();
+  expect(attempts).toBe(1);
   expect(errors).toHaveLength(1);
   expect(durable).toEqual([]);
 });

@@ -24,7 +24,7 @@ test('what fills the bytes to the last one is all that is kept', () => {
   expect(trailing.compactTo(2)).toBe(1);
 });
 
-test('nothing that fits is dropped, and what is kept exceeds the bytes by no more than a stretch', () => {
+test('retained entries never exceed the byte limit, and at most one stretch more than necessary is dropped', () => {
   fc.assert(
     fc.property(
       fc.array(fc.nat(3 * MIB), { minLength: 1, maxLength: 200 }),

@@ -87,6 +87,7 @@ test('nothing is formed while one is missing, and the log says who', async () =>
   const three = await seed('n3', peers);
   const stores = await Promise.all([one, two, three].map(({ result }) => result));
   expect(new Set(stores.map((store) => store.identity?.clusterId)).size).toBe(1);
+  for (const store of stores) expect(store.initialConf.voters).toHaveLength(3);
 });
 
 test('a node that restarts before the cluster is formed keeps its identity', async () => {

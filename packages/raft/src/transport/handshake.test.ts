@@ -9,8 +9,8 @@ import type { RaftLogger } from '../driver/ports.ts';
 import { silentLogger } from '../driver/system.ts';
 import { introduce, isUp, station } from '../testing/transport-suite.ts';
 import type { Station } from '../testing/transport-suite.ts';
-import { FrameType, writeFrame } from './framing.ts';
-import { NONCE_BYTES, writeHello } from './handshake.ts';
+import { FrameReader, FrameType, writeFrame } from './framing.ts';
+import { NONCE_BYTES, prove, writeHello } from './handshake.ts';
 import type { Hello } from './handshake.ts';
 import type { TcpTransportOptions } from './options.ts';
 import { TcpTransport } from './tcp-transport.ts';
@@ -73,7 +73,7 @@ describe('refusals', () => {
     ['another cluster id', { clusterId: 'c2' }, 'WRONG_CLUSTER'],
   ];
   for (const [name, options, code] of cases) {
-    test(`${name} is ${code}, on both sides, once in the log`, async () => {
+    test(`${name} is ${code}, on both sides, with at most three log lines`, async () => {
       const [a, b] = [await node('n1#a'), await node('n2#b', options)];
       meet(a, b);
       await waitFor('both refusals', () => a.codes.includes(code) && b.codes.includes(code));
@@ -81,6 +81,7 @@ describe('refusals', () => {
       expect(b.links).toEqual([]);
       // In and out, each once, however often it is tried again.
       expect(a.codes.length).toBeLessThanOrEqual(3);
+      expect(b.codes.length).toBeLessThanOrEqual(3);
     });
   }
 
@@ -154,8 +155,28 @@ describe('refusals', () => {
     writeFrame(hello, FrameType.auth, (writer) => writer.raw(new Uint8Array(32)));
     const answer = await exchange(a.address.port, hello.done());
     expect(answer.toString('latin1')).toContain('BAD_SECRET');
+
+    // A proof that is valid for the first connection's challenge, sent on a second connection.
+    const greeting = helloOf({ channel: 'formation', clusterId: '' });
+    const proof = prove('the right secret', 'client', framesOf(greeting)[0]!.payload, framesOf(answer)[0]!.payload);
+    const replay = new ByteWriter();
+    replay.raw(greeting);
+    writeFrame(replay, FrameType.auth, (writer) => writer.raw(proof));
+    const second = await exchange(a.address.port, replay.done());
+    expect(second.toString('latin1')).toContain('BAD_SECRET');
+    for (const bytes of [answer, second])
+      expect(framesOf(bytes).map(({ type }) => type)).toEqual([FrameType.challenge, FrameType.refuse]);
   });
 });
+
+function framesOf(bytes: Buffer): { type: number; payload: Buffer }[] {
+  const frames: { type: number; payload: Buffer }[] = [];
+  new FrameReader(bytes.length).push(bytes, (type, payload) => {
+    frames.push({ type, payload });
+    return true;
+  });
+  return frames;
+}
 
 /** Sends bytes, answers everything that comes back until the other side closes. */
 function exchange(port: number, bytes: Uint8Array): Promise<Buffer> {

@@ -83,6 +83,7 @@ describe.each([
     const [own, other] = await pair(dialler, listener);
     const meta: SnapshotMeta = { index: 2 ** 40, term: 7, conf: CONF, digest: 'd', sizeBytes: 3, ...more };
     const received: Pick<InboundSnapshot, 'term' | 'meta' | 'from'>[] = [];
+    const sizes: number[] = [];
     acceptSnapshot(other, 'n1#a', {
       onMessage: () => undefined,
       onLinkUp: () => undefined,
@@ -90,7 +91,7 @@ describe.each([
       onSnapshot: async ({ from, term, meta: announced, chunks, resumeAt }) => {
         received.push({ from, term, meta: announced });
         resumeAt(0);
-        for await (const chunk of chunks) expect(chunk.length).toBe(3);
+        for await (const chunk of chunks) sizes.push(chunk.length);
       },
     });
     const forms = formsAt(other);
@@ -99,6 +100,7 @@ describe.each([
     };
     await streamSnapshot(own, { term: 9, meta, read }, systemClock);
     expect(received).toEqual([{ from: 'n1#a', term: 9, meta }]);
+    expect(sizes).toEqual([3]);
     expect(forms[0]).toBe(listener === FEATURES);
   });
 });

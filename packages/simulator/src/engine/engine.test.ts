@@ -127,6 +127,7 @@ describe('random', () => {
       expect(random.integer(7)).toBeLessThan(7);
       expect(random.integer(2 ** 47)).toBeLessThan(2 ** 47);
       expect(random.fraction()).toBeLessThan(1);
+      expect(Math.min(random.integer(7), random.integer(2 ** 47), random.fraction())).toBeGreaterThanOrEqual(0);
     }
   });
 });

@@ -84,6 +84,7 @@ describe('rules of a handover', () => {
       for try in $(seq 300); do ip neigh show 10.0.0.2 | grep lladdr && break; sleep 0.01; done
       on ip neigh show 10.0.0.100; kill $other`;
     const { stdout, stderr } = load(ruleset('flotilla_n1', moves), neighbour);
+    expect(stdout, 'the ARP request was answered').toContain('10.0.0.2 dev eth0 lladdr');
     expect(stdout, String(stderr)).toContain(`10.0.0.100 dev eth0 lladdr ${links.formerLink}`);
   });
 });

@@ -51,7 +51,15 @@ test('a neighbor with 2-byte AS numbers gets the real one beside the path', () =
 test('many addresses fit into messages of the permitted length', () => {
   const ips = Array.from({ length: 256 }, (_, at) => `fd00::${at.toString(16)}`);
   const communities = Array.from({ length: 32 }, (_, at) => `65010:1:${at}`);
-  for (const bytes of [...announce(ips, 'fd00::1', { ...terms, communities }), ...withdraw(ips, 'ipv6')]) {
+  const groups = [announce(ips, 'fd00::1', { ...terms, communities }), withdraw(ips, 'ipv6')];
+  for (const group of groups) {
+    const all = Buffer.concat(group);
+    expect(
+      ips.filter((ip) => !all.includes(Buffer.from([128, ...ipBytes(ip)]))),
+      'missing prefixes',
+    ).toEqual([]);
+  }
+  for (const bytes of groups.flat()) {
     expect(bytes.length).toBeLessThanOrEqual(MESSAGE_MAX_BYTES);
     expect(readMessages(bytes)).toMatchObject({ messages: [{ type: 'update' }], fault: null });
   }

@@ -225,7 +225,9 @@ describe('what it does not answer', () => {
         const bytes = Buffer.from(message);
         bytes[at] = value;
         const answer = send(bytes);
-        expect(answer?.readUInt16BE(0) ?? bytes.readUInt16BE(0)).toBe(bytes.readUInt16BE(0));
+        // Only a message with the QR bit set gets no response.
+        const isResponse = (bytes.readUInt8(2) & 0x80) !== 0;
+        expect(answer?.readUInt16BE(0)).toBe(isResponse ? undefined : bytes.readUInt16BE(0));
       }
   });
 });
@@ -244,6 +246,10 @@ describe('size', () => {
     const { bytes, opt: own } = ask('_https._tcp.www', 'SRV', { additionals: [opt] });
     expect(bytes.length).toBeLessThanOrEqual(Math.min(Math.max(udpPayloadSize, 512), UDP_MAX_BYTES));
     expect(own).toMatchObject({ udpPayloadSize: UDP_MAX_BYTES });
+    // The response above fits every limit; this one fits none.
+    const large = ask('_http._tcp.many', 'SRV', { additionals: [opt] });
+    expect(large.isCut).toBe(true);
+    expect(large.bytes.length).toBeLessThanOrEqual(Math.min(Math.max(udpPayloadSize, 512), UDP_MAX_BYTES));
   });
 
   it('writes each name once', () => {

@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { connect, type Socket } from 'node:net';
 import type { DnsEndpoint, DnsView } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
-import { decode, encode, type Packet } from 'dns-packet';
+import { decode, encode, type Packet, TRUNCATED_RESPONSE } from 'dns-packet';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { CONNECTIONS_NETWORK_MAX_COUNT } from './limits.ts';
 import { DnsServer } from './server.ts';
@@ -97,6 +97,9 @@ describe('UDP', () => {
     // A second may have ended in between.
     expect(whole.length).toBeGreaterThanOrEqual(5);
     expect(whole.length).toBeLessThanOrEqual(10);
+    expect(answers.filter(({ flags = 0 }) => (flags & TRUNCATED_RESPONSE) !== 0)).toHaveLength(
+      answers.length - whole.length,
+    );
     const client = await open(port);
     client.socket.write(framed(query(1)));
     await waitFor('an answer over TCP', () => client.received()[0]?.answers?.length === 1);

@@ -44,6 +44,7 @@ describe('new connections', () => {
     const without = bucketsOf([backend(1), backend(2, GONE), backend(3)], null).fresh;
     expect(moved(fresh, without)).toEqual([2]);
     expect(shares(without)).toEqual({ 1: 0.5, 3: 0.5 });
+    expect(bucketsOf(three, without).fresh).toEqual(fresh);
   });
 
   it('go to backends with a higher priority number only where no other one is there', () => {

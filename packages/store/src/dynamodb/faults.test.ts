@@ -113,10 +113,12 @@ describe('DynamoDB that is not well', () => {
     await expect(following.next()).rejects.toMatchObject({ fault: 'unreachable' });
     aws.fate = () => 'pass';
     await store.replace({ key: 'followed', value: Buffer.from('2'), version });
+    let seen = '';
     for await (const stored of store.follow('followed', version, signal)) {
-      expect(textOf(stored)).toBe('2');
+      seen = textOf(stored);
       break;
     }
+    expect(seen).toBe('2');
   });
 
   it('removes what a batch left over', async () => {

@@ -228,10 +228,12 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     await cluster.control('auth/user/changepw', web, { token });
     await early.put({ key: 'auth', value: bytes('2') });
     const again = await open({ user: web });
+    let seen = '';
     for await (const stored of again.follow('auth', null, new AbortController().signal)) {
-      expect(text(stored)).toBe('2');
+      seen = text(stored);
       break;
     }
+    expect(seen).toBe('2');
 
     const byCertificate = await open({ tls: cluster.certify('web') });
     await byCertificate.put({ key: 'auth', value: bytes('3') });

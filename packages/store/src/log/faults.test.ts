@@ -50,7 +50,7 @@ it('says that there is no space, and that nothing was changed', async () => {
   const refused = cluster.member('n1').log.propose(Buffer.from('in vain'), { timeoutMs: 4_000 });
   await expect(refused).rejects.toMatchObject({
     code: 'DISK_FULL',
-    message: /the memory is full\. Nothing was changed/,
+    message: expect.stringMatching(/the memory is full\. Nothing was changed/),
   });
   faults.full = false;
   await goesOn(['first']);

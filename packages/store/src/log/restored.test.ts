@@ -25,14 +25,20 @@ it('never mixes two histories, however long the second one becomes', async () =>
   await waitFor('n1 to know', () => cluster.member('n1').machine.commands.length === 3);
   restore();
   await expect(cluster.member('n2').log.readIndex({ timeoutMs: 500 })).rejects.toMatchObject({ code: 'NO_QUORUM' });
-  await expect(write('n2', 'refused')).rejects.toMatchObject({ code: 'NO_QUORUM', message: /an older log/ });
+  await expect(write('n2', 'refused')).rejects.toMatchObject({
+    code: 'NO_QUORUM',
+    message: expect.stringMatching(/an older log/),
+  });
 
   await cluster.kill('n1');
   cluster.wipe('n1');
   await cluster.restart('n1');
   for (let i = 0; i < 8; i++) await write('n1', `second ${i}`);
   const refuses = async (): Promise<void> => {
-    await expect(write('n2', 'refused')).rejects.toMatchObject({ code: 'NO_QUORUM', message: /an older log/ });
+    await expect(write('n2', 'refused')).rejects.toMatchObject({
+      code: 'NO_QUORUM',
+      message: expect.stringMatching(/an older log/),
+    });
     expect(cluster.member('n2').machine.commands).toEqual(['kept', 'newer 1', 'newer 2']);
   };
   await refuses();
