@@ -35,6 +35,7 @@ it.runIf(hasHaproxy)('loses no request to a drain, and leaves a node that is sil
   };
   await waitFor('HAProxy', async () => (await ask()) === 200);
 
+  await cluster.countedIn();
   const drain = flotilla(['drain', 'n2', '--wait', '--server', cluster.nodes[0]!.api]);
   const statuses = new Set<number>();
   while ((await Promise.race([drain, Promise.resolve(null)])) === null) statuses.add(await ask());

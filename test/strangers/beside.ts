@@ -1,11 +1,12 @@
 /**
  * Servers of others with a node and an HAProxy in front of them, both with the same settings: a program must see through the one what it sees
- * through the other. Without HAProxy the node is tried alone.
+ * through the other. Without HAProxy only the node is tested, and the comparison is reported as skipped.
  */
+import { expect, it } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
-import { ForeignServer, has } from './tools.ts';
+import { ForeignServer, has, run } from './tools.ts';
 import type { Scratch } from './tools.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -17,7 +18,15 @@ export interface Way {
   readonly scheme: 'http' | 'https' | 'tcp';
 }
 
-const FRONTS = has('haproxy') ? (['flotilla', 'haproxy'] as const) : (['flotilla'] as const);
+const hasHaproxy = has('haproxy');
+
+// Registered in every test file that imports this module. Without HAProxy its cases are not generated, so nothing else counts as skipped.
+it.skipIf(!hasHaproxy)('HAProxy is available for comparison', async () => {
+  const { code, stderr } = await run('haproxy', ['-v']);
+  expect(code, stderr).toBe(0);
+});
+
+const FRONTS = hasHaproxy ? (['flotilla', 'haproxy'] as const) : (['flotilla'] as const);
 export const WEB_WAYS: readonly Way[] = FRONTS.flatMap((by) => [
   { by, scheme: 'http' as const },
   { by, scheme: 'https' as const },
@@ -77,7 +86,7 @@ export class Beside {
     }
     const edge = await Edge.start({ listeners, pools, certificates: [{ name: 'site', ...site }] });
     const pem = scratch.file('site.pem', `${site.certPem}\n${site.keyPem}`);
-    const haproxy = FRONTS.length > 1 ? await startHaproxy(scratch, sites, pem) : null;
+    const haproxy = hasHaproxy ? await startHaproxy(scratch, sites, pem) : null;
     return new Beside(edge, scratch.file('authority.pem', authority.certPem), haproxy);
   }
 

@@ -83,15 +83,25 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
   });
 
   it('reads events as they come', async () => {
-    const events = await page.evaluate(`new Promise((resolve) => {
-      const source = new EventSource('/events');
+    // The origin sends the next event only after the previous one is acknowledged.
+    const events = await page.evaluate(`new Promise((resolve, reject) => {
+      const source = new EventSource('/events?id=chromium');
       const seen = [];
-      source.onmessage = (event) => { seen.push(event.data); if (seen.length === 3) { source.close(); resolve(seen); } };
+      source.onmessage = (event) => {
+        seen.push(event.data);
+        if (seen.length < 3) fetch('/ack?id=chromium').catch(reject);
+        else { source.close(); resolve(seen); }
+      };
     })`);
     expect(events).toEqual(['1', '2', '3']);
   });
 
-  it('speaks WebSocket', async () => {
+  it('opens a WebSocket on the existing HTTP/2 connection', async () => {
+    const devtools = await page.context().newCDPSession(page);
+    await devtools.send('Network.enable');
+    const handshakeStatus = new Promise<number>((resolve) => {
+      devtools.once('Network.webSocketHandshakeResponseReceived', ({ response }) => resolve(response.status));
+    });
     const said = await page.evaluate(`new Promise((resolve, reject) => {
       const socket = new WebSocket('wss://' + location.host + '/chat');
       socket.onopen = () => socket.send('ahoy');
@@ -99,5 +109,7 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
       socket.onerror = () => reject(new Error('socket'));
     })`);
     expect(said).toBe('echo ahoy');
+    // Chromium uses extended CONNECT (RFC 8441, status 200) only on an existing connection. On a new one it upgrades HTTP/1.1 (status 101).
+    expect(await handshakeStatus).toBe(200);
   });
 });

@@ -98,7 +98,8 @@ describe.skipIf(!has('curl'))('curl', () => {
   it('downloads what was sent, many at once over one connection', async () => {
     const names = Array.from({ length: 8 }, (_, at) => join(scratch.directory, `down${at}`));
     const targets = names.flatMap((name) => ['-o', name, `${secure}/bytes/500000`]);
-    await curl('--http2', '--parallel', ...targets);
+    const connects = await curl('--http2', '--parallel', '-w', '%{num_connects}\n', ...targets);
+    expect(connects.trim().split('\n').sort()).toEqual(['0', '0', '0', '0', '0', '0', '0', '1']);
     const sums = names.map((name) => createHash('sha256').update(readFileSync(name)).digest('hex'));
     expect(new Set(sums)).toEqual(
       new Set([createHash('sha256').update(Buffer.alloc(500_000, 'flotilla')).digest('hex')]),
@@ -111,7 +112,15 @@ describe.skipIf(!has('curl'))('curl', () => {
   });
 
   it('reads events as they come', async () => {
-    expect(await curl('-N', `${secure}/events`)).toBe('data: 1\n\ndata: 2\n\ndata: 3\n\n');
+    // The origin sends the next event only after the previous one is acknowledged.
+    const script = `set -o pipefail
+curl -sSN --max-time 20 "$@" '${secure}/events?id=curl' | while read -r line; do
+  echo "$line"
+  [ -z "$line" ] || curl -sS --max-time 20 '${plain}/ack?id=curl'
+done`;
+    const { code, stdout, stderr } = await run('bash', ['-ec', script, 'bash', ...trusted]);
+    expect(code, stderr).toBe(0);
+    expect(stdout).toBe('data: 1\n\ndata: 2\n\ndata: 3\n\n');
   });
 
   it('keeps its session by the cookie that it was given', async () => {

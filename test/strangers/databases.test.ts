@@ -84,7 +84,10 @@ describe.skipIf(programs === null || !has('psql') || !has('setpriv'))('PostgreSQ
     async (way) => {
       expect(await sql(way, `psql -Atc 'listen a' -c "notify a, 'ahoy'"`)).toContain('payload "ahoy"');
       // psql cancels by a second connection.
-      const cancelled = 'timeout -s INT 1 psql -Atc "select pg_sleep(20)" 2>&1 || true';
+      const cancelled = `PGAPPNAME=cancel-${way.by} psql -Atc "select pg_sleep(100)" 2>&1 & client=$!
+sleeping="select count(*) from pg_stat_activity where application_name='cancel-${way.by}' and wait_event='PgSleep'"
+until [ "$(psql -Atc "$sleeping")" = 1 ]; do sleep 0.05; done
+kill -INT $client; wait $client || true`;
       expect(await sql(way, cancelled)).toContain('canceling statement due to user request');
       const killed = `psql -qAtc "set application_name='${way.by}'" -c 'begin' -c 'select 1' -c '\\! kill -9 $PPID' || true
 until [ "$(psql -Atc "select count(*) from pg_stat_activity where application_name='${way.by}'")" = 0 ]; do sleep 0.05; done`;
@@ -125,8 +128,11 @@ until [ "$(redis publish $NAME ahoy)" = 1 ]; do :; done; redis publish $NAME aga
   });
 
   it.concurrent.each(TCP_WAYS)('$by: who is killed while it waits is gone for the server too', async (way) => {
-    const killed = `redis-cli -p ${beside.port('redis', way)} blpop never-$NAME 0 & waiting=$!
-until redis client list | grep -q blpop; do :; done; kill -9 $waiting; while redis client list | grep -q blpop; do :; done`;
+    // The cases run concurrently, so each identifies its client by a database number of its own.
+    const database = TCP_WAYS.indexOf(way) + 1;
+    const killed = `redis-cli -p ${beside.port('redis', way)} -n ${database} blpop never-$NAME 0 & waiting=$!
+blocked() { redis client list | grep -q ' db=${database} .* cmd=blpop'; }
+until blocked; do sleep 0.05; done; kill -9 $waiting; while blocked; do sleep 0.05; done`;
     await redis(way, killed);
   });
 });

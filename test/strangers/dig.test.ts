@@ -2,8 +2,8 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { has, run } from './tools.ts';
 
@@ -33,9 +33,9 @@ describe.skipIf(!has('dig'))('dig', () => {
         socket.write(Buffer.concat([Buffer.from([answer.length >> 8, answer.length & 0xff]), answer]));
       });
     });
-    tcp.listen(0, '127.0.0.1');
+    const [port = 0] = await freePorts(1);
+    tcp.listen(port, '127.0.0.1');
     await once(tcp, 'listening');
-    const { port } = tcp.address() as AddressInfo;
     const udp = createSocket('udp4');
     udp.on('message', (query, from) => udp.send(answerTo(query, [192, 0, 2, last]), from.port, from.address));
     udp.bind(port, '127.0.0.1');
@@ -80,6 +80,7 @@ describe.skipIf(!has('dig'))('dig', () => {
     const answers = new Set<string>();
     for (let asked = 0; asked < 6; asked++) answers.add(await dig('sticky'));
     expect(answers.size).toBe(1);
+    expect([...answers][0]).toMatch(/^192\.0\.2\.[12]$/);
   });
 
   it('is answered over TCP', async () => {

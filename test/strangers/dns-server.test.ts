@@ -9,6 +9,7 @@ import { has, Scratch } from './tools.ts';
 
 const ZONE = 'lb.example.com';
 const TTL_SECONDS = 2;
+const STOP_TTL_SECONDS = 15;
 /** Beside the port of the listener: nodes add the same offset. */
 const DNS_PORT = 8082;
 const addressOf = (id: string): string => `127.0.1.${id.slice(1)}`;
@@ -29,7 +30,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
         pools: [
           {
             name: 'api',
-            health: { path: '/ready', intervalMs: 200, timeoutMs: 200, unhealthyAfter: 1, healthyAfter: 1 },
+            health: { path: '/ready', intervalMs: 2_000, timeoutMs: 2_000, unhealthyAfter: 1, healthyAfter: 1 },
             backends: backends.map(({ id, port }) => ({ id, address: `127.0.0.1:${port}` })),
           },
         ],
@@ -118,22 +119,33 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const rest = ALL.filter((address) => address !== addressOf('n2'));
     const ask = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
     await waitFor('resolvers to know all', async () => (await ask()).every((found) => found.length === 3));
-    const drain = await first.call('PUT', '/v1/members/n2/drain', { body: { propagationMs: 0, deadlineMs: 1_000 } });
-    expect(drain.status, JSON.stringify(drain.body)).toBeLessThan(300);
-    for (const node of cluster.nodes)
-      await waitFor(
-        'the answers without it',
-        async () => String(await lookUp(portOf(node), `www.${ZONE}`)) === String(rest),
-      );
+    const drain = async (propagationMs: number): Promise<void> => {
+      const { status, body } = await first.call('PUT', '/v1/members/n2/drain', {
+        body: { propagationMs, deadlineMs: 1_000 },
+      });
+      expect(status, JSON.stringify(body)).toBeLessThan(300);
+    };
     const state = async () => (await second.call('GET', '/v1/members/n2/drain')).body;
+    await drain(0);
     expect(await state()).toMatchObject({
       phase: 'withdrawing',
       waitsFor: 'resolvers',
       propagationMs: TTL_SECONDS * 1_000 + 5_000,
     });
+    // Extend the withdrawal while the lookups run, so that they do not race against its end.
+    await drain(600_000);
+    for (const node of cluster.nodes)
+      await waitFor(
+        'the answers without it',
+        async () => String(await lookUp(portOf(node), `www.${ZONE}`)) === String(rest),
+      );
     await waitFor('resolvers to forget it', async () => (await ask()).every((found) => String(found) === String(rest)));
     expect((await state()).phase).toBe('withdrawing');
-    await waitFor('the next phase', async () => (await state()).phase !== 'withdrawing', { timeoutMs: 15_000 });
+    await drain(0);
+    await waitFor('the next phase', async () => (await state()).phase !== 'withdrawing');
+    // Both timestamps come from the replicated log, so their order does not depend on the speed of the machine.
+    const { since, resolversUntil } = await state();
+    expect(new Date(since).getTime()).toBeGreaterThanOrEqual(new Date(resolversUntil).getTime());
     await first.call('DELETE', '/v1/members/n2/drain');
     await waitFor('it to be back', async () => (await lookUp(portOf(first), `www.${ZONE}`)).length === 3);
   });
@@ -170,6 +182,14 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
 
   it('stops a node only when resolvers have forgotten it, and the last one although it has no quorum', async () => {
     const [, second] = cluster.nodes as [ClusterNode, ClusterNode];
+    // A stopping node keeps serving for the TTL plus 5 s. Raising the TTL now leaves time for the lookups below,
+    // while the entries that resolvers have already cached still expire after the short TTL.
+    const config = (await first.call('GET', '/v1/config')).body;
+    config.steering.dns.zones[0].ttlSeconds = STOP_TTL_SECONDS;
+    expect((await first.call('PUT', '/v1/config', { body: config })).status).toBe(200);
+    await waitFor('n2 to apply the new TTL', async () =>
+      (await dig(portOf(second), `www.${ZONE}`)).includes(`\t${STOP_TTL_SECONDS}\tIN\tA\t`),
+    );
     const watch = new FlotillaProcess([
       'watch',
       '--from',
@@ -180,6 +200,9 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     watch.start();
     try {
       const ended = second.process.end('SIGTERM');
+      // Querying the resolvers any earlier would make them cache n2 with the long TTL.
+      for (const node of [first, second])
+        await expect.poll(() => lookUp(portOf(node), `www.${ZONE}`), { timeout: 30_000 }).toEqual([addressOf('n1')]);
       const ask = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
       await expect.poll(ask, { timeout: 30_000 }).toEqual(resolvers.map(() => [addressOf('n1')]));
       expect((await fetch(`http://127.0.0.1:${second.webPort}/`)).status).toBe(200);

@@ -1,5 +1,14 @@
 /** grpc-js on both sides of a real node, with TLS toward the client: the four kinds of calls, a deadline, a cancellation, an end. */
-import { credentials, makeGenericClientConstructor, Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
+import { EventEmitter, once } from 'node:events';
+import {
+  connectivityState,
+  credentials,
+  makeGenericClientConstructor,
+  Metadata,
+  Server,
+  ServerCredentials,
+  status,
+} from '@grpc/grpc-js';
 import type {
   ChannelCredentials,
   Client,
@@ -14,12 +23,13 @@ import type {
   ServiceError,
   sendUnaryData,
 } from '@grpc/grpc-js';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 
 const MESSAGES = 50;
+const DEADLINE_MS = 300_000;
 
 /** Messages are their own bytes: what is under test is the way, not the cargo. */
 const same = (value: Buffer): Buffer => value;
@@ -51,15 +61,16 @@ let edge: Edge;
 let server: Server;
 let client: Echo;
 let cancelled = 0;
+/** Emits `call` when the backend receives a call that it will never respond to. */
+const stalled = new EventEmitter<{ call: [ServerUnaryCall<Buffer, Buffer>] }>();
 
 beforeAll(async () => {
   server = new Server();
   server.addService(service, {
     unary: (call: ServerUnaryCall<Buffer, Buffer>, answer: sendUnaryData<Buffer>) => {
-      call.on('cancelled', () => cancelled++);
       const text = call.request.toString();
-      if (text === 'never') return;
-      if (text === 'refuse') answer({ code: status.FAILED_PRECONDITION, details: 'not today' });
+      if (text === 'never') stalled.emit('call', call);
+      else if (text === 'refuse') answer({ code: status.FAILED_PRECONDITION, details: 'not today' });
       else answer(null, Buffer.from(`${text}, ${String(call.metadata.get('x-who')[0])}`));
     },
     upload: (call: ServerReadableStream<Buffer, Buffer>, answer: sendUnaryData<Buffer>) => {
@@ -149,11 +160,18 @@ it('both ways at once: an answer to each message before the next is sent', async
 });
 
 it('a deadline ends the call here and at the backend', async () => {
-  const before = cancelled;
-  await expect(unary('never', { deadline: Date.now() + 300 })).rejects.toMatchObject({
-    code: status.DEADLINE_EXCEEDED,
-  });
-  await waitFor('the backend to be told', () => cancelled > before);
+  // With fake timers the deadline expires only after the backend has received the call.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const received = once(stalled, 'call');
+  const result = unary('never', { deadline: Date.now() + DEADLINE_MS }).catch((error: unknown) => error);
+  const [call] = (await received) as [ServerUnaryCall<Buffer, Buffer>];
+  expect(Number(call.getDeadline())).toBeLessThan(Infinity);
+  expect(call.cancelled).toBe(false);
+  vi.advanceTimersByTime(DEADLINE_MS);
+  vi.useRealTimers();
+  expect(await result).toMatchObject({ code: status.DEADLINE_EXCEEDED });
+  await waitFor('the cancellation at the backend', () => call.cancelled);
 });
 
 it('a cancelled stream is cancelled at the backend', async () => {
@@ -172,9 +190,14 @@ it('while the node drains: GOAWAY, and what is under way is finished', async () 
   const first = next();
   call.write(Buffer.from('before'));
   expect(String(await first)).toBe('BEFORE');
-  const drain = { body: { deadlineMs: 60_000 } };
+  const channelState = () => client.getChannel().getConnectivityState(false);
+  expect(channelState()).toBe(connectivityState.READY);
+  const drain = { body: { propagationMs: 0, deadlineMs: 60_000 } };
   expect((await edge.node.call('PUT', '/v1/members/n1/drain?force=true', drain)).status).toBeLessThan(300);
   await waitFor('the drain', async () => (await edge.node.call('GET', '/ready')).status === 503);
+  // The channel leaves READY on GOAWAY or on a lost connection. The call below would not survive the latter.
+  await waitFor('GOAWAY', () => channelState() !== connectivityState.READY);
+  expect((await edge.node.call('GET', '/v1/members/n1/drain')).body).toMatchObject({ phase: 'draining' });
   const second = next();
   call.write(Buffer.from('after'));
   expect(String(await second)).toBe('AFTER');

@@ -8,6 +8,12 @@ import { has, run, Scratch } from './tools.ts';
 
 const here = has('nghttp') && has('h2load');
 
+/** Total length of the DATA frames in the verbose output of nghttp. */
+function dataBytes(output: string, direction: 'send' | 'recv'): number {
+  const frames = output.matchAll(new RegExp(`${direction} DATA frame <length=(\\d+)`, 'g'));
+  return [...frames].reduce((sum, [, length]) => sum + Number(length), 0);
+}
+
 describe.skipIf(!here)('nghttp2', () => {
   const scratch = new Scratch();
   let edge: Edge;
@@ -64,6 +70,18 @@ describe.skipIf(!here)('nghttp2', () => {
     expect(code, stderr).toBe(0);
     expect(stdout).toMatch(/:status: 200/);
     expect(stdout).not.toMatch(/PROTOCOL_ERROR|FLOW_CONTROL_ERROR|FRAME_SIZE_ERROR|COMPRESSION_ERROR/);
+    // The client's window is 64 KiB, so the body arrives in full only if the node honors its updates.
+    expect(stdout).toMatch(/send WINDOW_UPDATE frame <[^>]*stream_id=[1-9]/);
+    expect(dataBytes(stdout, 'recv')).toBe(3_000_000);
+  });
+
+  it('receives window updates from the node during a large upload', async () => {
+    const body = scratch.file('large', 'x'.repeat(3_000_000));
+    const { code, stdout, stderr } = await run('nghttp', ['-nv', '-d', body, `${secure}/up`]);
+    expect(code, stderr).toBe(0);
+    expect(stdout).toMatch(/:status: 200/);
+    expect(stdout).toMatch(/recv WINDOW_UPDATE frame <[^>]*stream_id=[1-9]/);
+    expect(dataBytes(stdout, 'send')).toBe(3_000_000);
   });
 
   it.each([

@@ -1,6 +1,7 @@
 /** nginx before and behind a real node: kept connections, buffered and streamed bodies, PROXY headers, WebSocket upgrades. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
+import { connect, createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
 import { chmodSync, existsSync } from 'node:fs';
@@ -11,6 +12,8 @@ import type { Told } from './origin.ts';
 import { ForeignServer, has, Scratch } from './tools.ts';
 
 const REQUESTS = 200;
+/** Size of nginx's pool of keep-alive connections to the node. */
+const KEEPALIVE = 8;
 /** A package of its own in Debian (libnginx-mod-stream): without it nginx cannot send PROXY headers. */
 const STREAM_MODULE = '/usr/lib/nginx/modules/ngx_stream_module.so';
 const canStream = existsSync(STREAM_MODULE);
@@ -27,6 +30,7 @@ describe.skipIf(!has('nginx'))('nginx', () => {
   let edge: Edge;
   let inFront = 0;
   let inFrontOfTcp = 0;
+  let countedConnections = 0;
 
   beforeAll(async () => {
     const origin = await startOrigin('origin');
@@ -37,7 +41,7 @@ describe.skipIf(!has('nginx'))('nginx', () => {
     closers.push(() => chat.close());
     const [front = 0, frontOfTcp = 0, plain = 0, accepts = 0, secure = 0] = await freePorts(5);
     const tls = { verify: false };
-    const health = { path: '/who', intervalMs: 500, timeoutMs: 500 };
+    const health = { path: '/who', intervalMs: 2_000, timeoutMs: 2_000, healthyAfter: 1 };
     inFront = front;
     inFrontOfTcp = frontOfTcp;
     edge = await Edge.start({
@@ -47,6 +51,7 @@ describe.skipIf(!has('nginx'))('nginx', () => {
           trustedProxies: ['127.0.0.0/8'],
           routes: [{ match: { pathPrefix: '/chat' }, pool: 'chat' }, { pool: 'app' }],
         },
+        counted: { protocol: 'http', routes: [{ pool: 'app' }] },
         told: { protocol: 'http', proxyProtocol: { accept: true, trusted: ['127.0.0.2/32'] } },
         behind: { protocol: 'http', routes: [{ pool: 'plain' }] },
         v1: { protocol: 'http', routes: [{ pool: 'v1' }] },
@@ -67,6 +72,16 @@ describe.skipIf(!has('nginx'))('nginx', () => {
         'secure-h2': { ports: [secure], pool: { health, upstream: { proxyProtocol: 'v2', tls, protocol: 'h2' } } },
       },
     });
+    // Neither nginx nor the node reports how many connections were opened between them, so a TCP relay counts them.
+    const relay = createServer({ noDelay: true }, (client) => {
+      countedConnections++;
+      const node = connect({ host: '127.0.0.1', port: edge.port('counted'), noDelay: true });
+      client.on('error', () => node.destroy());
+      node.on('error', () => client.destroy());
+      client.pipe(node).pipe(client);
+    });
+    await once(relay.listen(0, '127.0.0.1'), 'listening');
+    closers.push(() => relay.close());
     const { directory } = scratch;
     // Started as root its workers are somebody else.
     chmodSync(directory, 0o777);
@@ -91,7 +106,8 @@ http {
   uwsgi_temp_path ${directory}/uwsgi;
   scgi_temp_path ${directory}/scgi;
   client_max_body_size 100m;
-  upstream node { server 127.0.0.1:${edge.port('web')}; keepalive 8; }
+  upstream node { server 127.0.0.1:${edge.port('web')}; keepalive ${KEEPALIVE}; }
+  upstream counted { server 127.0.0.1:${(relay.address() as AddressInfo).port}; keepalive ${KEEPALIVE}; }
   server {
     listen 127.0.0.1:${front};
     location / {
@@ -101,6 +117,11 @@ http {
       proxy_set_header Host shop.example.com;
       proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
       proxy_set_header X-Request-Id from-nginx;
+    }
+    location /counted/ {
+      proxy_pass http://counted;
+      proxy_http_version 1.1;
+      proxy_set_header Connection "";
     }
     location /chat {
       proxy_pass http://node;
@@ -150,16 +171,20 @@ http {
   });
 
   it('before us: many requests over few kept connections, none lost', async () => {
-    const before = await edge.metric('flotilla_requests_total', 'listener="web"', '2xx');
-    const answers = await Promise.all(
-      Array.from({ length: REQUESTS }, async (_, at) => {
-        const answer = await fetch(`http://127.0.0.1:${inFront}/${at}`, { method: 'POST', body: 'x'.repeat(at * 50) });
-        const { url, bodyBytes } = (await answer.json()) as Told;
-        return url === `/${at}` && bodyBytes === at * 50;
-      }),
-    );
-    expect(answers.every(Boolean)).toBe(true);
-    expect((await edge.metric('flotilla_requests_total', 'listener="web"', '2xx')) - before).toBe(REQUESTS);
+    const post = async (at: number): Promise<void> => {
+      const url = `/counted/${at}`;
+      const response = await fetch(`http://127.0.0.1:${inFront}${url}`, { method: 'POST', body: 'x'.repeat(at * 50) });
+      expect(await response.json()).toMatchObject({ url, bodyBytes: at * 50 });
+    };
+    // As long as the concurrency fits into its pool, nginx opens more connections only if the node closes some.
+    for (let sent = 0; sent < REQUESTS; sent += KEEPALIVE)
+      await Promise.all(Array.from({ length: KEEPALIVE }, (_, at) => post(sent + at)));
+    expect(countedConnections).toBeGreaterThan(0);
+    expect(countedConnections).toBeLessThanOrEqual(KEEPALIVE);
+    // A burst that exceeds the pool must not lose requests either.
+    await Promise.all(Array.from({ length: REQUESTS }, (_, at) => post(at)));
+    const successes = () => edge.metric('flotilla_requests_total', 'listener="counted"', '2xx');
+    await expect.poll(successes, { timeout: 30_000 }).toBe(2 * REQUESTS);
   });
 
   it('before us: an upgrade passes both', async () => {

@@ -8,6 +8,8 @@ import { has, run, Scratch } from './tools.ts';
 
 describe.skipIf(!has('openssl'))('openssl s_client', () => {
   const scratch = new Scratch();
+  // Replaces the system configuration, which may stop the client from offering old protocol versions.
+  const env = { OPENSSL_CONF: scratch.file('openssl.cnf', '') };
   let edge: Edge;
   let ca = '';
   let ours: string[] = [];
@@ -48,7 +50,7 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
   async function client(listener: string, args: readonly string[], input = ''): Promise<string> {
     const quiet = input === '' ? [] : ['-ign_eof'];
     const target = ['s_client', '-connect', `127.0.0.1:${edge.port(listener)}`, '-CAfile', ca];
-    const { stdout, stderr } = await run('openssl', [...target, ...quiet, ...args], input);
+    const { stdout, stderr } = await run('openssl', [...target, ...quiet, ...args], input, env);
     return stdout + stderr;
   }
   const request = 'GET /hello HTTP/1.1\r\nHost: one.example.com\r\nConnection: close\r\n\r\n';
@@ -73,9 +75,7 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
 
   it('refuses a protocol that it does not speak, old versions, and ciphers without forward secrecy', async () => {
     expect(await client('web', ['-alpn', 'spdy/3'])).toMatch(/no application protocol/i);
-    expect(await client('web', ['-tls1_1', '-cipher', 'ALL:@SECLEVEL=0'])).toMatch(
-      /alert protocol version|no protocols/i,
-    );
+    expect(await client('web', ['-tls1_1', '-cipher', 'ALL:@SECLEVEL=0'])).toMatch(/alert protocol version/i);
     expect(await client('web', ['-tls1_2', '-cipher', 'AES128-GCM-SHA256:AES256-SHA'])).toMatch(/handshake failure/i);
     expect(await client('modern', ['-tls1_2'])).toMatch(/alert protocol version/i);
     expect(await client('modern', ['-tls1_3'], request)).toContain('HTTP/1.1 200 OK');
@@ -101,6 +101,10 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
   });
 
   it('ends with close_notify, so that a cut is told from an end', async () => {
-    expect(await client('web', ['-tls1_2'], request)).not.toMatch(/unexpected eof/i);
+    const output = await client('web', ['-tls1_2', '-msg'], request);
+    expect(output).toContain('HTTP/1.1 200 OK');
+    // `<<<` marks a message received from the server.
+    expect(output).toMatch(/<<< TLS 1\.2, Alert .*close_notify/);
+    expect(output).not.toMatch(/unexpected eof/i);
   });
 });

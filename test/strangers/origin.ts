@@ -16,12 +16,21 @@ export interface Told {
   readonly bodySha256: string;
 }
 
-/** `/bytes/N`: N bytes; `/events`: three events, one after the other; anything else: {@link Told} as JSON. */
+/** Sends the next event of an open stream, by stream ID. Shared, because an acknowledgement may reach another origin of the pool. */
+const eventStreams = new Map<string, () => void>();
+
+/**
+ * - `/bytes/N`: N bytes.
+ * - `/events?id=ID`: three events. Each but the first waits for a request to `/ack?id=ID`, so a proxy that buffers stalls the stream.
+ * - Anything else: {@link Told} as JSON.
+ */
 export function startOrigin(name: string): Promise<TestBackend> {
   return startHttpBackend(name, (request, response) => {
-    const { pathname } = new URL(request.url ?? '/', 'http://origin');
+    const { pathname, searchParams } = new URL(request.url ?? '/', 'http://origin');
+    const id = searchParams.get('id') ?? '';
     if (pathname.startsWith('/bytes/')) bytes(response, Number(pathname.slice('/bytes/'.length)));
-    else if (pathname === '/events') events(response);
+    else if (pathname === '/events') events(id, response);
+    else if (pathname === '/ack') acknowledge(id, response);
     else tell(name, request, response);
   });
 }
@@ -31,17 +40,22 @@ function bytes(response: ServerResponse, count: number): void {
   response.end(Buffer.alloc(count, 'flotilla'));
 }
 
-function events(response: ServerResponse): void {
+function events(id: string, response: ServerResponse): void {
   response.writeHead(200, { 'content-type': 'text/event-stream' });
   let sent = 0;
-  const timer = setInterval(() => {
+  const sendNext = (): void => {
     response.write(`data: ${++sent}\n\n`);
-    if (sent === 3) {
-      clearInterval(timer);
-      response.end();
-    }
-  }, 20);
-  response.on('close', () => clearInterval(timer));
+    if (sent < 3) eventStreams.set(id, sendNext);
+    else response.end();
+  };
+  sendNext();
+}
+
+function acknowledge(id: string, response: ServerResponse): void {
+  const sendNext = eventStreams.get(id);
+  eventStreams.delete(id);
+  sendNext?.();
+  response.end();
 }
 
 function tell(name: string, request: IncomingMessage, response: ServerResponse): void {

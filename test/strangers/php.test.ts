@@ -1,4 +1,5 @@
 /** PHP-FPM behind nginx, as most weblogs run, through a node as through HAProxy: uploads, sessions, redirects, paths of posts, output as it is made. */
+import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
@@ -29,7 +30,9 @@ const fpm = findFpm();
 describe.skipIf(fpm === null || !has('nginx') || !has('curl'))('PHP', () => {
   const scratch = new Scratch();
   const { directory } = scratch;
-  const photo = scratch.file('photo.jpg', 'x'.repeat(9_000_000));
+  const content = 'flotilla '.repeat(1_000_000);
+  const photo = scratch.file('photo.jpg', content);
+  const photoMd5 = createHash('md5').update(content).digest('hex');
   const servers: ForeignServer[] = [];
   let beside: Beside;
 
@@ -104,8 +107,8 @@ http {
     async (way) => {
       const form = ['-F', `async-upload=@${photo};filename=Sömmer.jpg`, '-F', 'name=x'];
       for (const expectation of ['Expect:', 'Expect: 100-continue'])
-        expect(await curl(way, '/upload.php', ...form, '-H', expectation)).toMatch(
-          /^\[\{"name":"x"\},"S\\u00f6mmer\.jpg",9000000,"[0-9a-f]{32}"\]$/,
+        expect(await curl(way, '/upload.php', ...form, '-H', expectation)).toBe(
+          `[{"name":"x"},"S\\u00f6mmer.jpg",9000000,"${photoMd5}"]`,
         );
       const two = [...form, '-F', `more=@${photo}`, '-o', '/dev/null', '-w', '%{http_code}'];
       expect(await curl(way, '/upload.php', ...two)).toBe('413');

@@ -6,7 +6,7 @@ import { ForeignServer, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
 /** Closes connections after a second without a request. */
 const SERVER = `
-import asyncio, sys
+import asyncio, collections, sys
 from aiohttp import web
 
 async def told(request):
@@ -22,12 +22,12 @@ async def events(request):
     response = web.StreamResponse(headers={'Content-Type': 'text/event-stream'})
     await response.prepare(request)
     await response.write(b'data: 1\\n\\n')
-    await seen.wait()
+    await seen[request.query['client']].wait()
     await response.write(b'data: 2\\n\\n')
     return response
 
 async def saw(request):
-    seen.set()
+    seen[request.query['client']].set()
     return web.Response()
 
 async def login(request):
@@ -47,7 +47,7 @@ async def chat(request):
         await socket.send_str(message.data.upper())
     return socket
 
-seen = asyncio.Event()
+seen = collections.defaultdict(asyncio.Event)
 app = web.Application(client_max_size=100_000_000)
 app.add_routes([
     web.get('/file', lambda request: web.FileResponse(sys.argv[2])), web.post('/upload', upload), web.get('/events', events),
@@ -85,9 +85,9 @@ def idle(clients):
             yield client.post(base + '/x', data={'a': 'b'}).status_code
 
 def events():
-    lines = requests.get(base + '/events', stream=True, verify=authority).iter_lines()
+    lines = requests.get(base + '/events', params={'client': base}, stream=True, verify=authority).iter_lines()
     first = next(lines)
-    requests.get(base + '/saw', verify=authority)
+    requests.get(base + '/saw', params={'client': base}, verify=authority)
     return [first.decode()] + [line.decode() for line in lines if line]
 
 def chat():
