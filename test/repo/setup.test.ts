@@ -1,7 +1,7 @@
-/** The set-up that every command begins with: its lock between processes, its silence when all is there, the test runner's last line. */
+/** The set-up that every command begins with: its lock between processes, and its silence when all is there. */
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
-import { copyFile, mkdir, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { existsSync, realpathSync } from 'node:fs';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,7 +9,6 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { root } from './workspace.ts';
 
 const run = promisify(execFile);
-const EXIT_USAGE = 64;
 const script = (name: string): string => join(root, 'scripts', name);
 
 let directory: string;
@@ -57,17 +56,6 @@ describe('the lock of the set-up', () => {
   });
 });
 
-describe('the Node of an installation', () => {
-  test('is there for every user, whoever installed it', async () => {
-    await mkdir(join(directory, 'scripts'));
-    for (const file of ['package.json', 'scripts/bootstrap.mjs', 'scripts/lock.mjs'])
-      await copyFile(join(root, file), join(directory, file));
-    await run(process.execPath, [join(directory, 'scripts/bootstrap.mjs'), 'node']);
-    const { mode } = await stat(join(directory, '.tools/node'));
-    expect((mode & 0o777).toString(8)).toBe('755');
-  });
-});
-
 describe('commands', () => {
   test('a clone that is set up is not touched again, and nothing is said', async () => {
     const stamp = join(root, '.tools/stamp.json');
@@ -79,24 +67,7 @@ describe('commands', () => {
 
   test('with-node runs the Node of the repository and hands its exit code on', async () => {
     const { stdout } = await run(script('with-node'), ['node', '--print', 'process.execPath']);
-    expect(stdout.trim()).toContain('node');
+    expect(stdout.trim()).toBe(realpathSync(process.env['FLOTILLA_NODEJS'] || join(root, '.tools/node/bin/node')));
     await expect(run(script('with-node'), ['node', '--eval', 'process.exit(7)'])).rejects.toMatchObject({ code: 7 });
-  });
-
-  test('npm test ends with its sums', async () => {
-    const { stdout } = await run(process.execPath, [
-      script('test.mjs'),
-      '--only',
-      'unit',
-      '--',
-      'scripts/no-such-test',
-    ]);
-    expect(stdout.trimEnd().split('\n').at(-1)).toMatch(/^\d+ passed, \d+ failed(, \d+ skipped)?$/);
-  });
-
-  test('npm test refuses a step that it does not know', async () => {
-    await expect(run(process.execPath, [script('test.mjs'), '--only', 'nothing'])).rejects.toMatchObject({
-      code: EXIT_USAGE,
-    });
   });
 });

@@ -3,7 +3,7 @@
  * standard input. The caller ends the process with the code that this resolves to.
  */
 import { escapedInQuotes, EXIT, errorText } from '@flotilla/shared';
-import { createLogger, type Logger } from '@flotilla/shared/runtime';
+import { createLogger, disabledFeatures, type Logger } from '@flotilla/shared/runtime';
 import { dataDirFault, tightenDataDir } from './data-dir.ts';
 import { removePidFile, writePidFile } from './pid-file.ts';
 import { renewalFault } from './settings/certificates.ts';
@@ -26,7 +26,7 @@ export async function runNode(settings: NodeSettings, reload?: () => ResolvedSet
 
 function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSettings): Promise<number> {
   const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'main' });
-  log.info({ version: VERSION, pid: process.pid, proxyThreads: settings.proxyThreads }, 'starting node');
+  logStart(settings, log);
   closeToOthers(settings, log);
   const manager = serviceManagerOf(process.env, log);
   const stopMaxMs = settings.drainMs + WITHDRAW_MAX_MS + STOP_GRACE_MS;
@@ -89,6 +89,13 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
     supervisor.start();
     manager?.start(() => supervisor.ask());
   });
+}
+
+function logStart({ proxyThreads }: NodeSettings, log: Logger): void {
+  const nodejs = process.versions.node;
+  log.info({ version: VERSION, nodejs, pid: process.pid, proxyThreads }, 'starting node');
+  for (const { feature, reason } of disabledFeatures())
+    log.warn({ nodejs, path: process.execPath }, `${feature} is disabled: ${reason}`);
 }
 
 /** LevelDB and whatever else writes here gives its files what the process allows. */

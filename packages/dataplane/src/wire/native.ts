@@ -2,8 +2,9 @@
  * The TCP handles beneath Node's sockets, where they are known to work the way that is used here. Node has no public access to them;
  * its sockets, made of two streams and an event emitter each, cost as much per request as everything else that the proxy does.
  *
- * The only file that knows how to get at them, and on which Node. On any other the sockets of Node do the same, slower.
+ * The only file that accesses them. On other versions of Node.js the public sockets do the same, more slowly.
  */
+import { hasKnownSocketHandles } from '@flotilla/shared/runtime';
 
 /** A write that the kernel did not take at once. */
 export interface PendingWrite {
@@ -69,14 +70,8 @@ interface StreamBinding {
   readonly ShutdownWrap: new () => ShutdownRequest;
 }
 
-/** From 26.10 on a write needs no request object, and Node's own sockets write that way; what 27 will do is not known. */
-function knowsHandles(): boolean {
-  const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
-  return major === 26 && minor >= 10;
-}
-
 function load(): Native | null {
-  if (!knowsHandles()) return null;
+  if (!hasKnownSocketHandles()) return null;
   const { binding } = process as unknown as { binding(name: 'stream_wrap'): StreamBinding };
   const { streamBaseState, kReadBytesOrError, ShutdownWrap } = binding('stream_wrap');
   return {

@@ -1,6 +1,7 @@
 /** What needs a library or the time of day, apart from the pure vocabulary: the logger, the look into certificates. */
 export * from './libc.ts';
 export * from './log.ts';
+export * from './nodejs.ts';
 export * from './ports.ts';
 export * from './text-file.ts';
 export * from '../schema/certificate-chain.ts';

@@ -1,0 +1,140 @@
+/** The set-up uses the pinned Node.js unless the user chooses another. A local registry serves stand-ins for the binary. */
+import { execFile, execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { read, root } from './workspace.ts';
+
+const PINNED = /NODE_VERSION = '(.*)'/.exec(read('scripts/bootstrap.mjs'))?.[1] ?? '';
+const EXIT_UNAVAILABLE = 69;
+
+let directory: string;
+let installed: string;
+let registry: ReturnType<typeof createServer>;
+/** The shell script that the registry serves as Node.js. */
+let served: string;
+let isDownloadCut: boolean;
+let downloadsCount: number;
+
+/** Reports a version to the set-up, and its own path to the launcher. */
+const standIn = (version: string): string => `if [ "$1" = --version ]; then echo v${version}; else echo "ran $0"; fi`;
+
+function writeProgram(path: string, script: string): string {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  return path;
+}
+
+function tarball(name: string): Buffer {
+  writeProgram(join(directory, 'package/bin/node'), served);
+  writeFileSync(join(directory, 'package/package.json'), JSON.stringify({ name, version: PINNED }));
+  return execFileSync('tar', ['cz', 'package'], { cwd: directory });
+}
+
+const registryUrl = (): string => `http://127.0.0.1:${(registry.address() as AddressInfo).port}`;
+
+beforeEach(async () => {
+  directory = mkdtempSync(join(tmpdir(), 'flotilla-nodejs-'));
+  installed = join(directory, '.tools/node/bin/node');
+  for (const file of ['flotilla', 'package.json', 'scripts/bootstrap.mjs', 'scripts/lock.mjs'])
+    cpSync(join(root, file), join(directory, file));
+  [served, isDownloadCut, downloadsCount] = [standIn(PINNED), false, 0];
+  registry = createServer(({ url = '' }, response) => {
+    const [, name = '', file] = url.split('/');
+    if (file === undefined) {
+      const version = { name, version: PINNED, dist: { tarball: `${registryUrl()}/${name}/node.tgz` } };
+      return void response.end(JSON.stringify({ name, versions: { [PINNED]: version } }));
+    }
+    downloadsCount += 1;
+    const bytes = tarball(name);
+    response.setHeader('content-length', bytes.length);
+    if (isDownloadCut) response.write(bytes.subarray(0, bytes.length / 2), () => response.destroy());
+    else response.end(bytes);
+  }).listen(0, '127.0.0.1');
+  await once(registry, 'listening');
+});
+
+afterEach(() => {
+  registry.close();
+  rmSync(directory, { recursive: true, force: true });
+});
+
+/** PATH has a current Node.js, which runs the set-up but must not replace the pinned one. */
+function run(program: string, args: readonly string[], more: NodeJS.ProcessEnv = {}) {
+  const env = {
+    PATH: process.env['PATH'],
+    HOME: directory,
+    npm_config_registry: registryUrl(),
+    npm_config_fetch_retries: '0',
+    ...more,
+  };
+  return new Promise<{ readonly code: number | null; readonly output: string }>((resolve) => {
+    const child = execFile(program, args, { env }, (_error, stdout, stderr) =>
+      resolve({ code: child.exitCode, output: stdout + stderr }),
+    );
+  });
+}
+
+const launch = (env?: NodeJS.ProcessEnv) => run(join(directory, 'flotilla'), ['status'], env);
+const setUp = () => run(process.execPath, [join(directory, 'scripts/bootstrap.mjs'), 'node']);
+
+test('downloads the pinned version once, for all users, although a current Node.js is installed', async () => {
+  expect(await launch()).toEqual({ code: 0, output: expect.stringContaining(`ran ${installed}\n`) });
+  expect(await setUp()).toEqual({ code: 0, output: '' });
+  expect(downloadsCount).toBe(1);
+  expect((statSync(join(directory, '.tools/node')).mode & 0o777).toString(8)).toBe('755');
+});
+
+test('replaces a link to another version, which earlier releases made', async () => {
+  const system = writeProgram(join(directory, 'system/node'), standIn('24.21.0'));
+  mkdirSync(dirname(installed), { recursive: true });
+  symlinkSync(system, installed);
+  expect(await setUp()).toEqual({ code: 0, output: expect.stringContaining(`${PINNED} is ready`) });
+  expect(readFileSync(installed, 'utf8')).toContain(`v${PINNED}`);
+  expect(readFileSync(system, 'utf8')).toContain('v24.21.0');
+});
+
+test('names the missing library instead of falling back to another version', async () => {
+  served = 'echo "node: error while loading shared libraries: libatomic.so.1: cannot open" >&2; exit 127';
+  const { code, output } = await launch();
+  expect(code).toBe(EXIT_UNAVAILABLE);
+  expect(output).toMatch(/Install the package libatomic1[^]*FLOTILLA_NODEJS/);
+  expect(existsSync(installed)).toBe(false);
+});
+
+test('recovers from an interrupted download', async () => {
+  isDownloadCut = true;
+  expect((await launch()).code).toBe(EXIT_UNAVAILABLE);
+  isDownloadCut = false;
+  expect(await launch()).toEqual({ code: 0, output: expect.stringContaining(`ran ${installed}\n`) });
+});
+
+test('runs the Node.js that FLOTILLA_NODEJS names, and downloads nothing', async () => {
+  const chosen = writeProgram(join(directory, 'with space/node'), standIn('24.21.0'));
+  expect(await launch({ FLOTILLA_NODEJS: chosen })).toEqual({ code: 0, output: `ran ${chosen}\n` });
+  expect(downloadsCount).toBe(0);
+});
+
+test.each([
+  ['too old', () => writeProgram(join(directory, 'old/node'), standIn('22.1.0')), 'Flotilla needs 24 or later'],
+  ['missing', () => join(directory, 'missing/node'), 'does not start'],
+  ['a relative path', () => 'node', 'must be an absolute path'],
+  ['the launcher', () => join(directory, 'flotilla'), 'that ends in /node'],
+])('rejects a FLOTILLA_NODEJS that is %s', async (_case, path, message) => {
+  const result = await launch({ FLOTILLA_NODEJS: path() });
+  expect(result).toEqual({ code: EXIT_UNAVAILABLE, output: expect.stringContaining(message) });
+});
