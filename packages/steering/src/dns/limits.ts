@@ -33,3 +33,8 @@ export const UDP_QUEUE_BYTES = 4_194_304;
 
 /** How often the addresses of the machine are looked up, and ports that were taken are tried again. */
 export const LOOK_EVERY_MS = 1_000;
+/**
+ * How long sockets stay open after their address has left the machine. The previous holder of a virtual address receives
+ * queries until clients learn of the new one, and the kernel would reject them with "port unreachable".
+ */
+export const REMOVED_ADDRESS_LINGER_MS = 10_000;

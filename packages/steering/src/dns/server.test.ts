@@ -134,8 +134,12 @@ describe('TCP (RFC 7766)', () => {
   });
 
   it('closes connections on which no whole query comes', async () => {
+    await server.close();
+    server = new DnsServer(view(port), () => undefined, { tcpIdleMs: 1_000 });
+    await server.look();
     const slow = await open(port);
-    const drip = setInterval(() => slow.socket.write('\0'), 1_000);
+    // Too slow to complete the query of 256 bytes within the wait below.
+    const drip = setInterval(() => slow.socket.write('\0'), 200);
     slow.socket.write('\x01');
     await waitFor('the end', slow.isClosed, { timeoutMs: 20_000 });
     clearInterval(drip);

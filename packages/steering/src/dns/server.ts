@@ -8,7 +8,7 @@ import { networkInterfaces } from 'node:os';
 import type { DnsView } from '@flotilla/shared';
 import { errorText } from '@flotilla/shared';
 import { answerQuery, resultOf } from './answer.ts';
-import { LOOK_EVERY_MS } from './limits.ts';
+import { LOOK_EVERY_MS, REMOVED_ADDRESS_LINGER_MS } from './limits.ts';
 import { NetworkCounts } from './networks.ts';
 import { Connections, listenTcp } from './tcp.ts';
 import { listenUdp, type Responder } from './udp.ts';
@@ -19,6 +19,9 @@ const PRIVILEGED_PORTS = 1_024;
 interface Listening {
   readonly udp: Socket;
   readonly tcp: Server;
+  readonly port: number;
+  /** When the address was last seen on the machine. */
+  seenMs: number;
 }
 
 export class DnsServer {
@@ -28,7 +31,7 @@ export class DnsServer {
   readonly #listening = new Map<string, Listening>();
   readonly #faults = new Map<string, string>();
   readonly #counts = new NetworkCounts();
-  readonly #connections = new Connections();
+  readonly #connections: Connections;
   readonly #timer: NodeJS.Timeout;
   #view: DnsView;
   #zones: Zones;
@@ -38,7 +41,8 @@ export class DnsServer {
   #isClosed = false;
 
   /** `onStatus`: called whenever `faults` has changed, and now and then while `responses` do. */
-  constructor(view: DnsView, onStatus: () => void) {
+  constructor(view: DnsView, onStatus: () => void, { tcpIdleMs }: { readonly tcpIdleMs?: number } = {}) {
+    this.#connections = new Connections(tcpIdleMs);
     this.#view = view;
     this.#zones = new Zones(view);
     this.#onStatus = onStatus;
@@ -81,7 +85,11 @@ export class DnsServer {
     const { bindAddress, port } = this.#view;
     const wanted = new Map(ownAddresses(bindAddress).map((address) => [`${address} ${port}`, address]));
     const before = this.faults.join('\n');
-    for (const key of this.#listening.keys()) if (!wanted.has(key)) this.#leave(key);
+    const nowMs = performance.now();
+    for (const [key, listening] of this.#listening) {
+      if (wanted.has(key)) listening.seenMs = nowMs;
+      else if (listening.port !== port || nowMs - listening.seenMs > REMOVED_ADDRESS_LINGER_MS) this.#leave(key);
+    }
     for (const key of this.#faults.keys()) if (!wanted.has(key)) this.#faults.delete(key);
     for (const [key, address] of wanted) if (!this.#listening.has(key)) await this.#listen(key, { address, port });
     if (this.faults.join('\n') !== before) this.#onStatus();
@@ -93,7 +101,7 @@ export class DnsServer {
       const udp = await listenUdp(place.address, place.port, this.#responder(false));
       try {
         const tcp = await listenTcp(place, this.#responder(true), this.#connections);
-        this.#listening.set(key, { udp, tcp });
+        this.#listening.set(key, { udp, tcp, port: place.port, seenMs: performance.now() });
         this.#faults.delete(key);
       } catch (error) {
         udp.close();

@@ -16,6 +16,11 @@ const LENGTH_BYTES = 2;
 export class Connections {
   readonly #sockets = new Map<Socket, string>();
   readonly #networks = new Map<string, number>();
+  readonly #idleMs: number;
+
+  constructor(idleMs = CONNECTION_IDLE_MS) {
+    this.#idleMs = idleMs;
+  }
 
   /** False where there are too many; then the connection is none of ours. */
   take(socket: Socket): boolean {
@@ -29,7 +34,7 @@ export class Connections {
   }
 
   get idleMs(): number {
-    return this.#sockets.size * 2 > CONNECTIONS_MAX_COUNT ? CONNECTION_BUSY_IDLE_MS : CONNECTION_IDLE_MS;
+    return this.#sockets.size * 2 > CONNECTIONS_MAX_COUNT ? CONNECTION_BUSY_IDLE_MS : this.#idleMs;
   }
 
   closeAll(): void {
