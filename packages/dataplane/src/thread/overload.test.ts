@@ -57,7 +57,7 @@ test('what is refused says so and when to come back; nothing of it reaches a bac
 
 test('a thread that stays behind sheds some of its work and answers the rest; when it keeps up again, it serves all', async () => {
   const backend = await startHttpBackend('b1');
-  const threads = startProxyThreads();
+  const threads = startProxyThreads({ shed: { fromMs: 300, allMs: 3_000 } });
   const agent = new Agent({ keepAlive: true });
   try {
     const [port = 0] = await freePorts(1);
@@ -76,7 +76,7 @@ test('a thread that stays behind sheds some of its work and answers the rest; wh
       while (isBehind) statuses.push((await ask())?.status);
     });
     // Longer each than what is borne, and more in a row than are judged together.
-    thread!.stall({ turns: 9, ms: 2_700 });
+    thread!.stall({ turns: 9, ms: 550 });
     await waitFor('requests to be shed', async () => (await shed()) > 0, { timeoutMs: 45_000 });
     isBehind = false;
     await Promise.all(clients);

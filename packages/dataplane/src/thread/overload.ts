@@ -7,15 +7,26 @@
 
 /** Delays that must all be long. */
 const WINDOW_COUNT = 5;
-/** From here on some work is refused: well above what a machine that others keep busy does to a thread, well below what clients bear … */
-const SHED_FROM_MS = 2_000;
-/** … and from here on all of it. */
-const SHED_ALL_MS = 10_000;
+
+export interface ShedThresholds {
+  /** From this delay on, some new requests are rejected. */
+  readonly fromMs: number;
+  /** From this delay on, all are. */
+  readonly allMs: number;
+}
+
+/** Well above the delays that other programs on a busy machine cause, and well below the timeouts of clients. */
+const THRESHOLDS: ShedThresholds = { fromMs: 2_000, allMs: 10_000 };
 
 export class Overload {
   readonly #delaysMs: number[] = new Array<number>(WINDOW_COUNT).fill(0);
   #at = 0;
   #shedRatio = 0;
+  readonly #thresholds: ShedThresholds;
+
+  constructor(thresholds = THRESHOLDS) {
+    this.#thresholds = thresholds;
+  }
 
   /** 0 to 1. */
   get shedRatio(): number {
@@ -26,8 +37,9 @@ export class Overload {
   note(delayMs: number): void {
     this.#delaysMs[this.#at] = delayMs;
     this.#at = (this.#at + 1) % WINDOW_COUNT;
-    if (delayMs <= SHED_FROM_MS && this.#shedRatio === 0) return;
+    const { fromMs, allMs } = this.#thresholds;
+    if (delayMs <= fromMs && this.#shedRatio === 0) return;
     const least = Math.min(...this.#delaysMs);
-    this.#shedRatio = Math.min(1, Math.max(0, (least - SHED_FROM_MS) / (SHED_ALL_MS - SHED_FROM_MS)));
+    this.#shedRatio = Math.min(1, Math.max(0, (least - fromMs) / (allMs - fromMs)));
   }
 }

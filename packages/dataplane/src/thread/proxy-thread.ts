@@ -28,19 +28,19 @@ import { retireUpstream } from '../upstream/pool-of.ts';
 import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';
-import { Overload } from './overload.ts';
+import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
 import { warmUp } from './warm-up.ts';
 
-export function runProxyThread(data: ProxyThreadData, supervisorPort: MessagePort): void {
-  new ProxyThread(data, supervisorPort).start();
+export function runProxyThread(data: ProxyThreadData, supervisorPort: MessagePort, shed?: ShedThresholds): void {
+  new ProxyThread(data, supervisorPort, shed).start();
 }
 
 class ProxyThread {
   readonly #data: ProxyThreadData;
   readonly #supervisor: MessagePort;
-  readonly #overload = new Overload();
+  readonly #overload: Overload;
   readonly #timers = new Timers(undefined, (delayMs) => this.#overload.note(delayMs));
   readonly #stats = new StatsRecorder();
   readonly #log;
@@ -62,8 +62,9 @@ class ProxyThread {
   #activeIndex = 0;
   readonly #reported = new WeakMap<object, number>();
 
-  constructor(data: ProxyThreadData, supervisor: MessagePort) {
+  constructor(data: ProxyThreadData, supervisor: MessagePort, shed?: ShedThresholds) {
     this.#data = data;
+    this.#overload = new Overload(shed);
     this.#isWarm = (data.warmUpMaxMs ?? 0) === 0;
     this.#supervisor = supervisor;
     this.#log = createLogger({ level: data.logLevel, nodeId: data.nodeId, thread: `proxy-${data.threadId}` });

@@ -29,12 +29,15 @@ async function receive(request: IncomingMessage, response: ServerResponse): Prom
   response.writeHead(status, retryAfter === undefined ? {} : { 'retry-after': retryAfter }).end('{}');
 }
 
+const exporter = (everyMs: number): SpanExport =>
+  new SpanExport({ url: `http://127.0.0.1:${portOf()}/v1/traces`, clusterName: 'test', nodeId: 'n1', log, everyMs });
+
 beforeEach(async () => {
   answers = [{ status: 200 }];
   received = [];
   server = createServer((request, response) => void receive(request, response));
   await listen(0);
-  spans = new SpanExport({ url: `http://127.0.0.1:${portOf()}/v1/traces`, clusterName: 'test', nodeId: 'n1', log });
+  spans = exporter(20);
 });
 afterEach(async () => {
   await spans.close();
@@ -79,6 +82,7 @@ it('keeps the newest while the receiver is away, and delivers them when it is ba
 });
 
 it('sends the last ones when the node stops', async () => {
+  spans = exporter(600_000);
   spans.add(span('a'));
   await spans.close();
   expect(received).toHaveLength(1);

@@ -28,6 +28,8 @@ export interface SpanExportOptions {
   readonly clusterName: string;
   readonly nodeId: string;
   readonly log: Logger;
+  /** Pause between two requests, in which spans are collected. */
+  readonly everyMs?: number;
 }
 
 interface Outcome {
@@ -81,8 +83,9 @@ export class SpanExport {
   }
 
   async #sendAll(): Promise<void> {
+    const { everyMs = SPANS_EVERY_MS } = this.#options;
     let retryMs = SPANS_RETRY_MIN_MS;
-    await this.#pause(SPANS_EVERY_MS);
+    await this.#pause(everyMs);
     while (this.#waiting.length > 0) {
       const spans = this.#take();
       const { fault, mayRetry, afterMs } = await this.#send(spans);
@@ -96,7 +99,7 @@ export class SpanExport {
         retryMs = Math.min(SPANS_RETRY_MAX_MS, 2 * retryMs);
       } else {
         retryMs = SPANS_RETRY_MIN_MS;
-        if (this.#waitingChars < SPANS_REQUEST_MAX_CHARS) await this.#pause(SPANS_EVERY_MS);
+        if (this.#waitingChars < SPANS_REQUEST_MAX_CHARS) await this.#pause(everyMs);
       }
     }
   }
