@@ -357,6 +357,9 @@ importers:
 
   test:
     dependencies:
+      '@flotilla/cli':
+        specifier: workspace:*
+        version: link:../packages/cli
       '@flotilla/dataplane':
         specifier: workspace:*
         version: link:../packages/dataplane

@@ -1,89 +1,83 @@
-/**
- * Test projects: `unit` beside the sources, `repo` for the rules of the repository, `integration` for real processes,
- * `long` for faults and for more rounds of some tests, and `containers` for the compose cluster, which runs one file at a time.
- */
+/** The test projects, which CONTRIBUTING.md describes, and what applies to all of them: one seed, and the gate. */
+import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config';
+import { Gate } from './test/runner/gate.ts';
+import { SlowestFirst } from './test/runner/slowest-first.ts';
 
-/** Tests that use sockets and disks mostly wait, so more files run at once than there are cores. */
-const UNIT_WORKERS = 2 * availableParallelism();
-/** A cluster of processes keeps more than one core busy; where too many wait for their turn, nodes lose leases and leaders. */
-const INTEGRATION_WORKERS = availableParallelism();
+/** Most tests wait for sockets, disks and timers, so more files run at once than there are cores. */
+const WORKERS = Math.min(2 * availableParallelism(), 8);
 
 const UNIT_TIMEOUT_MS = 60_000;
-const INTEGRATION_TIMEOUT_MS = 180_000;
-const CONTAINERS_TIMEOUT_MS = 300_000;
-const LONG_TIMEOUT_MS = 600_000;
+const PROCESS_TIMEOUT_MS = 300_000;
+const RELEASE_TIMEOUT_MS = 1_800_000;
 
-const LINEARIZABILITY = 'test/linearizability/linearizability.test.ts';
-/** Through Flotilla and through HAProxy. */
-const STRANGERS_BESIDE_HAPROXY = 'test/strangers/{apache,apt,chromium-day,databases,php,python}.test.ts';
-/** What `npm test` has no time for, and what is worth more rounds than it has: see `rounds` in `@flotilla/shared/testing`. */
-const LONG = [
-  'test/long/**/*.test.ts',
-  LINEARIZABILITY,
-  'packages/controlplane/src/state/properties.test.ts',
-  'packages/raft/src/testing/chaos.test.ts',
-  'packages/simulator/src/run/simulate.test.ts',
-  STRANGERS_BESIDE_HAPROXY,
+/** Tests beside the sources that start databases, processes or many clusters, and mostly wait for them. */
+const COMPONENT_TESTS = [
+  'packages/controlplane/src/cluster/healing.test.ts',
+  'packages/steering/src/process.test.ts',
+  'packages/store/src/{etcd/etcd,dynamodb/faults,log/databases,log/faults}.test.ts',
 ];
 
-/** A failure is read from a summary long after its run: it has to say what the values were. */
-const chaiConfig = { truncateThreshold: 600 };
+const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
+if (!/^\d{1,10}$/.test(seed))
+  throw new Error(`FLOTILLA_TEST_SEED must be an integer of up to 10 digits, not "${seed}"`);
+
+/** A plugin, because `--reporter` would replace a reporter that is listed in the configuration. */
+const gate: Plugin = {
+  name: 'flotilla:gate',
+  configureVitest({ vitest }) {
+    const { reporters } = vitest.config;
+    if (!reporters.some((reporter) => reporter instanceof Gate)) reporters.push(new Gate(vitest, seed));
+  },
+};
+
+type Options = NonNullable<TestProjectInlineConfiguration['test']>;
+
+/** Projects with the same `groupOrder` share their workers. */
+function project(
+  name: string,
+  groupOrder: number,
+  timeoutMs: number,
+  options: Options,
+): TestProjectInlineConfiguration {
+  const timeout = process.env['FLOTILLA_TEST_RELEASE'] === '1' ? RELEASE_TIMEOUT_MS : timeoutMs;
+  return {
+    plugins: [gate],
+    test: {
+      name,
+      setupFiles: ['test/runner/setup.ts'],
+      // Node.js loads the code itself, as in production. That is also faster than vite's transform.
+      experimental: { viteModuleRunner: false, nodeLoader: false },
+      // A failure is often read from a summary, which has to show the values.
+      chaiConfig: { truncateThreshold: 600 },
+      sequence: { groupOrder },
+      maxWorkers: WORKERS,
+      testTimeout: timeout,
+      hookTimeout: timeout,
+      ...options,
+    },
+  };
+}
 
 export default defineConfig({
   test: {
-    passWithNoTests: true,
+    sequence: { sequencer: SlowestFirst },
     projects: [
-      {
-        test: {
-          chaiConfig,
-          name: 'unit',
-          include: ['packages/*/src/**/*.test.ts', 'bench/**/*.test.ts'],
-          maxWorkers: UNIT_WORKERS,
-          // A new process for each file takes half as long again. So helpers clean up by `onTestFinished`: they are loaded only once.
-          isolate: false,
-          sequence: { groupOrder: 0 },
-          testTimeout: UNIT_TIMEOUT_MS,
-          hookTimeout: UNIT_TIMEOUT_MS,
-        },
-      },
-      { test: { name: 'repo', include: ['test/repo/**/*.test.ts'], testTimeout: 60_000, sequence: { groupOrder: 1 } } },
-      {
-        test: {
-          chaiConfig,
-          name: 'integration',
-          include: ['test/{fuzz,harness,integration,linearizability,strangers}/**/*.test.ts'],
-          exclude: [LINEARIZABILITY, STRANGERS_BESIDE_HAPROXY],
-          testTimeout: INTEGRATION_TIMEOUT_MS,
-          hookTimeout: INTEGRATION_TIMEOUT_MS,
-          maxWorkers: INTEGRATION_WORKERS,
-          sequence: { groupOrder: 2 },
-        },
-      },
-      {
-        test: {
-          chaiConfig,
-          name: 'long',
-          include: LONG,
-          env: { FLOTILLA_TEST_LONG: '1' },
-          maxWorkers: INTEGRATION_WORKERS,
-          testTimeout: LONG_TIMEOUT_MS,
-          hookTimeout: LONG_TIMEOUT_MS,
-          sequence: { groupOrder: 3 },
-        },
-      },
-      {
-        test: {
-          chaiConfig,
-          name: 'containers',
-          include: ['test/containers/**/*.test.ts'],
-          testTimeout: CONTAINERS_TIMEOUT_MS,
-          hookTimeout: CONTAINERS_TIMEOUT_MS,
-          fileParallelism: false,
-          sequence: { groupOrder: 4 },
-        },
-      },
+      project('unit', 0, UNIT_TIMEOUT_MS, {
+        include: ['packages/*/src/**/*.test.ts'],
+        exclude: COMPONENT_TESTS,
+        // A new process for each file takes half as long again. So helpers clean up by `onTestFinished`: they are loaded only once.
+        isolate: false,
+      }),
+      project('repo', 0, UNIT_TIMEOUT_MS, { include: ['test/{repo,runner}/**/*.test.ts'] }),
+      project('smoke', 0, PROCESS_TIMEOUT_MS, { include: ['test/smoke/**/*.test.ts'] }),
+      project('component', 1, UNIT_TIMEOUT_MS, { include: COMPONENT_TESTS }),
+      project('integration', 1, PROCESS_TIMEOUT_MS, {
+        include: ['test/{fuzz,harness,integration,strangers}/**/*.test.ts'],
+      }),
+      project('long', 1, PROCESS_TIMEOUT_MS, { include: ['test/{linearizability,long}/**/*.test.ts'] }),
+      project('containers', 2, PROCESS_TIMEOUT_MS, { include: ['test/containers/**/*.test.ts'], maxWorkers: 1 }),
     ],
   },
 });

@@ -1,230 +1,189 @@
 /**
- * `npm test`: sets the clone up, then runs every check that needs no container engine, with progress and the time of each.
+ * `npm test`: sets the clone up, then runs the static checks and the fast tests. Nothing is ever retried.
  *
  * The last line is `N passed, N failed` (`, N skipped`): vitest's tests, and each other check counted as one. The exit code
- * is 1 where anything failed. `--only unit,repo` and `--skip integration` choose steps, `--list` names them; what follows
- * `--` goes to vitest.
+ * is 1 if anything failed. `--only unit,repo` and `--skip unit` choose steps, `--list` names them, and what follows `--` goes
+ * to vitest. `--release` runs every step, with more rounds.
  */
-import { spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { delimiter, dirname, join, relative } from 'node:path';
+import { spawn, spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { bootstrapOrExit, nodeBinary, root, tools } from './bootstrap.mjs';
 
-const HEARTBEAT_MS = 30_000;
-const STEP_LIMIT_MS = 30 * 60_000;
+const STEP_LIMIT_MS = 40 * 60_000;
+const RELEASE_STEP_LIMIT_MS = 180 * 60_000;
+const SLOWEST_FILES_COUNT = 10;
 const EXIT_USAGE = 64;
+const EXIT_INTERRUPTED = 130;
 
 const bin = (name) => join(root, 'node_modules', name);
 
-/** In the order they run: what fails fastest first. */
-const steps = [
+/** In the order in which they run. A step without a command is a project of vitest.config.ts. */
+const STEPS = [
   { name: 'typecheck', command: [bin('typescript/bin/tsc'), '-p', '.'] },
   { name: 'typecheck-page', command: [bin('typescript/bin/tsc'), '--noEmit', '-p', 'packages/dashboard'] },
   { name: 'lint', command: [bin('oxlint/bin/oxlint'), '--type-aware', '--deny-warnings'] },
   { name: 'format', command: [bin('@biomejs/biome/bin/biome'), 'format'] },
   { name: 'knip', command: [bin('knip/bin/knip.js'), '--treat-config-hints-as-errors'] },
-  { name: 'unit', vitest: 'unit', retold: true },
-  { name: 'repo', vitest: 'repo' },
-  { name: 'integration', vitest: 'integration', retold: true },
-  { name: 'long', vitest: 'long', retold: true, optIn: true },
-  { name: 'containers', vitest: 'containers', retold: true, optIn: true },
+  { name: 'unit' },
+  { name: 'repo' },
+  { name: 'smoke' },
+  { name: 'component', optIn: true },
+  { name: 'integration', optIn: true },
+  { name: 'long', optIn: true },
+  { name: 'containers', optIn: true, needsNetwork: true },
 ];
 
-/**
- * Tests with real sockets, disks and processes can fail because the machine is busy. Up to this many failed files run a second time,
- * by themselves, and are listed at the end. Property tests that found a counterexample are not repeated: a second run would use
- * other random values.
- */
-const RETOLD_MAX = 2;
-const COUNTEREXAMPLE = /Property failed after/;
-const MESSAGE_MAX_CHARS = 1_000;
-
-function usage(fault) {
-  const names = steps.map((step) => step.name).join(',');
-  console.error(
-    `test: ${fault}\nusage: npm test -- [--only STEP,…] [--skip STEP,…] [--list] [-- vitest arguments]\nsteps: ${names}`,
-  );
+function usage(error) {
+  console.error(`test: ${error}
+usage: npm test -- [--only STEP,…] [--skip STEP,…] [--release] [--list] [-- vitest arguments]
+steps: ${STEPS.map(({ name }) => name).join(',')}`);
   process.exit(EXIT_USAGE);
 }
 
-function parseArguments(argv) {
-  const options = { only: undefined, skip: [], rest: [] };
-  const stepNames = (value, flag) => {
-    const names = (value ?? usage(`${flag} needs a step`)).split(',');
-    for (const name of names) if (!steps.some((step) => step.name === name)) usage(`unknown step ${name}`);
-    return names;
-  };
-  for (let index = 0; index < argv.length; index += 1) {
-    const [flag, inline] = argv[index].split('=', 2);
-    if (flag === '--') {
-      options.rest = argv.slice(index + 1);
-      break;
-    }
-    if (flag === '--list') {
-      console.log(steps.map((step) => step.name + (step.optIn ? ' (only when named)' : '')).join('\n'));
-      process.exit(0);
-    }
-    if (flag !== '--only' && flag !== '--skip') usage(`unknown argument ${argv[index]}`);
-    const value = inline ?? argv[(index += 1)];
-    if (flag === '--only') options.only = stepNames(value, flag);
-    else options.skip = stepNames(value, flag);
+function parseArguments() {
+  const [text, flag] = [{ type: 'string' }, { type: 'boolean' }];
+  try {
+    return parseArgs({ options: { only: text, skip: text, release: flag, list: flag }, allowPositionals: true });
+  } catch (error) {
+    return usage(error.message);
   }
-  return options;
 }
 
-const seconds = (sinceMs) => `${((Date.now() - sinceMs) / 1000).toFixed(1)} s`;
+function chooseSteps({ only, skip, release }) {
+  const [wanted, unwanted = []] = [only, skip].map((list) => list?.split(','));
+  for (const name of [...(wanted ?? []), ...unwanted])
+    if (!STEPS.some((step) => step.name === name)) usage(`unknown step ${name}`);
+  const isWanted = ({ name, optIn }) => wanted?.includes(name) ?? (release || !optIn);
+  const steps = STEPS.filter((step) => isWanted(step) && !unwanted.includes(step.name));
+  return steps.length > 0 ? steps : usage('no step is left to run');
+}
 
-/** Runs one command in its own process group, so that a step that hangs can be ended with all that it started. */
-function execute(name, args) {
-  const startedMs = Date.now();
-  const path = [join(tools, 'bin'), dirname(nodeBinary), process.env.PATH].join(delimiter);
-  const child = spawn(nodeBinary, args, {
-    cwd: root,
-    detached: true,
-    stdio: ['ignore', 'inherit', 'inherit'],
-    // As `flotilla` sets them. Without the cache, each thread and process of a test strips the types of its code again.
-    env: { UV_THREADPOOL_SIZE: '16', NODE_COMPILE_CACHE: join(tools, 'compile-cache'), ...process.env, PATH: path },
-  });
-  const end = (signal) => {
+const { values: options, positionals: vitestArguments } = parseArguments();
+if (options.list) {
+  console.log(STEPS.map(({ name, optIn }) => name + (optIn ? ' (only when named)' : '')).join('\n'));
+  process.exit(0);
+}
+const steps = chooseSteps(options);
+const seed = process.env.FLOTILLA_TEST_SEED || String(randomInt(2 ** 31));
+const resultsDirectory = process.env.FLOTILLA_TEST_RESULTS ?? join(root, '.test-results');
+const environment = {
+  // As `flotilla` sets them. Without the cache, each thread and process of a test strips the types of its code again.
+  UV_THREADPOOL_SIZE: '16',
+  NODE_COMPILE_CACHE: join(tools, 'compile-cache'),
+  ...process.env,
+  PATH: [join(tools, 'bin'), dirname(nodeBinary), process.env.PATH].join(delimiter),
+  FLOTILLA_TEST_SEED: seed,
+  ...(options.release ? { FLOTILLA_TEST_RELEASE: '1' } : {}),
+};
+
+const secondsSince = (startMs) => `${((Date.now() - startMs) / 1000).toFixed(1)} s`;
+
+/** Runs a command in its own process group, so that everything it started ends with it. Returns an error, or null. */
+function execute([program, ...args], moreEnvironment = {}) {
+  const env = { ...environment, ...moreEnvironment };
+  const child = spawn(program, args, { cwd: root, env, detached: true, stdio: ['ignore', 'inherit', 'inherit'] });
+  const signalGroup = (signal) => {
     try {
       process.kill(-child.pid, signal);
     } catch {
-      // It has ended by itself meanwhile.
+      // All of its processes have ended.
     }
   };
-  const interrupted = (signal) => {
-    end(signal);
-    process.exit(130);
+  const interrupt = (signal) => {
+    signalGroup(signal);
+    process.exit(EXIT_INTERRUPTED);
   };
-  process.on('SIGINT', interrupted);
-  process.on('SIGTERM', interrupted);
-  const heartbeat = setInterval(() => console.log(`… ${name}: ${seconds(startedMs)}`), HEARTBEAT_MS);
-  const limit = setTimeout(() => {
-    console.log(`${name}: stopped after ${STEP_LIMIT_MS / 60_000} minutes`);
-    end('SIGKILL');
-  }, STEP_LIMIT_MS);
-  return new Promise((settle) => {
-    const finish = (ok) => {
-      clearInterval(heartbeat);
-      clearTimeout(limit);
-      process.off('SIGINT', interrupted);
-      process.off('SIGTERM', interrupted);
-      settle(ok);
-    };
-    child.once('error', (error) => {
-      console.log(`${name}: ${error.message}`);
-      finish(false);
-    });
-    child.once('close', (code) => finish(code === 0));
+  process.on('SIGINT', interrupt).on('SIGTERM', interrupt);
+  const limitMs = options.release ? RELEASE_STEP_LIMIT_MS : STEP_LIMIT_MS;
+  let limit;
+  return new Promise((resolve) => {
+    limit = setTimeout(() => resolve(`stopped after ${limitMs / 60_000} minutes`), limitMs);
+    child.once('error', (error) => resolve(error.message));
+    child.once('exit', (code, signal) => resolve(code === 0 ? null : (signal ?? `exit code ${code}`)));
+  }).finally(() => {
+    clearTimeout(limit);
+    signalGroup('SIGKILL');
+    process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
   });
 }
 
-/** vitest's own counts; a run that fails without a failed test (a file that does not load, a stray error) counts as one. */
-async function runVitest(step, rest, scratch) {
-  const first = await runProject(step, rest, scratch);
-  if (first.counts.failed === 0) return first.counts;
-  const { failedFiles } = first;
-  const faults = failedFiles.flatMap(faultsOf);
-  const counts = { ...first.counts, faults };
-  if (!step.retold || failedFiles.length === 0 || failedFiles.length > RETOLD_MAX) return counts;
-  if (faults.some((fault) => COUNTEREXAMPLE.test(fault))) return counts;
-  const names = failedFiles.map((file) => relative(root, file.name)).join(', ');
-  console.log(`\n${step.name}: repeating failed tests: ${names}`);
-  const second = await runProject(
-    step,
-    failedFiles.map((file) => file.name),
-    scratch,
-  );
-  if (second.counts.failed > 0) {
-    const again = second.failedFiles.flatMap(faultsOf).map((fault) => `${fault} (in the second run)`);
-    return { ...counts, faults: [...faults, ...again] };
-  }
-  console.log(`${step.name}: passed in the second run: ${names}`);
-  const isPassed = (test) => test.status === 'passed';
-  const passedBefore = failedFiles.flatMap((file) => file.assertionResults).filter(isPassed).length;
-  return {
-    passed: counts.passed - passedBefore + second.counts.passed,
-    failed: 0,
-    skipped: counts.skipped,
-    faults: faults.map((fault) => `${fault} (passed in the second run)`),
-  };
+async function runCheck({ command }) {
+  const error = await execute([nodeBinary, ...command]);
+  return error === null ? { passed: 1, failures: [] } : { passed: 0, failures: [error] };
 }
 
-/** A line for each failed test of a file: its name, and the beginning of what was wrong. */
-function faultsOf(file) {
-  const failed = file.assertionResults.filter((test) => test.status === 'failed');
-  const lines = failed.map(
-    (test) => `${test.fullName}: ${(test.failureMessages ?? []).join(' ').split('\n    at ')[0]}`,
-  );
-  const whole = lines.length > 0 ? lines : [file.message ?? 'failed as a whole'];
-  return whole.map((line) => `${relative(root, file.name)} > ${line.replace(/\s+/g, ' ').slice(0, MESSAGE_MAX_CHARS)}`);
+/** A network namespace with only loopback keeps browsers and servers off the network, and ports apart from the machine's. */
+function loopbackOnly() {
+  const prefix = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
+  return spawnSync(prefix[0], [...prefix.slice(1), 'true']).status === 0 ? prefix : [];
 }
 
-async function runProject(step, rest, scratch) {
-  const report = join(scratch, `${step.name}.json`);
-  const reporters = ['--reporter=verbose', '--reporter=json', `--outputFile.json=${report}`];
-  const ok = await execute(step.name, [
-    bin('vitest/vitest.mjs'),
-    'run',
-    '--project',
-    step.vitest,
-    ...reporters,
-    ...rest,
-  ]);
-  let counts = { passed: 0, failed: 0, skipped: 0 };
-  let failedFiles = [];
+/** Runs several projects in one vitest, whose workers can then take files from all of them. */
+async function runProjects(name, projects) {
+  // Installing the dependencies of released versions may need the registry.
+  if (projects.some(({ optIn, needsNetwork }) => optIn && !needsNetwork))
+    await execute([nodeBinary, 'test/runner/install-releases.ts']);
+  const file = join(resultsDirectory, `${name}.json`);
+  mkdirSync(resultsDirectory, { recursive: true });
+  rmSync(file, { force: true });
+  const prefix = projects.some(({ needsNetwork }) => needsNetwork) ? [] : loopbackOnly();
+  const selection = projects.map((project) => `--project=${project.name}`);
+  const command = [...prefix, nodeBinary, bin('vitest/vitest.mjs'), 'run', ...selection, ...vitestArguments];
+  const error = await execute(command, { FLOTILLA_TEST_REPORT: file });
+  let report;
   try {
-    const json = JSON.parse(readFileSync(report, 'utf8'));
-    counts = {
-      passed: json.numPassedTests,
-      failed: json.numFailedTests,
-      skipped: json.numPendingTests + json.numTodoTests,
-    };
-    failedFiles = json.testResults.filter((file) => file.status === 'failed');
+    report = JSON.parse(readFileSync(file, 'utf8'));
   } catch {
-    console.log(`${step.name}: vitest wrote no report`);
-    counts.failed = ok ? 1 : 0;
+    return { passed: 0, failures: [`vitest wrote no report (${error ?? 'exit code 0'})`] };
   }
-  if (!ok && counts.failed === 0) counts.failed = 1;
-  return { counts, failedFiles };
+  if (report.failures.length === 0 && error !== null) report.failures.push(`vitest failed (${error})`);
+  if (report.failures.length === 0 && report.passed === 0) report.failures.push('no test ran');
+  return report;
 }
 
-async function runStep(step, rest, scratch) {
-  const startedMs = Date.now();
-  console.log(`\n── ${step.name} ${'─'.repeat(Math.max(2, 60 - step.name.length))}`);
-  let counts;
-  if (step.vitest !== undefined) counts = await runVitest(step, rest, scratch);
-  else if (await execute(step.name, step.command)) counts = { passed: 1, failed: 0, skipped: 0 };
-  else counts = { passed: 0, failed: 1, skipped: 0 };
-  const took = seconds(startedMs);
-  console.log(`── ${step.name}: ${counts.failed === 0 ? 'ok' : 'FAILED'} (${took})`);
-  return { name: step.name, took, ...counts };
+async function runTimed(name, run) {
+  const startMs = Date.now();
+  console.log(`\n── ${name} ${'─'.repeat(Math.max(2, 60 - name.length))}`);
+  const result = { name, skipped: 0, files: [], ...(await run()), time: secondsSince(startMs) };
+  console.log(`── ${name}: ${result.failures.length === 0 ? 'ok' : 'FAILED'} (${result.time})`);
+  return result;
 }
 
-const options = parseArguments(process.argv.slice(2));
-const chosen = steps.filter((step) =>
-  options.only === undefined ? !step.optIn && !options.skip.includes(step.name) : options.only.includes(step.name),
-);
+function printSummary(results, startMs) {
+  const files = results.flatMap((result) => result.files).sort((a, b) => b.seconds - a.seconds);
+  if (files.length > 1) {
+    console.log(`\nslowest files (all are in ${resultsDirectory}):`);
+    for (const { path, seconds } of files.slice(0, SLOWEST_FILES_COUNT))
+      console.log(`${seconds.toFixed(1).padStart(9)} s  ${path}`);
+  }
+  console.log('');
+  const total = { passed: 0, failed: 0, skipped: 0 };
+  for (const { name, time, passed, failures, skipped } of results) {
+    const counts = `${passed} passed, ${failures.length} failed, ${skipped} skipped`;
+    console.log(
+      `${(failures.length === 0 ? 'ok' : 'FAILED').padEnd(7)}${name.padEnd(18)}${time.padStart(9)}  ${counts}`,
+    );
+    for (const failure of failures) console.log(`         ${failure}`);
+    total.passed += passed;
+    total.failed += failures.length;
+    total.skipped += skipped;
+  }
+  console.log(`in ${secondsSince(startMs)}, with FLOTILLA_TEST_SEED=${seed}`);
+  console.log(`${total.passed} passed, ${total.failed} failed${total.skipped > 0 ? `, ${total.skipped} skipped` : ''}`);
+}
+
+const startMs = Date.now();
 await bootstrapOrExit();
-
-const startedMs = Date.now();
-const scratch = mkdtempSync(join(tmpdir(), 'flotilla-test-'));
-// On exit, because an interrupted run ends there.
-process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
 const results = [];
-for (const step of chosen) results.push(await runStep(step, options.rest, scratch));
-
-const sum = (field) => results.reduce((total, result) => total + result[field], 0);
-console.log('');
-for (const { name, took, passed, failed, skipped, faults } of results) {
-  const verdict = failed === 0 ? 'ok' : 'FAILED';
-  console.log(
-    `${verdict.padEnd(7)}${name.padEnd(12)}${took.padStart(9)}  ${passed} passed, ${failed} failed, ${skipped} skipped`,
-  );
-  for (const fault of faults ?? []) console.log(`         ${fault}`);
+for (const step of steps.filter(({ command }) => command !== undefined))
+  results.push(await runTimed(step.name, () => runCheck(step)));
+const projects = steps.filter(({ command }) => command === undefined);
+for (const group of [projects.filter((step) => !step.needsNetwork), projects.filter((step) => step.needsNetwork)]) {
+  const name = group.map((step) => step.name).join(',');
+  if (group.length > 0) results.push(await runTimed(name, () => runProjects(name, group)));
 }
-console.log(`in ${seconds(startedMs)}`);
-const skipped = sum('skipped');
-console.log(`${sum('passed')} passed, ${sum('failed')} failed${skipped > 0 ? `, ${skipped} skipped` : ''}`);
-process.exitCode = sum('failed') > 0 ? 1 : 0;
+printSummary(results, startMs);
+process.exitCode = results.some(({ failures }) => failures.length > 0) ? 1 : 0;

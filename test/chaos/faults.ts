@@ -206,8 +206,8 @@ const failDisk: Fault['begin'] = async (stage, node) => {
 
 const killBackend: Fault['begin'] = async (stage) => {
   const { nodes, backends } = stage.faulty.cluster;
-  const backend = stage.random.pick(backends.filter(({ process }) => process.isRunning));
-  await stage.killBackend(backend.id, () => backend.process.end('SIGKILL'));
+  const backend = stage.random.pick(backends.filter(({ isRunning }) => isRunning));
+  await stage.killBackend(backend.id, () => backend.kill());
   const isUp = async (node: ClusterNode): Promise<boolean> => {
     const { body } = await node.call('GET', '/v1/health?consistency=local', { timeoutMs: 3_000 });
     const items = body.items as { readonly backend: string; readonly verdict: string }[];

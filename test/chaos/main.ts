@@ -68,7 +68,7 @@ async function combined(account: Account, rows: Map<string, Row>, untilMs: numbe
     const before = await account.sums();
     const sliceMs = Math.min(untilMs, performance.now() + COMBINED_SLICE_MS);
     const counts = await runCombined(account.stage, {
-      untilMs: sliceMs,
+      isDone: () => performance.now() >= sliceMs,
       atOnce: AT_ONCE,
       nodes: account.stage.faulty.cluster.nodes,
       faults: FAULTS,

@@ -34,7 +34,8 @@ interface Chance {
 }
 
 export interface ScheduleOptions<S, N extends Target> {
-  readonly untilMs: number;
+  /** Called before each fault with the number of faults so far. */
+  readonly isDone: (count: number) => boolean;
   readonly atOnce: number;
   readonly nodes: readonly N[];
   readonly faults: readonly FaultOn<S, N>[];
@@ -73,40 +74,38 @@ export async function endure<S extends Chance, N extends Target>(
   await undo();
 }
 
-/** How often each fault was done. Rejects when a fault could not be undone. */
+/**
+ * Returns how often each fault was injected, and rejects if one could not be undone. The sequence of faults and their durations
+ * depend only on the seed: a fault whose target is busy waits for it.
+ */
 export async function runCombined<S extends Chance, N extends Target>(
   stage: S,
   options: ScheduleOptions<S, N>,
 ): Promise<ReadonlyMap<string, number>> {
-  const { untilMs, atOnce, nodes, say = () => undefined } = options;
+  const { isDone, atOnce, nodes, say = () => undefined } = options;
   const faults = options.faults.filter((fault) => fault.alone !== true && (fault.possible?.(stage) ?? true));
-  const busy = new Set<string>();
-  const active = new Set<Promise<void>>();
+  /** By the id of the target. */
+  const active = new Map<string, Promise<void>>();
   const counts = new Map<string, number>();
-  let failure: Error | null = null;
-  while (performance.now() < untilMs && failure === null) {
-    if (active.size < atOnce) {
-      const fault = stage.random.pick(faults);
-      const node = await targetOf(nodes, stage.random, fault);
-      const held = fault.name === 'backend killed' ? 'backends' : node.id;
-      if (!busy.has(held)) {
-        busy.add(held);
-        counts.set(fault.name, (counts.get(fault.name) ?? 0) + 1);
-        say(`${fault.name}: ${held}`);
-        const task: Promise<void> = endure(stage, fault, node)
-          .catch((error: unknown) => {
-            failure = new Error(`${fault.name} on ${held}: ${(error as Error).message}`, { cause: error });
-          })
-          .finally(() => {
-            busy.delete(held);
-            active.delete(task);
-          });
-        active.add(task);
-      }
-    }
+  const errors: Error[] = [];
+  for (let count = 0; !isDone(count) && errors.length === 0; count += 1) {
+    const fault = stage.random.pick(faults);
+    const random = stage.random.fork();
+    if (active.size >= atOnce) await Promise.race(active.values());
+    const node = await targetOf(nodes, stage.random.fork(), fault);
+    const target = fault.name === 'backend killed' ? 'backends' : node.id;
+    await active.get(target);
+    counts.set(fault.name, (counts.get(fault.name) ?? 0) + 1);
+    say(`${fault.name}: ${target}`);
+    const task = endure({ ...stage, random }, fault, node)
+      .catch((error: unknown) => {
+        errors.push(new Error(`${fault.name} on ${target}: ${(error as Error).message}`, { cause: error }));
+      })
+      .finally(() => active.delete(target));
+    active.set(target, task);
     await sleep(stage.random.integer(...BETWEEN_MS));
   }
-  await Promise.all(active);
-  if (failure !== null) throw failure as Error;
+  await Promise.all(active.values());
+  if (errors[0] !== undefined) throw errors[0];
   return counts;
 }

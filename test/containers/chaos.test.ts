@@ -3,13 +3,13 @@
  * weights change. Shorter than the story with processes; what is required at the end is the same.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import { Compose, composeCommand } from '../harness/compose.ts';
 import type { ComposeNode } from '../harness/compose.ts';
 import { Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
 
-const LEADER_KILLS = 3;
+const LEADER_KILLS = rounds(2, 5);
 const command = composeCommand();
 if (command === null) console.log('no container engine answers here: the container suite is skipped');
 
@@ -96,6 +96,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
   });
 
   it('has lost nothing and agrees at the end', async () => {
+    await waitFor('enough responses', () => traffic.okCount > 500);
     const { possible, acknowledged } = await writer.stop();
     const report = await traffic.stop();
     console.log(

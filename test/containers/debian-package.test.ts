@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../harness/process.ts';
 
 const run = promisify(execFile);
@@ -66,6 +66,7 @@ describe.skipIf(!hasEngine)('the Debian package', () => {
     });
   }, BUILD_MS);
   afterAll(async () => {
+    new NodeLog('n1').append(await on('journalctl --unit flotilla --output cat'));
     if (process.env['FLOTILLA_KEEP_MACHINE'] !== '1') await run('docker', ['rm', '--force', '--volumes', MACHINE]);
     rmSync(directory, { recursive: true, force: true });
   });

@@ -3,19 +3,15 @@
  * and count through any container. What they saw must be what one copy, changed by one client after the other, could answer.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { FatalError, rounds, waitFor } from '@flotilla/shared/testing';
 import { runCombined } from '../chaos/schedule.ts';
 import { Compose, composeCommand } from '../harness/compose.ts';
 import type { ComposeDocument } from '../harness/compose.ts';
 import { SeededRandom } from '../harness/random.ts';
-import { chaosSeconds, OPERATIONS_MIN, SEED, Story } from '../linearizability/story.ts';
+import { OPERATIONS_MIN, Story } from '../linearizability/story.ts';
 import { CONTAINER_FAULTS, ContainerLab, VISITOR } from './faults.ts';
 
-const seconds = chaosSeconds(40);
-/** An engine that is busy takes seconds for what a process does at once. */
-const FAULTS_MIN = 3;
-/** Building, starting, healing and judging take their time besides. */
-const LIMIT_MS = seconds * 1_000 + 240_000;
+const FAULTS_COUNT = rounds(6, 30);
 
 const command = composeCommand();
 if (command === null) console.log('no container engine answers here: the container suite is skipped');
@@ -53,31 +49,30 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     lab?.close();
   });
 
-  it(
-    `is linearizable under faults combined (seed ${SEED})`,
-    async () => {
-      const story = await Story.start(compose.nodes);
-      const counts = await runCombined(
-        { compose, lab, random: new SeededRandom(SEED) },
-        { untilMs: performance.now() + seconds * 1_000, atOnce: 2, nodes: compose.nodes, faults: CONTAINER_FAULTS },
-      );
-      await compose.waitReady();
-      const end = await story.end(counts, lab.missing);
-      expect(end.faults).toEqual([]);
-      expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
-      expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
-      expect(end.injected).toBeGreaterThanOrEqual(FAULTS_MIN);
-      await waitFor(
-        'equal digests at one index',
-        async () => {
-          const states = await Promise.all(compose.nodes.map(({ call }) => call('GET', '/v1/status')));
-          if (states.some(({ status }) => status !== 200)) return false;
-          const indexes = new Set(states.map((state) => state.body.appliedIndex as number));
-          return indexes.size === 1 && new Set(states.map((state) => state.body.digest as string)).size === 1;
-        },
-        { timeoutMs: 60_000, everyMs: 50 },
-      );
-    },
-    LIMIT_MS,
-  );
+  it('is linearizable under combined faults', async () => {
+    const story = await Story.start(compose.nodes);
+    const counts = await runCombined(
+      { compose, lab, random: new SeededRandom() },
+      { isDone: (count) => count === FAULTS_COUNT, atOnce: 2, nodes: compose.nodes, faults: CONTAINER_FAULTS },
+    );
+    await compose.waitReady();
+    const end = await story.end(counts, lab.missing);
+    expect(end.faults).toEqual([]);
+    expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
+    expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
+    expect(end.injected).toBe(FAULTS_COUNT);
+    await waitFor(
+      'equal digests at one index',
+      async () => {
+        const states = await Promise.all(compose.nodes.map(({ call }) => call('GET', '/v1/status')));
+        if (states.some(({ status }) => status !== 200)) return false;
+        const indexes = new Set(states.map((state) => state.body.appliedIndex as number));
+        if (indexes.size > 1) return false;
+        const digests = new Set(states.map((state) => state.body.digest as string));
+        if (digests.size > 1) throw new FatalError(`digests differ at index ${[...indexes].join()}`);
+        return true;
+      },
+      { timeoutMs: 60_000, everyMs: 50 },
+    );
+  });
 });

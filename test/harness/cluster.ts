@@ -2,11 +2,12 @@
  * A cluster of real processes on this machine: nodes with their own data directories and sample backends, on ports of
  * their own, all gone when the test is over.
  */
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { BackendThread } from '@flotilla/cli/testing';
+import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from './api.ts';
 import type { ApiCall } from './api.ts';
 import { FlotillaProcess } from './process.ts';
@@ -14,12 +15,16 @@ import { FlotillaProcess } from './process.ts';
 /** Listener `web` as configured; each node adds its offset to get at its own port. */
 const WEB_PORT = 8080;
 const READY_WITHIN_MS = 75_000;
+const AGREEMENT_WITHIN_MS = 60_000;
 /**
  * Snapshots come often: who restarts reads one and the log behind it, as in any cluster that is older than a test. Nobody measures
  * the first requests, so nodes start without warming up. In the environment, since a released node that is tried beside this one
  * ignores what it does not know there.
  */
 export const TEST_SETTINGS = { FLOTILLA_SNAPSHOT_EVERY: '300', FLOTILLA_WARM_UP_MS: '0' } as const;
+
+/** Finds a dead backend in two seconds. With fewer failed probes, a pause of a busy machine would mark backends down. */
+export const TEST_HEALTH = { path: '/ready', intervalMs: 500, timeoutMs: 500, unhealthyAfter: 4, healthyAfter: 2 };
 
 export interface ClusterOptions {
   readonly nodes?: number;
@@ -28,7 +33,7 @@ export interface ClusterOptions {
   /** Merged into pool `api`. */
   readonly pool?: Readonly<Record<string, unknown>>;
   /** The whole first configuration, instead of the listener `web` and the pool `api`. */
-  readonly document?: object | ((backends: readonly BackendProcess[]) => object);
+  readonly document?: object | ((backends: readonly BackendThread[]) => object);
   /** More settings for every node. */
   readonly settings?: Readonly<Record<string, unknown>>;
   readonly env?: Readonly<Record<string, string>>;
@@ -70,7 +75,7 @@ export class ClusterNode {
     this.api = `127.0.0.1:${ports.api}`;
     this.webPort = ports.web;
     this.settingsFile = settingsFile;
-    this.process = new FlotillaProcess(['node', '--config', settingsFile, '--stop-on-stdin-close'], env);
+    this.process = new FlotillaProcess(['node', '--config', settingsFile, '--stop-on-stdin-close'], env, id);
     this.call = apiOf(`http://${this.api}`);
   }
 
@@ -94,31 +99,6 @@ export class ClusterNode {
   }
 }
 
-export class BackendProcess {
-  readonly id: string;
-  readonly port: number;
-  readonly process: FlotillaProcess;
-
-  constructor(id: string, port: number) {
-    this.id = id;
-    this.port = port;
-    this.process = new FlotillaProcess([
-      'backend',
-      '--id',
-      id,
-      '--listen',
-      `127.0.0.1:${port}`,
-      '--stop-on-stdin-close',
-    ]);
-  }
-
-  async start(): Promise<void> {
-    this.process.start();
-    const answers = async (): Promise<boolean> => (await fetch(`http://127.0.0.1:${this.port}/`)).ok;
-    await waitFor(`backend ${this.id}`, answers, { timeoutMs: READY_WITHIN_MS });
-  }
-}
-
 /** What the traffic client aims at. */
 export const targetsOf = (nodes: readonly ClusterNode[]): { id: string; host: string; port: number }[] =>
   nodes.map(({ id, webPort }) => ({ id, host: '127.0.0.1', port: webPort }));
@@ -126,9 +106,9 @@ export const targetsOf = (nodes: readonly ClusterNode[]): { id: string; host: st
 export class Cluster {
   readonly directory: string;
   readonly nodes: readonly ClusterNode[];
-  readonly backends: readonly BackendProcess[];
+  readonly backends: readonly BackendThread[];
 
-  private constructor(directory: string, nodes: readonly ClusterNode[], backends: readonly BackendProcess[]) {
+  private constructor(directory: string, nodes: readonly ClusterNode[], backends: readonly BackendThread[]) {
     this.directory = directory;
     this.nodes = nodes;
     this.backends = backends;
@@ -141,7 +121,7 @@ export class Cluster {
     const ports = await freePorts(ids.length * 3);
     const portOf = (index: number, which: number): number => ports[index * 3 + which]!;
     const backendPorts = await freePorts(options.backends ?? 3);
-    const backends = backendPorts.map((port, index) => new BackendProcess(`b${index + 1}`, port));
+    const backends = backendPorts.map((port, index) => new BackendThread(`b${index + 1}`, port));
     const initialConfig = join(directory, 'cluster.yaml');
     const { document } = options;
     const whole = typeof document === 'function' ? document(backends) : document;
@@ -178,9 +158,8 @@ export class Cluster {
       await Promise.all(cluster.nodes.map((node) => node.waitReady()));
       return cluster;
     } catch (error) {
-      const output = cluster.nodes.map((node) => `--- ${node.id}\n${node.process.output.slice(-3_000)}`).join('\n');
       await cluster[Symbol.asyncDispose]();
-      throw new Error(`the cluster did not start: ${(error as Error).message}\n${output}`, { cause: error });
+      throw new Error(`the cluster did not start: ${(error as Error).message}`, { cause: error });
     }
   }
 
@@ -217,7 +196,7 @@ export class Cluster {
   }
 
   /** The node that all running nodes take for the leader. */
-  async leader(timeoutMs = 15_000): Promise<ClusterNode> {
+  async leader(timeoutMs = AGREEMENT_WITHIN_MS): Promise<ClusterNode> {
     const id = await waitFor(
       'one leader',
       async () => {
@@ -250,7 +229,7 @@ export class Cluster {
   }
 
   /** All nodes have applied the same index and agree on the digest there. */
-  async converge(timeoutMs = 15_000): Promise<{ readonly appliedIndex: number; readonly digest: string }> {
+  async converge(timeoutMs = AGREEMENT_WITHIN_MS): Promise<{ readonly appliedIndex: number; readonly digest: string }> {
     return waitFor(
       'equal digests at one index',
       async () => {
@@ -259,7 +238,7 @@ export class Cluster {
         if (first === undefined || states.some((state) => state.appliedIndex !== first.appliedIndex)) return null;
         const digests = new Set(states.map((state) => state.digest));
         if (digests.size > 1)
-          throw new Error(`digests differ at index ${first.appliedIndex}: ${[...digests].join(' ')}`);
+          throw new FatalError(`digests differ at index ${first.appliedIndex}: ${[...digests].join(' ')}`);
         return first;
       },
       { timeoutMs, everyMs: 50 },
@@ -267,25 +246,20 @@ export class Cluster {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const processes = [...this.nodes, ...this.backends].map((part) => part.process);
-    await Promise.all(processes.filter((process) => process.isRunning).map((process) => process.end('SIGKILL')));
-    for (const node of this.nodes) {
-      if (process.env.FLOTILLA_KEEP_LOGS !== undefined) {
-        mkdirSync(process.env.FLOTILLA_KEEP_LOGS, { recursive: true });
-        writeFileSync(join(process.env.FLOTILLA_KEEP_LOGS, `${node.id}.log`), node.process.output);
-      }
-    }
+    const running = this.nodes.filter((node) => node.isRunning);
+    await Promise.all(running.map((node) => node.process.end('SIGKILL')));
+    await Promise.all(this.backends.map((backend) => backend.kill()));
     rmSync(this.directory, { recursive: true, force: true });
   }
 }
 
-function initialDocument(backends: readonly BackendProcess[], pool: Readonly<Record<string, unknown>>): object {
+function initialDocument(backends: readonly BackendThread[], pool: Readonly<Record<string, unknown>>): object {
   return {
     listeners: [{ name: 'web', port: WEB_PORT, protocol: 'http', routes: [{ match: {}, pool: 'api' }] }],
     pools: [
       {
         name: 'api',
-        health: { path: '/ready', intervalMs: 500, timeoutMs: 500, unhealthyAfter: 2, healthyAfter: 2 },
+        health: TEST_HEALTH,
         ...pool,
         backends: backends.map(({ id, port }) => ({ id, address: `127.0.0.1:${port}`, weight: 100 })),
       },

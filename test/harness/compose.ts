@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { parse, stringify } from 'yaml';
-import { waitFor } from '@flotilla/shared/testing';
+import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from './api.ts';
 import type { ApiCall } from './api.ts';
 import { TEST_SETTINGS } from './cluster.ts';
@@ -137,6 +137,7 @@ export class Compose {
 
   /** Removes containers, volumes and networks of the project. */
   async [Symbol.asyncDispose](): Promise<void> {
+    new NodeLog('containers').append(await this.compose('logs', '--no-color'));
     await this.compose('down', '--volumes', '--timeout', '1');
     rmSync(this.#directory, { recursive: true, force: true });
   }

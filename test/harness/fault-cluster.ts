@@ -42,9 +42,8 @@ export class FaultCluster {
       await Promise.all(cluster.nodes.map((node) => node.waitReady()));
       return faulty;
     } catch (error) {
-      const output = cluster.nodes.map((node) => `--- ${node.id}\n${node.process.output.slice(-3_000)}`).join('\n');
       await faulty[Symbol.asyncDispose]();
-      throw new Error(`the cluster did not start: ${(error as Error).message}\n${output}`, { cause: error });
+      throw new Error(`the cluster did not start: ${(error as Error).message}`, { cause: error });
     }
   }
 

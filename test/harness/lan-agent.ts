@@ -1,4 +1,5 @@
 /** Runs on a machine of a test's network: asks APIs there, and measures what clients would see. */
+import { Resolver } from 'node:dns/promises';
 import { connect } from 'node:net';
 
 const EVERY_MS = 5;
@@ -7,7 +8,9 @@ const GIVE_UP_MS = 5_000;
 export type AgentTask =
   | { readonly type: 'call'; readonly method: string; readonly url: string; readonly body: unknown }
   | { readonly type: 'start'; readonly url: string }
-  | { readonly type: 'stop' };
+  | { readonly type: 'stop' }
+  | { readonly type: 'start-queries'; readonly server: string; readonly name: string }
+  | { readonly type: 'stop-queries' };
 
 export type AgentQuestion = AgentTask & { readonly id: number };
 
@@ -24,6 +27,29 @@ export interface TrafficReport {
   readonly silenceMs: number;
   /** The slowest answer. */
   readonly slowestMs: number;
+}
+
+export interface QueryReport {
+  answered: number;
+  /** Queries that got an ICMP "port unreachable". Resolvers repeat a lost query, but give up on a refused one. */
+  refused: number;
+}
+
+/** Sends a DNS query every few milliseconds, until the returned function is called. */
+function startQueries(server: string, name: string): () => QueryReport {
+  const report = { answered: 0, refused: 0 };
+  const timer = setInterval(() => {
+    const resolver = new Resolver({ tries: 1, timeout: 1_000 });
+    resolver.setServers([server]);
+    resolver.resolve4(name).then(
+      () => (report.answered += 1),
+      ({ code }: NodeJS.ErrnoException) => (report.refused += code === 'ECONNREFUSED' ? 1 : 0),
+    );
+  }, EVERY_MS);
+  return () => {
+    clearInterval(timer);
+    return report;
+  };
 }
 
 class Traffic {
@@ -78,6 +104,7 @@ class Traffic {
 }
 
 let traffic: Traffic | null = null;
+let stopQueries: (() => QueryReport) | undefined;
 
 async function answer(question: AgentQuestion): Promise<unknown> {
   if (question.type === 'start') {
@@ -89,6 +116,11 @@ async function answer(question: AgentQuestion): Promise<unknown> {
     traffic = null;
     return report;
   }
+  if (question.type === 'start-queries') {
+    stopQueries = startQueries(question.server, question.name);
+    return null;
+  }
+  if (question.type === 'stop-queries') return stopQueries?.();
   const { method, url, body } = question;
   const sent = body === null ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
   try {

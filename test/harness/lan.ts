@@ -2,11 +2,11 @@
  * Machines on one network, as network namespaces on a bridge: each with an interface `eth0` and an address of its own. Needs root;
  * nothing outside these namespaces is touched.
  */
-import { type ChildProcess, execFileSync, fork, spawn } from 'node:child_process';
+import { type ChildProcess, execFileSync, fork, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { AgentAnswer, AgentTask, TrafficReport } from './lan-agent.ts';
+import type { AgentAnswer, AgentTask, QueryReport, TrafficReport } from './lan-agent.ts';
 import type { StreamKind, StreamReport } from './stream-agent.ts';
 import { SwitchWatch } from './switch-watch.ts';
 
@@ -24,7 +24,7 @@ export function canMakeNetworks(): boolean {
   } catch {
     return false;
   } finally {
-    spawn('ip', ['netns', 'del', name], { stdio: 'ignore' }).on('error', () => undefined);
+    spawnSync('ip', ['netns', 'del', name]);
   }
 }
 
@@ -137,12 +137,17 @@ function endAll(namespace: string, isSpared: (pid: string) => boolean = () => fa
 /** The processes that tell of changes may be so late: they take their turns with everything else. */
 const LATE_MS = 25;
 
+interface Overlap {
+  readonly address: string;
+  readonly machines: readonly string[];
+  readonly ms: number;
+}
+
 /** Tells for how long an address stood on the interfaces of several machines at once, as the kernels report it. */
 export class AddressWatch {
   readonly #monitors: readonly ChildProcess[];
   readonly #on = new Map<string, Set<string>>();
-  /** Address, machines that had it, for how many ms. */
-  readonly overlaps: { readonly address: string; readonly machines: readonly string[]; readonly ms: number }[] = [];
+  readonly #overlaps: Overlap[] = [];
   readonly #since = new Map<string, { readonly machines: string[]; readonly atMs: number }>();
   readonly events: string[] = [];
 
@@ -150,7 +155,10 @@ export class AddressWatch {
     this.#monitors = machines.map(({ name, namespace }) => {
       const child = spawn('ip', ['-ts', '-o', '-n', namespace, 'monitor', 'address'], {
         stdio: ['ignore', 'pipe', 'ignore'],
+        env: { ...process.env, TZ: 'UTC' },
       });
+      // The monitor timestamps each event when it reads it, so it must not wait for a CPU.
+      spawnSync('chrt', ['--fifo', '--pid', '1', String(child.pid)]);
       let rest = '';
       child.stdout.setEncoding('utf8').on('data', (text: string) => {
         const lines = (rest + text).split('\n');
@@ -159,6 +167,16 @@ export class AddressWatch {
       });
       return child;
     });
+  }
+
+  /** Includes overlaps that have not ended. */
+  get overlaps(): readonly Overlap[] {
+    const open = [...this.#since].map(([address, { machines, atMs }]) => ({
+      address,
+      machines,
+      ms: Date.now() - atMs,
+    }));
+    return [...this.#overlaps, ...open.filter(({ ms }) => ms > LATE_MS)];
   }
 
   holders(address: string): readonly string[] {
@@ -183,7 +201,7 @@ export class AddressWatch {
     const since = this.#since.get(address);
     if (since !== undefined && on.size < 2) {
       const ms = atMs - since.atMs;
-      if (ms > LATE_MS) this.overlaps.push({ address, machines: since.machines, ms });
+      if (ms > LATE_MS) this.#overlaps.push({ address, machines: since.machines, ms });
       this.#since.delete(address);
     }
     if (since === undefined && on.size >= 2) this.#since.set(address, { machines: [...on], atMs });
@@ -241,6 +259,15 @@ export class Agent {
 
   stopTraffic(): Promise<TrafficReport> {
     return this.#ask({ type: 'stop' }) as Promise<TrafficReport>;
+  }
+
+  /** Sends a DNS query every few milliseconds until it is stopped. */
+  async startQueries(server: string, name: string): Promise<void> {
+    await this.#ask({ type: 'start-queries', server, name });
+  }
+
+  stopQueries(): Promise<QueryReport> {
+    return this.#ask({ type: 'stop-queries' }) as Promise<QueryReport>;
   }
 
   end(): void {

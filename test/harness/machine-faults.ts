@@ -41,9 +41,9 @@ export class MachineFaults {
     this.#fiu =
       spawnSync('fiu-ctrl', ['-h']).error === undefined ? FIU.find((paths) => paths.every(existsSync)) : undefined;
     this.#slowDisk = this.#compile();
-    if (this.#faketime === undefined) this.missing.push('clock steps: libfaketime is not installed');
-    if (this.#slowDisk === null) this.missing.push('slow disks: there is no C compiler (cc)');
-    if (this.#fiu === undefined) this.missing.push('failing disks: libfiu is not installed (Debian: fiu-utils)');
+    if (this.#faketime === undefined) this.#lacks('clock steps: libfaketime is not installed');
+    if (this.#slowDisk === null) this.#lacks('slow disks: there is no C compiler (cc)');
+    if (this.#fiu === undefined) this.#lacks('failing disks: libfiu is not installed (Debian: fiu-utils)');
   }
 
   /** What this machine offers, found out in a directory that is gone again: for suites that leave out what it does not. */
@@ -130,7 +130,7 @@ export class MachineFaults {
     const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${SMALL_DISK_MIB}m`, 'none', dataDirectory]);
     if (mounted.status === 0) this.#mounts.push(dataDirectory);
     else if (!this.missing.some((line) => line.startsWith('full disks'))) {
-      this.missing.push('full disks: mounting a small file system needs root');
+      this.#lacks('full disks: mounting a small file system needs root');
     }
   }
 
@@ -157,6 +157,12 @@ export class MachineFaults {
   /** To be called when the nodes are gone. */
   close(): void {
     for (const mount of this.#mounts) spawnSync('umount', ['-l', mount]);
+  }
+
+  /** A fault that is left out is a skipped test, so it fails in CI. */
+  #lacks(reason: string): void {
+    if (process.env['CI'] === 'true') throw new Error(`CI cannot inject ${reason}`);
+    this.missing.push(reason);
   }
 
   #file(id: string, what: string): string {

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { waitFor } from '@flotilla/shared/testing';
+import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import { stringify } from 'yaml';
 import { run as runTool } from '../strangers/tools.ts';
 import { AddressWatch, Agent, Lan } from './lan.ts';
@@ -131,7 +131,9 @@ export class PacemakerCluster {
     return (await this.on(name, `read -r pid since <${file} && kill -0 $pid && echo $pid || true`)).trim();
   }
 
-  remove(): void {
+  async remove(): Promise<void> {
+    for (const name of this.#machines.keys())
+      new NodeLog(name).append(await this.on(name, 'cat /var/log/flotilla.log').catch(String));
     this.watch.end();
     this.client.end();
     this.lan.remove();

@@ -5,11 +5,16 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { waitFor } from '@flotilla/shared/testing';
+import { type CommandResult, runInThread } from '@flotilla/cli/testing';
+import { IS_RELEASE_RUN, NodeLog, waitFor } from '@flotilla/shared/testing';
 
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
 const LAUNCHER_FLAGS = ['--no-concurrent-marking'];
-const OUTPUT_KEPT_CHARS = 200_000;
+const CRASH_SIGNALS = new Set<string | null>(['SIGSEGV', 'SIGABRT', 'SIGBUS', 'SIGILL', 'SIGTRAP']);
+/** These handle signals, start processes, open a data directory or call `process.exit`. */
+const PROCESS_COMMANDS = new Set('node backend demo lock top trace watch sim bench restore recover log'.split(' '));
+/** The variables that a command reads when it runs. Others are read once, when its code is loaded. */
+const COMMAND_VARIABLES = new Set(['FLOTILLA_SERVER', 'FLOTILLA_TOKEN', 'FLOTILLA_CA']);
 
 /** What `./flotilla` of a clone becomes: the same arguments, the same environment. */
 const launch = (code: string, args: readonly string[]): string[] => [
@@ -36,9 +41,15 @@ export class FlotillaProcess {
   readonly #env: Readonly<Record<string, string>>;
   #child: ChildProcess | null = null;
   #ended: Promise<Ended> = Promise.resolve({ code: null, signal: null });
-  #output = '';
+  readonly #log: NodeLog;
 
-  constructor(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
+  /** `name` identifies the process in test failures. */
+  constructor(
+    args: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+    name = env['FLOTILLA_NODE_ID'] ?? `flotilla ${args[0]}`,
+  ) {
+    this.#log = new NodeLog(name);
     this.#args = args;
     this.#env = env;
   }
@@ -51,9 +62,13 @@ export class FlotillaProcess {
     return this.#child?.pid ?? 0;
   }
 
-  /** What it wrote lately, both streams. */
+  /** Standard output and standard error of all its runs. */
   get output(): string {
-    return this.#output;
+    return this.#log.text;
+  }
+
+  get isOutputTruncated(): boolean {
+    return this.#log.isTruncated;
   }
 
   /** The same process as `./flotilla ARGS` becomes, without the check of the set-up. */
@@ -65,11 +80,11 @@ export class FlotillaProcess {
       stdio: ['pipe', 'pipe', 'pipe'],
       env: { ...process.env, ...launcherEnv(this.code), ...this.#env },
     });
-    const keep = (chunk: Buffer): void => {
-      this.#output = (this.#output + chunk.toString('utf8')).slice(-OUTPUT_KEPT_CHARS);
-    };
-    child.stdout.on('data', keep);
-    child.stderr.on('data', keep);
+    this.#log.follow(child.stdout);
+    this.#log.follow(child.stderr);
+    child.once('exit', (_code, signal) => {
+      if (CRASH_SIGNALS.has(signal)) this.#log.append(`process crashed with ${signal}\n`);
+    });
     // A process that is killed may still be written to.
     child.stdin.on('error', () => undefined);
     this.#child = child;
@@ -92,28 +107,34 @@ export class FlotillaProcess {
 
   waitForOutput(text: string | RegExp, timeoutMs = 60_000): Promise<string> {
     const found = (): string | null => {
-      if (typeof text === 'string') return this.#output.includes(text) ? text : null;
-      return text.exec(this.#output)?.[0] ?? null;
+      if (typeof text === 'string') return this.output.includes(text) ? text : null;
+      return text.exec(this.output)?.[0] ?? null;
     };
     return waitFor(`"${text}" in the output of ${this.#args[0]}`, found, { timeoutMs });
   }
 }
 
-/** Runs one command to its end. */
-export async function flotilla(
-  args: readonly string[],
-  options: {
-    readonly env?: Record<string, string>;
-    readonly input?: string;
-    readonly code?: string;
-    /** As of a process that stays. */
-    readonly within?: readonly string[];
-  } = {},
-): Promise<{
-  readonly code: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}> {
+interface CommandOptions {
+  readonly env?: Record<string, string>;
+  readonly input?: string;
+  /** See `FlotillaProcess` for these two. */
+  readonly code?: string;
+  readonly within?: readonly string[];
+}
+
+/** Runs one command to completion: in a thread if possible, but always as a process in a release run. */
+export function flotilla(args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
+  const { env = {}, ...processOptions } = options;
+  const needsProcess =
+    IS_RELEASE_RUN ||
+    PROCESS_COMMANDS.has(args[0] ?? '') ||
+    Object.keys(processOptions).length > 0 ||
+    Object.keys(env).some((name) => !COMMAND_VARIABLES.has(name));
+  return needsProcess ? flotillaProcess(args, options) : runInThread({ args, env: { ...process.env, ...env } });
+}
+
+/** Runs one command to completion as a process of its own. */
+export async function flotillaProcess(args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
   const { code: clone = REPOSITORY } = options;
   const [program = '', ...rest] = [...(options.within ?? []), process.execPath, ...launch(clone, args)];
   const child = spawn(program, rest, {
@@ -130,5 +151,6 @@ export async function flotilla(
   };
   const ended = new Promise<number | null>((settle) => child.once('close', (code) => settle(code)));
   const [stdout, stderr, code] = await Promise.all([collect(child.stdout), collect(child.stderr), ended]);
+  if (args[0] === 'node') new NodeLog('flotilla node').append(stdout + stderr);
   return { code, stdout, stderr };
 }

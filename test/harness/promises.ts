@@ -5,6 +5,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiCall, ApiReply } from './api.ts';
+import { SeededRandom } from './random.ts';
 
 /** Enough for any answer of a node that has a quorum; one that opens answers when it can. */
 const ANSWER_WITHIN_MS = 8_000;
@@ -30,6 +31,7 @@ export interface Acknowledged {
 }
 
 export class Promises {
+  readonly #random = new SeededRandom();
   readonly faults: string[] = [];
   /** Of the configuration, in the order of their answers. */
   readonly revisions: Acknowledged[] = [];
@@ -95,7 +97,7 @@ export class Promises {
 
   async #write(kept: Kept, value: unknown): Promise<void> {
     const { name, inHistory } = kept;
-    const call = this.#calls[Math.floor(Math.random() * this.#calls.length)] as ApiCall;
+    const call = this.#random.pick(this.#calls);
     const possible = this.#possible.get(name) ?? new Set();
     this.#possible.set(name, possible);
     try {

@@ -1,9 +1,10 @@
 /** Random choices that a seed repeats: the same faults, in the same order, on the same nodes. */
+import { TEST_SEED } from '@flotilla/shared/testing';
 
 export class SeededRandom {
   #state: number;
 
-  constructor(seed: number) {
+  constructor(seed = TEST_SEED) {
     this.#state = seed >>> 0;
   }
 
@@ -14,6 +15,11 @@ export class SeededRandom {
     mixed = Math.imul(mixed ^ (mixed >>> 15), mixed | 1);
     mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), mixed | 61);
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32;
+  }
+
+  /** An independent generator, for work whose timing must not change the choices of this one. */
+  fork(): SeededRandom {
+    return new SeededRandom(this.next() * 2 ** 32);
   }
 
   /** Whole, both ends included. */

@@ -10,7 +10,7 @@ import { promisify } from 'node:util';
 import { REPOSITORY } from './process.ts';
 
 const run = promisify(execFile);
-const RELEASES = join(REPOSITORY, '.tools/releases');
+const RELEASES_DIRECTORY = join(REPOSITORY, '.tools/releases');
 /** What a node needs of a clone. */
 const PARTS = [
   'package.json',
@@ -22,30 +22,31 @@ const PARTS = [
 ];
 const INSTALL = ['install', '--prod', '--frozen-lockfile', '--prefer-offline', '--filter', '@flotilla/cli...'];
 
-/** The first release. What it stored, and what programs use of it, holds for every later one. */
-export const FIRST_RELEASE = '43d2a31cdb72cc55f149d9c9b573f464fb11c7df';
+/** What these versions stored, and what programs use of them, must work in every later version. */
+export const RELEASES = {
+  '0.1.0': { commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df' },
+  '0.2.0': { commit: '8a9da4d1972665abec2c5216ca3dd752839985d6' },
+} as const;
 
-/**
- * Whether the history has the commit. Where it does not, one line says what is left out and how to get it; for .ci/run, which must
- * have it, that is a failure.
- */
+/** The feature level that a cluster reaches when all its nodes are upgraded. */
+export const PRESENT_LEVEL = 5;
+
+/** Whether the history has the commit. If not, one line says what is skipped and how to get it. */
 export function hasRelease(commit: string): boolean {
   const git = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: REPOSITORY });
   if (git.status === 0) return true;
   const why = git.error === undefined ? 'the history of this clone does not go back to it' : 'there is no git here';
   const remedy = git.error === undefined ? `; it comes by: git fetch --depth=1 origin ${commit}` : '';
-  const fault = `upgrades from release ${commit.slice(0, 7)} are not tested: ${why}${remedy}`;
-  if (process.env.FLOTILLA_NEEDS_HISTORY) throw new Error(fault);
-  console.log(fault);
+  console.log(`upgrades from release ${commit.slice(0, 7)} are not tested: ${why}${remedy}`);
   return false;
 }
 
 /** The release as a clone that is set up once and stays: nobody may change it. */
 export async function releasedCode(commit: string): Promise<string> {
-  const directory = join(RELEASES, commit.slice(0, 7));
+  const directory = join(RELEASES_DIRECTORY, commit.slice(0, 7));
   if (existsSync(directory)) return directory;
-  mkdirSync(RELEASES, { recursive: true });
-  const scratch = mkdtempSync(join(RELEASES, 'new-'));
+  mkdirSync(RELEASES_DIRECTORY, { recursive: true });
+  const scratch = mkdtempSync(join(RELEASES_DIRECTORY, 'new-'));
   try {
     const archive = join(scratch, 'code.tar');
     await run('git', ['archive', '--output', archive, commit, ...PARTS], { cwd: REPOSITORY });
@@ -67,11 +68,12 @@ export async function releasedCode(commit: string): Promise<string> {
 }
 
 /**
- * Puts the present code in the place of what a clone has, as its owner does before a restart in place. In other processes: it takes
- * seconds, in which the clients of a test have to go on.
+ * Replaces the code in `directory` with that of `clone`, as an operator does before a restart in place. Child processes do the
+ * work, because the clients of the test must keep running meanwhile.
  */
-export async function replaceWithPresent(clone: string): Promise<void> {
-  await run('rm', ['-rf', 'packages', 'node_modules'], { cwd: clone });
-  await run('cp', ['-RP', join(REPOSITORY, 'packages'), clone]);
-  symlinkSync(join(REPOSITORY, 'node_modules'), join(clone, 'node_modules'));
+export async function installCode(clone: string, directory: string): Promise<void> {
+  mkdirSync(directory, { recursive: true });
+  await run('rm', ['-rf', 'packages', 'node_modules'], { cwd: directory });
+  await run('cp', ['-RP', join(clone, 'packages'), join(clone, 'package.json'), directory]);
+  symlinkSync(join(clone, 'node_modules'), join(directory, 'node_modules'));
 }

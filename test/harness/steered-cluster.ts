@@ -1,4 +1,5 @@
 /** Three nodes on machines of their own that share virtual addresses, and a client beside them. */
+import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -64,10 +65,26 @@ export class SteeredCluster {
     return `http://${this.lan.machine(name).address}:7400${path}`;
   }
 
+  /** The value for `--server`. */
+  get servers(): string {
+    return this.machines()
+      .map(({ address }) => `${address}:7400`)
+      .join();
+  }
+
+  /** Starts etcd on one of the other machines. It ends with the network. */
+  startEtcd(machine: string): void {
+    const { address, within } = this.lan.machine(machine);
+    const url = `http://${address}:2379`;
+    const urls = ['--listen-client-urls', url, '--advertise-client-urls', url];
+    const [program = '', ...args] = [...within, 'etcd', '--data-dir', join(this.#directory, machine), ...urls];
+    spawn(program, args, { stdio: 'ignore' });
+  }
+
   /** Resolves when all nodes are ready and every address is held. */
   async start(
     steering: { readonly addresses: readonly object[]; readonly dns?: object; readonly leaseMs?: number },
-    more: { readonly listeners?: readonly object[]; readonly pools?: readonly object[] } = {},
+    more: object = {},
   ): Promise<void> {
     for (const node of this.nodes.values()) node.start();
     await this.configure(steering, more);
@@ -120,7 +137,7 @@ export class SteeredCluster {
     try {
       this.lan.remove();
     } finally {
-      rmSync(this.#directory, { recursive: true, force: true });
+      rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 });
     }
   }
 }

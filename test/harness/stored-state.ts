@@ -2,16 +2,15 @@
  * One of everything that a cluster keeps: written into it, and read again later, by other code or out of another store.
  */
 import { Agent, request as requestHttp } from 'node:http';
+import type { BackendThread } from '@flotilla/cli/testing';
 import { CERTIFICATE_ONE, CERTIFICATE_TWO, waitFor } from '@flotilla/shared/testing';
 import type { ApiCall } from './api.ts';
-import type { BackendProcess, Cluster } from './cluster.ts';
-import { targetsOf } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
+import { targetsOf, TEST_HEALTH } from './cluster.ts';
 import { SessionClients } from './sessions.ts';
 
 const USERS = 200;
 const HEADER = 'x-user';
-/** More than the 20,000 entries after which a node saves a snapshot. */
-const WRITES = 20_500;
 const WRITERS = 64;
 /** Answers that are asked for again with their keys. */
 const KEYED = 5;
@@ -22,8 +21,8 @@ const SNAPSHOT_WITHIN_MS = 60_000;
  * Every kind of listener, route, pool and certificate, with most of their fields set. `web` sends traffic to the backends; what
  * the others lead to is down.
  */
-export function storedDocument(backends: readonly BackendProcess[], deadPort: number): object {
-  const health = { path: '/ready', intervalMs: 500, timeoutMs: 500, unhealthyAfter: 2, healthyAfter: 2 };
+export function storedDocument(backends: readonly BackendThread[], deadPort: number): object {
+  const health = TEST_HEALTH;
   const dead = { id: 'x1', address: `127.0.0.1:${deadPort}` };
   const edits = {
     set: { 'x-edge': 'flotilla' },
@@ -102,12 +101,15 @@ const keyed = (call: ApiCall, at: number) =>
     headers: { 'idempotency-key': `kept-${at}` },
   });
 
-/** Fills a cluster with `storedDocument`: sessions, a snapshot on every disk, verdicts, kept answers, and n3 drained. */
-export async function store(cluster: Cluster): Promise<SessionClients> {
+/**
+ * Fills a cluster with `storedDocument`: sessions, a snapshot on every disk, verdicts, idempotent results, and n3 drained.
+ * `writesCount` must be enough for a snapshot.
+ */
+export async function store(cluster: Cluster, writesCount: number): Promise<SessionClients> {
   const users = new SessionClients({ count: USERS, header: HEADER, targets: targetsOf(cluster.nodes) });
   await users.round(0);
   const leader = await cluster.leader();
-  await writeMany(leader.api);
+  await writeMany(leader.api, writesCount);
   // Each node for itself: a follower may be a little behind.
   for (const { process } of cluster.nodes) await process.waitForOutput('snapshot saved', SNAPSHOT_WITHIN_MS);
   const certificate = await leader.call('PUT', '/v1/certificates/later', { body: CERTIFICATE_TWO });
@@ -121,7 +123,7 @@ export async function store(cluster: Cluster): Promise<SessionClients> {
 }
 
 /** On kept connections, as a program would. */
-async function writeMany(api: string): Promise<void> {
+async function writeMany(api: string, count: number): Promise<void> {
   const [host, port] = api.split(':');
   const agent = new Agent({ keepAlive: true, maxSockets: WRITERS });
   const write = (at: number): Promise<void> =>
@@ -130,15 +132,16 @@ async function writeMany(api: string): Promise<void> {
       const headers = { 'content-type': 'application/json', 'content-length': body.length };
       const path = '/v1/pools/api/backends/b2?wait=commit';
       const outgoing = requestHttp({ host, port, agent, method: 'PATCH', path, headers }, (answer) => {
-        answer.resume();
-        answer.on('end', () => (answer.statusCode === 200 ? settle() : reject(new Error(`${answer.statusCode}`))));
+        let text = '';
+        answer.on('data', (chunk: Buffer) => (text += chunk.toString()));
+        answer.on('end', () => (answer.statusCode === 200 ? settle() : reject(new Error(`write ${at}: ${text}`))));
       });
       outgoing.on('error', reject);
       outgoing.end(body);
     });
   let next = 0;
   const writer = async (): Promise<void> => {
-    while (next < WRITES) await write(next++);
+    while (next < count) await write(next++);
   };
   await Promise.all(Array.from({ length: WRITERS }, writer));
   agent.destroy();

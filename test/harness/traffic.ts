@@ -7,6 +7,7 @@ import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SeededRandom } from './random.ts';
 
 const BODY_MAX_BYTES = 65_536;
 const ANSWER_WITHIN_MS = 10_000;
@@ -48,6 +49,7 @@ export interface TrafficOptions {
 }
 
 export class Traffic {
+  readonly #random = new SeededRandom();
   readonly #options: TrafficOptions;
   readonly #counts: Record<Outcome, number> = { ok: 0, failed: 0, wrong: 0, excused: 0 };
   readonly #faults: string[] = [];
@@ -130,7 +132,7 @@ export class Traffic {
     const downBefore = this.#downCount.get(target.id) ?? 0;
     const isEarly = this.#down.has(target.id);
     const path = `/t/${randomUUID()}`;
-    const body = method === 'POST' ? randomBytes(1 + Math.floor(Math.random() ** 4 * BODY_MAX_BYTES)) : null;
+    const body = method === 'POST' ? randomBytes(1 + Math.floor(this.#random.next() ** 4 * BODY_MAX_BYTES)) : null;
     let fault: string;
     let outcome: Outcome;
     try {

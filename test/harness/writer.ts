@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiCall } from './api.ts';
+import { SeededRandom } from './random.ts';
 
 /** A node that can be written through. */
 export interface WriterTarget {
@@ -20,6 +21,7 @@ export interface WriterReport {
 }
 
 export class Writer {
+  readonly #random = new SeededRandom();
   readonly #nodes: readonly WriterTarget[];
   readonly #backend: string;
   readonly #pauseMs: number;
@@ -73,7 +75,7 @@ export class Writer {
 
   async #write(weight: number): Promise<void> {
     const running = this.#nodes.filter((node) => node.isRunning);
-    const node = running[Math.floor(Math.random() * running.length)];
+    const node = running[this.#random.integer(0, running.length - 1)];
     if (node === undefined) return;
     try {
       const { status, body } = await node.call('PATCH', `/v1/pools/api/backends/${this.#backend}?wait=commit`, {

@@ -1,6 +1,6 @@
-/** Story: an operator turns the access log on, reads its lines on standard output, and loses none while the control thread is gone. */
+/** Story: an operator turns the access log on, reads its lines on standard output, and still gets them after the control thread crashed. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Edge } from '../strangers/edge.ts';
 import { startOrigin } from '../strangers/origin.ts';
 
@@ -44,7 +44,8 @@ it('has one line of JSON for each request, from the thread that served it', asyn
   expect(Number.isNaN(Date.parse(seen[0]?.time ?? ''))).toBe(false);
 });
 
-it('goes on while the control thread is gone', async () => {
+it('continues after a crash of the control thread', async () => {
+  expectIncidents('crash');
   edge.node.process.signal('SIGUSR2');
   await edge.node.process.waitForOutput(/thread crashed/);
   await ask('/without-control');

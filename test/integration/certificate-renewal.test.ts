@@ -60,8 +60,17 @@ async function readyMembers(): Promise<number> {
   return (JSON.parse(stdout) as { items: { ready: boolean }[] }).items.filter(({ ready }) => ready).length;
 }
 
+async function startTimes(): Promise<string[]> {
+  const times: string[] = [];
+  for (const { api } of cluster.nodes) {
+    const { stdout } = await flotilla(['status', '--output', 'json', '--server', `https://${api}`, '--ca', ca]);
+    times.push((JSON.parse(stdout) as { node: { startedAt: string } }).node.startedAt);
+  }
+  return times;
+}
+
 const allReady = (): Promise<boolean> =>
-  waitFor('three ready nodes', async () => (await readyMembers()) === 3, { timeoutMs: 30_000, everyMs: 200 });
+  waitFor('three ready nodes', async () => (await readyMembers()) === 3, { timeoutMs: 75_000, everyMs: 200 });
 
 beforeAll(async () => {
   for (const folder of [former, next]) await certs('init', '--dir', folder);
@@ -107,8 +116,7 @@ it('refuses files that do not fit, says which, and goes on with what it has', as
 
 it('replaces authority and certificates of all nodes under traffic, without a restart', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
-  const started = await run('status', '--output', 'json');
-  const { startedAt } = (JSON.parse(started.stdout) as { node: { startedAt: string } }).node;
+  const startedAt = await startTimes();
   // First everybody trusts both, then each shows the new one, then the former one is trusted no more.
   writeFileSync(
     inUse('ca.pem'),
@@ -127,8 +135,7 @@ it('replaces authority and certificates of all nodes under traffic, without a re
   copyFileSync(join(next, 'ca.pem'), inUse('ca.pem'));
   for (const node of cluster.nodes) await renew(node);
   await allReady();
-  const ended = await run('status', '--output', 'json');
-  expect((JSON.parse(ended.stdout) as { node: { startedAt: string } }).node.startedAt).toBe(startedAt);
+  expect(await startTimes()).toEqual(startedAt);
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
 });
 

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
-import { FIRST_RELEASE, hasRelease, releasedCode } from '../harness/released-code.ts';
+import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
 
 const ALICE = 'alice-has-a-long-token';
 const BOB = 'bob-has-a-long-token-too';
@@ -169,12 +169,12 @@ it('finds changes by person and time', async () => {
 });
 
 /** In an upgrade, the command line is the new one before the first node is. */
-it.skipIf(!hasRelease(FIRST_RELEASE))(
+it.skipIf(!hasRelease(RELEASES['0.1.0'].commit))(
   'works with a node of the first release',
   async () => {
     await using old = await Cluster.prepare({ nodes: 1, backends: 1 });
     const [node] = old.nodes;
-    node!.process.code = await releasedCode(FIRST_RELEASE);
+    node!.process.code = await releasedCode(RELEASES['0.1.0'].commit);
     await old.backends[0]!.start();
     node!.process.start();
     await node!.waitReady();

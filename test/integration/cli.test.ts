@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { waitFor } from '@flotilla/shared/testing';
+import { FatalError, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
-import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
+import { flotilla, FlotillaProcess, flotillaProcess, REPOSITORY } from '../harness/process.ts';
 
 const hasScript = spawnSync('script', ['--version']).status === 0;
 
@@ -78,7 +78,7 @@ it('applies a document after showing the difference', async () => {
   writeFileSync(file, stdout);
   expect(await run('diff', file)).toMatchObject({ code: 0, stdout: '' });
   writeFileSync(file, stdout.replace(/weight: 100/, 'weight: 11'));
-  const diff = await run('diff', file);
+  const diff = await flotillaProcess(['diff', file, '--server', servers]);
   expect(diff.code).toBe(1);
   expect(diff.stdout).toContain('100 → 11');
   expect((await run('apply', file)).code, 'nobody to ask').toBe(64);
@@ -252,11 +252,13 @@ it('watches on through another node when the one that told it dies', async () =>
   let weight = 20;
   const isTold = async (): Promise<boolean> => {
     weight = 41 - weight;
-    expect((await run('weight', 'api/b1', String(weight))).code).toBe(0);
+    const { code, stderr } = await run('weight', 'api/b1', String(weight));
+    if (code !== 0) throw new FatalError(stderr);
     return watching.output.includes(`→ ${weight}`);
   };
   await waitFor('a change to be told', isTold, { timeoutMs: 20_000, everyMs: 100 });
   await first!.process.end('SIGKILL');
+  await cluster.leader();
   expect((await run('weight', 'api/b1', '99')).code).toBe(0);
   await watching.waitForOutput(/config +revision \d+ by anonymous: backend api\/b1: weight \d+ → 99/);
   expect(watching.output).toContain('reconnecting');
@@ -266,7 +268,7 @@ it('watches on through another node when the one that told it dies', async () =>
 });
 
 it('ends with 69 where nobody answers', async () => {
-  const { code, stderr } = await flotilla(['status', '--server', '127.0.0.1:9', '--retry-for', '0']);
+  const { code, stderr } = await flotillaProcess(['status', '--server', '127.0.0.1:9', '--retry-for', '0']);
   expect(code).toBe(69);
   expect(stderr).toContain('no server responds');
 });

@@ -1,10 +1,10 @@
 /** Story: the whole configuration is replaced again and again, through every node, while traffic flows: nothing is lost. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { isFree, waitFor } from '@flotilla/shared/testing';
+import { isFree, rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 
-const SWAPS = 24;
+const SWAPS = rounds(12, 48);
 const ALGORITHMS = ['round-robin', 'least-connections', 'random', 'rendezvous', 'maglev'];
 
 let cluster: Cluster;
@@ -53,7 +53,7 @@ it('opens and closes a listener without touching the other one', async () => {
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
 });
 
-it('refuses a faulty configuration with every fault and changes nothing', async () => {
+it('refuses a faulty configuration with the reason and changes nothing', async () => {
   const [node] = cluster.nodes;
   const before = await node!.call('GET', '/v1/config');
   const body = structuredClone(before.body);

@@ -18,6 +18,7 @@ let cluster: Cluster;
 let node: ClusterNode;
 beforeAll(async () => {
   cluster = await Cluster.start({ pool: { affinity: AFFINITY, retry: { attempts: 2 } } });
+  await cluster.countedIn();
   node = (await cluster.followers())[0] as ClusterNode;
   for (let at = 0; at < 20; at += 1)
     await fetch(`http://127.0.0.1:${node.webPort}/`, { headers: { 'x-user': `user-${at}`, connection: 'close' } });
@@ -53,6 +54,7 @@ describe('what the API answers', () => {
       uptimeMs: NUMBER,
     });
     expect(await get('/v1/leader')).toMatchObject({ id: TEXT, api: TEXT, term: NUMBER });
+    await waitFor('a recent digest', async () => (await get('/v1/digest')).recent.length > 0);
     const digest = await get('/v1/digest');
     expect(digest).toMatchObject({ appliedIndex: NUMBER, digest: HEX, recent: expect.any(Array) });
     for (const one of digest.recent) expect(one).toEqual({ index: NUMBER, digest: HEX });
@@ -118,6 +120,7 @@ describe('what the API answers', () => {
     expect(health).toMatchObject({ revision: NUMBER, items: [ANY, ANY, ANY] });
     for (const item of health.items) {
       expect(item).toMatchObject({ pool: 'api', backend: TEXT, verdict: 'up', since: NUMBER, reason: TEXT });
+      expect(item.observers).not.toEqual([]);
       for (const one of item.observers)
         expect(one).toMatchObject({ node: TEXT, ok: true, at: NUMBER, latencyMs: NUMBER, detail: TEXT });
     }

@@ -1,6 +1,6 @@
 /** Story: the control thread of every node crashes in turn, at last where no other node is left; the proxy threads do not notice. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
@@ -12,9 +12,10 @@ let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({ env: { FLOTILLA_DEBUG: '1' } });
 });
+beforeEach(() => expectIncidents('crash'));
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('serves without a control thread, and has a new one soon', async () => {
+it('serves without a control thread, and starts a new one', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   for (const node of cluster.nodes) {
     const { startedAt } = (await node.call('GET', '/v1/status')).body.node;

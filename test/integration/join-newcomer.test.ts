@@ -1,6 +1,6 @@
 /** Story: a lost node is replaced while a node leads that joined later itself. */
 import { rmSync } from 'node:fs';
-import { afterAll, beforeAll, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
@@ -35,5 +35,6 @@ it('joins a leader that is not one of the first members', async () => {
     (await n1.call('POST', '/v1/leader/transfer', { body: { to: n2.id } })).status === 200;
   await waitFor('n2 to lead', handOver, { timeoutMs: 20_000, everyMs: 100 });
   await replace(n3, n1);
+  expect((await faulty.cluster.leader()).id).toBe(n2.id);
   await faulty.cluster.converge();
 });

@@ -32,7 +32,7 @@ it('gives the answer of the command, and the lock back', async () => {
 it('runs nowhere else until its holder is gone, and then with a larger token', async () => {
   const first = new FlotillaProcess(['lock', 'one', '--ttl', '5000', ...stay('first')], server());
   first.start();
-  await waitFor('the first command', () => existsSync(file('first')));
+  await waitFor('the first command', () => tokenIn('first') > 0);
   const refused = await flotilla(['lock', 'one', '--no-wait', '--', 'true'], { env: server() });
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('one is held by') });
   const second = new FlotillaProcess(['lock', 'one', '--ttl', '5000', ...stay('second')], server());
@@ -40,7 +40,7 @@ it('runs nowhere else until its holder is gone, and then with a larger token', a
   await second.waitForOutput('waiting: one is held by');
   expect(existsSync(file('second'))).toBe(false);
   await first.end('SIGKILL');
-  await waitFor('the second command', () => existsSync(file('second')));
+  await waitFor('the second command', () => tokenIn('second') > 0);
   expect(tokenIn('second')).toBeGreaterThan(tokenIn('first'));
   await second.end('SIGTERM');
 });

@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
+import { openRequest } from '../harness/open-request.ts';
 import { flotilla } from '../harness/process.ts';
 
 let cluster: Cluster;
@@ -12,6 +13,7 @@ const run = (...args: string[]) => {
 
 beforeAll(async () => {
   cluster = await Cluster.start();
+  await cluster.countedIn();
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
@@ -57,7 +59,7 @@ it('undoes a drain in its first phase, and one that a leader did not live to fin
   await leader.process.end('SIGKILL');
   const phase = async (): Promise<string> =>
     (await other.call('GET', `/v1/members/${other.id}/drain`)).body.phase as string;
-  await waitFor('the next leader to finish it', async () => (await phase()) === 'drained', { timeoutMs: 20_000 });
+  await waitFor('the next leader to finish it', async () => (await phase()) === 'drained');
   expect((await run('undrain', other.id)).code).toBe(0);
   leader.process.start();
   await leader.waitReady();
@@ -67,7 +69,7 @@ it('undoes a drain in its first phase, and one that a leader did not live to fin
 it('undoes a drain while connections are being drained, tells how many are left, and breaks none of them', async () => {
   const leader = await cluster.leader();
   const other = cluster.nodes.find((node) => node !== leader)!;
-  const slow = fetch(`http://127.0.0.1:${other.webPort}/slow?ms=4000`);
+  const request = await openRequest(other);
   const path = `/v1/members/${other.id}/drain`;
   const began = await leader.call('PUT', path, { body: { propagationMs: 0, deadlineMs: 60_000 } });
   expect(began.status, JSON.stringify(began.body)).toBe(200);
@@ -77,7 +79,7 @@ it('undoes a drain while connections are being drained, tells how many are left,
   });
   expect((await run('undrain', other.id)).code).toBe(0);
   await other.waitReady();
-  expect((await slow).status).toBe(200);
+  expect(await request.finish()).toBe(200);
   expect((await fetch(`http://127.0.0.1:${other.webPort}/`)).status).toBe(200);
 });
 

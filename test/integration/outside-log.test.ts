@@ -80,6 +80,7 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     await waitFor('a write to succeed', async () => (await setWeight(second(), 40)).status === 200);
     // Each node finds the database again by itself. Until then it refuses to read, and its first answer must be the new one.
     expect(await waitFor('n1 to read again', () => weightOf(first()))).toBe(40);
+    await waitFor('enough responses', () => traffic.okCount > 500);
     const report = await traffic.stop();
     expect(report).toMatchObject({ failed: 0, wrong: 0, faults: [] });
     expect(report.ok).toBeGreaterThan(500);

@@ -1,10 +1,10 @@
 /**
  * Story: the power is cut. All three nodes are killed at once while they are written, read and browsed through, and start
- * again while their clients go on asking; five times. Required after each: every promise is kept on every node, the states
- * are equal, and nobody is fenced.
+ * again while their clients go on asking; several times. Required after each: every promise is kept on every node, the states
+ * are equal, and no node is quarantined.
  */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
@@ -12,7 +12,7 @@ import { Pins } from '../harness/pins.ts';
 import { Promises } from '../harness/promises.ts';
 import type { Kept } from '../harness/promises.ts';
 
-const CUTS = 5;
+const CUTS = rounds(2, 10);
 /** For a machine that does much else; on an idle one each cut takes a few seconds. */
 const TIMEOUT_MS = 900_000;
 /** Each cut finds a snapshot that is new, with a log of some length behind it. */
@@ -148,13 +148,14 @@ async function checkAll(promises: Promises, pins: Pins): Promise<void> {
   for (const { id, call } of nodes) {
     await promises.check(id, call);
     await pins.check(id, call);
+    expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
   }
   expect([...promises.faults, ...pins.faults]).toEqual([]);
   await checkHistory(promises);
 }
 
 it(
-  'keeps every promise when all nodes are killed at once, five times',
+  'keeps every promise when all nodes are killed at once, repeatedly',
   async () => {
     const calls = nodes.map(({ call }) => call);
     const promises = new Promises(calls, KEPT);
@@ -177,6 +178,8 @@ it(
       await Promise.all([promises.pause(), pins.pause()]);
       await checkAll(promises, pins);
     }
+    expect(pins.count).toBeGreaterThan(0);
+    expect(promises.reads).toBeGreaterThan(0);
   },
   TIMEOUT_MS,
 );

@@ -9,10 +9,11 @@ import { waitFor } from '@flotilla/shared/testing';
 import { readPidFile } from '@flotilla/node';
 import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
+import { openRequest } from '../harness/open-request.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 
-/** Tells an end from a hang on a busy machine; an idle one needs a second or two. */
-const STOPPED_WITHIN_MS = 20_000;
+/** Longer than the test may take, so a node that waits for the deadline fails it. */
+const DRAIN_MS = 3_000_000;
 
 let directory = '';
 beforeEach(() => {
@@ -74,39 +75,28 @@ it('ends with 74 where the data directory cannot be used', async () => {
 let cluster: Cluster;
 let node: ClusterNode;
 beforeAll(async () => {
-  cluster = await Cluster.start({ nodes: 1, backends: 1, settings: { drainMs: 2_000 } });
+  cluster = await Cluster.start({ nodes: 1, backends: 1, settings: { drainMs: DRAIN_MS } });
   node = cluster.nodes[0]!;
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('finishes requests under way before it ends', async () => {
-  const slow = fetch(`http://127.0.0.1:${node.webPort}/slow?ms=700`);
-  const inFlight = async (): Promise<boolean> => {
-    const { body } = await node.call('GET', '/v1/status');
-    return body.proxyThreads[0].connections > 0;
-  };
-  await waitFor('the request to be under way', inFlight);
-  const startedMs = performance.now();
+it('finishes requests in flight before it ends', async () => {
+  const request = await openRequest(node);
   const ended = node.process.end('SIGTERM');
-  expect((await slow).status).toBe(200);
+  await node.process.waitForOutput('stopping node');
+  expect(await request.finish()).toBe(200);
   expect(await ended).toEqual({ code: 0, signal: null });
-  expect(performance.now() - startedMs).toBeLessThan(STOPPED_WITHIN_MS);
   node.process.start();
   await node.waitReady();
 });
 
-it('ends at once with the second signal', async () => {
-  const broken = fetch(`http://127.0.0.1:${node.webPort}/slow?ms=10000`).then(
-    () => 'answered',
-    () => 'broken',
-  );
-  const inFlight = async (): Promise<boolean> =>
-    (await node.call('GET', '/v1/status')).body.proxyThreads[0].connections > 0;
-  await waitFor('the request to be under way', inFlight);
+it('ends with the second signal, without waiting for requests', async () => {
+  const request = await openRequest(node);
+  const seen = node.process.output.length;
   node.process.signal('SIGINT');
-  await node.process.waitForOutput('stopping node');
+  await waitFor('the stop to begin', () => node.process.output.includes('stopping node', seen));
   expect(await node.process.end('SIGINT')).toEqual({ code: 0, signal: null });
-  expect(await broken).toBe('broken');
+  await expect(request.finish()).rejects.toThrow();
   node.process.start();
   await node.waitReady();
 });

@@ -3,11 +3,12 @@
  * succeed, and the site answers on ports 80 and 443 of nodes that are not root.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { NodeLog } from '@flotilla/shared/testing';
 import { REPOSITORY } from '../harness/process.ts';
 
 const run = promisify(execFile);
@@ -104,7 +105,10 @@ on 2 'for p in $(pgrep -u flotilla -f "main.ts node"); do grep -E "^(Uid|CapEff)
     const { stdout, stderr } = await started;
     output = stdout + stderr;
   }, SLOW_MS);
-  afterAll(() => rmSync(scratch, { recursive: true, force: true }));
+  afterAll(() => {
+    for (const file of globSync(join(scratch, 'journal-*'))) new NodeLog(file).append(readFileSync(file, 'utf8'));
+    rmSync(scratch, { recursive: true, force: true });
+  });
 
   it('serves the site on ports 80 and 443 of nodes that run as their own user', () => {
     expect(output).toMatch(/"backend":"b[12]"/);

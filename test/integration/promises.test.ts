@@ -6,6 +6,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { REPOSITORY } from '../harness/process.ts';
+import { RELEASES } from '../harness/released-code.ts';
 import { breaks } from '../promises/compare.ts';
 import { DIRECTIONS, offered } from '../promises/offered.ts';
 import type { Offered } from '../promises/offered.ts';
@@ -15,12 +16,12 @@ const LISTS = join(REPOSITORY, 'test/promises');
 it('everything that a release offers is still offered', async () => {
   const present = await offered(REPOSITORY);
   const releases = readdirSync(LISTS).filter((name) => name.endsWith('.json'));
-  expect(releases).toContain('0.1.0.json');
+  expect(releases).toEqual(Object.keys(RELEASES).map((version) => `${version}.json`));
   const broken = releases.flatMap((release) => {
-    const recorded = JSON.parse(readFileSync(join(LISTS, release), 'utf8')) as Offered;
+    const recorded = JSON.parse(readFileSync(join(LISTS, release), 'utf8')) as Partial<Offered>;
     return Object.entries(DIRECTIONS).flatMap(([name, direction]) => {
       const list = name as keyof Offered;
-      return breaks(recorded[list], present[list], direction).map((fault) => `${release}, ${list}: ${fault}`);
+      return breaks(recorded[list] ?? {}, present[list], direction).map((fault) => `${release}, ${list}: ${fault}`);
     });
   });
   expect(broken.join('\n')).toBe('');

@@ -36,6 +36,7 @@ it('one that only restarts is a member', async () => {
 it('learns that it was removed while it was away, says what to do and closes its ports', async () => {
   const { api } = cluster.node('n1');
   await away.process.end('SIGTERM');
+  await cluster.leader();
   const removed = await flotilla(['members', 'remove', 'n3', '--server', api]);
   expect(removed.code, removed.stderr).toBe(0);
   away.process.start();

@@ -100,7 +100,7 @@ it('shows them in no answer, not even in a backup with keys, which has them encr
       );
     }
   }
-  await ask('GET', '/v1/backup?secrets=true');
+  expect(await ask('GET', '/v1/backup?secrets=true')).toBe(200);
   expect(readable.length).toBeGreaterThan(20);
   for (const [what, text] of heard) expect(shownIn(text), what).toEqual([]);
 });
@@ -119,14 +119,20 @@ it('shows them in no output of the command line', async () => {
     ['backup', '-'],
     ['node', '--node-id', 'n9', '--api-tokens', `root:${TOKEN}`, '--key', `${KEY.toString('hex')}00`],
   ];
+  const codes: (number | null)[] = [];
   for (const args of runs) {
-    const { stdout, stderr } = await flotilla(args, { env });
+    const { code, stdout, stderr } = await flotilla(args, { env });
+    codes.push(code);
     expect(shownIn(stdout + stderr), args[0]).toEqual([]);
   }
+  expect(codes).toEqual([0, 0, 0, 78, 0, 0, 78]);
 });
 
 it('writes them to no log and no file of the store', async () => {
-  for (const { id, process } of cluster.nodes) expect(shownIn(process.output), id).toEqual([]);
+  for (const { id, process } of cluster.nodes) {
+    expect(process.isOutputTruncated, id).toBe(false);
+    expect(shownIn(process.output), id).toEqual([]);
+  }
   await Promise.all(cluster.nodes.map(({ process }) => process.end()));
   const files = cluster.nodes.flatMap(({ id }) =>
     readdirSync(join(cluster.directory, id), { recursive: true, encoding: 'utf8' }).map((name) =>

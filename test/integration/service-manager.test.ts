@@ -53,6 +53,7 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
   it('says when a reload begins and ends', async () => {
     first.process.signal('SIGHUP');
     await waitFor('the end of the reload', () => heard.count(READY) === 2);
+    expect(heard.lines).toContain('RELOADING=1');
     expect(heard.lines.findIndex((line) => line === 'RELOADING=1')).toBeLessThan(heard.lines.lastIndexOf(READY));
   });
 

@@ -3,12 +3,12 @@
  * weights change, a node dies and returns.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { SessionClients } from '../harness/sessions.ts';
 
-const CLIENTS = 4_000;
+const CLIENTS = rounds(2_000, 4_000);
 const UNSEEN = 300;
 const HEADER = 'x-user';
 const POOL = {
@@ -57,7 +57,7 @@ async function sessionsOf(node: ClusterNode): Promise<{ readonly key: string; re
   const all: { key: string; backend: string }[] = [];
   let cursor = '';
   do {
-    const { body, status } = await node.call('GET', `/v1/sessions?pool=api&limit=4000&cursor=${cursor}`);
+    const { body, status } = await node.call('GET', `/v1/sessions?pool=api&limit=${CLIENTS}&cursor=${cursor}`);
     expect(status).toBe(200);
     all.push(...body.items);
     cursor = body.cursor ?? '';
@@ -148,7 +148,9 @@ it('nor when a node is killed and comes back', async () => {
   await victim.process.end('SIGKILL');
   clients.targets = targetsOf(others);
   await dying;
-  await change('PATCH', 'b1', { weight: 700 }).catch(() => undefined);
+  const { failedCount } = clients;
+  await cluster.leader();
+  expect((await others[0]!.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 700 } })).status).toBe(200);
   await clients.round(8);
   victim.process.start();
   await victim.waitReady();
@@ -156,7 +158,10 @@ it('nor when a node is killed and comes back', async () => {
   await clients.round(9);
   await clients.round(10);
   expect({ strays: clients.strays, count: clients.strayCount }).toEqual({ strays: [], count: 0 });
-  expect(await pinsOf(victim)).toBe(await pinsOf(others[0]!));
+  expect(clients.failedCount).toBe(failedCount);
+  expect(await pinsOf(victim)).toBeGreaterThanOrEqual(CLIENTS);
+  // Pins of the removed backend are still being swept.
+  await waitFor('equal numbers of pins', async () => (await pinsOf(victim)) === (await pinsOf(others[0]!)));
   await cluster.converge();
 });
 

@@ -45,7 +45,7 @@ it('shows the requests of all nodes as they come, and ends with the command', as
 it('finds a failed request by the id in its answer, without a quorum too', async () => {
   const [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   await Promise.all([second.process.end('SIGKILL'), third.process.end('SIGKILL')]);
-  await cluster.backends[0]?.process.end('SIGKILL');
+  await cluster.backends[0]?.kill();
   await waitFor('no quorum', async () => !(await first.status()).quorum);
   const started = await flotilla(['trace', '--client', '127.0.0.1', '--detach', '--server', first.api]);
   expect(started.code, started.stderr).toBe(0);

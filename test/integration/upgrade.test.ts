@@ -1,18 +1,19 @@
 /**
- * Story: a cluster of the first release, its real code out of the history, goes over to the present code node by node, under
- * traffic and writes. What it had stored is there afterwards, on every node and out of its backup.
+ * A cluster runs the real code of a release, from the repository's history, and is upgraded node by node under traffic and
+ * writes. Everything that it stored is there afterwards, on every node and after a restore of its backup.
  */
-import { cpSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { VERSION } from '@flotilla/node';
+import { FatalError, freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from '../harness/api.ts';
 import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
-import { FIRST_RELEASE, hasRelease, releasedCode, replaceWithPresent } from '../harness/released-code.ts';
+import { hasRelease, installCode, PRESENT_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { balance, stopDrained, takeBack } from '../harness/rolling.ts';
 import type { SessionClients } from '../harness/sessions.ts';
 import { recall, store, storedDocument } from '../harness/stored-state.ts';
@@ -21,131 +22,154 @@ import { Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
 
 const SLOW_MS = 300_000;
-const LEVEL = 4;
-const NO_CHARTS = ['its version has no charts'];
+const PRESENT_VERSION = withoutCommit(VERSION);
 
-describe.skipIf(!hasRelease(FIRST_RELEASE))('from the first release', () => {
-  const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
-  const backup = join(scratch, 'backup.json');
-  /** The clone that n1 runs from: its code is replaced below the running node. */
-  const clone = join(scratch, 'clone');
-  let cluster: Cluster;
-  let users: SessionClients;
-  let stored: Stored;
+const CASES = [
+  // This version saves a snapshot only after 20,000 entries.
+  { version: '0.1.0', writesCount: 20_500, chartsError: 'its version has no charts' },
+  { version: '0.2.0', writesCount: 500, chartsError: null },
+] as const;
 
-  beforeAll(async () => {
-    const released = await releasedCode(FIRST_RELEASE);
-    cpSync(released, clone, { recursive: true, verbatimSymlinks: true });
-    const [deadPort = 0] = await freePorts(1);
-    cluster = await Cluster.prepare({
-      document: (backends) => storedDocument(backends, deadPort),
-      settings: { key: Buffer.alloc(32, 7).toString('base64') },
-    });
-    await Promise.all(cluster.backends.map((backend) => backend.start()));
-    for (const { id, process } of cluster.nodes) {
-      process.code = id === 'n1' ? clone : released;
-      process.start();
-    }
-    await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-    users = await store(cluster);
-    const { api, call } = cluster.node('n1');
-    stored = await recall(call);
-    const saved = await flotilla(['backup', backup, '--secrets', '--server', api], { code: released });
-    if (saved.code !== 0) throw new Error(saved.stderr);
-  }, SLOW_MS);
+describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit))).each(CASES)(
+  'from $version',
+  (from) => {
+    const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
+    const backup = join(scratch, 'backup.json');
+    /** The clone that n1 runs from: its code is replaced below the running node. */
+    const clone = join(scratch, 'clone');
+    let cluster: Cluster;
+    let users: SessionClients;
+    let stored: Stored;
 
-  afterAll(async () => {
-    users?.close();
-    await cluster?.[Symbol.asyncDispose]();
-    rmSync(scratch, { recursive: true, force: true });
-  });
-
-  it(
-    'node by node: no request fails, old and new nodes lead and agree, and nothing is lost',
-    async () => {
-      const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [ClusterNode, ClusterNode, ClusterNode];
-      const stop = new AbortController();
-      const traffic = new Traffic({ targets: targetsOf(cluster.nodes) });
-      traffic.withdraw(n3.id);
-      traffic.start();
-      const writer = new Writer(cluster.nodes, 'b1', 100).start();
-
-      // It was drained by the release, and still is.
-      await n3.process.end();
-      n3.process.code = REPOSITORY;
-      n3.process.start();
-      await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200);
-      for (const { call } of cluster.nodes) await expectStored(call, stored);
-      await takeBack(cluster, n3, traffic);
-      // The release has no charts: those of the present version say so, and work.
-      const { nodes } = (await n3.call('GET', '/v1/series')).body;
-      expect(nodes.map(({ error }: { error: string | null }) => error)).toEqual([...NO_CHARTS, ...NO_CHARTS, null]);
-      await expectAgreement(cluster, [n3, n1]);
-      await users.round(1);
-
-      await stopDrained(n2, traffic);
-      n2.process.code = REPOSITORY;
-      n2.process.start();
-      await takeBack(cluster, n2, traffic);
-      await expectAgreement(cluster, [n1, n2]);
-      await users.round(2);
-      expect(await versions(n1)).toEqual([
-        '0.1.0',
-        expect.stringMatching(/^0\.[2-9]/),
-        expect.stringMatching(/^0\.[2-9]/),
-      ]);
-
-      // In place, as the manual has it: new code on the disk, then the command. The process stays.
-      const { pid } = n1.process;
-      const balancer = balance(cluster.nodes, traffic, stop.signal);
-      await replaceWithPresent(clone);
-      const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '2000', '--server', n2.api];
-      const done = await flotilla(command);
-      expect(done.code, done.stderr + done.stdout + n1.process.output.slice(-2_000)).toBe(0);
-      expect(n1.process.pid).toBe(pid);
-      await cluster.countedIn();
-      await waitFor(`feature level ${LEVEL}`, async () => (await summaries(n1)).includes(`feature level ${LEVEL}`));
-      await expectAgreement(cluster, [n1]);
-      await users.round(3);
-
-      const { acknowledged, possible } = await writer.stop();
-      stop.abort();
-      await balancer;
-      expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, faults: [] });
-      expect([users.strays, users.failedCount]).toEqual([[], 0]);
-      expect(acknowledged.length).toBeGreaterThan(0);
-      expect([...possible]).toContain((await n1.call('GET', '/v1/pools/api/backends/b1')).body.weight);
-      for (const { call } of cluster.nodes) await expectStored(call, { ...stored, drains: [] });
-      for (const { id, process } of cluster.nodes) expect(process.output, id).not.toContain('fenced');
-    },
-    SLOW_MS,
-  );
-
-  it(
-    'a backup becomes a cluster of the present code',
-    async () => {
-      const data = join(scratch, 'restored');
-      const restored = await flotilla(['restore', backup, '--data', data]);
-      expect(restored.code, restored.stderr).toBe(0);
-      const [api, raft, web = 0] = await freePorts(3);
-      const addresses = ['--api-listen', `127.0.0.1:${api}`, '--raft-listen', `127.0.0.1:${raft}`];
-      const own = ['--node-id', 'r1', '--data-dir', data, '--port-offset', String(web - 8080), '--stop-on-stdin-close'];
-      const node = new FlotillaProcess(['node', ...own, ...addresses]);
-      node.start();
-      try {
-        const call = apiOf(`http://127.0.0.1:${api}`);
-        await waitFor('a leader', async () => (await call('GET', '/v1/leader')).status === 200);
-        await expectStored(call, { ...stored, drains: [] });
-      } finally {
-        await node.end();
+    beforeAll(async () => {
+      const released = await releasedCode(RELEASES[from.version].commit);
+      await installCode(released, clone);
+      const [deadPort = 0] = await freePorts(1);
+      cluster = await Cluster.prepare({
+        document: (backends) => storedDocument(backends, deadPort),
+        settings: { key: Buffer.alloc(32, 7).toString('base64') },
+      });
+      await Promise.all(cluster.backends.map((backend) => backend.start()));
+      for (const { id, process } of cluster.nodes) {
+        process.code = id === 'n1' ? clone : released;
+        process.start();
       }
-    },
-    SLOW_MS,
-  );
-});
+      await Promise.all(cluster.nodes.map((node) => node.waitReady()));
+      users = await store(cluster, from.writesCount);
+      const { api, call } = cluster.node('n1');
+      stored = await recall(call);
+      const saved = await flotilla(['backup', backup, '--secrets', '--server', api], { code: released });
+      if (saved.code !== 0) throw new Error(saved.stderr);
+    }, SLOW_MS);
+
+    afterAll(async () => {
+      users?.close();
+      await cluster?.[Symbol.asyncDispose]();
+      rmSync(scratch, { recursive: true, force: true });
+    });
+
+    it(
+      'node by node: no request fails, old and new nodes lead and agree, and nothing is lost',
+      async () => {
+        const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [
+          ClusterNode,
+          ClusterNode,
+          ClusterNode,
+        ];
+        const stop = new AbortController();
+        const traffic = new Traffic({ targets: targetsOf(cluster.nodes) });
+        traffic.withdraw(n3.id);
+        traffic.start();
+        const writer = new Writer(cluster.nodes, 'b1', 100).start();
+
+        // It was drained by the release, and still is.
+        await n3.process.end();
+        n3.process.code = REPOSITORY;
+        n3.process.start();
+        await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200);
+        for (const { call } of cluster.nodes) await expectStored(call, stored);
+        await takeBack(cluster, n3, traffic);
+        // A node that does not respond within a second or two is reported with another error.
+        const chartErrors = async (): Promise<unknown[]> =>
+          (await n3.call('GET', '/v1/series')).body.nodes.map(({ error }: { error: string | null }) => error);
+        await expect.poll(chartErrors, { timeout: 30_000 }).toEqual([from.chartsError, from.chartsError, null]);
+        await expectAgreement(cluster, [n3, n1]);
+        await users.round(1);
+
+        await stopDrained(n2, traffic);
+        n2.process.code = REPOSITORY;
+        n2.process.start();
+        await takeBack(cluster, n2, traffic);
+        await expectAgreement(cluster, [n1, n2]);
+        await users.round(2);
+        expect(await versions(n1)).toEqual([from.version, PRESENT_VERSION, PRESENT_VERSION]);
+
+        // In place, as the manual has it: new code on the disk, then the command. The process stays.
+        const { pid } = n1.process;
+        const balancer = balance(cluster.nodes, traffic, stop.signal);
+        await installCode(REPOSITORY, clone);
+        const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '2000', '--server', n2.api];
+        const done = await flotilla(command);
+        expect(done.code, done.stderr + done.stdout).toBe(0);
+        expect(n1.process.pid).toBe(pid);
+        await cluster.countedIn();
+        const raised = `feature level ${PRESENT_LEVEL}`;
+        await waitFor(raised, async () => (await summaries(n1)).includes(raised));
+        await expectAgreement(cluster, [n1]);
+        await users.round(3);
+
+        const { acknowledged, possible } = await writer.stop();
+        stop.abort();
+        await balancer;
+        expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, faults: [] });
+        expect([users.strays, users.failedCount]).toEqual([[], 0]);
+        expect(acknowledged.length).toBeGreaterThan(0);
+        expect([...possible]).toContain((await n1.call('GET', '/v1/pools/api/backends/b1')).body.weight);
+        for (const { call } of cluster.nodes) await expectStored(call, { ...stored, drains: [] });
+        for (const { id, call } of cluster.nodes)
+          expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
+      },
+      SLOW_MS,
+    );
+
+    it(
+      'a backup becomes a cluster of the present code',
+      async () => {
+        const data = join(scratch, 'restored');
+        const restored = await flotilla(['restore', backup, '--data', data]);
+        expect(restored.code, restored.stderr).toBe(0);
+        const [api, raft, web = 0] = await freePorts(3);
+        const addresses = ['--api-listen', `127.0.0.1:${api}`, '--raft-listen', `127.0.0.1:${raft}`];
+        const own = [
+          '--node-id',
+          'r1',
+          '--data-dir',
+          data,
+          '--port-offset',
+          String(web - 8080),
+          '--stop-on-stdin-close',
+        ];
+        const node = new FlotillaProcess(['node', ...own, ...addresses, '--bind-address', '127.0.0.1']);
+        node.start();
+        try {
+          const call = apiOf(`http://127.0.0.1:${api}`);
+          await waitFor('a leader', async () => (await call('GET', '/v1/leader')).status === 200);
+          await expectStored(call, { ...stored, drains: [] });
+        } finally {
+          await node.end();
+        }
+      },
+      SLOW_MS,
+    );
+  },
+);
 
 const versions = async ({ call }: ClusterNode): Promise<string[]> =>
-  (await call('GET', '/v1/members')).body.items.map(({ version }: { version: string }) => version);
+  (await call('GET', '/v1/members')).body.items.map(({ version }: { version: string }) => withoutCommit(version));
+
+function withoutCommit(version: string): string {
+  return version.replace(/\+.*/, '');
+}
 
 const summaries = async ({ call }: ClusterNode): Promise<string[]> =>
   (await call('GET', '/v1/audit?limit=1000')).body.items.map(({ summary }: { summary: string }) => summary);
@@ -188,8 +212,8 @@ async function sameDigests({ nodes }: Cluster): Promise<void> {
   await waitFor('digests of one index', async () => {
     const [first = new Map<number, string>(), ...others] = await Promise.all(nodes.map(known));
     const common = [...first.keys()].filter((index) => others.every((other) => other.has(index)));
-    for (const index of common)
-      for (const other of others) expect(other.get(index), `index ${index}`).toBe(first.get(index));
+    const different = common.find((index) => others.some((other) => other.get(index) !== first.get(index)));
+    if (different !== undefined) throw new FatalError(`digests differ at index ${different}`);
     return common.some((index) => index > since);
   });
 }

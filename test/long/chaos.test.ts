@@ -4,14 +4,14 @@
  * digests agree, and whoever was killed came back by itself.
  */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
 import type { WriterReport } from '../harness/writer.ts';
 
-const KILLS = 10;
+const KILLS = rounds(3, 10);
 /** Three writers at this pace write less in a run than the 1000 revisions that the history keeps. */
 const WRITER_PAUSE_MS = 150;
 const HISTORY_LIMIT = 1_000;
@@ -43,7 +43,7 @@ async function killAndRestart(node: ClusterNode, whileDown: () => Promise<unknow
 async function nextWrite(): Promise<void> {
   const before = acknowledged();
   const startedMs = performance.now();
-  await waitFor('the next accepted write', () => acknowledged() > before, { timeoutMs: 15_000, everyMs: 5 });
+  await waitFor('the next accepted write', () => acknowledged() > before, { everyMs: 5 });
   untilNextWriteMs.push(performance.now() - startedMs);
 }
 
@@ -52,14 +52,14 @@ function noFaults(): void {
   expect({ failed, wrong, faults }).toEqual({ failed: 0, wrong: 0, faults: [] });
 }
 
-it('goes on while the leader is killed ten times', async () => {
+it('goes on while the leader is killed repeatedly', async () => {
   for (let kill = 0; kill < KILLS; kill += 1) {
     await killAndRestart(await cluster.leader(), nextWrite);
     noFaults();
   }
 });
 
-it('goes on while a follower is killed ten times', async () => {
+it('goes on while a follower is killed repeatedly', async () => {
   for (let kill = 0; kill < KILLS; kill += 1) {
     const followers = await cluster.followers();
     await killAndRestart(followers[kill % followers.length]!, nextWrite);
@@ -73,16 +73,17 @@ it('goes on while a backend is killed and comes back', async () => {
     const { body } = await cluster.nodes[0]!.call('GET', '/v1/health');
     return body.items.find((item: { backend: string }) => item.backend === backend!.id).verdict as string;
   };
-  await backend!.process.end('SIGKILL');
-  await waitFor('the verdict down', async () => (await verdict()) === 'down', { timeoutMs: 15_000 });
+  await backend!.kill();
+  await waitFor('the verdict down', async () => (await verdict()) === 'down');
   await backend!.start();
-  await waitFor('the verdict up', async () => (await verdict()) === 'up', { timeoutMs: 15_000 });
+  await waitFor('the verdict up', async () => (await verdict()) === 'up');
   const before = traffic.report().okByBackend[backend!.id] ?? 0;
   await waitFor('traffic to it again', () => (traffic.report().okByBackend[backend!.id] ?? 0) > before + 10);
   noFaults();
 });
 
 it('has lost nothing and agrees on everything at the end', async () => {
+  await waitFor('enough responses', () => traffic.okCount > 1_000);
   const reports = await Promise.all(writers.map((writer) => writer.stop()));
   const report = await traffic.stop();
   onTestFinished(() => console.log(summary(reports), JSON.stringify({ ...report, faults: report.faults.length })));

@@ -3,10 +3,10 @@
  * of healing: the node waits, and heals itself as soon as the last one is upgraded.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 import { REPOSITORY } from '../harness/process.ts';
-import { FIRST_RELEASE, hasRelease, releasedCode } from '../harness/released-code.ts';
+import { hasRelease, releasedCode, RELEASES } from '../harness/released-code.ts';
 
 const SLOW_MS = 300_000;
 const WITHIN = { timeoutMs: 60_000, everyMs: 50 };
@@ -14,10 +14,10 @@ const WITHIN = { timeoutMs: 60_000, everyMs: 50 };
 const reasonsOf = async (node: ClusterNode): Promise<string> =>
   ((await node.call('GET', '/ready')).body as { reasons: string[] }).reasons.join();
 
-describe.skipIf(!hasRelease(FIRST_RELEASE))('beside the first release', () => {
+describe.skipIf(!hasRelease(RELEASES['0.1.0'].commit))('beside the first release', () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    const released = await releasedCode(FIRST_RELEASE);
+    const released = await releasedCode(RELEASES['0.1.0'].commit);
     cluster = await Cluster.prepare({ backends: 1, env: { FLOTILLA_DEBUG: 'diverge' }, settings: { drainMs: 500 } });
     await Promise.all(cluster.backends.map((backend) => backend.start()));
     cluster.node('n3').process.code = released;
@@ -34,6 +34,7 @@ describe.skipIf(!hasRelease(FIRST_RELEASE))('beside the first release', () => {
         ClusterNode,
         ClusterNode,
       ];
+      expectIncidents('divergence', 'quarantine');
       const former = (await odd.status()).node.incarnation;
       odd.process.signal('SIGUSR2');
       await waitFor('the advice', async () => (await reasonsOf(odd)).includes('flotilla members remove n1'), WITHIN);

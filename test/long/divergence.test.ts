@@ -1,8 +1,8 @@
 /** Story: the state of one replica becomes another one, which must never happen; it is found, fenced, and heals itself. */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 
@@ -21,6 +21,7 @@ beforeAll(async () => {
   const document = (await node!.call('GET', '/v1/config')).body as object;
   await node!.call('PUT', '/v1/config?wait=all', { body: { ...document, settings } });
 });
+beforeEach(() => expectIncidents('divergence', 'quarantine'));
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const reasonsOf = async (node: ClusterNode): Promise<string> =>
@@ -30,7 +31,7 @@ const reasonsOf = async (node: ClusterNode): Promise<string> =>
 async function fenced(node: ClusterNode): Promise<void> {
   node.process.signal('SIGUSR2');
   await waitFor(`${node.id} to be fenced`, async () => (await reasonsOf(node)).includes('quarantined'), {
-    timeoutMs: 10_000,
+    timeoutMs: HEALED_WITHIN_MS,
     everyMs: 20,
   });
 }
@@ -67,7 +68,7 @@ async function healed(node: ClusterNode, former: string): Promise<void> {
 
 const incarnationOf = async (node: ClusterNode): Promise<string> => (await node.status()).node.incarnation;
 
-it('a follower that diverges is fenced, answers nothing that could be wrong, and is back in seconds', async () => {
+it('a follower that diverges is fenced, answers nothing that could be wrong, and rejoins', async () => {
   const leader = await cluster.leader();
   const [odd] = (await cluster.followers()) as [ClusterNode];
   const former = await incarnationOf(odd);
@@ -111,7 +112,7 @@ it('the second time within a day it stays out, over a restart, and is taken in a
   await waitFor('the advice', advice);
   await odd.process.end();
   odd.process.start();
-  await waitFor('the fence to hold', advice, { timeoutMs: 20_000 });
+  await waitFor('the fence to hold', advice, { timeoutMs: HEALED_WITHIN_MS });
   await odd.process.end();
   rmSync(join(cluster.directory, odd.id), { recursive: true });
   await waitFor('its removal', async () => (await leader.call('DELETE', `/v1/members/${odd.id}`)).status === 200);

@@ -60,6 +60,23 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
     cluster.node(holder).start();
   });
 
+  it('refuses no query while a virtual address moves in a drain', async () => {
+    await waitFor('the restarted node', async () => {
+      const ready = ['n1', 'n2'].map((name) => cluster.client.call('GET', cluster.api(name, '/ready')));
+      return (await Promise.all(ready)).every(({ status }) => status === 200);
+    });
+    const holder = await cluster.holder(VIRTUAL);
+    await waitFor('an answer of the address', async () => (await ask(VIRTUAL, 'vip'))[0] === VIRTUAL);
+    await cluster.client.startQueries(VIRTUAL, `vip.${ZONE}`);
+    const drain = cluster.api(holder, `/v1/members/${holder}/drain`);
+    expect((await cluster.client.call('PUT', `${drain}?force=true`, { propagationMs: 0 })).status).toBe(200);
+    await waitFor('another holder', () => cluster.watch.holders(VIRTUAL).some((name) => name !== holder));
+    await waitFor('an answer of the new holder', async () => (await ask(VIRTUAL, 'vip'))[0] === VIRTUAL);
+    const { answered, refused } = await cluster.client.stopQueries();
+    expect(refused).toBe(0);
+    expect(answered).toBeGreaterThan(0);
+  });
+
   it('is reported where the right to it is missing', async () => {
     const { nodes } = await waitFor('an answer of n1', async () => {
       const { status, body } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));

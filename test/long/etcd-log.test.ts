@@ -5,17 +5,17 @@
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EtcdCluster } from '@flotilla/store/testing';
+import { rounds } from '@flotilla/shared/testing';
 import { runCombined } from '../chaos/schedule.ts';
 import { storeFaults } from '../chaos/store-faults.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { StoreLinks } from '../harness/store-links.ts';
-import { chaosSeconds, OPERATIONS_MIN, SEED, Story } from '../linearizability/story.ts';
+import { OPERATIONS_MIN, Story } from '../linearizability/story.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 if (!hasEtcd) console.log('a log in etcd is not tried: etcd is not installed');
-const seconds = chaosSeconds(25);
-const FAULTS_MIN = 5;
+const FAULTS_COUNT = rounds(8, 50);
 const NODES = ['n1', 'n2', 'n3'];
 
 describe.skipIf(!hasEtcd)('a log in etcd', () => {
@@ -40,19 +40,19 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
     await etcd.stop();
   });
 
-  it(`is linearizable under faults combined (seed ${SEED})`, async () => {
+  it('is linearizable under combined faults', async () => {
     const { nodes } = faulty.cluster;
     const story = await Story.start(nodes);
     const counts = await runCombined(
       {
         faulty,
-        random: new SeededRandom(SEED),
+        random: new SeededRandom(),
         onDown: () => undefined,
         onUp: () => undefined,
         killBackend: async (_id, kill) => void (await kill()),
         onBackendUp: () => undefined,
       },
-      { untilMs: performance.now() + seconds * 1_000, atOnce: 2, nodes, faults: storeFaults(etcd, links) },
+      { isDone: (count) => count === FAULTS_COUNT, atOnce: 2, nodes, faults: storeFaults(etcd, links) },
     );
     faulty.heal();
     links.heal();
@@ -61,7 +61,7 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
     expect(end.faults).toEqual([]);
     expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
-    expect(end.injected).toBeGreaterThanOrEqual(FAULTS_MIN);
+    expect(end.injected).toBe(FAULTS_COUNT);
     await faulty.cluster.converge(30_000);
   });
 });

@@ -2,10 +2,7 @@
  * Virtual addresses whose leases are in etcd, on a machine of its own: they move from a node that dies, is paused or is cut off from it,
  * and never stand on two interfaces.
  */
-import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks } from '../harness/lan.ts';
@@ -16,24 +13,14 @@ const isPossible = canMakeNetworks() && spawnSync('etcd', ['--version']).status 
 if (!isPossible) console.log('no root, no nftables or no etcd here: addresses with a log in etcd are left out');
 
 describe.skipIf(!isPossible)('virtual addresses with a log in etcd', () => {
-  const data = mkdtempSync(join(tmpdir(), 'flotilla-etcd-'));
   let cluster: SteeredCluster;
-  let etcd: ChildProcess;
   beforeAll(async () => {
     // The client is the fourth machine.
     cluster = new SteeredCluster([WEB], () => ({ FLOTILLA_STORE: 'etcd://10.77.0.5' }), ['store']);
-    const { address, within } = cluster.lan.machine('store');
-    const url = `http://${address}:2379`;
-    const urls = ['--listen-client-urls', url, '--advertise-client-urls', url];
-    const [program = '', ...args] = [...within, 'etcd', '--data-dir', data, ...urls];
-    etcd = spawn(program, args, { stdio: 'ignore' });
+    cluster.startEtcd('store');
     await cluster.start({ addresses: [{ name: 'web', address: `${WEB}/24` }] });
   });
-  afterAll(() => {
-    cluster?.remove();
-    etcd?.kill('SIGKILL');
-    rmSync(data, { recursive: true, force: true, maxRetries: 5 });
-  });
+  afterAll(() => cluster?.remove());
 
   const faults: Readonly<Record<string, (holder: string) => Promise<() => void>>> = {
     killed: async (holder) => {

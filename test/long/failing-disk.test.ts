@@ -3,7 +3,7 @@
  * with all that was acknowledged. Or it is full to the last byte (a small file system): then the node carries traffic with what it
  * knows, and takes part again when there is space. Who has little space does not lead.
  */
-import { waitFor } from '@flotilla/shared/testing';
+import { FatalError, waitFor } from '@flotilla/shared/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
@@ -118,12 +118,12 @@ describe.skipIf(!machine.hasFailingDisks)('a disk that fails', () => {
 });
 
 describe.skipIf(!machine.hasSmallDisks)('a disk of a few hundred MB', () => {
-  it('that is nearly full is foreseen: another node leads at once, and no write is refused', async () => {
+  it('that is nearly full is foreseen: another node takes the lead, and no write is refused', async () => {
     const leader = await faulty.cluster.leader();
     await faulty.machine.fillDisk(faulty.dataOf(leader));
     const next = await waitFor('another leader', async () => {
       const answer = await leader.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: (weight += 1) } });
-      expect(answer.status, JSON.stringify(answer.body)).toBe(200);
+      if (answer.status !== 200) throw new FatalError(`a write was refused: ${JSON.stringify(answer.body)}`);
       const now = await faulty.cluster.leader();
       return now === leader ? null : now;
     });

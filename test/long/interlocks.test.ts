@@ -2,17 +2,20 @@
  * Story: somebody takes a node away in the very moment when another one dies. The log still counts the dead one as alive; the
  * interlocks ask.
  */
-import { afterEach, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 
-let cluster: Cluster | null = null;
-afterEach(async () => {
-  await cluster?.[Symbol.asyncDispose]();
-  cluster = null;
-});
-
-async function started(): Promise<readonly [leader: ClusterNode, second: ClusterNode, third: ClusterNode]> {
+let cluster: Cluster;
+beforeAll(async () => {
   cluster = await Cluster.start({ backends: 1 });
+});
+afterAll(() => cluster?.[Symbol.asyncDispose]());
+
+/** Restarts the node that the previous test killed. */
+async function started(): Promise<readonly [leader: ClusterNode, second: ClusterNode, third: ClusterNode]> {
+  for (const node of cluster.nodes) if (!node.isRunning) node.process.start();
+  await Promise.all(cluster.nodes.map((node) => node.waitReady()));
+  await cluster.countedIn();
   const leader = await cluster.leader();
   const [second, third] = (await cluster.followers()) as [ClusterNode, ClusterNode];
   return [leader, second, third];
@@ -38,9 +41,9 @@ it('a removal right after a death is refused, through the leader and through a f
 
 it('so it is where the other one hangs, which nobody has noticed yet', async () => {
   const [leader, second, third] = await started();
+  expect(await aliveAt(leader, third.id)).toBe(true);
   third.process.signal('SIGSTOP');
   try {
-    expect(await aliveAt(leader, third.id)).toBe(true);
     const answer = await leader.call('DELETE', `/v1/members/${second.id}`);
     expect([answer.status, answer.body.error.code]).toEqual([409, 'CONFLICT']);
   } finally {

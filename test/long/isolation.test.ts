@@ -5,13 +5,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import { targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { SessionClients } from '../harness/sessions.ts';
 
-const LASTS_MS = Number(process.env.FLOTILLA_PAUSE_SECONDS ?? 5) * 1_000;
+const LASTS_MS = Number(process.env.FLOTILLA_PAUSE_SECONDS ?? rounds(4, 20)) * 1_000;
 const SESSIONS = 200;
 const HEADER = 'x-user';
 const HOUR_S = 3_600;
@@ -87,6 +87,7 @@ interface Deed {
   readonly undo: (node: ClusterNode) => void;
   /** Its own requests wait meanwhile, so that clients go elsewhere. */
   readonly isSilent?: boolean;
+  readonly needs?: 'hasClocks' | 'hasSlowDisks';
 }
 
 const cutOff = (from: 'itself' | 'others', kind: 'hold' | 'pass') => (node: ClusterNode) => {
@@ -103,10 +104,12 @@ const pause = {
 const mute = { begin: cutOff('itself', 'hold'), undo: cutOff('itself', 'pass') };
 const deaf = { begin: cutOff('others', 'hold'), undo: cutOff('others', 'pass') };
 const clocks = (hours: number) => ({
+  needs: 'hasClocks' as const,
   begin: (node: ClusterNode) => faulty.machine.stepClock(node.id, hours * HOUR_S),
   undo: (node: ClusterNode) => faulty.machine.stepClock(node.id, 0),
 });
 const slowDisk = {
+  needs: 'hasSlowDisks' as const,
   begin: (node: ClusterNode) => faulty.machine.slowDisk(node.id, SLOW_SYNC_MS),
   undo: (node: ClusterNode) => faulty.machine.slowDisk(node.id, 0),
 };
@@ -124,9 +127,11 @@ const DEEDS: readonly Deed[] = [
   { name: 'the clock of a follower is hours ahead', on: 'follower', ...clocks(7) },
 ];
 
-it.each(DEEDS)(
+it.for(DEEDS)(
   '$name, and is itself again: no verdict, session or pin changes, and states are equal',
-  async ({ on, begin, undo, isSilent = false }) => {
+  { timeout: LASTS_MS + 4 * RECOVERED_WITHIN_MS },
+  async ({ on, begin, undo, isSilent = false, needs }, { skip }) => {
+    skip(needs !== undefined && !faulty.machine[needs]);
     const { cluster } = faulty;
     const { nodes } = cluster;
     const leader = await cluster.leader();
@@ -156,5 +161,4 @@ it.each(DEEDS)(
       expect(await pinsOf(one), one.id).toEqual(pins);
     }
   },
-  LASTS_MS + 4 * RECOVERED_WITHIN_MS,
 );

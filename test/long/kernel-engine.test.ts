@@ -4,11 +4,12 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { waitFor } from '@flotilla/shared/testing';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { canMakeNetworks, holdStreams, type Machine, run, streamAgent } from '../harness/lan.ts';
 import { flotilla } from '../harness/process.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
+import { expectUnbroken } from './expect-unbroken.ts';
 
 const V4 = '10.77.0.100';
 const V6 = 'fd77::100';
@@ -51,7 +52,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
         { id: `${name}-v6`, address: `${v6}:${PORT}` },
       ];
     });
-    const health = { protocol: 'tcp', intervalMs: 300, timeoutMs: 300 };
+    const health = { protocol: 'tcp', intervalMs: 500, timeoutMs: 500 };
     await cluster.start(steering, {
       listeners: ['tcp', 'udp'].map((protocol) => ({
         name: protocol,
@@ -109,7 +110,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     }
     const report = await end();
     console.log(`killed: longest silence ${report.silenceMs} ms`);
-    expect(report).toMatchObject({ opened, broken: {} });
+    expectUnbroken(report, opened);
     expect(report.silenceMs).toBeLessThan(SILENCE_MAX_MS);
   });
 
@@ -131,7 +132,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     cluster.node(holder).start();
     await cluster.settled();
     expect(heirs, 'a node stands in before any may take the address').toEqual([]);
-    expect(report).toMatchObject({ opened, broken: {} });
+    expectUnbroken(report, opened);
     expect(report.silenceMs).toBeLessThan(SILENCE_MAX_MS);
   });
 
@@ -147,7 +148,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
   it('begin on the node itself that has the address, through its proxy', async () => {
     const own = cluster.lan.machine(await cluster.holder(V4));
     const end = await holdStreams(own, { host: V4, port: PORT, count: 1 });
-    expect(await end()).toMatchObject({ opened: 1, broken: {} });
+    expectUnbroken(await end(), 1);
   });
 
   it('are counted, and leave a drained backend when its maintenance begins', async () => {
@@ -263,7 +264,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const undo = await leaveAllTo(absent, holder);
     const report = await end();
     await undo();
-    expect(report).toMatchObject({ opened: 2 * STREAMS, broken: {} });
+    expectUnbroken(report, 2 * STREAMS);
   });
 
   it('are reset when their backend loses its power, also where the client only waits', async () => {
@@ -306,10 +307,11 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     // A third of them, as the hash will have it.
     expect(count).toBeGreaterThan(opened / 6);
     expect(count).toBeLessThan(opened / 2);
-    expect(await endOthers()).toMatchObject({ opened, broken: {} });
+    expectUnbroken(await endOthers(), opened);
   });
 
   it('go on when their node is fenced, which gives up its addresses and then its rules', async () => {
+    expectIncidents('divergence', 'quarantine');
     const end = await open();
     const holder = await cluster.holder(V4);
     const { namespace } = cluster.lan.machine(holder);
@@ -319,6 +321,6 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     cluster.node(holder).signal('SIGUSR2');
     await waitFor('the rules to go', () => !hasRules());
     expect([V4, V6].flatMap((address) => cluster.watch.holders(address))).not.toContain(holder);
-    expect(await end()).toMatchObject({ opened, broken: {} });
+    expectUnbroken(await end(), opened);
   });
 });

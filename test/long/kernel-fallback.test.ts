@@ -7,6 +7,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { canMakeNetworks, holdStreams, run, streamAgent } from '../harness/lan.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
+import { expectUnbroken } from './expect-unbroken.ts';
 
 const V4 = '10.77.0.100';
 const PORT = 5432;
@@ -54,7 +55,7 @@ describe.skipIf(!isPossible)('a node without nft', () => {
     await configure('auto');
     await waitFor('the preferred node', () => cluster.watch.holders(V4).join() === 'n3', { timeoutMs: 60_000 });
     const end = await holdStreams(cluster.lan.machine('client'), { host: V4, port: PORT, count: STREAMS });
-    expect(await end()).toMatchObject({ opened: STREAMS, broken: {} });
+    expectUnbroken(await end(), STREAMS);
     expect(cluster.node('n3').output).toContain(`listener db is served by the proxy, not by the kernel: ${missing}`);
   });
 });

@@ -4,6 +4,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { canMakeNetworks, holdStreams, run, streamAgent } from '../harness/lan.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
+import { expectUnbroken } from './expect-unbroken.ts';
 
 const PORT = 5432;
 const BACKENDS = ['b1', 'b2', 'b3'] as const;
@@ -59,6 +60,7 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
     ]);
     await cluster.start(
       {
+        leaseMs: 2_000,
         addresses: PLACES.flatMap(({ name, outer, inner }) => [
           { name, address: outer },
           { name: `${name}-inner`, address: inner },
@@ -95,7 +97,7 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
     for (const end of ends) {
       const report = await end();
       console.log(`through a gateway: longest silence ${report.silenceMs} ms`);
-      expect(report).toMatchObject({ opened: STREAMS, broken: {} });
+      expectUnbroken(report, STREAMS);
       expect(report.silenceMs).toBeLessThan(SILENCE_MAX_MS);
     }
   });

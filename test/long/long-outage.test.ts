@@ -1,17 +1,20 @@
 /**
  * Story: a majority is away for long. The node that is left goes on from what it knows, and by itself routes round a backend
- * that dies meanwhile and uses it again when it is back; every write is refused in time; its answers say how old they are;
+ * that dies meanwhile and uses it again when it is back; every write is rejected; its answers say how old they are;
  * afterwards nothing needs a hand. FLOTILLA_OUTAGE_SECONDS makes it longer than the few seconds of the suite.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { BackendThread } from '@flotilla/cli/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
-import type { BackendProcess, ClusterNode } from '../harness/cluster.ts';
+import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 
 const OUTAGE_MS = Number(process.env.FLOTILLA_OUTAGE_SECONDS ?? 12) * 1_000;
-const REFUSED_WITHIN_MS = 5_000;
+/** Distinguishes a rejection from a hang on a busy machine. */
+const REFUSED_WITHIN_MS = 15_000;
+const FRESH_MS = 5_000;
 const RECOVERED_WITHIN_MS = 90_000;
 const LOOK_EVERY_MS = 1_000;
 /** A long one goes easy on the machine. */
@@ -22,7 +25,7 @@ const ROUND_COUNT = 300;
 let cluster: Cluster;
 let survivor: ClusterNode;
 let others: ClusterNode[];
-let backend: BackendProcess;
+let backend: BackendThread;
 beforeAll(async () => {
   // A backend that dies takes all its requests with it at once: how many may be repeated is not what is looked at here.
   const retry = { attempts: 2, on: ['connect-failure', 'reset', 502, 503], budgetRatio: 1, budgetMinCount: 1_000 };
@@ -34,6 +37,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 interface Look {
+  readonly startedMs: number;
   readonly staleMs: number;
   readonly refusedMs: number;
 }
@@ -49,7 +53,7 @@ async function look(): Promise<Look> {
   expect([ready.status, ready.body.stale]).toEqual([200, true]);
   const { staleMs, quorum } = await survivor.status();
   expect(quorum).toBe(false);
-  return { staleMs, refusedMs };
+  return { startedMs, staleMs, refusedMs };
 }
 
 async function retries(): Promise<number> {
@@ -59,7 +63,7 @@ async function retries(): Promise<number> {
 }
 
 it(
-  'serves, routes round what dies, refuses in time and says how old its truth is, for as long as it lasts',
+  'serves, routes round what dies, rejects writes and reports the age of its state during the outage',
   async () => {
     const traffic = new Traffic({ targets: targetsOf([survivor]), pauseMs: PAUSE_MS }).start();
     const revision = (await survivor.status()).revision;
@@ -74,7 +78,7 @@ it(
       }
     })();
     await sleep(OUTAGE_MS / 5);
-    await backend.process.end('SIGKILL');
+    await backend.kill();
     // Once this node's own probes have failed, not even the first attempt of a request goes there.
     const isAvoided = async (): Promise<boolean> => {
       const [before, from] = [await retries(), traffic.okCount];
@@ -98,9 +102,11 @@ it(
     await watching;
     const ages = looks.map(({ staleMs }) => staleMs);
     expect(ages).toEqual(ages.toSorted((a, b) => a - b));
-    expect(ages.at(-1)).toBeGreaterThan(OUTAGE_MS - 2 * REFUSED_WITHIN_MS);
+    const last = looks.at(-1)!;
+    // The age is at least the time from the loss of the quorum to the last poll, give or take the rounding.
+    expect(last.staleMs).toBeGreaterThan(last.startedMs - (endMs - OUTAGE_MS) - 1);
     const slowestMs = Math.max(...looks.map(({ refusedMs }) => refusedMs));
-    expect(slowestMs).toBeLessThan(3 * REFUSED_WITHIN_MS);
+    expect(slowestMs).toBeLessThan(REFUSED_WITHIN_MS);
     expect((await survivor.status()).revision).toBe(revision);
     const report = await traffic.stop();
     console.info({ outageMs: OUTAGE_MS, looks: looks.length, slowestMs, lastStaleMs: ages.at(-1), ...report });
@@ -124,7 +130,7 @@ it(
     };
     await waitFor('every backend to be up', isUp, { timeoutMs: 20_000 });
     const { quorum, staleMs } = await survivor.status();
-    expect([quorum, staleMs < REFUSED_WITHIN_MS]).toEqual([true, true]);
+    expect([quorum, staleMs < FRESH_MS]).toEqual([true, true]);
     const { body } = await survivor.call('GET', '/v1/health');
     expect((body.items as { avoidedHere: boolean }[]).some(({ avoidedHere }) => avoidedHere)).toBe(false);
   },

@@ -3,13 +3,23 @@
  * failure, and a stop always ends the node. Starts take most of the time, so each test goes on with the node as the one before left it.
  */
 import { execFile } from 'node:child_process';
-import { chmodSync, copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { waitFor } from '@flotilla/shared/testing';
+import type { BackendThread } from '@flotilla/cli/testing';
+import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type BackendProcess, Cluster, type ClusterNode, TEST_SETTINGS } from '../harness/cluster.ts';
+import { Cluster, type ClusterNode, TEST_SETTINGS } from '../harness/cluster.ts';
 import { MachineFaults } from '../harness/machine-faults.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
@@ -25,8 +35,8 @@ const NOT_RUNNING = 7;
 /** Longer than the agent's pause between two looks. */
 const SLOW_SYNC_MS = 1_000;
 
-const document = ([backend]: readonly BackendProcess[]) => ({
-  settings: { drainPropagationMs: 300 },
+const document = ([backend]: readonly BackendThread[]) => ({
+  settings: { drainPropagationMs: 1_000 },
   listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'api' }] }],
   pools: [{ name: 'api', backends: [{ id: 'b1', address: `127.0.0.1:${backend?.port}` }] }],
 });
@@ -55,6 +65,7 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
   afterAll(async () => {
     await agent('stop');
     await cluster?.[Symbol.asyncDispose]();
+    if (existsSync(LOG)) new NodeLog('n3').append(readFileSync(LOG, 'utf8'));
     rmSync(LOG, { force: true });
     rmSync(INSTALLED, { recursive: true });
   });

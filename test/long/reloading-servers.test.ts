@@ -13,23 +13,27 @@ def app(environ, start):
     return [b'ok']
 `;
 
-/** Threads with a connection each; prints how many answers were no 200, and how many there were. */
+/** Threads with a connection each; prints the failures, and whether there were enough requests. */
 const CLIENT = `
 import http.client, sys, threading, time
 end, asked, failed = time.time() + float(sys.argv[2]), [], []
 def ask():
     connection = http.client.HTTPConnection('127.0.0.1', int(sys.argv[1]), timeout=10)
     while time.time() < end:
-        connection.request('GET', '/')
-        answer = connection.getresponse()
-        answer.read()
+        try:
+            connection.request('GET', '/')
+            answer = connection.getresponse()
+            answer.read()
+        except Exception as error:
+            failed.append(repr(error))
+            return
         asked.append(1)
         if answer.status != 200: failed.append(answer.status)
         time.sleep(0.003)
 threads = [threading.Thread(target=ask) for _ in range(8)]
 for thread in threads: thread.start()
 for thread in threads: thread.join()
-print(len(failed), len(asked) > 100)
+print(failed, len(asked) > 100)
 `;
 
 describe.skipIf(!has('nginx') || !has('gunicorn') || !has('python3'))('servers that reload', () => {
@@ -78,6 +82,6 @@ describe.skipIf(!has('nginx') || !has('gunicorn') || !has('python3'))('servers t
     const reloads = name === 'recycled' ? undefined : setInterval(() => servers[name]?.reload(), RELOAD_MS);
     const { stdout, stderr } = await run('python3', ['-c', CLIENT, String(edge.port(name)), String(SECONDS)]);
     clearInterval(reloads);
-    expect(stdout, stderr).toBe('0 True\n');
+    expect(stdout, stderr).toBe('[] True\n');
   });
 });

@@ -3,7 +3,7 @@
  * address ever stands on two interfaces.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { rounds, waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks } from '../harness/lan.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
@@ -15,7 +15,15 @@ const BOTH = [
   { name: 'mail', address: `${MAIL}/64` },
 ];
 const LONG_LEASE_MS = 10_000;
-const CHAOS_MS = 60_000;
+/** For each of two concurrent sequences of faults. */
+const FAULTS_COUNT = rounds(6, 40);
+
+interface Lease {
+  readonly name: string;
+  readonly since: number;
+  readonly renewed: number;
+  readonly ttlMs: number;
+}
 
 const isPossible = canMakeNetworks();
 if (!isPossible) console.log('no root or no nftables here: virtual addresses are left out');
@@ -71,14 +79,18 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   });
 
   it('move from a node that dies at once, without waiting for its lease', async () => {
+    await cluster.configure({ addresses: BOTH, leaseMs: LONG_LEASE_MS });
+    const isLong = async () => (await leases()).every(({ ttlMs }) => ttlMs === LONG_LEASE_MS);
+    await waitFor('the long lease', isLong);
     const holder = await cluster.holder(WEB);
     const node = cluster.node(holder);
     const [before] = (await leases()).filter(({ name }) => name === `address/${WEB}`);
     await node.end('SIGKILL');
     await moved(holder);
     const [after] = (await leases()).filter(({ name }) => name === `address/${WEB}`);
-    expect(after?.since).toBeLessThan((before?.renewed ?? 0) + 1_500);
+    expect(after?.since).toBeLessThan((before?.renewed ?? 0) + LONG_LEASE_MS);
     node.start();
+    await cluster.configure({ addresses: BOTH });
     await cluster.settled();
   });
 
@@ -120,48 +132,48 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   });
 
   it('never stand on two interfaces, whatever happens to the nodes', async () => {
-    const seed = Date.now();
-    const random = new SeededRandom(seed);
     const names = [...cluster.nodes.keys()];
-    const kill = async (name: string): Promise<void> => {
+    const kill = async (name: string, random: SeededRandom): Promise<void> => {
       await cluster.node(name).end('SIGKILL');
       cluster.node(name).start();
       await pause(random.integer(0, 5_000));
     };
-    const freeze = async (name: string): Promise<void> => {
+    const freeze = async (name: string, random: SeededRandom): Promise<void> => {
       cluster.node(name).signal('SIGSTOP');
       await pause(random.integer(0, 2_500));
       cluster.node(name).signal('SIGCONT');
     };
-    const cutOff = async (name: string): Promise<void> => {
+    const cutOff = async (name: string, random: SeededRandom): Promise<void> => {
       cluster.lan.separate(names.filter((other) => other !== name).map((other) => [name, other]));
       await pause(random.integer(0, 3_000));
       cluster.lan.separate([]);
     };
-    const unplug = async (name: string): Promise<void> => {
+    const unplug = async (name: string, random: SeededRandom): Promise<void> => {
       cluster.lan.plug(name, false);
       await pause(random.integer(0, 3_000));
       cluster.lan.plug(name, true);
     };
-    const endMs = performance.now() + CHAOS_MS;
-    const repeat = async (...faults: (typeof kill)[]): Promise<void> => {
-      while (performance.now() < endMs) {
-        await random.pick(faults)(random.pick(names));
+    const repeat = async (random: SeededRandom, faults: readonly (typeof kill)[]): Promise<void> => {
+      for (let count = 0; count < FAULTS_COUNT; count += 1) {
+        const name = random.pick(names);
+        // Every second fault hits the holder, so that addresses move whatever the seed is.
+        await random.pick(faults)(count % 2 === 0 ? await cluster.holder(WEB) : name, random);
         await pause(random.integer(0, 2_000));
       }
     };
     const eventsBefore = cluster.watch.events.length;
-    await Promise.all([repeat(kill, freeze), repeat(cutOff, unplug)]);
-    console.log(`seed ${seed}: addresses came or went ${cluster.watch.events.length - eventsBefore} times`);
+    const random = new SeededRandom();
+    await Promise.all([repeat(random.fork(), [kill, freeze]), repeat(random.fork(), [cutOff, unplug])]);
     await cluster.settled();
-    expect(cluster.watch.overlaps, `seed ${seed}\n${cluster.watch.events.join('\n')}`).toEqual([]);
+    expect(cluster.watch.events.length, 'address moves').toBeGreaterThan(eventsBefore);
+    expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
   });
 
-  async function leases(): Promise<{ readonly name: string; readonly since: number; readonly renewed: number }[]> {
+  async function leases(): Promise<Lease[]> {
     const ask = async () => {
       for (const name of cluster.nodes.keys()) {
         const { status, body } = await cluster.client.call('GET', cluster.api(name, '/v1/leases'));
-        if (status === 200) return (body as { items: { name: string; since: number; renewed: number }[] }).items;
+        if (status === 200) return (body as { items: Lease[] }).items;
       }
       return null;
     };

@@ -3,10 +3,11 @@
  * log. Asked the same way of every version, so that two lists differ only where the versions do.
  */
 import { connect } from 'node:net';
+import type { BackendThread } from '@flotilla/cli/testing';
 import { errorText } from '@flotilla/shared';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
-import type { BackendProcess, ClusterNode } from '../harness/cluster.ts';
+import type { ClusterNode } from '../harness/cluster.ts';
 import { accessLogFacts, addAnswer, metricFacts, requestFacts } from './facts.ts';
 import type { Facts } from './facts.ts';
 import { QUESTIONS } from './questions.ts';
@@ -40,17 +41,18 @@ export async function clusterFacts(clone: string): Promise<ClusterFacts> {
   const events: Facts = {};
   const watching = watch(leader, events, watcher.signal);
   await traffic(leader);
+  const requests = requestFacts((await leader.call('GET', '/openapi.json')).body);
+  if (requests['GET /v1/steering'] !== undefined) await addSteering(leader);
   const { body: metrics } = await leader.call('GET', '/metrics');
-  const { body: description } = await leader.call('GET', '/openapi.json');
-  const answers = await ask(leader, other?.id ?? '');
+  const answers = await ask(leader, other?.id ?? '', requests);
   await waitFor('the last event', () => EVENTS.every((name) => events[name] !== undefined));
   watcher.abort();
   await watching;
   const log = await waitFor('the access log', () => accessLogFacts(leader.process.output));
-  return { requests: requestFacts(description), answers, events, metrics: metricFacts(metrics), 'access-log': log };
+  return { requests, answers, events, metrics: metricFacts(metrics), 'access-log': log };
 }
 
-function document(backends: readonly BackendProcess[], deadPort: number): object {
+function document(backends: readonly BackendThread[], deadPort: number): object {
   const health = { path: '/ready', intervalMs: 500, timeoutMs: 500 };
   const all = backends.map(({ id, port }) => ({ id, address: `127.0.0.1:${port}` }));
   const routes = [{ match: { pathPrefix: '/retried' }, pool: 'half' }, { pool: 'api' }];
@@ -87,21 +89,40 @@ async function traffic({ webPort, call }: ClusterNode): Promise<void> {
   await waitFor('pins', async () => (await call('GET', '/v1/sessions')).body.items.length === USERS);
 }
 
-async function ask({ id, call }: ClusterNode, other: string): Promise<Facts> {
+/** No machine is on the network of the address, so nothing on this machine changes. */
+async function addSteering({ call }: ClusterNode): Promise<void> {
+  const steering = {
+    addresses: [{ name: 'web', address: '198.51.100.1/24' }],
+    dns: { port: 8084, zones: [{ name: 'lb.test', records: [{ name: 'www', nodes: true }] }] },
+  };
+  const { body: config } = await call('GET', '/v1/config');
+  const { status, body } = await call('PUT', '/v1/config?wait=all', { body: { ...config, steering } });
+  if (status !== 200) throw new Error(`steering was rejected: ${JSON.stringify(body)}`);
+  const hasReported = async (): Promise<boolean> => (await call('GET', '/v1/steering')).body.nodes.length > 0;
+  await waitFor('the steering reports', hasReported);
+}
+
+async function ask({ id, call }: ClusterNode, other: string, requests: Facts): Promise<Facts> {
   const answers: Facts = {};
   const revision = (await call('GET', '/v1/config/history')).body.items.at(-1).revision as number;
-  const names: Readonly<Record<string, string>> = { leader: id, other, revision: String(revision) };
+  const names: Record<string, string> = { leader: id, other, revision: String(revision) };
   const fill = (text: string): string =>
-    text.replace(/":revision"|:(leader|other|revision)\b/g, (_, name = 'revision') => names[name as string] ?? '');
+    text.replace(
+      /":(revision|token)"|:(leader|other|revision|token)\b/g,
+      (_, quoted, bare) => names[quoted ?? bare] ?? '',
+    );
   const faults: string[] = [];
   for (const [method, path, status, send = {}] of QUESTIONS) {
     const question = `${method} ${path}`;
+    const route = question.split('?')[0]?.replace(/\{[^}]+\}/g, '{}') ?? '';
+    if (requests[route] === undefined) continue;
     const filled = send.body === undefined ? send : { ...send, body: JSON.parse(fill(JSON.stringify(send.body))) };
     const asked = async (): Promise<void> => {
       const reply = await call(method, fill(path).replace(/[{}]/g, ''), filled);
       if (reply.status !== status) throw new Error(`${reply.status} ${JSON.stringify(reply.body)}`);
       // Of the parameters nothing is told; what differs by them has its status or its fields.
-      addAnswer(answers, `${question.split('?')[0]?.replace(/\{[^}]+\}/g, '{}')} ${status}`, reply.body);
+      addAnswer(answers, `${route} ${status}`, reply.body);
+      if (route === 'POST /v1/leases/{}' && status === 200) names['token'] = String(reply.body.token);
     };
     const hasAnswer = (): Promise<boolean> => asked().then(() => true);
     await waitFor(`${status}`, hasAnswer, { everyMs: 100, timeoutMs: ANSWER_MS }).catch((error: unknown) => {

@@ -1,5 +1,6 @@
 /**
- * Prints what the code of a clone offers beside its API: commands with their options, settings, codes of errors and exits. A
+ * Prints what the code of a clone offers beside its API: commands with their options, settings, error and exit codes, and
+ * the functions of the Raft library. A
  * process of its own, because the clone may be that of another version: its argument is the clone.
  */
 import { join } from 'node:path';
@@ -22,6 +23,8 @@ interface Command {
     readonly argChoices?: readonly string[];
   }[];
 }
+
+const BUILT_IN_MEMBERS = new Set(['length', 'name', 'prototype', 'constructor']);
 
 const clone = process.argv[2] ?? '';
 // oxlint-disable-next-line typescript/no-explicit-any -- modules of any version, checked by what is read of them
@@ -71,7 +74,18 @@ async function codes(): Promise<Facts> {
   return facts;
 }
 
+async function library(): Promise<Facts> {
+  const facts: Facts = {};
+  for (const [name, value] of Object.entries(await load('raft/src/index.ts'))) {
+    facts[name] = { types: [typeof value] };
+    if (typeof value !== 'function') continue;
+    const members = [...Object.getOwnPropertyNames(value), ...Object.getOwnPropertyNames(value.prototype ?? {})];
+    for (const member of members) if (!BUILT_IN_MEMBERS.has(member)) facts[`${name}.${member}`] = {};
+  }
+  return facts;
+}
+
 const commands: Facts = {};
 const { buildProgram } = await load('cli/src/program.ts');
 addCommand(commands, buildProgram(), '');
-console.log(JSON.stringify({ commands, settings: await settings(), codes: await codes() }));
+console.log(JSON.stringify({ commands, settings: await settings(), codes: await codes(), library: await library() }));

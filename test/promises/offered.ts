@@ -10,7 +10,7 @@ import type { Facts } from './facts.ts';
 const CODE_FACTS = fileURLToPath(new URL('./code-facts.ts', import.meta.url));
 const OUTPUT_MAX_BYTES = 16 * 1024 * 1024;
 
-type CodeFacts = Record<'commands' | 'settings' | 'codes', Facts>;
+type CodeFacts = Record<'commands' | 'settings' | 'codes' | 'library', Facts>;
 export type Offered = ClusterFacts & CodeFacts;
 
 /** Each list, and who gives what is in it. */
@@ -23,6 +23,7 @@ export const DIRECTIONS: Readonly<Record<keyof Offered, Direction>> = {
   commands: 'taken',
   settings: 'taken',
   codes: 'given',
+  library: 'given',
 };
 
 export async function offered(clone: string): Promise<Offered> {

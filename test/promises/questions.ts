@@ -1,6 +1,7 @@
 /**
  * What a cluster is asked for its answers, in this order: some need what those before them did. Of a path, what stands in braces is
- * a value and not part of the route; `:leader` and `:other` are nodes, `:revision` is the oldest of the history.
+ * a value and not part of the route; `:leader` and `:other` are nodes, `:revision` is the oldest of the history, and
+ * `:token` is that of the last lease. A version is not asked for routes that it does not have.
  */
 import { CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import type { ApiSend } from '../harness/api.ts';
@@ -14,11 +15,13 @@ const LISTENER = { port: 8083, protocol: 'tcp', routes: [{ pool: 'api' }] };
 const NEW_BACKEND = { address: '127.0.0.1:9' };
 
 const lists = 'status leader digest members config listeners pools certificates health audit config/history sessions';
+const TRACE = '0123abcd';
 
 export const QUESTIONS: readonly Question[] = [
   ['GET', '/live', 200],
   ['GET', '/ready', 200],
   ...lists.split(' ').map((name) => ['GET', `/v1/${name}`, 200] as const),
+  ['GET', '/v1/steering', 200],
   ['GET', '/v1/listeners/{web}', 200],
   ['GET', '/v1/pools/{api}', 200],
   ['GET', '/v1/pools/{api}/backends', 200],
@@ -46,6 +49,21 @@ export const QUESTIONS: readonly Question[] = [
   ['DELETE', '/v1/sessions/{api}/{user-1}', 200],
   ['DELETE', '/v1/sessions?pool=api', 200],
   ['GET', '/v1/explain?listener=web&path=/&header=x-user:user-1', 200],
+  ['POST', '/v1/leases/{job}', 200, { body: { holder: 'recorder', ttlMs: 60_000 } }],
+  ['POST', '/v1/leases/{job}', 409, { body: { holder: 'another', ttlMs: 60_000 } }],
+  ['PUT', '/v1/leases/{job}', 200, { body: { token: ':token' } }],
+  ['GET', '/v1/leases', 200],
+  ['DELETE', '/v1/leases/{job}?token=:token', 200],
+  ['POST', '/v1/traces', 200, { body: { id: TRACE, path: '/' } }],
+  ['GET', '/v1/traces', 200],
+  ['GET', `/v1/traces/{${TRACE}}`, 200],
+  ['POST', `/v1/traces/{${TRACE}}/end`, 200],
+  ['GET', '/v1/events', 200],
+  ['GET', '/v1/discoveries', 200],
+  ['GET', '/v1/load', 200],
+  ['GET', '/v1/series', 200],
+  ['GET', '/v1/series/own?steps=1', 200],
+  ['GET', '/v1/series/ranking', 200],
   ['GET', '/v1/served?revision=1', 200],
   ['GET', '/v1/ports?tcp=1', 200],
   ['GET', '/v1/members/{:leader}/status', 200],

@@ -7,9 +7,6 @@ import { codeFiles, filesBelow, isTest, read, report, sourceFiles, withoutCommen
 
 const LINES_MAX = 400;
 
-/** Files over the cap, with the size they may have at most. The list may only shrink: new entries are not accepted. */
-const OVERSIZED: Readonly<Record<string, number>> = {};
-
 const PURE_FOLDERS = ['packages/raft/src/core/', 'packages/controlplane/src/state/'];
 
 /** Spelled in two halves, so that this file does not find itself. */
@@ -54,6 +51,16 @@ const BANS: Readonly<Record<string, Ban>> = {
   'fixed pauses in tests': {
     pattern: new RegExp(`await\\s+(${word('sle', 'ep')}|${word('set', 'Timeout')}|${word('del', 'ay')})\\(\\s*\\d`),
     fix: 'wait for the condition: waitFor of @flotilla/shared/testing',
+    where: isTest,
+  },
+  'retries of tests': {
+    pattern: new RegExp(`\\b${word('re', 'try')}:\\s*(\\d|\\{\\s*count\\b)`),
+    fix: 'find the cause: a retry hides it',
+    where: isTest,
+  },
+  'patterns that match anything': {
+    pattern: /toMatchObject\((?:(?!\);)[\s\S])*?\w: (\{\}|\/[^/])/,
+    fix: 'toMatchObject accepts any object for {} or for a bare regular expression: use toEqual or expect.stringMatching',
     where: isTest,
   },
   'errors known by their text': {
@@ -109,16 +116,9 @@ describe('tidy', () => {
 
   test(`no file is longer than ${LINES_MAX} lines`, () => {
     const faults = scanned()
-      .filter((path) => linesOf(path) > (OVERSIZED[path] ?? LINES_MAX))
+      .filter((path) => linesOf(path) > LINES_MAX)
       .map((path) => `${path}: ${linesOf(path)} lines`);
     expect(report(faults, 'split it by concern: one file, one thing (aim at 250 lines)')).toBe('');
-  });
-
-  test('the list of oversized files only shrinks', () => {
-    const faults = Object.entries(OVERSIZED)
-      .filter(([path, allowed]) => !scanned().includes(path) || linesOf(path) < allowed)
-      .map(([path, allowed]) => `${path}: listed with ${allowed} lines, is shorter or gone`);
-    expect(report(faults, 'lower its number in OVERSIZED, or take it off the list')).toBe('');
   });
 
   test('every file opens with a doc comment', () => {

@@ -2,19 +2,18 @@
  * The API turned against itself: requests made from its own description, valid, nearly valid and hostile, as raw bytes.
  * Never a 500, never a stall, one form of error, and whatever is refused has changed nothing.
  *
- * A few seconds of it run with the other tests, always the same ones; FLOTILLA_FUZZ_MS makes it longer, and
- * FLOTILLA_FUZZ_SEED=N or =random takes others.
+ * CI sends the same requests each time. A release run sends more, from the seed of the run.
  */
 import { ERROR_CODES, type ErrorCode } from '@flotilla/shared';
 import fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { rounds, TEST_SEED, IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { exchangeRaw, isCut, type RawAnswer } from '../testing/fuzz/raw-exchange.ts';
 import { type FuzzRequest, operationsOf, requestArbitrary } from '../testing/fuzz/request-arbitrary.ts';
 import { TestCluster, type TestNode } from '../testing/index.ts';
 
-const FUZZ_MS = Number(process.env['FLOTILLA_FUZZ_MS'] ?? 8_000);
-const GIVEN_SEED = process.env['FLOTILLA_FUZZ_SEED'] ?? '2026';
-const SEED = GIVEN_SEED === 'random' ? Date.now() % 2 ** 31 : Number(GIVEN_SEED);
+const FUZZ_MS = rounds(8_000, 45_000);
+const SEED = IS_RELEASE_RUN ? TEST_SEED : 2026;
 /** Longer than anything that the API waits for by itself: what exceeds it is a stall. */
 const STALL_MS = 12_000;
 const LIVE_EVERY_MS = 50;

@@ -1,8 +1,8 @@
 /** Control threads over real TCP and disks, of which some diverge: who comes back by itself, who waits, and who stays out. */
 import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { waitFor } from '@flotilla/shared/testing';
-import { afterEach, expect, it } from 'vitest';
+import { expectIncidents, waitFor } from '@flotilla/shared/testing';
+import { afterEach, beforeEach, expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
 import { recoverDataDir } from '../recovery/recover.ts';
 import { commandLevel } from '../state/index.ts';
@@ -17,6 +17,7 @@ const OLDER = commandLevel('fence.heal') - 1;
 const WITHIN = { timeoutMs: 30_000, everyMs: 20 };
 
 let cluster: TestCluster;
+beforeEach(() => expectIncidents('divergence', 'quarantine'));
 afterEach(() => cluster?.close());
 
 async function start(count: number, overrides: object = {}): Promise<TestNode[]> {

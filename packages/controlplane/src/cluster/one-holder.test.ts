@@ -3,11 +3,12 @@
  * of real time do two of them rely on the same lease. Clocks differ, leaders change, renewals are committed and answered late.
  */
 import { expect, it } from 'vitest';
+import { rounds, TEST_SEED } from '@flotilla/shared/testing';
 import { addressLease } from '../state/index.ts';
 import { TestLog } from '../state/testing/log.ts';
 import { ownLeases, renewedUntil, steeredAddresses } from './steering-view.ts';
 
-const SCHEDULES_COUNT = 12;
+const SCHEDULES_COUNT = rounds(12, 200);
 const SCHEDULE_MS = 40_000;
 const STEP_MS = 25;
 const ADDRESS = { name: 'web', address: '10.0.0.100/24' };
@@ -147,7 +148,7 @@ class Schedule {
 }
 
 it('a lease never has two holders', () => {
-  const first = Date.now();
+  const first = TEST_SEED;
   let takeovers = 0;
   for (let seed = first; seed < first + SCHEDULES_COUNT; seed++) {
     const schedule = new Schedule(seed);

@@ -64,8 +64,9 @@ it('comes to rest after any events, evenly and by preference', () => {
         for (const { name, prefer } of list) {
           const able = eligible.filter((id) => can(id).includes(name));
           const preferred = prefer.find((id) => able.includes(id));
-          if (preferred !== undefined) expect(held.get(name), name).toBe(preferred);
-          if (prefer.length === 0) for (const id of able) expect(load(held.get(name)) - load(id), name).toBeLessThan(2);
+          expect(held.get(name), name).toBe(preferred ?? held.get(name));
+          for (const id of prefer.length === 0 ? able : [])
+            expect(load(held.get(name)) - load(id), name).toBeLessThan(2);
         }
       };
       rest();

@@ -9,14 +9,13 @@ import { request as httpsRequest } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { BACKEND_SLOTS_MAX, type SharedMemory } from '@flotilla/shared';
-import { createLogger } from '@flotilla/shared/runtime';
-import { freePorts, waitFor } from '@flotilla/shared/testing';
+import { createLineLogger } from '@flotilla/shared/runtime';
+import { FatalError, freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { startControl } from '../control.ts';
 import type { ApiRole, ApiToken, ControlHandle, ControlSettings } from '../ports.ts';
 import { TestProxyThread } from './proxy-thread.ts';
 
 const CLOSE_DEADLINE_MS = 5_000;
-const SILENT = 'silent';
 
 export interface Answer {
   readonly status: number;
@@ -52,11 +51,8 @@ export class TestNode {
   }
 
   async start(): Promise<this> {
-    const log = createLogger({
-      level: process.env['TEST_LOG'] ?? SILENT,
-      nodeId: this.settings.nodeId,
-      thread: 'control',
-    });
+    const nodeLog = new NodeLog(this.settings.nodeId);
+    const log = createLineLogger({ node: this.settings.nodeId, thread: 'control' }, (line) => nodeLog.append(line));
     this.handle = await startControl(
       this.settings,
       {
@@ -102,7 +98,7 @@ export class TestNode {
 
   whenReady(): Promise<Answer> {
     return waitFor(`${this.settings.nodeId} ready`, async () => {
-      if (this.fatal !== null) throw new Error(this.fatal);
+      if (this.fatal !== null) throw new FatalError(this.fatal);
       const answer = await this.ask('/ready');
       // Most tests give it nothing to serve.
       if (answer.body?.operational !== true) throw new Error(answer.text);

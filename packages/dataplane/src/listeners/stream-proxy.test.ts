@@ -249,11 +249,8 @@ describe('the PROXY protocol', () => {
     socket.end('PROXY TCP4 192.0.2.1 198.51.100.2 1000 443\r\nhello');
     const text = (await received).toString('latin1');
     expect(text.endsWith('hello')).toBe(true);
-    const endpoints =
-      version === 'v1'
-        ? '192.0.2.1 198.51.100.2 1000 443'
-        : String.fromCharCode(192, 0, 2, 1, 198, 51, 100, 2, 3, 232, 1, 187);
-    expect(text).toContain(endpoints);
+    const binary = String.fromCharCode(192, 0, 2, 1, 198, 51, 100, 2, 3, 232, 1, 187);
+    expect(text).toContain(version === 'v1' ? '192.0.2.1 198.51.100.2 1000 443' : binary);
     expect(
       text.startsWith(version === 'v1' ? 'PROXY TCP4 192.0.2.1 198.51.100.2 1000 443\r\n' : '\r\n\r\n\0\r\nQUIT\n'),
     ).toBe(true);

@@ -3,6 +3,7 @@ import { parentPort, workerData } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import type { ProxyThreadData } from '@flotilla/shared';
 import { resolveName } from '@flotilla/shared/testing';
+import type { ShedThresholds } from '../thread/overload.ts';
 import { runProxyThread } from '../thread/proxy-thread.ts';
 
 /** So many turns of the event loop in a row are to take so long, at least. */
@@ -25,10 +26,13 @@ function stall({ turns, ms }: Stall): void {
 if (parentPort !== null) {
   const data = workerData as ProxyThreadData & {
     readonly stalls: MessagePort;
+    readonly shed: ShedThresholds | undefined;
     readonly names: Readonly<Record<string, string[]>>;
   };
   for (const [name, addresses] of Object.entries(data.names)) resolveName(name, addresses);
-  runProxyThread(data, parentPort);
+  runProxyThread(data, parentPort, data.shed);
+  // The thread logs such errors and continues, but its log is silent here.
+  process.on('uncaughtException', ({ stack }) => data.stalls.postMessage(`fault in the request path: ${stack}\n`));
   data.stalls.on('message', stall);
   data.stalls.unref();
 }

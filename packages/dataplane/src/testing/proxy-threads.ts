@@ -5,7 +5,8 @@ import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort, ResourceLimits } from 'node:worker_threads';
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
 import type { ControlToProxy, ProxyStats, ProxyToControl, RoutingSnapshot, SharedMemory } from '@flotilla/shared';
-import { waitFor } from '@flotilla/shared/testing';
+import { NodeLog, waitFor } from '@flotilla/shared/testing';
+import type { ShedThresholds } from '../thread/overload.ts';
 import type { Stall } from './proxy-thread-main.ts';
 
 const INT32_BYTES = 4;
@@ -21,6 +22,8 @@ export class TestProxyThread {
     this.worker = worker;
     this.#stalls = stalls;
     this.#port = this.connectControl();
+    const log = new NodeLog('proxy thread');
+    stalls.on('message', (line: string) => log.append(line)).unref();
   }
 
   /** A new control thread, as it were; the old one is gone. */
@@ -91,6 +94,7 @@ export function startProxyThreads(
     /** Host names that the threads know, and their addresses. */
     readonly names?: Readonly<Record<string, readonly string[]>>;
     readonly warmUpMaxMs?: number;
+    readonly shed?: ShedThresholds;
   } = {},
 ): TestProxyThreads {
   const count = options.count ?? 1;
@@ -109,6 +113,7 @@ export function startProxyThreads(
       memory,
       logLevel: 'silent',
       stalls: port2,
+      shed: options.shed,
       names: options.names ?? {},
       warmUpMaxMs: options.warmUpMaxMs ?? 0,
     };

@@ -1,6 +1,7 @@
 /** The only backend of a pool restarts: requests wait for it where the pool says so. */
 import { waitFor } from '@flotilla/shared/testing';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
+import { Timers } from '../base/timers.ts';
 import { startBackend, startProxy } from '../testing/http-bed.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { Comeback } from './comeback.ts';
@@ -20,19 +21,33 @@ test('requests wait while it is gone, and are served when it is back', async () 
   expect(runtime.inFlight()).toBe(0);
 });
 
-test.each(['http1', 'h2c'] as const)('%s: whoever stays away is waited for once', async (protocol) => {
-  const gone = await startBackend();
-  const { port } = gone;
-  await gone.close();
-  const proxy = await startProxy([port], { upstream: { protocol, reconnectMs: 200, queueTimeoutMs: 20_000 } });
-  const begun = performance.now();
-  expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 502 [^]*upstream-connect-failure/);
-  expect(performance.now() - begun).toBeGreaterThan(180);
-  proxy.aheadMs += 3_600_000;
-  const isAwaited = vi.spyOn(Comeback.prototype, 'isAwaited', 'get');
-  onTestFinished(() => isAwaited.mockRestore());
-  expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 502 /);
-  expect(isAwaited).toHaveReturnedWith(false);
-  expect(isAwaited).not.toHaveReturnedWith(true);
-  expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
+test.each(['http1', 'h2c'] as const)(
+  '%s: a request fails after the wait if the backend stays away',
+  async (protocol) => {
+    const gone = await startBackend();
+    const { port } = gone;
+    await gone.close();
+    const proxy = await startProxy([port], { upstream: { protocol, reconnectMs: 200, queueTimeoutMs: 20_000 } });
+    const begun = performance.now();
+    expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 502 [^]*upstream-connect-failure/);
+    expect(performance.now() - begun).toBeGreaterThan(180);
+    proxy.aheadMs += 3_600_000;
+    expect(await rawRequest(proxy.port, POST)).toMatch(/^HTTP\/1\.1 502 /);
+    expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
+  },
+);
+
+test('waits once for each absence of a backend', () => {
+  let nowMs = 1;
+  const timers = new Timers(() => nowMs);
+  const comeback = new Comeback({ host: '127.0.0.1', port: 9 }, timers, () => undefined);
+  comeback.refused(200);
+  expect(comeback.isAwaited).toBe(true);
+  nowMs += 1_000;
+  timers.advance();
+  comeback.refused(200);
+  expect(comeback.isAwaited).toBe(false);
+  comeback.reached();
+  comeback.refused(200);
+  expect(comeback.isAwaited).toBe(true);
 });

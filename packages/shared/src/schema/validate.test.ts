@@ -279,6 +279,7 @@ describe('what is wrong with a document', () => {
 });
 
 describe('what a good document becomes', () => {
+  const EMPTY: unknown = expect.toSatisfy((value: unknown) => JSON.stringify(value) === '{}');
   it('gives every property its default', () => {
     const result = validateConfig({ listeners: [web()], pools: [api({ affinity: { type: 'cookie' } })] });
     expect(result).toMatchObject({
@@ -289,7 +290,7 @@ describe('what a good document becomes', () => {
             tls: null,
             maxConnections: 20_000,
             timeouts: { headerMs: 10_000, idleMs: 75_000, requestMs: 60_000, tunnelMs: 3_600_000 },
-            routes: [{ match: { host: null, header: {} }, pool: 'api', split: [], redirect: null }],
+            routes: [{ match: { host: null, header: EMPTY }, pool: 'api', split: [], redirect: null }],
           },
         ],
         pools: [
@@ -301,7 +302,7 @@ describe('what a good document becomes', () => {
             retry: { attempts: 2, budgetRatio: 0.2 },
             failOpen: false,
             upstream: { protocol: 'http1', tls: null, connectTimeoutMs: 2_000 },
-            backends: [{ weight: 100, state: 'enabled', priority: 0, tags: {} }],
+            backends: [{ weight: 100, state: 'enabled', priority: 0, tags: EMPTY }],
           },
         ],
         certificates: [],

@@ -3,6 +3,7 @@ import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, isIPv4, type Server, type Socket } from 'node:net';
 import type { AddressInfo } from 'node:net';
+import { freePorts } from './ports.ts';
 
 const HEADER_BYTES = 12;
 const TYPES = { a: 1, aaaa: 28, srv: 33 } as const;
@@ -56,8 +57,9 @@ export class NameServer {
     tcp.on('connection', (socket) => this.#converse(socket));
   }
 
-  static async start(port = 0): Promise<NameServer> {
-    const tcp = createServer().listen(port, '127.0.0.1');
+  static async start(port?: number): Promise<NameServer> {
+    // A port that the kernel chooses for TCP may be in use for UDP.
+    const tcp = createServer().listen(port ?? (await freePorts(1))[0], '127.0.0.1');
     await once(tcp, 'listening');
     const udp = createSocket('udp4').bind((tcp.address() as AddressInfo).port, '127.0.0.1');
     await once(udp, 'listening');

@@ -3,7 +3,13 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-/** Resolves with the first truthy value of `condition`; rejects with `what` and the last error after `timeoutMs`. */
+/** Ends a wait at once. For violated invariants, which must fail the test even if a later poll succeeds. */
+export class FatalError extends Error {}
+
+/**
+ * Resolves with the first truthy value of `condition`. Errors other than `FatalError` count as "not yet". Rejects with `what`
+ * and the last result after `timeoutMs`.
+ */
 export async function waitFor<T>(
   what: string,
   condition: () => T | Promise<T>,
@@ -18,10 +24,11 @@ export async function waitFor<T>(
       if (value) return value;
       last = value;
     } catch (error) {
+      if (error instanceof FatalError) throw error;
       last = error;
     }
     if (performance.now() > deadline)
-      throw new Error(`waited in vain for ${what}; last: ${describe(last)}`, { cause: last });
+      throw new Error(`timed out waiting for ${what}; last: ${describe(last)}`, { cause: last });
     await sleep(options.everyMs ?? pauseMs(performance.now() - startMs));
   }
 }

@@ -1,0 +1,3 @@
+/** Runs commands and sample backends in threads of a test, which is several times cheaper than a process for each. */
+export { BackendThread } from './backend-thread.ts';
+export { type CommandResult, runInThread } from './command-thread.ts';

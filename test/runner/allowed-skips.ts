@@ -1,0 +1,14 @@
+/** The tests that may be skipped with CI=true. Any other skip fails the run, because it usually means a failed installation. */
+
+export interface AllowedSkip {
+  /** The beginning of `path > suite > title`. */
+  readonly prefix: string;
+  readonly reason: string;
+}
+
+export const ALLOWED_SKIPS: readonly AllowedSkip[] = [
+  {
+    prefix: 'test/long/compiled-clients.test.ts > Go > ',
+    reason: 'needs a Go toolchain, which .ci/run does not install',
+  },
+];

@@ -1,0 +1,125 @@
+/**
+ * Runs the real runner and configuration on test files with planted faults. Each of them must turn the run red.
+ */
+import { execFile } from 'node:child_process';
+import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { REPOSITORY } from '../harness/process.ts';
+
+const EXIT_USAGE = 64;
+const COPIED = ['package.json', 'vitest.config.ts', 'scripts', 'test/runner'];
+const LINKED = ['node_modules', '.tools', 'test/node_modules'];
+const IMPORTS = `
+import { appendFileSync } from 'node:fs';
+import fc from 'fast-check';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { expectIncidents, FatalError, NodeLog, waitFor } from '@flotilla/shared/testing';
+`;
+const logs = (message: string): string => `new NodeLog('n1').append('{"level":"error","msg":"${message}"}\\n');`;
+const PROPERTY = `it('property', () => fc.assert(fc.property(fc.noBias(fc.noShrink(fc.integer())), () => false)));`;
+
+/** By file name: the code, and the failure that the summary must list. */
+const FAULTS: Readonly<Record<string, readonly [code: string, failure: string]>> = {
+  once: [`it('a', () => { appendFileSync('runs', 'x'); throw new Error('planted'); });`, '> a: planted'],
+  divergence: [`it('a', () => { ${logs('state differs at the same index')} });`, 'unexpected divergence in n1'],
+  quarantine: [
+    `it('a', () => {}); afterAll(() => { ${logs('node fenced: its state differs from the other nodes')} });`,
+    'unexpected quarantine in n1',
+  ],
+  crash: [
+    `it('a', () => { expectIncidents('crash'); ${logs('thread crashed')} }); it('b', () => { ${logs('thread crashed')} });`,
+    '> b: unexpected crash in n1',
+  ],
+  absent: [`it('a', () => expectIncidents('crash'));`, 'expected a crash, but no node logged one'],
+  fatal: [
+    `it('a', () => { let polls = 0; return waitFor('x', () => { if (polls++ === 0) throw new FatalError('differ'); return 1; }); });`,
+    '> a: differ',
+  ],
+  skip: [`it.skipIf(true)('a', () => {});`, '> a: skipped in CI'],
+  hook: [`describe('s', () => { beforeAll(() => { throw new Error('no start'); }); it('a', () => {}); });`, 'no start'],
+  empty: ['', 'No test suite found'],
+  snapshot: [`it('a', () => expect('x').toMatchFileSnapshot('absent.txt'));`, 'mismatched'],
+  property: [PROPERTY, 'seed: 42,'],
+};
+
+const clone = mkdtempSync(join(tmpdir(), 'flotilla-gate-'));
+
+function plant(name: string, code: string): void {
+  writeFileSync(join(clone, `test/smoke/${name}.test.ts`), IMPORTS + code);
+}
+
+function run(args: readonly string[], more: NodeJS.ProcessEnv = {}) {
+  const env = { PATH: process.env['PATH'], NO_COLOR: '1', FLOTILLA_NODEJS: process.execPath, ...more };
+  const options = { cwd: clone, env: { ...env, NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'] } };
+  return new Promise<{ readonly code: number | null; readonly lines: string[] }>((resolve) => {
+    const child = execFile(process.execPath, ['scripts/test.mjs', ...args], options, (_error, stdout) =>
+      resolve({ code: child.exitCode, lines: stdout.trimEnd().split('\n') }),
+    );
+  });
+}
+
+const runSmoke = (vitestArguments: readonly string[], env?: NodeJS.ProcessEnv) =>
+  run(['--only', 'smoke', '--', ...vitestArguments], env);
+
+beforeAll(() => {
+  for (const path of COPIED) cpSync(join(REPOSITORY, path), join(clone, path), { recursive: true });
+  for (const path of LINKED) symlinkSync(join(REPOSITORY, path), join(clone, path));
+  mkdirSync(join(clone, 'test/smoke'));
+  for (const [name, [code]] of Object.entries(FAULTS)) plant(`fault-${name}`, code);
+  plant('green', `it('passes (always)', () => {}); it.skipIf(true)('needs a program', () => {});`);
+  plant(
+    'rejection',
+    `it('a', async () => { void Promise.reject(new Error('late')); await new Promise((r) => setTimeout(r)); });`,
+  );
+  plant('killed', `it('a', () => {}); it('b', () => { process.kill(process.pid, 'SIGKILL'); });`);
+});
+afterAll(() => rmSync(clone, { recursive: true, force: true }));
+
+describe('a run in CI with planted faults', () => {
+  let result: Awaited<ReturnType<typeof run>>;
+  beforeAll(async () => {
+    result = await runSmoke(['fault-', '--no-isolate', '--maxWorkers=1'], { CI: 'true', FLOTILLA_TEST_SEED: '42' });
+  });
+
+  it('fails, counts each fault once and prints the seed', () => {
+    expect(result.code).toBe(1);
+    expect(result.lines.at(-1)).toMatch(new RegExp(` passed, ${Object.keys(FAULTS).length} failed`));
+    expect(result.lines.at(-2)).toContain('FLOTILLA_TEST_SEED=42');
+  });
+
+  it.each(Object.entries(FAULTS))('lists the fault "%s" in its summary', (name, [, failure]) => {
+    const summary = result.lines.filter((line) => line.startsWith(`         test/smoke/fault-${name}.test.ts`));
+    expect(summary).toEqual([expect.stringContaining(failure)]);
+  });
+
+  it('does not run a failed test again', () => {
+    expect(readFileSync(join(clone, 'runs'), 'utf8')).toBe('x');
+  });
+
+  it('saves the node logs of a failed test', () => {
+    const [file = ''] = globSync(join(clone, '.test-results/logs/*divergence*/a/*n1.log'));
+    expect(readFileSync(file, 'utf8')).toContain('state differs');
+  });
+});
+
+it('passes outside CI with a skipped test, and ends with the totals', async () => {
+  const { code, lines } = await runSmoke(['green']);
+  expect([code, lines.at(-1)]).toEqual([0, '1 passed, 0 failed, 1 skipped']);
+});
+
+it.each([
+  ['a file filter matches nothing', ['nothing'], 'no test file matches nothing'],
+  ['one of two file filters matches nothing', ['green', 'nothing', '--reporter=dot'], 'no test file matches nothing'],
+  ['a name filter matches nothing', ['green', '-t', 'passes (always)'], 'no test name matches'],
+  ['a promise is rejected unnoticed', ['rejection'], 'unhandled error: late'],
+  ['a worker dies', ['killed'], 'unhandled error'],
+])('fails if %s', async (_case, args, failure) => {
+  const { code, lines } = await runSmoke(args);
+  expect([code, lines]).toEqual([1, expect.arrayContaining([expect.stringContaining(`         ${failure}`)])]);
+});
+
+it('rejects an unknown step', async () => {
+  expect((await run(['--only', 'nothing'])).code).toBe(EXIT_USAGE);
+});

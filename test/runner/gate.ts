@@ -1,0 +1,94 @@
+/**
+ * A vitest reporter that fails runs which vitest alone would pass: a filter that matches nothing, and skipped tests in CI.
+ * It also prints the seed, and writes the report that scripts/test.mjs summarizes.
+ */
+import { writeFileSync } from 'node:fs';
+import { parseCLI } from 'vitest/node';
+import type { Reporter, SerializedError, TestCase, TestModule, TestSuite, Vitest } from 'vitest/node';
+import { ALLOWED_SKIPS } from './allowed-skips.ts';
+
+const MESSAGE_MAX_CHARS = 1_000;
+
+export interface Report {
+  readonly passed: number;
+  readonly skipped: number;
+  /** One line for each failed test, failed hook, unhandled error and violated rule. */
+  readonly failures: readonly string[];
+  readonly files: readonly { readonly path: string; readonly seconds: number }[];
+}
+
+const nameOf = ({ module, fullName }: TestCase | TestSuite): string => `${module.relativeModuleId} > ${fullName}`;
+
+function describeErrors(name: string, errors: readonly SerializedError[] = []): string {
+  const text = errors.map(({ message }) => message).join('; ');
+  return `${name}: ${text.replaceAll(/\s+/g, ' ').slice(0, MESSAGE_MAX_CHARS)}`;
+}
+
+function failuresOf(module: TestModule): string[] {
+  const tests = [...module.children.allTests('failed')].map((test) =>
+    describeErrors(nameOf(test), test.result().errors),
+  );
+  const hooks = [module, ...module.children.allSuites()]
+    .filter((suite) => suite.errors().length > 0)
+    .map((suite) => describeErrors(suite.type === 'module' ? suite.relativeModuleId : nameOf(suite), suite.errors()));
+  const isFinished = module.state() !== 'pending' && module.state() !== 'queued';
+  return [...tests, ...hooks, ...(isFinished ? [] : [`${module.relativeModuleId}: did not finish`])];
+}
+
+export class Gate implements Reporter {
+  readonly #vitest: Vitest;
+  readonly #seed: string;
+
+  constructor(vitest: Vitest, seed: string) {
+    this.#vitest = vitest;
+    this.#seed = seed;
+  }
+
+  onTestRunStart(): void {
+    this.#vitest.logger.log(`seed ${this.#seed} (replay with FLOTILLA_TEST_SEED=${this.#seed})`);
+  }
+
+  async onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): Promise<void> {
+    const pattern = this.#vitest.config.testNamePattern;
+    // vitest reports the tests that a name filter excludes as skipped. Its patterns see names joined by spaces or by ">".
+    const isSelected = ({ fullName }: TestCase): boolean =>
+      pattern === undefined || pattern.test(fullName) || pattern.test(fullName.replaceAll(' > ', ' '));
+    const tests = modules.flatMap((module) => [...module.children.allTests()]).filter(isSelected);
+    // After a failed hook, vitest reports the remaining tests as skipped.
+    const skipped = tests.filter((test) => test.result().state === 'skipped' && test.module.state() !== 'failed');
+    const violations = [...(await this.#unmatchedFilters()), ...forbiddenSkips(skipped)];
+    if (pattern !== undefined && tests.length === 0) violations.push(`no test name matches ${pattern}`);
+    for (const violation of violations) this.#vitest.logger.error(`FAIL ${violation}`);
+
+    const unhandled = unhandledErrors.map((error) => describeErrors('unhandled error', [error]));
+    const report: Report = {
+      passed: tests.filter((test) => test.result().state === 'passed').length,
+      skipped: skipped.length,
+      failures: [...modules.flatMap(failuresOf), ...unhandled, ...violations],
+      files: modules.map((module) => ({ path: module.relativeModuleId, seconds: secondsOf(module) })),
+    };
+    if (report.failures.length > 0) process.exitCode = 1;
+    const file = process.env['FLOTILLA_TEST_REPORT'];
+    if (file !== undefined) writeFileSync(file, `${JSON.stringify(report, null, 2)}\n`);
+  }
+
+  /** vitest is content if one of several filters matches. */
+  async #unmatchedFilters(): Promise<string[]> {
+    const { filter: filters } = parseCLI(['vitest', ...process.argv.slice(2)]);
+    const matches = await Promise.all(filters.map((filter) => this.#vitest.globTestSpecifications([filter])));
+    return filters.filter((_, index) => matches[index]?.length === 0).map((filter) => `no test file matches ${filter}`);
+  }
+}
+
+function forbiddenSkips(skipped: readonly TestCase[]): string[] {
+  if (process.env['CI'] !== 'true') return [];
+  return skipped
+    .map(nameOf)
+    .filter((name) => !ALLOWED_SKIPS.some(({ prefix }) => name.startsWith(prefix)))
+    .map((name) => `${name}: skipped in CI; install what it needs, or list it in test/runner/allowed-skips.ts`);
+}
+
+function secondsOf(module: TestModule): number {
+  const { setupDuration, collectDuration, duration } = module.diagnostic();
+  return Math.round((setupDuration + collectDuration + duration) / 100) / 10;
+}

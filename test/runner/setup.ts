@@ -1,0 +1,49 @@
+/** Runs before each test file: seeds the property tests, and fails tests whose nodes logged an unexpected incident. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import fc from 'fast-check';
+import { afterAll, afterEach, type RunnerTask } from 'vitest';
+import { forgetNodeLogs, type IncidentKind, takeIncidents, TEST_SEED } from '@flotilla/shared/testing';
+import { saveEvidence } from './evidence.ts';
+
+const LINE_MAX_CHARS = 2_000;
+const LINES_MAX_COUNT = 10;
+
+fc.configureGlobal({ seed: TEST_SEED });
+
+/** Declared by the last test. Its nodes may log more of them until the file's hooks have stopped the nodes. */
+let lastExpected: readonly IncidentKind[] = [];
+
+// Hooks run in reverse order, so these two follow the test file's own.
+afterEach(async ({ task }) => {
+  const errors = await incidentErrors([]);
+  if (errors.length > 0 || task.result?.state === 'fail') saveEvidence(task.file.name, task.name);
+  if (errors.length > 0) throw new Error(errors.join('\n'));
+});
+
+// oxlint-disable-next-line no-empty-pattern -- vitest requires destructuring here
+afterAll(async ({}, file) => {
+  const errors = await incidentErrors(lastExpected);
+  if (errors.length > 0 || hasFailedHook(file)) saveEvidence(file.name, 'hooks');
+  forgetNodeLogs();
+  if (errors.length > 0) throw new Error(errors.join('\n'));
+});
+
+async function incidentErrors(tolerated: readonly IncidentKind[]): Promise<string[]> {
+  // Two turns of the event loop include one poll, which reads the lines that are still in pipes.
+  await nextTurn();
+  await nextTurn();
+  const { logged, expected } = takeIncidents();
+  lastExpected = expected;
+  const unexpected = logged
+    .filter(({ kind }) => !expected.includes(kind) && !tolerated.includes(kind))
+    .slice(0, LINES_MAX_COUNT)
+    .map(({ kind, source, line }) => `unexpected ${kind} in ${source}: ${line.slice(0, LINE_MAX_CHARS)}`);
+  const missing = expected
+    .filter((kind) => !logged.some((incident) => incident.kind === kind))
+    .map((kind) => `expected a ${kind}, but no node logged one`);
+  return [...unexpected, ...missing];
+}
+
+function hasFailedHook(task: RunnerTask): boolean {
+  return task.type === 'suite' && ((task.result?.errors?.length ?? 0) > 0 || task.tasks.some(hasFailedHook));
+}

@@ -1,0 +1,33 @@
+/**
+ * Starts the slowest test files first, so that no worker is left alone with one of them at the end. vitest would learn the
+ * order from an earlier run, but a fresh clone has none. scripts/test.mjs prints the slowest files of each run.
+ */
+import { BaseSequencer, type TestSpecification } from 'vitest/node';
+
+/** Files that take more than about a minute. */
+const SLOWEST = [
+  'test/integration/upgrade.test.ts',
+  'test/long/upgrade-steering.test.ts',
+  'test/long/pacemaker-cluster.test.ts',
+  'test/long/anycast.test.ts',
+  'test/long/kernel-engine.test.ts',
+  'test/integration/outside-log.test.ts',
+  'test/long/pacemaker.test.ts',
+  'test/integration/membership.test.ts',
+  'test/long/steering.test.ts',
+  'test/long/rolling-restart.test.ts',
+  'test/long/isolation.test.ts',
+  'test/long/month.test.ts',
+  'test/linearizability/linearizability.test.ts',
+];
+
+function rankOf({ moduleId }: TestSpecification): number {
+  const index = SLOWEST.findIndex((path) => moduleId.endsWith(path));
+  return index === -1 ? SLOWEST.length : index;
+}
+
+export class SlowestFirst extends BaseSequencer {
+  override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
+    return (await super.sort(files)).toSorted((a, b) => rankOf(a) - rankOf(b));
+  }
+}

@@ -1,0 +1,63 @@
+/** The main functions on one cluster of three real nodes, under traffic. The other process tests run in `npm run test:long`. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
+import { Cluster, targetsOf } from '../harness/cluster.ts';
+import { flotillaProcess } from '../harness/process.ts';
+import { restartNode } from '../harness/rolling.ts';
+import { Traffic } from '../harness/traffic.ts';
+
+const BACKEND = '/v1/pools/api/backends/b1';
+
+let cluster: Cluster;
+let traffic: Traffic;
+beforeAll(async () => {
+  cluster = await Cluster.start();
+  await cluster.countedIn();
+  traffic = new Traffic({ targets: targetsOf(cluster.nodes), pauseMs: 20 }).start();
+});
+afterAll(async () => {
+  await traffic?.stop();
+  await cluster?.[Symbol.asyncDispose]();
+});
+
+async function expectWeight(weight: number): Promise<void> {
+  for (const { id, call } of cluster.nodes) expect((await call('GET', BACKEND)).body.weight, id).toBe(weight);
+}
+
+it('proxies requests to every backend', async () => {
+  await waitFor('a response from each backend', () => Object.keys(traffic.report().okByBackend).length === 3);
+  expect(traffic.report()).toMatchObject({ failed: 0, wrong: 0 });
+});
+
+it('accepts a change from the command line through a follower', async () => {
+  const [follower] = await cluster.followers();
+  const { code, stderr } = await flotillaProcess(['weight', 'api/b1', '7', '--server', follower!.api]);
+  expect(code, stderr).toBe(0);
+  await expectWeight(7);
+});
+
+it('accepts changes after the leader is killed, and the killed node catches up', async () => {
+  const killed = await cluster.leader();
+  traffic.markDown(killed.id);
+  await killed.process.end('SIGKILL');
+  const leader = await cluster.leader();
+  expect((await leader.call('PATCH', BACKEND, { body: { weight: 8 } })).status).toBe(200);
+  killed.process.start();
+  await killed.waitReady();
+  traffic.markUp(killed.id);
+  await expectWeight(8);
+});
+
+it('drains and restarts a node; no request to a running node failed, and all states are equal', async () => {
+  await cluster.countedIn();
+  await restartNode(cluster, cluster.node('n2'), traffic);
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  await cluster.converge();
+});
+
+it('reports no disabled feature on the pinned Node.js', ({ skip }) => {
+  skip(process.platform !== 'linux' || process.env['FLOTILLA_NODEJS'] !== undefined);
+  const { output } = cluster.node('n1').process;
+  expect(output).toContain(`"nodejs":"${process.versions.node}"`);
+  expect(output).not.toContain('is disabled');
+});
