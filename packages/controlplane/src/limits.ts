@@ -109,8 +109,8 @@ export const pinRetryMs = 100;
 export const pinLagMaxMs = 500;
 /** Parts of the pin table that one request clears at the same time. */
 export const sessionClearsConcurrent = 16;
-/** What this version speaks; raised with each feature that older nodes do not know, see state/features.ts. */
-export const featureLevel = 4;
+/** The highest feature level that this version supports. Lower levels are released and frozen: see docs/versions.md. */
+export const featureLevel = 5;
 /** A change that needs the next feature level waits so long for the leader to raise it, where every member speaks it. */
 export const levelWaitMs = 3_000;
 /** Random part of a replica id. */

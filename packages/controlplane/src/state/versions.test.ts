@@ -1,5 +1,5 @@
 /**
- * Several versions under one log, as during a rolling upgrade: the first release, this one, and one that is yet to come. After
+ * Several versions under one log, as during a rolling upgrade: the releases, this one, and one that is yet to come. After
  * every entry they must have the same digest, and have given the same answer, whatever a document asks for.
  */
 import fc from 'fast-check';
@@ -12,15 +12,18 @@ import { TEST_PINS_MAX_COUNT, type TestCommand } from './testing/log.ts';
 import { NEXT_VERSION, withLater } from './testing/next-version.ts';
 import { type Version, Versions } from '../testing/versions.ts';
 
-const FIRST_RELEASE = { commit: '43d2a31', level: 3 };
+const RELEASES = [
+  { commit: '43d2a31', level: 3 },
+  { commit: '8a9da4d', level: 4 },
+];
 const STEPS_MAX_COUNT = 60;
 
 const versions = new Versions();
-let released: Version;
+const released: { readonly level: number; readonly version: Version }[] = [];
 let next: Version;
 
 beforeAll(async () => {
-  released = await versions.released(FIRST_RELEASE.commit);
+  for (const { commit, level } of RELEASES) released.push({ level, version: await versions.released(commit) });
   next = await versions.edited('next', NEXT_VERSION);
 });
 afterAll(() => versions.close());
@@ -59,11 +62,10 @@ function play(level: number, together: readonly Version[], writer: Version, list
   return { machines, accepted };
 }
 
-it.each([
-  ['before the level is raised: the first release, this version and the next', FIRST_RELEASE.level],
-  ['after it: this version and the next', featureLevel],
-])('%s are of one mind', (_when, level) => {
-  const together = level < featureLevel ? [released, present, next] : [present, next];
+const LEVELS = [...RELEASES.map(({ level }) => level), featureLevel];
+
+it.each(LEVELS)('all versions that support level %i compute the same digests and results', (level) => {
+  const together = [...released.filter((one) => one.level >= level).map(({ version }) => version), present, next];
   let accepted = 0;
   fc.assert(
     fc.property(steps, (list) => {

@@ -1,0 +1,221 @@
+/**
+ * Upgrades a cluster from the real code of 0.2.0 while it holds a virtual address, answers DNS, forwards connections in the
+ * kernel and keeps a lock: once with the built-in log, and once with the log in etcd.
+ */
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
+import { canMakeNetworks, holdStreams, streamAgent } from '../harness/lan.ts';
+import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
+import { hasRelease, PRESENT_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { SteeredCluster } from '../harness/steered-cluster.ts';
+import { has, run } from '../strangers/tools.ts';
+import { expectUnbroken } from './expect-unbroken.ts';
+
+const RELEASE = RELEASES['0.2.0'].commit;
+const ADDRESS = '10.77.0.100';
+const KERNEL_PORT = 5432;
+const BACKENDS = ['b1', 'b2'];
+const NODES = ['n1', 'n2', 'n3'];
+const ZONE = 'lb.example.com';
+const STREAMS_COUNT = 20;
+const LOOKUP_EVERY_MS = 500;
+const LOOKUP_TRIES_COUNT = 3;
+const WAIT = { timeoutMs: 90_000 };
+
+const STEERING = {
+  // n1 takes the address back after each restart, so it moves between the versions in both directions.
+  addresses: [{ name: 'web', address: `${ADDRESS}/24`, prefer: ['n1'] }],
+  // No node fails in this test. A long lease keeps a busy machine from looking like a failure.
+  leaseMs: 5_000,
+  dns: { zones: [{ name: ZONE, records: [{ name: 'www', addresses: ['web'] }] }] },
+};
+const LISTENERS = [
+  { name: 'web', port: 80, protocol: 'http', routes: [{ redirect: { path: '/there' } }] },
+  { name: 'db', port: KERNEL_PORT, protocol: 'tcp', engine: 'kernel', routes: [{ pool: 'db' }] },
+];
+
+const isPossible = canMakeNetworks() && has('dig') && has('etcd') && hasRelease(RELEASE);
+
+describe.skipIf(!isPossible).each(['the built-in log', 'etcd'])('an upgrade from 0.2.0 with %s', (log) => {
+  const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
+  /** n1 runs from this symbolic link, which is switched for its restart in place. */
+  const link = join(scratch, 'flotilla');
+  let released: string;
+  let cluster: SteeredCluster;
+
+  beforeAll(async () => {
+    released = await releasedCode(RELEASE);
+    const settings = () => ({
+      FLOTILLA_SNAPSHOT_EVERY: '50',
+      FLOTILLA_KEY: Buffer.alloc(32, 7).toString('base64'),
+      ...(log === 'etcd' ? { FLOTILLA_STORE: 'etcd://10.77.0.5' } : {}),
+    });
+    cluster = new SteeredCluster([ADDRESS], settings, ['store', ...BACKENDS]);
+    if (log === 'etcd') cluster.startEtcd('store');
+    const machines = BACKENDS.map((name) => cluster.lan.machine(name));
+    for (const machine of machines) {
+      const { code, stderr } = await flotilla(['backend-setup', '--apply', ADDRESS], { within: machine.within });
+      if (code !== 0) throw new Error(stderr);
+      await once(streamAgent(machine, ['serve', String(KERNEL_PORT)]), 'message');
+    }
+    symlinkSync(released, link);
+    for (const [name, node] of cluster.nodes) node.code = name === 'n1' ? link : released;
+    const backends = machines.map(({ name, address }) => ({ id: name, address: `${address}:${KERNEL_PORT}` }));
+    await cluster.start(STEERING, {
+      listeners: LISTENERS,
+      pools: [{ name: 'db', health: { protocol: 'tcp' }, backends }],
+      certificates: [{ name: 'site', ...CERTIFICATE_ONE }],
+    });
+    await settled();
+  });
+  afterAll(() => {
+    cluster?.remove();
+    rmSync(scratch, { recursive: true, force: true });
+  });
+
+  // oxlint-disable-next-line typescript/no-explicit-any -- responses of two versions, checked by what is read from them
+  async function call(name: string, method: string, path: string, body?: unknown): Promise<any> {
+    const response = await cluster.client.call(method, cluster.api(name, path), body);
+    if (response.status !== 200) throw new Error(`${method} ${path} on ${name}: ${JSON.stringify(response)}`);
+    return response.body;
+  }
+
+  async function settled(): Promise<void> {
+    await cluster.ready();
+    await waitFor('the address on n1', () => cluster.watch.holders(ADDRESS).join() === 'n1', WAIT);
+    await cluster.settled();
+  }
+
+  async function restart(name: string, code: string): Promise<void> {
+    const node = cluster.node(name);
+    expect(await node.end('SIGTERM')).toEqual({ code: 0, signal: null });
+    node.code = code;
+    node.start();
+    await settled();
+  }
+
+  async function lead(name: string): Promise<void> {
+    const isLeader = async (): Promise<boolean> => {
+      if ((await call(name, 'GET', '/v1/status')).role === 'leader') return true;
+      await call(name, 'POST', '/v1/leader/transfer', { to: name });
+      return false;
+    };
+    await waitFor(`${name} to lead`, isLeader, WAIT);
+  }
+
+  /** A command under the lock `job` on the client's machine. It writes its fencing token to a file. */
+  function lock(code: string, tokenFile: string): FlotillaProcess {
+    const command = ['sh', '-c', `printf %s "$FLOTILLA_LOCK_TOKEN" >${tokenFile}; exec sleep 900`];
+    const env = { FLOTILLA_SERVER: cluster.servers };
+    const process = new FlotillaProcess(['lock', 'job', '--ttl', '20000', '--', ...command], env);
+    process.code = code;
+    process.within = cluster.lan.machine('client').within;
+    process.start();
+    return process;
+  }
+
+  /**
+   * Resolves a name at the virtual address until `signal` aborts, and returns the failures. A lookup has three tries with a
+   * pause between them, because 0.2.0 refuses queries for some milliseconds when it gives up an address.
+   */
+  async function lookUpRepeatedly(signal: AbortSignal): Promise<string[]> {
+    const dig = ['dig', `@${ADDRESS}`, '+short', '+tries=1', '+time=2', `www.${ZONE}`];
+    const [program = '', ...args] = [...cluster.lan.machine('client').within, ...dig];
+    const failures: string[] = [];
+    let failedTries = 0;
+    do {
+      const { stdout } = await run(program, args);
+      failedTries = stdout === `${ADDRESS}\n` ? 0 : failedTries + 1;
+      if (failedTries >= LOOKUP_TRIES_COUNT) failures.push(`${new Date().toISOString()} ${stdout}`);
+      await sleep(LOOKUP_EVERY_MS);
+    } while (!signal.aborted || (failedTries > 0 && failures.length === 0));
+    return failures;
+  }
+
+  async function storedState(name: string) {
+    const { items: leases } = await call(name, 'GET', '/v1/leases');
+    const { holder, token, since } = leases.find((lease: { name: string }) => lease.name.endsWith('job'));
+    return {
+      config: await call(name, 'GET', '/v1/config'),
+      history: (await call(name, 'GET', '/v1/config/history')).items as unknown[],
+      audit: (await call(name, 'GET', '/v1/audit?limit=1000')).items as { summary: string }[],
+      lock: { holder, token, since },
+    };
+  }
+
+  it('fails no request, never has two holders, keeps the lock and loses no data', async ({ onTestFinished }) => {
+    const [firstToken, secondToken] = [join(scratch, 'first'), join(scratch, 'second')];
+    const tokenIn = (file: string): number => Number(readFileSync(file, 'utf8'));
+    const lockHolder = lock(released, firstToken);
+    await waitFor('the lock', () => tokenIn(firstToken) > 0, WAIT);
+    const contender = lock(REPOSITORY, secondToken);
+    await contender.waitForOutput('job is held by');
+
+    const client = cluster.lan.machine('client');
+    const openStreams = () => holdStreams(client, { host: ADDRESS, port: KERNEL_PORT, count: STREAMS_COUNT });
+    const streams = [await openStreams()];
+    // After this change, only the flow tables keep the connections above on their backends.
+    await call('n1', 'PATCH', '/v1/pools/db/backends/b1?wait=all', { weight: 10 });
+    streams.push(await openStreams());
+    const stop = new AbortController();
+    onTestFinished(() => stop.abort());
+    const lookups = lookUpRepeatedly(stop.signal);
+    await cluster.client.startTraffic(`http://${ADDRESS}/`);
+    const before = await storedState('n1');
+
+    const expectStored = async (): Promise<void> => {
+      for (const name of NODES) {
+        expect(await storedState(name), name).toMatchObject({ ...before, audit: expect.arrayContaining(before.audit) });
+      }
+    };
+    const afterStep = async (): Promise<void> => {
+      await expectStored();
+      streams.push(await openStreams());
+    };
+
+    // A new leader among old nodes.
+    await restart('n1', REPOSITORY);
+    await lead('n1');
+    await afterStep();
+    // A downgrade, which must read the log and the snapshot that the new version wrote.
+    const seen = cluster.node('n1').output.length;
+    await waitFor('a new snapshot', () => cluster.node('n1').output.includes('snapshot saved', seen), WAIT);
+    await restart('n1', link);
+    await afterStep();
+    // An old leader among new nodes.
+    for (const name of ['n2', 'n3']) await restart(name, REPOSITORY);
+    await lead('n1');
+    await afterStep();
+    // The last node restarts in place, as docs/operations.md describes.
+    rmSync(link);
+    symlinkSync(REPOSITORY, link);
+    const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '0', '--server', cluster.servers];
+    const { code, stdout, stderr } = await flotilla(command, { within: client.within });
+    expect(code, stdout + stderr).toBe(0);
+    await settled();
+    const isRaised = async () =>
+      (await storedState('n1')).audit.some(({ summary }) => summary === `feature level ${PRESENT_LEVEL}`);
+    await waitFor('the new feature level', isRaised, WAIT);
+    await afterStep();
+
+    const { answered, failed } = await cluster.client.stopTraffic();
+    const events = cluster.watch.events.join('\n');
+    expect(failed, events).toEqual({});
+    expect(answered).toBeGreaterThan(0);
+    stop.abort();
+    expect(await lookups, events).toEqual([]);
+    for (const end of streams) expectUnbroken(await end(), STREAMS_COUNT);
+    expect(cluster.watch.overlaps, events).toEqual([]);
+
+    expect(lockHolder.isRunning, lockHolder.output).toBe(true);
+    expect(existsSync(secondToken)).toBe(false);
+    await lockHolder.end('SIGTERM');
+    await waitFor('the contender to get the lock', () => tokenIn(secondToken) > tokenIn(firstToken), WAIT);
+    await contender.end('SIGTERM');
+  });
+});
