@@ -3,16 +3,18 @@
  * on the Raft library. What is installed is packed from the last commit.
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { runReadmeExample } from '@flotilla/raft/testing';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freeDemoShift } from '../harness/demo-ports.ts';
 import { REPOSITORY } from '../harness/process.ts';
 
 const COMMAND_LIMIT_MS = 300_000;
+const OLDEST_NODE = '24.21.0';
 
 /** Of whoever has no clone: neither its programs nor what npm tells those that it runs. */
 const env = {
@@ -85,7 +87,36 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
       process.kill(-(demo.pid ?? 0), 'SIGINT');
     }
     await ended;
-    expect(readdirSync(join(folder, '.flotilla'))).toContain('n1.log');
+    for (const id of ['n1', 'n2', 'n3'])
+      new NodeLog(id).append(readFileSync(join(folder, `.flotilla/${id}.log`), 'utf8'));
+  });
+
+  it('serves on Node.js 24 if the user chooses it, and logs what is disabled', async () => {
+    const other = join(directory, 'other');
+    mkdirSync(other);
+    const name = `node-linux-${process.arch}`;
+    run(other, 'npm', 'install', '--prefix', other, '--prefer-offline', '--no-audit', `${name}@${OLDEST_NODE}`);
+    const [api, raft, port] = await freePorts(3);
+    const listeners = [{ name: 'web', port, protocol: 'http', routes: [{ redirect: { path: '/there' } }] }];
+    writeFileSync(join(other, 'cluster.json'), JSON.stringify({ listeners }));
+    const settings = {
+      FLOTILLA_NODEJS: join(other, 'node_modules', name, 'bin/node'),
+      FLOTILLA_NODE_ID: 'n1',
+      FLOTILLA_API_LISTEN: `127.0.0.1:${api}`,
+      FLOTILLA_RAFT_LISTEN: `127.0.0.1:${raft}`,
+      FLOTILLA_BIND_ADDRESS: '127.0.0.1',
+      FLOTILLA_INITIAL_CONFIG: 'cluster.json',
+    };
+    const launcher = join(folder, 'node_modules/.bin/flotilla');
+    const node = spawn(launcher, ['node', '--stop-on-stdin-close'], { cwd: other, env: { ...env, ...settings } });
+    const log = new NodeLog('n1');
+    for (const stream of [node.stdout, node.stderr]) log.follow(stream);
+    const status = async () => (await fetch(`http://127.0.0.1:${port}/`, { redirect: 'manual' })).status;
+    expect(await waitFor('a response', status)).toBeLessThan(400);
+    node.stdin.end();
+    await once(node, 'close');
+    expect(log.text).toContain(`"nodejs":"${OLDEST_NODE}"`);
+    expect(log.text).toMatch(/the fast socket path is disabled[^]*the safe retry of POST requests .* is disabled/);
   });
 
   it('has @flotilla/raft for programs of the folder', async () => {

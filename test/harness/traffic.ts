@@ -7,9 +7,12 @@ import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { SeededRandom } from './random.ts';
 
 const BODY_MAX_BYTES = 65_536;
+/** Between two requests of a worker; each node has four workers. */
+const PAUSE_MS = IS_RELEASE_RUN ? 25 : 60;
 const ANSWER_WITHIN_MS = 10_000;
 const FAULTS_KEPT = 20;
 
@@ -123,7 +126,7 @@ export class Traffic {
     while (this.#running) {
       // Also while it is down: a node that starts is asked from the moment it listens.
       if (!this.#withdrawn.has(target.id)) await this.#once(target, method, agent);
-      await sleep(this.#options.pauseMs ?? 25);
+      await sleep(this.#options.pauseMs ?? PAUSE_MS);
     }
     agent?.destroy();
   }

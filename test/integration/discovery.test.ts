@@ -27,7 +27,7 @@ beforeAll(async () => {
         refreshMinMs: 1_000,
         removeAfterMs: 2_000,
       };
-      const health = { intervalMs: 500, timeoutMs: 500 };
+      const health = { intervalMs: 500, timeoutMs: 500, unhealthyAfter: 4 };
       return {
         listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'api' }] }],
         pools: [{ name: 'api', health, discover }],

@@ -25,7 +25,7 @@ async function voters(node: ClusterNode): Promise<string[]> {
 }
 
 const whenVoters = (node: ClusterNode, ids: string) =>
-  waitFor(`voters ${ids}`, async () => (await voters(node)).join() === ids, { timeoutMs: 30_000, everyMs: 50 });
+  waitFor(`voters ${ids}`, async () => (await voters(node)).join() === ids, { timeoutMs: 60_000, everyMs: 100 });
 
 /** As an operator takes a node out for good. */
 async function leave(node: ClusterNode, through: ClusterNode, traffic: Traffic): Promise<void> {
@@ -36,9 +36,7 @@ async function leave(node: ClusterNode, through: ClusterNode, traffic: Traffic):
   await waitFor(`${node.id} not to be ready`, async () => !(await node.isReady()), { everyMs: 20 });
   traffic.withdraw(node.id);
   const path = `/v1/members/${node.id}/drain`;
-  await waitFor('drained', async () => (await through.call('GET', path)).body.phase === 'drained', {
-    timeoutMs: 15_000,
-  });
+  await waitFor('drained', async () => (await through.call('GET', path)).body.phase === 'drained');
   const removed = await flotilla(['members', 'remove', node.id, '--server', through.api]);
   expect(removed.code, removed.stderr).toBe(0);
   await waitFor(`${node.id} to know`, async () => {
@@ -55,8 +53,8 @@ it('grows from one to five and shrinks to three others without losing a request 
   const traffic = new Traffic({ targets: targetsOf(c.nodes) });
   for (const id of ['n2', 'n3', 'n4', 'n5']) traffic.withdraw(id);
   traffic.start();
-  const writer = new Writer(c.nodes.slice(2), 'b1', 20);
-  const early = new Writer([first], 'b2', 20).start();
+  const writer = new Writer(c.nodes.slice(2), 'b1', 60);
+  const early = new Writer([first], 'b2', 60).start();
   const grow = async (...ids: string[]): Promise<void> => {
     for (const id of ids) c.node(id).process.start();
     for (const id of ids) {
@@ -137,7 +135,7 @@ it('keeps out a node of another cluster and a copy of a member', async () => {
   copy.process.start();
   const told = /another running process has the same identity: was a data directory copied\?/;
   await waitFor('the refusal of the copy', () => [copy, ...c.nodes].some(({ process }) => told.test(process.output)), {
-    timeoutMs: 20_000,
+    timeoutMs: 60_000,
   });
   const written = await first.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 5 } });
   expect(written.status).toBe(200);

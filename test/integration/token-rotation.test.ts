@@ -1,6 +1,6 @@
 /**
  * Story: an API token is replaced as docs/operations.md says, one node after the other, while others go on writing through every
- * node and wait until all nodes serve what they wrote. No write is refused.
+ * node and wait until all nodes serve what they wrote. No write is refused or runs into its timeout.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,6 +10,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ApiCall, apiOf } from '../harness/api.ts';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 
+/** Just below the time that a write waits for a node which it cannot ask. */
+const TIMED_OUT_MS = 9_000;
 const WRITES_EACH = 5;
 const FORMER = 'admin@ann:former';
 const NEXT = 'admin@ann:next';
@@ -21,6 +23,7 @@ let cluster: Cluster;
 interface Written {
   readonly through: string;
   readonly status: number;
+  readonly ms: number;
 }
 
 /** Writes through one node, again and again, with the token that it is told to use. */
@@ -58,9 +61,10 @@ class Writer {
 
   async #run(): Promise<void> {
     for (let weight = 1; !this.#stopped; weight = (weight % 100) + 1) {
+      const startedMs = performance.now();
       const path = '/v1/pools/api/backends/b1?wait=all';
       const { status } = await this.#call('PATCH', path, { body: { weight }, timeoutMs: 20_000 });
-      this.written.push({ through: this.#node.id, status });
+      this.written.push({ through: this.#node.id, status, ms: performance.now() - startedMs });
     }
   }
 }
@@ -82,7 +86,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('replaces a token on one node after the other, and no write is refused', async () => {
+it('replaces a token on one node after the other, and no write is refused or times out', async () => {
   const writers = cluster.nodes.map((node) => new Writer(node, 'former'));
   const more = () => Promise.all(writers.map((writer) => writer.more()));
   await more();
@@ -98,7 +102,7 @@ it('replaces a token on one node after the other, and no write is refused', asyn
   }
   await Promise.all(writers.map((writer) => writer.stop()));
   const written = writers.flatMap((writer) => writer.written);
-  expect(written.filter(({ status }) => status !== 200)).toEqual([]);
+  expect(written.filter(({ status, ms }) => status !== 200 || ms > TIMED_OUT_MS)).toEqual([]);
   const former = apiOf(`http://${cluster.nodes[0]!.api}`, { authorization: 'Bearer former' });
   expect((await former('GET', '/v1/status')).status).toBe(401);
 });

@@ -169,7 +169,7 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     await spread();
   });
 
-  it('are withdrawn at once when a node dies', async () => {
+  it('are withdrawn without waiting for the hold time when a node dies', async () => {
     const times: number[] = [];
     for (let death = 0; death < DEATHS; death++) {
       const startMs = performance.now();

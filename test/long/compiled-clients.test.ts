@@ -178,7 +178,12 @@ describe.skipIf(!has('javac'))('Java', () => {
 
   beforeAll(async () => {
     writeFileSync(`${scratch.directory}/Client.java`, JAVA);
-    const built = await run('javac', ['-d', scratch.directory, `${scratch.directory}/Client.java`]);
+    const built = await run('javac', [
+      '-J-XX:TieredStopAtLevel=1',
+      '-d',
+      scratch.directory,
+      `${scratch.directory}/Client.java`,
+    ]);
     if (built.code !== 0) throw new Error(built.stderr);
     origin = await startOrigin('origin');
     beside = await Beside.start(scratch, { app: { port: origin.port } });
@@ -190,7 +195,15 @@ describe.skipIf(!has('javac'))('Java', () => {
   });
 
   it.concurrent.each(WEB_WAYS)('$by, $scheme: both clients, with bodies of all kinds', async (way) => {
-    const args = ['-cp', scratch.directory, 'Client', beside.url('app', way), beside.authorityFile];
+    // The optimizing compiler would take more time than it saves.
+    const args = [
+      '-XX:TieredStopAtLevel=1',
+      '-cp',
+      scratch.directory,
+      'Client',
+      beside.url('app', way),
+      beside.authorityFile,
+    ];
     const { stdout, stderr } = await run('java', args);
     expect(stdout, stderr).toBe(JAVA_SAYS);
   });

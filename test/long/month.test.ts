@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { apiOf } from '../harness/api.ts';
-import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
+import { Cluster, type ClusterNode, targetsOf, TEST_SETTINGS } from '../harness/cluster.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { balance } from '../harness/rolling.ts';
 import { Traffic } from '../harness/traffic.ts';
@@ -32,7 +32,7 @@ const stop = new AbortController();
 beforeAll(async () => {
   cluster = await Cluster.start({ backends: 2 });
   served = [...cluster.nodes];
-  traffic = new Traffic({ targets: targetsOf(served), pauseMs: 50 }).start();
+  traffic = new Traffic({ targets: targetsOf(served) }).start();
   balancer = balance(served, traffic, stop.signal);
 });
 afterAll(async () => {
@@ -90,7 +90,7 @@ it('a nightly backup starts beside the cluster, and leaves it its virtual addres
   const [api, raft, offset] = await freePorts(3);
   const ports = { FLOTILLA_API_LISTEN: `127.0.0.1:${api}`, FLOTILLA_RAFT_LISTEN: `127.0.0.1:${raft}` };
   const settings = { FLOTILLA_NODE_ID: 'r1', FLOTILLA_DATA_DIR: data, FLOTILLA_PORT_OFFSET: String(offset! - 8080) };
-  const other = new FlotillaProcess(['node', '--stop-on-stdin-close'], { ...ports, ...settings });
+  const other = new FlotillaProcess(['node', '--stop-on-stdin-close'], { ...TEST_SETTINGS, ...ports, ...settings });
   other.start();
   const call = apiOf(`http://127.0.0.1:${api}`);
   const weight = async () => (await call('GET', '/v1/pools/api/backends/b1')).body.weight as number;
@@ -115,6 +115,7 @@ it('a lost node is replaced, two are added, and one leaves', async () => {
   const lost = cluster.node('n3');
   traffic.markDown('n3');
   await lost.process.end('SIGKILL');
+  await cluster.leader();
   await run('members', 'remove', 'n3');
   (cluster.nodes as ClusterNode[]).splice(2, 1);
   for (const id of ['n3', 'n4', 'n5']) (await cluster.addJoining(id, cluster.node('n1'))).process.start();

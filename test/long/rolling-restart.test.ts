@@ -13,6 +13,7 @@ import { Writer } from '../harness/writer.ts';
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start();
+  await cluster.countedIn();
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
@@ -31,7 +32,7 @@ it('costs no request and no write as one command through the API either', async 
   const pids = cluster.nodes.map((node) => node.process.pid);
   const startedAt = await Promise.all(cluster.nodes.map(async (node) => (await node.status()).node.startedAt));
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
-  const writer = new Writer(cluster.nodes, 'b1', 50).start();
+  const writer = new Writer(cluster.nodes, 'b1', 100).start();
   const stop = new AbortController();
   const balancer = balance(cluster.nodes, traffic, stop.signal);
   const servers = cluster.nodes.map(({ api }) => api).join(',');

@@ -1,7 +1,7 @@
 /**
  * Records what a release offers to programs, for test/integration/promises.test.ts to hold later versions against:
  *
- *   ./scripts/with-node node test/promises/record.ts 0.2.0            the code of this clone
+ *   ./scripts/with-node node test/promises/record.ts 0.3.0            the code of this clone
  *   ./scripts/with-node node test/promises/record.ts 0.1.0 43d2a31    that of a commit
  */
 import { writeFileSync } from 'node:fs';

@@ -1,6 +1,5 @@
 /**
- * Each way to start a process works under Node itself: vitest has a transform of its own and accepts syntax that Node's type
- * stripping refuses, so green unit tests do not prove that anything starts.
+ * Each way to start a process works, and Node.js can strip the types of every file, including those that no test loads.
  */
 import { execFile } from 'node:child_process';
 import { accessSync, constants, readFileSync } from 'node:fs';

@@ -13,7 +13,7 @@ let traffic: Traffic;
 beforeAll(async () => {
   cluster = await Cluster.start();
   await cluster.countedIn();
-  traffic = new Traffic({ targets: targetsOf(cluster.nodes), pauseMs: 20 }).start();
+  traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
 });
 afterAll(async () => {
   await traffic?.stop();

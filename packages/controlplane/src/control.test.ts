@@ -7,7 +7,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Answer, TestBackend, TestCluster, type TestNode, testToken } from './testing/index.ts';
 
-const QUICK = { intervalMs: 100, timeoutMs: 100, unhealthyAfter: 2, healthyAfter: 2 };
+const QUICK = { intervalMs: 300, timeoutMs: 300, unhealthyAfter: 2, healthyAfter: 2 };
 const NO_PROBES = { protocol: 'none' };
 
 let cluster: TestCluster | null = null;

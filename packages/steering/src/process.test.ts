@@ -272,7 +272,7 @@ describe.skipIf(!isPossible)('the process beside a node', () => {
       await waitFor('the address', () => isOn('10.0.0.101/24'));
       want(web(0, { task: 'none' }), web(1, { task: 'yield' }));
       await waitFor('the lease back', () => returned.has(101));
-      const knock = () => within('bash', '-c', 'timeout 0.3 bash -c ": </dev/tcp/10.0.0.101/81" 2>&1 || true');
+      const knock = () => within('bash', '-c', 'timeout 0.8 bash -c ": </dev/tcp/10.0.0.101/81" 2>&1 || true');
       expect(knock()).toContain('refused');
       const [ofLate, ofTimely] = [countAnnouncements('10.0.0.100'), countAnnouncements('10.0.0.101')];
       send({ type: 'stand-in', addresses: [web(0).address], untilMs: nowMs() });

@@ -4,6 +4,7 @@
 import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
 import { apiIdleMs } from '../limits.ts';
 import { limitTimes } from './timeouts.ts';
 
@@ -48,18 +49,17 @@ it('is set once, and tells clients less than it is', async () => {
 });
 
 it('closes a connection that rests, before and after answers, and not one on which something moves', async () => {
-  server.timeout = 200;
-  server.keepAliveTimeout = 150;
+  server.timeout = 800;
+  server.keepAliveTimeout = 750;
   server.keepAliveTimeoutBuffer = 50;
   const [silent, busy] = [client(), client()];
   let asked = 0;
   const sinceMs = performance.now();
-  while (performance.now() - sinceMs < 500) {
+  while (performance.now() - sinceMs < 1_200) {
     busy.socket.write(REQUEST);
     asked += 1;
     await expect.poll(busy.answers).toBe(asked);
   }
   expect(busy.closed()).toBe(false);
-  await expect.poll(silent.closed).toBe(true);
-  await expect.poll(busy.closed).toBe(true);
+  await waitFor('both connections to be closed', () => silent.closed() && busy.closed());
 });

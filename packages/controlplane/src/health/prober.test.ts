@@ -211,7 +211,7 @@ describe('prober', () => {
       }),
     );
     const { prober, opinions } = started();
-    prober.setTargets([target(port, { unhealthyAfter: 3, intervalMs: 20 })]);
+    prober.setTargets([target(port, { unhealthyAfter: 3, intervalMs: 300 })]);
     expect(prober.settled).toBe(false);
     await waitFor('a first opinion', () => prober.settled);
     expect(opinions.map(({ ok }) => ok)).toEqual([true]);

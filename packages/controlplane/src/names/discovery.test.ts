@@ -2,6 +2,7 @@
 import { NameServer, waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
+import { commandLevel } from '../state/index.ts';
 import { TestCluster, type TestNode } from '../testing/index.ts';
 
 let server: NameServer;
@@ -89,7 +90,7 @@ it('gives an address that is missing as much time under a new leader', async () 
 });
 
 it('waits until the last node is upgraded', async () => {
-  cluster = new TestCluster({ featureLevel: featureLevel - 1 });
+  cluster = new TestCluster({ featureLevel: commandLevel('discovery.put') - 1 });
   server.set('pods.test', hosts(1));
   const [old, last] = (await cluster.start(2)) as [TestNode, TestNode];
   await Promise.all([old.whenReady(), last.whenReady()]);

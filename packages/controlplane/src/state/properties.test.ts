@@ -150,6 +150,7 @@ describe('every log', () => {
         }
         expect(checkState(log.state)).toEqual([]);
       }),
+      { numRuns: RUNS },
     );
   });
 });

@@ -245,7 +245,7 @@ it('a slow client gets the whole of the last answer before a drain', async () =>
 }, 60_000);
 
 it('ends idle connections', async () => {
-  const timeouts = { headerMs: 100, idleMs: 100, requestMs: 1_000, tunnelMs: 1_000, udpIdleMs: 1_000 };
+  const timeouts = { headerMs: 500, idleMs: 500, requestMs: 5_000, tunnelMs: 5_000, udpIdleMs: 5_000 };
   const { session, port } = await h2Bed(() => OK_RESPONSE, { listener: { timeouts } });
   expect((await http2Get(session, { ':path': '/' })).headers[':status']).toBe(200);
   await waitFor('the end of the connection', () => session.destroyed);

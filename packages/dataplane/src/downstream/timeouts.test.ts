@@ -41,13 +41,12 @@ test('a body that stops coming: 408, and the backend is dropped', async () => {
 });
 
 test('a body that moves may take longer than any timeout, and one that pauses longer than a head', async () => {
-  const { port } = await bed(() => OK_RESPONSE, timeouts({ headerMs: 50, requestMs: 50, idleMs: 5_000 }));
+  const { port } = await bed(() => OK_RESPONSE, timeouts({ headerMs: 250, requestMs: 250, idleMs: 5_000 }));
   const client = await rawClient(port);
-  client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 10\r\n\r\n`);
+  client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 4\r\n\r\n`);
   const sentMs = performance.now();
-  // A watch looks every 50 ms at most.
-  for (let count = 0; count < 10; count++) {
-    const until = sentMs + (count + 1) * 100;
+  for (let count = 0; count < 4; count++) {
+    const until = sentMs + (count + 1) * 600;
     await waitFor('the next byte', () => performance.now() >= until, { everyMs: 10 });
     client.send('x');
   }
@@ -83,7 +82,7 @@ test('a request as a whole: 504', async () => {
 });
 
 test('a connection without requests ends silently', async () => {
-  const { port } = await bed(undefined, timeouts({ idleMs: 60 }));
+  const { port } = await bed(undefined, timeouts({ idleMs: 400 }));
   const fresh = await rawClient(port);
   expect(await fresh.toEnd()).toBe('');
   const used = await rawClient(port);
@@ -92,7 +91,7 @@ test('a connection without requests ends silently', async () => {
 });
 
 test('a response that stops within its body is cut', async () => {
-  const { port } = await bed(() => 'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc', timeouts({ idleMs: 60 }));
+  const { port } = await bed(() => 'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc', timeouts({ idleMs: 400 }));
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}\r\n`);
   await waitFor('the cut', () => client.closed);

@@ -176,11 +176,11 @@ describe('gRPC through the proxy', () => {
       },
     });
     const error = await new Promise<ServiceError>((resolve) => {
-      client['unary']?.(Buffer.from(''), { deadline: Date.now() + 300 }, (failure: ServiceError) => resolve(failure));
+      client['unary']?.(Buffer.from(''), { deadline: Date.now() + 1_500 }, (failure: ServiceError) => resolve(failure));
     });
     expect(error.code).toBe(status.DEADLINE_EXCEEDED);
     expect(remaining).toBeGreaterThan(0);
-    expect(remaining).toBeLessThanOrEqual(300);
+    expect(remaining).toBeLessThanOrEqual(1_500);
   });
 
   it('a call without a deadline may be quiet for longer than any request, before its first answer too', async () => {

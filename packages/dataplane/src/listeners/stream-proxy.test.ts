@@ -363,7 +363,7 @@ test('udp: each client has its session, its backend, and an end', async () => {
     cleanups.push(() => socket.close());
     return socket.address().port;
   };
-  const timeouts = { headerMs: 100, idleMs: 100, requestMs: 100, tunnelMs: 100, udpIdleMs: 300 };
+  const timeouts = { headerMs: 100, idleMs: 100, requestMs: 100, tunnelMs: 100, udpIdleMs: 1_000 };
   const { threads, port } = await start([await backend('one'), await backend('two')], {
     listener: { protocol: 'udp', timeouts, accessLog: { sampleRatio: 1 } },
   });

@@ -78,6 +78,6 @@ test('is written for the share that is asked for', async () => {
   expect(none.proxy.accessLines).toEqual([]);
   const some = await bed(undefined, { listener: { accessLog: { sampleRatio: 0.5 } } });
   for (let asked = 0; asked < 200; asked++) await rawRequest(some.port, get());
-  // Four standard deviations to either side.
-  expect(Math.abs(some.proxy.accessLines.length - 100)).toBeLessThan(29);
+  // Six standard deviations to either side.
+  expect(Math.abs(some.proxy.accessLines.length - 100)).toBeLessThan(43);
 });

@@ -1,8 +1,9 @@
 /** Answers that are longer than the listener allows: an error of ours where it is known in time, else they are cut. */
 import { describe, expect, test } from 'vitest';
+import { waitFor } from '@flotilla/shared/testing';
 import { bed, get } from '../testing/http-bed.ts';
 import { answerOf, http2Client } from '../testing/http2-peers.ts';
-import { rawRequest } from '../testing/raw-tcp.ts';
+import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const listener = { maxResponseBodyBytes: 1_000 };
 const withLength = (bytes: number) => () => `HTTP/1.1 200 OK\r\nContent-Length: ${bytes}\r\n\r\n${'x'.repeat(bytes)}`;
@@ -26,15 +27,19 @@ describe('an answer longer than allowed', () => {
     const { proxy, backend, port } = await bed(
       (_, peer) => {
         peer.send('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n');
-        setTimeout(() => peer.send(`fff\r\n${'x'.repeat(0xfff)}\r\n`), 30);
         return null;
       },
       { listener },
     );
-    const got = await rawRequest(port, get());
+    const client = await rawClient(port);
+    client.send(get());
+    await client.contains('hello');
+    const peer = await backend.peer();
+    peer.send(`fff\r\n${'x'.repeat(0xfff)}\r\n`);
+    const got = await client.toEnd();
     expect(got).toMatch(/^HTTP\/1\.1 200 [^]*hello/);
     expect(got).not.toContain('\r\n0\r\n');
-    expect(backend.peers[0]?.closed || backend.peers[0]?.ended).toBe(true);
+    await waitFor('the backend connection to end', () => peer.closed || peer.ended);
     expect(proxy.stats.snapshot().errors).toContainEqual(['web', 'response-too-large', 1]);
   });
 

@@ -206,7 +206,7 @@ describe('after the request was sent', () => {
   test('a backend that takes too long for its head: another, or 504', async () => {
     const slow = await startBackend(() => null);
     const good = await startBackend(named('good'));
-    const upstream = { responseTimeoutMs: 60 };
+    const upstream = { responseTimeoutMs: 500 };
     const proxy = await startProxy([slow.port, good.port], { pool: retry(['timeout']), upstream });
     for (let count = 0; count < 2; count++) expect(await rawRequest(proxy.port, get())).toMatch(/\r\n\r\ngood$/);
     const alone = await startProxy([slow.port], { upstream });

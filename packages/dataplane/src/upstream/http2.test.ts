@@ -239,7 +239,7 @@ describe('limits', () => {
     const { session, backend } = await h2Bed(
       (stream, headers) => (headers[':path'] === '/' ? null : answersOk(stream, headers)),
       {
-        upstream: { responseTimeoutMs: 100, keepAliveMs: 100 },
+        upstream: { responseTimeoutMs: 500, keepAliveMs: 100 },
       },
     );
     expect((await http2Get(session, { ':path': '/' })).headers[':status']).toBe(504);

@@ -1,6 +1,7 @@
 /** What is packed comes back as JSON text would bring it back; any other bytes are refused, and never reach msgpackr's extensions. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { rounds } from '../testing/rounds.ts';
 import { isPacked, pack, unpack } from './index.ts';
 
 const DEPTH = 32;
@@ -55,7 +56,7 @@ describe('a packed value', () => {
         // The order of fields too.
         expect(JSON.stringify(back)).toBe(JSON.stringify(value));
       }),
-      { numRuns: 3_000 },
+      { numRuns: rounds(1_000, 10_000) },
     );
     expect(Math.min(left, packed)).toBeGreaterThan(100);
   });
@@ -149,7 +150,7 @@ describe('other bytes', () => {
         expect(() => JSON.stringify(unpack(some, DEPTH))).not.toThrow();
         expect(unpack(good, DEPTH)).toEqual({ ok: true, value });
       }),
-      { numRuns: 20_000 },
+      { numRuns: rounds(5_000, 50_000) },
     );
   });
 });

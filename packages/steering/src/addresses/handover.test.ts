@@ -51,7 +51,7 @@ describe('rules of a handover', () => {
 
   it.runIf(isPossible)('let clients try again that reach a node which has closed its listeners', () => {
     const connect = `ip link set lo up; ip addr add fd00::100/64 dev lo nodad; ip addr add 10.0.0.100/24 dev lo
-      try() { timeout 0.3 bash -c "exec 3<>/dev/tcp/$1/80" 2>&1 | grep -q refused && echo refused || echo silent; }
+      try() { timeout 0.8 bash -c "exec 3<>/dev/tcp/$1/80" 2>&1 | grep -q refused && echo refused || echo silent; }
       try 10.0.0.100; try fd00::100`;
     expect(load(ruleset('flotilla_n1', moves), connect).stdout).toBe('refused\nrefused\n');
     expect(load(ruleset('flotilla_n1', { ...moves, isClosing: true }), connect).stdout).toBe('silent\nsilent\n');

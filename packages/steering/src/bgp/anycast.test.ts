@@ -66,7 +66,7 @@ function viewWith(task: SteeredAddress['task']): SteeringView {
     fellows: [],
     hasQuorum: true,
     ca: [],
-    bgp: { asn: 65_010, neighbors, communities: [], holdMs: 3_000, gracefulShutdownMs: 100 },
+    bgp: { asn: 65_010, neighbors, communities: [], holdMs: 3_000, gracefulShutdownMs: 500 },
     services: [],
   };
 }

@@ -81,7 +81,7 @@ it('says that there is no space for a large change, and does not keep the others
 it('goes on after the process stood still, though nobody writes', async () => {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, SILENCE_MAX_MS + 200);
   await waitFor('it to be noticed', () => !cluster.member('n1').log.status().quorum);
-  await waitFor('the store', () => cluster.member('n1').log.status().quorum, { timeoutMs: 2_000 });
+  await waitFor('the store', () => cluster.member('n1').log.status().quorum);
   await goesOn(['first']);
 });
 
@@ -95,7 +95,7 @@ it('has its last change after a crash, also while the store is away', async () =
   await storage.close();
   faults.away = true;
   await cluster.restart('n1');
-  await waitFor('the state', () => cluster.member('n1').machine.commands.length === 2, { timeoutMs: 2_000 });
+  await waitFor('the state', () => cluster.member('n1').machine.commands.length === 2);
   faults.away = false;
 });
 
