@@ -8,6 +8,9 @@ import { SlowestFirst } from './test/runner/slowest-first.ts';
 /** Most tests wait for sockets, disks and timers, so more files run at once than there are cores. */
 const WORKERS = Math.min(2 * availableParallelism(), 8);
 
+/** Groups of projects, in the order in which they run. The projects of a group share their workers. */
+const [FAST_GROUP, PROCESS_GROUP, CONTAINER_GROUP] = [0, 1, 2];
+
 const UNIT_TIMEOUT_MS = 60_000;
 const PROCESS_TIMEOUT_MS = 300_000;
 const RELEASE_TIMEOUT_MS = 1_800_000;
@@ -34,7 +37,6 @@ const gate: Plugin = {
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
-/** Projects with the same `groupOrder` share their workers. */
 function project(
   name: string,
   groupOrder: number,
@@ -46,7 +48,7 @@ function project(
     plugins: [gate],
     test: {
       name,
-      setupFiles: ['test/runner/setup.ts'],
+      setupFiles: ['test/runner/setup.ts', ...(groupOrder === PROCESS_GROUP ? ['test/runner/setup-processes.ts'] : [])],
       // Node.js loads the code itself, as in production. That is also faster than vite's transform.
       experimental: { viteModuleRunner: false, nodeLoader: false },
       // A failure is often read from a summary, which has to show the values.
@@ -64,20 +66,23 @@ export default defineConfig({
   test: {
     sequence: { sequencer: SlowestFirst },
     projects: [
-      project('unit', 0, UNIT_TIMEOUT_MS, {
+      project('unit', FAST_GROUP, UNIT_TIMEOUT_MS, {
         include: ['packages/*/src/**/*.test.ts'],
         exclude: COMPONENT_TESTS,
         // A new process for each file takes half as long again. So helpers clean up by `onTestFinished`: they are loaded only once.
         isolate: false,
       }),
-      project('repo', 0, UNIT_TIMEOUT_MS, { include: ['test/{repo,runner}/**/*.test.ts'] }),
-      project('smoke', 0, PROCESS_TIMEOUT_MS, { include: ['test/smoke/**/*.test.ts'] }),
-      project('component', 1, UNIT_TIMEOUT_MS, { include: COMPONENT_TESTS }),
-      project('integration', 1, PROCESS_TIMEOUT_MS, {
+      project('repo', FAST_GROUP, UNIT_TIMEOUT_MS, { include: ['test/{repo,runner}/**/*.test.ts'] }),
+      project('smoke', FAST_GROUP, PROCESS_TIMEOUT_MS, { include: ['test/smoke/**/*.test.ts'] }),
+      project('component', PROCESS_GROUP, UNIT_TIMEOUT_MS, { include: COMPONENT_TESTS }),
+      project('integration', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
         include: ['test/{fuzz,harness,integration,strangers}/**/*.test.ts'],
       }),
-      project('long', 1, PROCESS_TIMEOUT_MS, { include: ['test/{linearizability,long}/**/*.test.ts'] }),
-      project('containers', 2, PROCESS_TIMEOUT_MS, { include: ['test/containers/**/*.test.ts'], maxWorkers: 1 }),
+      project('long', PROCESS_GROUP, PROCESS_TIMEOUT_MS, { include: ['test/{linearizability,long}/**/*.test.ts'] }),
+      project('containers', CONTAINER_GROUP, PROCESS_TIMEOUT_MS, {
+        include: ['test/containers/**/*.test.ts'],
+        maxWorkers: 1,
+      }),
     ],
   },
 });

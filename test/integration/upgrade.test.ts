@@ -86,7 +86,9 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         await n3.process.end();
         n3.process.code = REPOSITORY;
         n3.process.start();
-        await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200);
+        await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200, {
+          timeoutMs: SLOW_MS,
+        });
         for (const { call } of cluster.nodes) await expectStored(call, stored);
         await takeBack(cluster, n3, traffic);
         // A node that does not respond within a second or two is reported with another error.

@@ -1,4 +1,7 @@
-/** Saves the node logs of a failed test. Their last lines are also printed, because CI may keep nothing but its output. */
+/**
+ * Saves the node logs of a failed test. Their last lines and the errors are also printed at once, because CI may keep
+ * nothing but its output, and may be stopped before the summary.
+ */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodeLogs } from '@flotilla/shared/testing';
@@ -11,7 +14,7 @@ const NAME_MAX_CHARS = 80;
 
 const fileName = (text: string): string => text.replaceAll(/[^\w.]+/g, '-').slice(0, NAME_MAX_CHARS);
 
-export function saveEvidence(file: string, test: string): void {
+export function saveEvidence(file: string, test: string, errors: readonly string[]): void {
   const logs = nodeLogs().filter(({ text }) => text !== '');
   if (logs.length === 0) return;
   const directory = join(RESULTS_DIRECTORY, 'logs', fileName(file), fileName(test));
@@ -24,5 +27,5 @@ export function saveEvidence(file: string, test: string): void {
     const tail = lines.slice(-PRINTED_LINES_COUNT).map((line) => line.slice(0, PRINTED_LINE_MAX_CHARS));
     return [`--- ${source}`, ...tail].join('\n');
   });
-  console.error(`${tails.join('\n')}\ncomplete logs: ${directory}`);
+  console.error([...tails, ...errors, `complete logs: ${directory}`].join('\n'));
 }

@@ -89,6 +89,7 @@ function forbiddenSkips(skipped: readonly TestCase[]): string[] {
 }
 
 function secondsOf(module: TestModule): number {
-  const { setupDuration, collectDuration, duration } = module.diagnostic();
-  return Math.round((setupDuration + collectDuration + duration) / 100) / 10;
+  // Without the time of the setup files, in which a file may wait for its turn.
+  const { collectDuration, duration } = module.diagnostic();
+  return Math.round((collectDuration + duration) / 100) / 10;
 }

@@ -7,6 +7,7 @@ import { saveEvidence } from './evidence.ts';
 
 const LINE_MAX_CHARS = 2_000;
 const LINES_MAX_COUNT = 10;
+const DIFF_MAX_CHARS = 4_000;
 
 fc.configureGlobal({ seed: TEST_SEED });
 
@@ -16,14 +17,16 @@ let lastExpected: readonly IncidentKind[] = [];
 // Hooks run in reverse order, so these two follow the test file's own.
 afterEach(async ({ task }) => {
   const errors = await incidentErrors([]);
-  if (errors.length > 0 || task.result?.state === 'fail') saveEvidence(task.file.name, task.name);
+  const all = [...errorsOf(task), ...errors];
+  if (all.length > 0) saveEvidence(task.file.name, task.name, all);
   if (errors.length > 0) throw new Error(errors.join('\n'));
 });
 
 // oxlint-disable-next-line no-empty-pattern -- vitest requires destructuring here
 afterAll(async ({}, file) => {
   const errors = await incidentErrors(lastExpected);
-  if (errors.length > 0 || hasFailedHook(file)) saveEvidence(file.name, 'hooks');
+  const all = [...hookErrors(file), ...errors];
+  if (all.length > 0) saveEvidence(file.name, 'hooks', all);
   forgetNodeLogs();
   if (errors.length > 0) throw new Error(errors.join('\n'));
 });
@@ -44,6 +47,12 @@ async function incidentErrors(tolerated: readonly IncidentKind[]): Promise<strin
   return [...unexpected, ...missing];
 }
 
-function hasFailedHook(task: RunnerTask): boolean {
-  return task.type === 'suite' && ((task.result?.errors?.length ?? 0) > 0 || task.tasks.some(hasFailedHook));
+function errorsOf({ result }: RunnerTask): string[] {
+  return (result?.errors ?? []).map(
+    ({ message, stack = message, diff = '' }) => `${stack}\n${diff.slice(0, DIFF_MAX_CHARS)}`,
+  );
+}
+
+function hookErrors(task: RunnerTask): string[] {
+  return task.type === 'suite' ? [...errorsOf(task), ...task.tasks.flatMap(hookErrors)] : [];
 }

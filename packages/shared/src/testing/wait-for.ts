@@ -16,7 +16,7 @@ export async function waitFor<T>(
   options: { readonly timeoutMs?: number; readonly everyMs?: number } = {},
 ): Promise<NonNullable<T>> {
   const startMs = performance.now();
-  const deadline = startMs + (options.timeoutMs ?? 30_000);
+  const deadline = startMs + (options.timeoutMs ?? 45_000);
   let last: unknown;
   for (;;) {
     try {

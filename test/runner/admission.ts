@@ -1,0 +1,34 @@
+/**
+ * Delays the start of a test file while the CPUs are saturated. Idle clusters use CPU time too, so with a fixed number of workers
+ * a slow or busy machine collapses: nodes take twenty seconds to start, and tests time out.
+ */
+import { readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const SAMPLE_EVERY_MS = 50;
+/** Each further worker watches this much longer, so that it sees the load of a file that another one has just started. */
+const WINDOW_STEP_MS = 700;
+const RUNNABLE_MAX_PER_CORE = 2;
+/** Other programs may keep the machine busy for ever. */
+const WAIT_MAX_MS = 300_000;
+
+/** Threads that run or wait for a CPU, without the calling one. */
+function runnableCount(): number {
+  return Number.parseInt(readFileSync('/proc/loadavg', 'utf8').split(' ')[3] ?? '', 10) - 1;
+}
+
+/** `worker` counts from 1. As many workers as there are cores never wait. */
+export async function waitForSpareCpu(worker: number): Promise<void> {
+  const cores = availableParallelism();
+  if (process.platform !== 'linux' || worker <= cores) return;
+  const windowCount = ((worker - cores) * WINDOW_STEP_MS) / SAMPLE_EVERY_MS;
+  const samples: number[] = [];
+  const deadlineMs = performance.now() + WAIT_MAX_MS;
+  while (performance.now() < deadlineMs) {
+    if (samples.push(runnableCount()) > windowCount) samples.shift();
+    const mean = samples.reduce((sum, sample) => sum + sample, 0) / windowCount;
+    if (samples.length === windowCount && mean <= RUNNABLE_MAX_PER_CORE * cores) return;
+    await sleep(SAMPLE_EVERY_MS);
+  }
+}

@@ -1,0 +1,4 @@
+/** Runs before each test file that starts processes. */
+import { waitForSpareCpu } from './admission.ts';
+
+await waitForSpareCpu(Number(process.env['VITEST_POOL_ID']));
