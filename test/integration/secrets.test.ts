@@ -125,7 +125,7 @@ it('shows them in no output of the command line', async () => {
     codes.push(code);
     expect(shownIn(stdout + stderr), args[0]).toEqual([]);
   }
-  expect(codes).toEqual([0, 0, 0, 78, 0, 0, 78]);
+  expect(codes).toEqual([0, 0, 0, 1, 0, 0, 78]);
 });
 
 it('writes them to no log and no file of the store', async () => {

@@ -12,7 +12,8 @@ const WEB = '10.77.0.100';
 const BOTH = '10.77.0.110';
 const CONFIGURATION = {
   listeners: [{ name: 'web', port: 80, protocol: 'http', routes: [{ redirect: { path: '/there' } }] }],
-  settings: { drainPropagationMs: 1_000 },
+  // Time for the test to see that the process still runs after the address has left it.
+  settings: { drainPropagationMs: 6_000 },
   steering: {
     addresses: [
       { name: 'web', address: `${WEB}/24`, prefer: ['n2'] },

@@ -11,7 +11,7 @@ const SAMPLE_EVERY_MS = 50;
 const WINDOW_STEP_MS = 700;
 const RUNNABLE_MAX_PER_CORE = 2;
 /** Other programs may keep the machine busy for ever. */
-const WAIT_MAX_MS = 300_000;
+const WAIT_MAX_MS = 900_000;
 
 /** Threads that run or wait for a CPU, without the calling one. */
 function runnableCount(): number {

@@ -16,7 +16,7 @@ const fileName = (text: string): string => text.replaceAll(/[^\w.]+/g, '-').slic
 
 export function saveEvidence(file: string, test: string, errors: readonly string[]): void {
   const logs = nodeLogs().filter(({ text }) => text !== '');
-  if (logs.length === 0) return;
+  if (logs.length === 0) return console.error(errors.join('\n'));
   const directory = join(RESULTS_DIRECTORY, 'logs', fileName(file), fileName(test));
   mkdirSync(directory, { recursive: true });
   for (const [index, { source, text }] of logs.entries())
