@@ -6,7 +6,7 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
 import type { ApiCall } from '../harness/api.ts';
-import { Cluster, targetsOf } from '../harness/cluster.ts';
+import { Cluster, targetsOf, TEST_HEALTH } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Pins } from '../harness/pins.ts';
 import { Promises } from '../harness/promises.ts';
@@ -48,7 +48,8 @@ const KEPT: readonly Kept[] = [
   {
     name: 'failures until a verdict',
     inHistory: 'pool api',
-    valueOf: (number) => 3 + (number % 90),
+    // Never the initial value: a write that changes nothing has no row in the history.
+    valueOf: (number) => TEST_HEALTH.unhealthyAfter + 1 + (number % 90),
     write: (call, value, timeoutMs) =>
       call('PATCH', '/v1/pools/api?wait=commit', { body: { health: { unhealthyAfter: value } }, timeoutMs }),
     read: async (call) => (await local(call, '/v1/pools/api')).health.unhealthyAfter,

@@ -1,6 +1,7 @@
 /** Whatever happens to nodes, addresses come to rest: each move is for good, and a second look changes nothing. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { rounds } from '@flotilla/shared/testing';
 import { addressLease, planAddresses } from './steering-plan.ts';
 import { TestLog } from './testing/log.ts';
 
@@ -39,16 +40,20 @@ it('comes to rest after any events, evenly and by preference', () => {
       const rest = (): void => {
         let moves = 0;
         let stillFor = 0;
+        const movedAt = new Map<string, number>();
         for (let round = 0; round < ROUNDS_MAX_COUNT && stillFor < 8; round++) {
           log.pass(STEP_MS);
           const rows = [...log.state.leases.entries()];
           log.run({ type: 'lease.renew', items: rows.map(([name, { token }]) => ({ name, token })) });
           log.run({ type: 'tick' });
           const plan = planAddresses(log.state);
-          const next = holders().find(([name, holder]) => holder !== null && (plan.get(name) ?? holder) !== holder);
+          const due = holders().filter(([name, holder]) => holder !== null && (plan.get(name) ?? holder) !== holder);
+          // Holders release independently of each other, so no address waits for ever behind another one.
+          const [next] = due.toSorted(([a], [b]) => (movedAt.get(a) ?? -1) - (movedAt.get(b) ?? -1));
           stillFor = next === undefined ? stillFor + 1 : 0;
           if (next === undefined) continue;
           moves++;
+          movedAt.set(next[0], round);
           const { address = '' } = list.find(({ name }) => name === next[0]) ?? {};
           const { token = 0 } = log.state.leases.get(addressLease(address)) ?? {};
           log.run({ type: 'lease.release', name: addressLease(address), token, link: '' });
@@ -79,6 +84,6 @@ it('comes to rest after any events, evenly and by preference', () => {
         rest();
       }
     }),
-    { numRuns: 12, interruptAfterTimeLimit: 15_000, markInterruptAsFailure: false },
+    { numRuns: rounds(12, 200), interruptAfterTimeLimit: 15_000, markInterruptAsFailure: false },
   );
 });
