@@ -9,7 +9,7 @@ import { SlowestFirst } from './test/runner/slowest-first.ts';
 const WORKERS = Math.min(2 * availableParallelism(), 8);
 
 /** Groups of projects, in the order in which they run. The projects of a group share their workers. */
-const [FAST_GROUP, PROCESS_GROUP, CONTAINER_GROUP] = [0, 1, 2];
+const [FAST_GROUP, PROCESS_GROUP, EXCLUSIVE_GROUP, CONTAINER_GROUP] = [0, 1, 2, 3];
 
 const UNIT_TIMEOUT_MS = 60_000;
 const PROCESS_TIMEOUT_MS = 300_000;
@@ -21,6 +21,12 @@ const COMPONENT_TESTS = [
   'packages/steering/src/process.test.ts',
   'packages/store/src/{etcd/etcd,dynamodb/faults,log/databases,log/faults}.test.ts',
 ];
+
+/**
+ * Tests that run alone. The daemons and tools of three Pacemaker machines need most of two cores, and a node that is starved of
+ * CPU time drops its virtual addresses.
+ */
+const EXCLUSIVE_TESTS = ['test/long/pacemaker-cluster.test.ts'];
 
 const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
 if (!/^\d{1,10}$/.test(seed))
@@ -78,7 +84,11 @@ export default defineConfig({
       project('integration', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
         include: ['test/{fuzz,harness,integration,strangers}/**/*.test.ts'],
       }),
-      project('long', PROCESS_GROUP, PROCESS_TIMEOUT_MS, { include: ['test/{linearizability,long}/**/*.test.ts'] }),
+      project('long', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
+        include: ['test/{linearizability,long}/**/*.test.ts'],
+        exclude: EXCLUSIVE_TESTS,
+      }),
+      project('exclusive', EXCLUSIVE_GROUP, PROCESS_TIMEOUT_MS, { include: EXCLUSIVE_TESTS, maxWorkers: 1 }),
       project('containers', CONTAINER_GROUP, PROCESS_TIMEOUT_MS, {
         include: ['test/containers/**/*.test.ts'],
         maxWorkers: 1,

@@ -33,6 +33,7 @@ const STEPS = [
   { name: 'component', optIn: true },
   { name: 'integration', optIn: true },
   { name: 'long', optIn: true },
+  { name: 'exclusive', optIn: true },
   { name: 'containers', optIn: true, needsNetwork: true },
 ];
 

@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 
 const EVERY_MS = 5;
 const GIVE_UP_MS = 5_000;
+const FAILURES_MAX_COUNT = 10;
 
 export type AgentTask =
   | { readonly type: 'call'; readonly method: string; readonly url: string; readonly body: unknown }
@@ -23,6 +24,8 @@ export interface TrafficReport {
   readonly answered: number;
   /** Connections that ended without a whole answer, by reason. */
   readonly failed: Readonly<Record<string, number>>;
+  /** Start time, end time and reason of the first failures, to compare with logs. */
+  readonly failures: readonly string[];
   /** The longest time without an answer. */
   readonly silenceMs: number;
   /** The slowest answer. */
@@ -55,6 +58,7 @@ function startQueries(server: string, name: string): () => QueryReport {
 class Traffic {
   answered = 0;
   failed: Record<string, number> = {};
+  readonly failures: string[] = [];
   silenceMs = 0;
   slowestMs = 0;
   #lastMs = performance.now();
@@ -67,8 +71,8 @@ class Traffic {
   end(): TrafficReport {
     clearInterval(this.#timer);
     this.#heard();
-    const { answered, failed, silenceMs, slowestMs } = this;
-    return { answered, failed, silenceMs: Math.round(silenceMs), slowestMs: Math.round(slowestMs) };
+    const { answered, failed, failures, silenceMs, slowestMs } = this;
+    return { answered, failed, failures, silenceMs: Math.round(silenceMs), slowestMs: Math.round(slowestMs) };
   }
 
   #heard(): void {
@@ -79,6 +83,7 @@ class Traffic {
 
   #open({ hostname, port, pathname, host }: URL): void {
     const startMs = performance.now();
+    const startedAt = new Date();
     const socket = connect({ host: hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(port || 80) });
     let text = '';
     let isOver = false;
@@ -89,6 +94,8 @@ class Traffic {
       socket.destroy();
       if (fault !== '') {
         this.failed[fault] = (this.failed[fault] ?? 0) + 1;
+        if (this.failures.length < FAILURES_MAX_COUNT)
+          this.failures.push(`${startedAt.toISOString()} to ${new Date().toISOString()}: ${fault}`);
         return;
       }
       this.answered++;

@@ -22,6 +22,7 @@ export class PacemakerCluster {
   readonly watch: AddressWatch;
   readonly #shared = mkdtempSync(join(tmpdir(), 'flotilla-pacemaker-'));
   readonly #machines = new Map<string, ChildProcess>();
+  readonly #logs = new Map<string, NodeLog>();
 
   /** `addresses`: virtual addresses that may appear, without prefix. */
   constructor(addresses: readonly string[]) {
@@ -131,9 +132,17 @@ export class PacemakerCluster {
     return (await this.on(name, `read -r pid since <${file} && kill -0 $pid && echo $pid || true`)).trim();
   }
 
+  /** Passes on what the nodes have logged since the last call. */
+  async collectLogs(): Promise<void> {
+    for (const name of this.#machines.keys()) {
+      const log = this.#logs.getOrInsertComputed(name, () => new NodeLog(name));
+      const text = await this.on(name, 'cat /var/log/flotilla.log').catch(() => '');
+      log.append(text.slice(log.text.length));
+    }
+  }
+
   async remove(): Promise<void> {
-    for (const name of this.#machines.keys())
-      new NodeLog(name).append(await this.on(name, 'cat /var/log/flotilla.log').catch(String));
+    await this.collectLogs();
     this.watch.end();
     this.client.end();
     this.lan.remove();

@@ -299,6 +299,12 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     servers.get('b2')?.kill('SIGKILL');
     const isDown = async (): Promise<boolean> => (await downCount('b2')) === 2;
     await waitFor('the verdict', isDown, { timeoutMs: 20_000 });
+    // The holders load their rules a moment after n1 has the verdict.
+    for (const host of [V4, V6]) {
+      const probe = async () =>
+        (await holdStreams(cluster.lan.machine('client'), { host, port: PORT, count: STREAMS }))();
+      await waitFor(`the rules of ${host} to avoid b2`, async () => (await probe()).opened === STREAMS);
+    }
     const endOthers = await open();
     await serve('b2');
     await waitFor('another verdict', async () => !(await isDown()), { timeoutMs: 20_000 });

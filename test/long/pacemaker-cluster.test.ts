@@ -2,7 +2,7 @@
  * Pacemaker runs the nodes of three machines, set up by the commands of docs/pacemaker.md. One goes into standby and back without a
  * request that fails, a killed node is started again, and an address that Pacemaker and Flotilla were both given ends up with one owner.
  */
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { canMakeNetworks } from '../harness/lan.ts';
 import { PacemakerCluster } from '../harness/pacemaker-cluster.ts';
 import { has } from '../strangers/tools.ts';
@@ -15,6 +15,8 @@ const CONFIGURATION = {
   // Time for the test to see that the process still runs after the address has left it.
   settings: { drainPropagationMs: 6_000 },
   steering: {
+    // With the default lease, a saturated machine renews too late, and the address moves without a handover.
+    leaseMs: 6_000,
     addresses: [
       { name: 'web', address: `${WEB}/24`, prefer: ['n2'] },
       { name: 'both', address: `${BOTH}/24`, prefer: ['n3'] },
@@ -35,6 +37,7 @@ describe.skipIf(!isPossible)('nodes that Pacemaker runs', () => {
     await cluster.allReady();
     await cluster.heldBy('n2', WEB);
   });
+  afterEach(() => cluster.collectLogs());
   afterAll(() => cluster?.remove());
 
   it('leave in order and return, without a request that fails', async () => {
@@ -49,8 +52,8 @@ describe.skipIf(!isPossible)('nodes that Pacemaker runs', () => {
     await cluster.on('n1', 'pcs node unstandby n2');
     await cluster.heldBy('n2', WEB);
     expect(await cluster.ask(drain)).toBe('');
-    const { answered, failed } = await cluster.client.stopTraffic();
-    expect(failed).toEqual({});
+    const { answered, failed, failures } = await cluster.client.stopTraffic();
+    expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(answered).toBeGreaterThan(500);
     expect(cluster.watch.overlaps).toEqual([]);
   });

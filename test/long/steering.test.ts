@@ -43,6 +43,13 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     return waitFor(`${address} on another node`, elsewhere);
   }
 
+  /** With the default lease, a saturated machine can renew too late, and the address moves for that reason. */
+  async function useLongLease(): Promise<void> {
+    await cluster.configure({ addresses: BOTH, leaseMs: LONG_LEASE_MS });
+    await waitFor('the long lease', async () => (await leases()).every(({ ttlMs }) => ttlMs === LONG_LEASE_MS));
+    await cluster.settled();
+  }
+
   it('are on different nodes, and tell who has them since when', async () => {
     const areApart = () => new Set([WEB, MAIL].flatMap((address) => cluster.watch.holders(address))).size === 2;
     await waitFor('the addresses on two nodes', areApart);
@@ -66,22 +73,21 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   });
 
   it.each([WEB, MAIL])('%s moves from a node that stops without a connection that fails', async (address) => {
+    await useLongLease();
     const holder = await cluster.holder(address);
     await cluster.client.startTraffic(`http://${address.includes(':') ? `[${address}]` : address}/`);
     const node = cluster.node(holder);
     await node.end();
     await moved(holder, address);
-    const { answered, failed } = await cluster.client.stopTraffic();
-    expect(failed).toEqual({});
+    const { answered, failed, failures } = await cluster.client.stopTraffic();
+    expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(answered).toBeGreaterThan(0);
     node.start();
     await cluster.settled();
   });
 
   it('move from a node that dies at once, without waiting for its lease', async () => {
-    await cluster.configure({ addresses: BOTH, leaseMs: LONG_LEASE_MS });
-    const isLong = async () => (await leases()).every(({ ttlMs }) => ttlMs === LONG_LEASE_MS);
-    await waitFor('the long lease', isLong);
+    await useLongLease();
     const holder = await cluster.holder(WEB);
     const node = cluster.node(holder);
     const [before] = (await leases()).filter(({ name }) => name === `address/${WEB}`);
@@ -124,8 +130,8 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     );
     await cluster.client.call('DELETE', drain);
     await waitFor('the address', () => cluster.watch.holders(WEB)[0] === holder, { timeoutMs: LONG_LEASE_MS * 3 });
-    const { failed, silenceMs } = await cluster.client.stopTraffic();
-    expect(failed).toEqual({});
+    const { failed, failures, silenceMs } = await cluster.client.stopTraffic();
+    expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(silenceMs).toBeLessThan(LONG_LEASE_MS / 2);
     await cluster.configure({ addresses: BOTH });
     await cluster.settled();

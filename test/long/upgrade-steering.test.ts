@@ -203,9 +203,9 @@ describe.skipIf(!isPossible).each(['the built-in log', 'etcd'])('an upgrade from
     await waitFor('the new feature level', isRaised, WAIT);
     await afterStep();
 
-    const { answered, failed } = await cluster.client.stopTraffic();
+    const { answered, failed, failures } = await cluster.client.stopTraffic();
     const events = cluster.watch.events.join('\n');
-    expect(failed, events).toEqual({});
+    expect(failed, [events, ...failures].join('\n')).toEqual({});
     expect(answered).toBeGreaterThan(0);
     stop.abort();
     expect(await lookups, events).toEqual([]);

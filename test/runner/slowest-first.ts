@@ -8,7 +8,6 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const SLOWEST = [
   'test/integration/upgrade.test.ts',
   'test/long/upgrade-steering.test.ts',
-  'test/long/pacemaker-cluster.test.ts',
   'test/long/anycast.test.ts',
   'test/long/kernel-engine.test.ts',
   'test/integration/outside-log.test.ts',
