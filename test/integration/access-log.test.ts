@@ -1,4 +1,4 @@
-/** Story: an operator turns the access log on, reads its lines on standard output, and still gets them after the control thread crashed. */
+/** The access log on standard output: one line for each request, also after a crash of the control thread. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Edge } from '../strangers/edge.ts';
