@@ -1,5 +1,5 @@
 /** Ethernet frames that tell all neighbours to which hardware address they are to send the packets for an IP address. Pure. */
-import { addressBytes } from '../address-bytes.ts';
+import { addressBytes } from '@flotilla/shared/runtime';
 
 const ALL_NODES = addressBytes('ff02::1');
 

@@ -3,7 +3,7 @@
  * server flood them, so beyond its share a network is sent to TCP, where nobody can speak for others.
  */
 import { randomInt } from 'node:crypto';
-import { addressBytes } from '../address-bytes.ts';
+import { addressBytes } from '@flotilla/shared/runtime';
 import { NETWORKS_COUNT } from './limits.ts';
 
 const SEED_MAX = 2 ** 31;

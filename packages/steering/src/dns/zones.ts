@@ -4,7 +4,7 @@
  */
 import { isIP } from 'node:net';
 import type { DnsEndpoint, DnsName, DnsView, DnsZone } from '@flotilla/shared';
-import { addressBytes } from '../address-bytes.ts';
+import { addressBytes } from '@flotilla/shared/runtime';
 import { Choice } from './choice.ts';
 import { SERVICE_RECORDS_MAX_COUNT, SOA_EXPIRE_S, SOA_REFRESH_S, SOA_RETRY_S, ZONE_TTL_S } from './limits.ts';
 import { NAME_MAX_BYTES, parentOf, ROOT, wireLabel, wireMailbox, wireName } from './names.ts';

@@ -1,7 +1,7 @@
 /** The backend to which the rules send a client, computed as the kernel does: for `explain`. No packet waits for it. */
 import { isIPv6 } from 'node:net';
 import type { KernelService } from '@flotilla/shared';
-import { addressBytes } from '../address-bytes.ts';
+import { addressBytes } from '@flotilla/shared/runtime';
 import { bucketsOf } from './buckets.ts';
 import { BUCKETS_COUNT, HASH_SEED } from './limits.ts';
 

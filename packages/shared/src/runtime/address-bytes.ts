@@ -1,6 +1,6 @@
-/** IP addresses as packets and records have them. */
+/** Converts IP addresses to the bytes that packets, records and system calls use. */
 import { isIPv4 } from 'node:net';
-import { canonicalIp } from '@flotilla/shared';
+import { canonicalIp } from '../schema/address.ts';
 
 /** `text` is an IP address. */
 export function addressBytes(text: string): Buffer {
