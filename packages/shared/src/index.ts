@@ -7,6 +7,7 @@ export type * from './contract/dns.ts';
 export type * from './contract/kernel.ts';
 export * from './contract/message-text.ts';
 export * from './contract/snapshot.ts';
+export type * from './contract/bgp.ts';
 export * from './contract/steering.ts';
 export * from './contract/threads.ts';
 // For processes that have no other use for the schemas, which take long to load.

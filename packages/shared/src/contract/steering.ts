@@ -5,6 +5,7 @@
  * Times are milliseconds of the machine's monotonic clock, which all processes share.
  */
 import type { BgpConfig } from '../schema/steering-bgp.ts';
+import type { BgpNeighborStatus } from './bgp.ts';
 import type { DnsView } from './dns.ts';
 import type { KernelCount, KernelRecall, KernelService, KernelStatus } from './kernel.ts';
 
@@ -80,33 +81,6 @@ export interface AddressStatus {
   readonly foreign: boolean;
   /** What keeps this node from holding it; '' where nothing does. */
   readonly fault: string;
-}
-
-/** The session with one router. */
-export interface BgpNeighborStatus {
-  /** Its address, with the port where that is not 179. */
-  readonly neighbor: string;
-  readonly asn: number;
-  /** connecting: there is no connection; opening: there is one, and both say who they are. */
-  readonly state: 'connecting' | 'opening' | 'established';
-  /** Since when it is established, or not; milliseconds since 1970. */
-  readonly since: number;
-  /** Addresses that the router was told. */
-  readonly announced: readonly string[];
-  /** Why the last session or attempt ended, or what the router does not take; '' where nothing is wrong. */
-  readonly reason: string;
-}
-
-/** What all nodes know of it. */
-export interface BgpSession {
-  /** Its address, with the port where that is not 179. */
-  readonly neighbor: string;
-  readonly asn: number;
-  readonly established: boolean;
-  /** Since when it is established, or not, by the node's clock: milliseconds since 1970. */
-  readonly since: number;
-  /** Why it is down, or what the router does not take; '' where nothing is wrong. */
-  readonly reason: string;
 }
 
 /** What this machine can do, and where everything stands. */
