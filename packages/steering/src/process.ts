@@ -12,11 +12,13 @@ import { DnsServer } from './dns/server.ts';
 import { sayFarewell } from './farewell.ts';
 import { KernelEngine } from './kernel/engine.ts';
 import { ASK_MAX_MS } from './kernel/limits.ts';
+import { RenewalReader } from './renewal-reader.ts';
 
 const CAP_NET_ADMIN = 12n;
 const secret = randomBytes(32).toString('hex');
 const secretHash = createHash('sha256').update(secret).digest('hex');
 const strays = new Strays();
+const renewals = new RenewalReader((message) => process.emit('message', message, undefined));
 /** The one that holds, and the last that came. */
 let view: SteeringView | null = null;
 let newest: SteeringView | null = null;
@@ -144,6 +146,7 @@ process.on('message', (message: ToSteering) => {
   switch (message.type) {
     case 'view':
       newest = message.view;
+      renewals.follow(newest.renewalSocket);
       return void prepare(message.view);
     case 'dns':
       return followDns(message.dns);

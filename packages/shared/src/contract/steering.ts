@@ -51,6 +51,8 @@ export interface SteeringView {
   readonly bgp: BgpConfig | null;
   /** Served by the kernel; loaded before an address is held. */
   readonly services: readonly KernelService[];
+  /** A Unix socket with more `renewed` messages, one per line. They keep coming while the control thread is blocked. */
+  readonly renewalSocket?: string;
 }
 
 export type ToSteering =
