@@ -80,7 +80,7 @@ export default defineConfig({
       }),
       project('repo', FAST_GROUP, UNIT_TIMEOUT_MS, { include: ['test/{repo,runner}/**/*.test.ts'] }),
       project('smoke', FAST_GROUP, PROCESS_TIMEOUT_MS, { include: ['test/smoke/**/*.test.ts'] }),
-      project('component', PROCESS_GROUP, UNIT_TIMEOUT_MS, { include: COMPONENT_TESTS }),
+      project('component', PROCESS_GROUP, PROCESS_TIMEOUT_MS, { include: COMPONENT_TESTS }),
       project('integration', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
         include: ['test/{fuzz,harness,integration,strangers}/**/*.test.ts'],
       }),

@@ -52,17 +52,16 @@ async function dial(port: number): Promise<Socket> {
   const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true });
   socket.on('error', () => {});
   cleanups.push(() => socket.destroy());
-  await once(socket, 'connect');
+  // The proxy thread can accept the connection and reset it before this thread sees that it was established.
+  await once(socket, 'connect').catch((error: unknown) => expect(error).toHaveProperty('code', 'ECONNRESET'));
   return socket;
 }
 
 /** Resolves when the proxy has ended the connection, by FIN or by reset. */
 async function ended(socket: Socket): Promise<void> {
+  if (socket.destroyed) return;
   socket.resume();
-  await new Promise<void>((resolve) => {
-    socket.once('end', resolve);
-    socket.once('close', () => resolve());
-  });
+  await new Promise((resolve) => void socket.once('end', resolve).once('close', resolve));
 }
 
 async function readAll(socket: Socket): Promise<Buffer> {

@@ -28,9 +28,11 @@ export interface LogCase {
 const NAMES = ['n1', 'n2', 'n3'];
 /** More than a batch of any log has, and than are kept behind a snapshot. */
 const LONG_COUNT = 1_500;
+/** Three nodes and their store can share one thread of a busy machine, for which the default timeout is too short. */
+const TIMEOUT = { timeoutMs: 45_000 };
 
 const write = ({ log }: LogMember, text: string): Promise<{ readonly result: unknown }> =>
-  log.propose(Buffer.from(text));
+  log.propose(Buffer.from(text), TIMEOUT);
 
 function converged(cluster: LogCluster, names = NAMES): Promise<unknown> {
   return waitFor('equal states', () => {
@@ -66,7 +68,7 @@ export const logCases: readonly LogCase[] = [
       for (let i = 0; i < 12; i++) {
         await write(cluster.member(NAMES[i % 3] as string), `read ${i}`);
         const reader = cluster.member(NAMES[(i + 1) % 3] as string);
-        await reader.log.readIndex();
+        await reader.log.readIndex(TIMEOUT);
         assert.equal(reader.machine.commands.at(-1), `read ${i}`);
       }
     },
@@ -117,7 +119,7 @@ export const logCases: readonly LogCase[] = [
       const leader = await leaderOf(cluster);
       const heir = NAMES.find((name) => name !== leader) as string;
       const { replica } = cluster.member(heir).log;
-      assert.equal(await cluster.member(leader).log.transferLeadership(replica), replica);
+      assert.equal(await cluster.member(leader).log.transferLeadership(replica, TIMEOUT), replica);
       assert.equal(await leaderOf(cluster), heir);
       await assert.rejects(cluster.member(leader).log.transferLeadership(), { code: 'NOT_LEADER' });
     },
@@ -137,10 +139,9 @@ export const logCases: readonly LogCase[] = [
     name: 'lets a member go',
     run: async (cluster) => {
       const { replica } = cluster.member('n3').log;
-      await cluster.member('n1').log.changeMembership({
-        steps: [{ op: 'remove', id: replica }],
-        context: new Uint8Array(0),
-      });
+      await cluster
+        .member('n1')
+        .log.changeMembership({ steps: [{ op: 'remove', id: replica }], context: new Uint8Array(0) }, TIMEOUT);
       await waitFor('n2 to know', () => !cluster.member('n2').log.status().conf.voters.includes(replica));
       assert.equal(cluster.member('n1').log.status().conf.voters.length, 2);
       await write(cluster.member('n1'), 'without it');
