@@ -85,11 +85,7 @@ export class Lan {
 
   /** Takes an address off a machine, where it is there. */
   forget(name: string, address: string): void {
-    try {
-      run('ip', ['-n', this.machine(name).namespace, 'addr', 'del', `${address}/24`, 'dev', 'eth0']);
-    } catch {
-      // It was not there.
-    }
+    run('ip', ['-n', this.machine(name).namespace, 'addr', 'flush', 'dev', 'eth0', 'to', address]);
   }
 
   /** Nothing passes between these pairs any more; none: all is well again. */

@@ -21,7 +21,7 @@ describe.skipIf(!isPossible)('a node without nft', () => {
   let cluster: SteeredCluster;
 
   beforeAll(async () => {
-    for (const tool of ['ip', 'sh', 'perl']) symlinkSync(run('which', [tool]).trim(), join(tools, tool));
+    for (const tool of ['ip', 'sh']) symlinkSync(run('which', [tool]).trim(), join(tools, tool));
     cluster = new SteeredCluster([V4], (name) => (name === 'n3' ? { PATH: tools } : {}), ['b1']);
     await once(streamAgent(cluster.lan.machine('b1'), ['serve', String(PORT)]), 'message');
     for (const node of cluster.nodes.values()) node.start();

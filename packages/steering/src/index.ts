@@ -1,33 +1,52 @@
-/** Starts the process that steers clients to a node, and starts it again where it ends. */
+/** Starts the steering process, and starts it again if it ends. */
 import { type ChildProcess, fork } from 'node:child_process';
-import type { StartSteering, SteeringPort, ToSteering } from '@flotilla/shared';
+import type { FromSteering, SteeringPort, ToSteering } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
 
 export { kernelChoice } from './kernel/choice.ts';
 
 const ENTRY = new URL('process.ts', import.meta.url);
-const RESTART_AFTER_MS = 500;
-/** It takes the addresses away and ends within milliseconds; the kernel does the same where it does not. */
+/** The delay doubles while the process keeps ending before it has run for the longer time. */
+const RESTART_MIN_MS = 100;
+const RESTART_MAX_MS = 10_000;
+/** It removes the addresses and ends within milliseconds. If it does not, the kernel removes them. */
 const END_MAX_MS = 3_000;
 
-export const startSteering: StartSteering = (onMessage): SteeringPort => {
+export interface SteeringProcessOptions {
+  /** The node's `addressHook`. */
+  readonly hook: string | null;
+  readonly log: Logger;
+}
+
+export function startSteering(
+  { hook, log }: SteeringProcessOptions,
+  onMessage: (message: FromSteering) => void,
+): SteeringPort {
   let child: ChildProcess | null = null;
   /** The last of each kind that says how things are. */
   const last = new Map<ToSteering['type'], ToSteering>();
   let restart: NodeJS.Timeout | undefined;
+  let restartMs = RESTART_MIN_MS;
   let isClosed = false;
 
   const start = (): void => {
     // In a session of its own: Ctrl-C and signals to the node's group do not reach it.
-    const started = (child = fork(ENTRY, [], { detached: true, execArgv: ['--max-old-space-size=128'] }));
+    const env = { ...process.env, FLOTILLA_ADDRESS_HOOK: hook ?? '' };
+    const started = (child = fork(ENTRY, [], { detached: true, env, execArgv: ['--max-old-space-size=128'] }));
+    const startedMs = performance.now();
     started.on('message', onMessage);
-    const onEnd = (): void => {
+    const onEnd = (reason: string): void => {
       if (child !== started) return;
       child = null;
-      if (!isClosed) restart = setTimeout(start, RESTART_AFTER_MS);
+      if (isClosed) return;
+      if (performance.now() - startedMs > RESTART_MAX_MS) restartMs = RESTART_MIN_MS;
+      log.error({ reason, restartMs }, 'the steering process ended; starting it again');
+      restart = setTimeout(start, restartMs);
+      restartMs = Math.min(2 * restartMs, RESTART_MAX_MS);
     };
-    // One that could not be started never exits.
-    started.on('error', () => (started.pid === undefined ? onEnd() : undefined));
-    started.on('exit', onEnd);
+    // A process that could not be started never exits.
+    started.on('error', (error) => (started.pid === undefined ? onEnd(error.message) : undefined));
+    started.on('exit', (code, signal) => onEnd(signal ?? `exit code ${code}`));
     for (const message of last.values()) started.send(message);
   };
 
@@ -48,4 +67,4 @@ export const startSteering: StartSteering = (onMessage): SteeringPort => {
       return ended.finally(() => clearTimeout(late));
     },
   };
-};
+}

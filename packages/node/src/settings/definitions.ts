@@ -49,6 +49,7 @@ export const SETTINGS = {
     value: 'LIST',
     help: 'IP addresses that clients use for this node, for DNS (default: bindAddress, or the address that other nodes use)',
   },
+  addressHook: { value: 'COMMAND', help: 'shell command that runs when this node gains or loses a virtual address' },
   zone: { value: 'NAME', help: 'zone of this node; it prefers backends with the same zone tag' },
   proxyThreads: {
     value: 'N',

@@ -88,6 +88,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {
     bindAddress,
     portOffset: reader.integer('portOffset', 0, { min: -PORT_OFFSET_MAX, max: PORT_OFFSET_MAX }),
     publicAddresses: reader.ips('publicAddresses') ?? publicDefault(bindAddress, places),
+    addressHook: reader.text('addressHook'),
     zone: reader.text('zone'),
     proxyThreads: witness ? 0 : proxyThreads(reader),
     warmUpMs: reader.integer('warmUpMs', WARM_UP_DEFAULT_MS, { min: 0, max: WARM_UP_MAX_MS }),

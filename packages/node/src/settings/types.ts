@@ -67,6 +67,8 @@ export interface NodeSettings {
   readonly portOffset: number;
   /** IP addresses by which clients reach this node. */
   readonly publicAddresses: readonly string[];
+  /** A shell command that runs when this node gains or loses a virtual address. */
+  readonly addressHook: string | null;
   readonly zone: string | null;
   /** None on a witness. */
   readonly proxyThreads: number;

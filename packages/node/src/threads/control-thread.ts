@@ -42,7 +42,7 @@ try {
       explain,
       kernelChoice,
       pages: dashboardFiles(),
-      steering: startSteering,
+      steering: (onMessage) => startSteering({ hook: settings.addressHook ?? null, log }, onMessage),
       ...(store === null ? {} : { openLog: outsideLog(store) }),
     },
     log,

@@ -81,6 +81,10 @@ export interface AddressStatus {
   readonly interface: string | null;
   /** Another program has it on this machine: no node is to take it. */
   readonly foreign: boolean;
+  /** The interface is up, but no longer receives anything from the network of the address. */
+  readonly isUnreachable?: boolean;
+  /** This node was the previous holder, and has no connections through the address any more. */
+  readonly isDrained?: boolean;
   /** What keeps this node from holding it; '' where nothing does. */
   readonly fault: string;
 }

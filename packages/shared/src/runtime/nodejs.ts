@@ -19,6 +19,7 @@ export function disabledFeatures(): DisabledFeature[] {
   const features = [
     { feature: 'the fast socket path', reason: handles },
     { feature: 'the safe retry of POST requests that a backend did not read', reason: handles ?? ffi },
+    { feature: 'virtual addresses and the kernel engine', reason: isLinux ? ffi : null },
     { feature: 'systemd notification', reason: isLinux ? ffi : null },
   ];
   return features.flatMap(({ feature, reason }) => (reason === null ? [] : [{ feature, reason }]));

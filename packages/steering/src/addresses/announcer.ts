@@ -1,53 +1,52 @@
-/** When the addresses that this machine holds are announced. Those that are due together share a process. */
-import { announce } from './announce.ts';
-import { type Device, devicesHere, isOnDevice, LOOPBACK } from './device.ts';
-import { ANNOUNCE_AGAIN_MS } from './limits.ts';
+/** Tells the neighbors where an address is now, by gratuitous ARP or neighbor advertisement. */
+import type { SystemError } from '@flotilla/shared/runtime';
+import { isV6 } from '../system/ip.ts';
+import { type Link, LOOPBACK_INDEX } from '../system/machine.ts';
+import { isForwardingEnabled } from '../system/network.ts';
+import { sendFrames } from '../system/packet-socket.ts';
+import { gratuitousArp, neighborAdvertisement } from './frames.ts';
+import { ANNOUNCE_EVERY_MS } from './limits.ts';
 
-export class Announcer {
-  /** What this machine lacks for any announcement; '' where nothing. */
-  fault = '';
-  readonly #deviceOf: (address: string) => Device | undefined;
-  readonly #onSent: (address: string, fault: string) => void;
-  readonly #due = new Set<string>();
-  #isSending = false;
+function describe(error: SystemError | null): string | null {
+  return error?.code === 'EPERM' ? 'the capability CAP_NET_RAW is missing' : (error?.message ?? null);
+}
 
-  /** `deviceOf`: undefined for an address that is not held any more. */
-  constructor(deviceOf: (address: string) => Device | undefined, onSent: (address: string, fault: string) => void) {
-    this.#deviceOf = deviceOf;
-    this.#onSent = onSent;
+/** The machine need not have the address. Returns the reason of a failure, or null. */
+export function announce(ip: string, { index, mac }: Pick<Link, 'index' | 'mac'>): string | null {
+  if (mac === '') return null;
+  const frame = isV6(ip) ? neighborAdvertisement(ip, mac, isForwardingEnabled(true)) : gratuitousArp(ip, mac);
+  return describe(sendFrames(index, [frame]));
+}
+
+/** Lets an operator learn of a missing capability before the first failover. */
+export function checkAnnouncements(): string | null {
+  return describe(sendFrames(LOOPBACK_INDEX, []));
+}
+
+/** When one address is announced next. */
+export class AnnouncementSchedule {
+  #dueMs: number[] = [];
+  #repeats = false;
+
+  get nextMs(): number {
+    return this.#dueMs[0] ?? Infinity;
   }
 
-  /** So that an operator hears what is missing before the first failover. */
-  async check(): Promise<void> {
-    this.fault = await announce([], LOOPBACK);
+  /** `repeats`: go on every 30 s after the given delays, for neighbors that missed them. */
+  start(delaysMs: readonly number[], nowMs: number, repeats: boolean): void {
+    this.#dueMs = delaysMs.map((delayMs) => nowMs + delayMs);
+    this.#repeats = repeats;
   }
 
-  /** Now and again soon: a frame can get lost, or be followed by that of a node that stands in. */
-  repeatedly(address: string): void {
-    this.once(address);
-    for (const laterMs of ANNOUNCE_AGAIN_MS) setTimeout(() => this.once(address), laterMs).unref();
+  addOne(nowMs: number): void {
+    if (this.#repeats && this.nextMs > nowMs) this.#dueMs.unshift(nowMs);
   }
 
-  once(address: string): void {
-    this.#due.add(address);
-    if (!this.#isSending) void this.#send();
-  }
-
-  async #send(): Promise<void> {
-    this.#isSending = true;
-    // Also reaches those that become due meanwhile.
-    for (const first of this.#due) {
-      const device = this.#deviceOf(first);
-      const together = [...this.#due].filter((address) => this.#deviceOf(address)?.name === device?.name);
-      for (const address of together) this.#due.delete(address);
-      if (device === undefined || device === LOOPBACK) continue;
-      // The kernel may have ended an address meanwhile, and clients must stay with its next holder.
-      const devices = devicesHere();
-      const present = together.filter((address) => isOnDevice(address, device.name, devices));
-      const fault = await announce(present, device);
-      if (fault === '') this.fault = '';
-      for (const address of together) this.#onSent(address, fault);
-    }
-    this.#isSending = false;
+  /** Returns true if an announcement is due, and counts it as sent. */
+  take(nowMs: number): boolean {
+    if (this.nextMs > nowMs) return false;
+    this.#dueMs.shift();
+    if (this.#repeats && this.#dueMs.length === 0) this.#dueMs.push(nowMs + ANNOUNCE_EVERY_MS);
+    return true;
   }
 }

@@ -1,38 +1,68 @@
-/** Ethernet frames that tell all neighbours to which hardware address they are to send the packets for an IP address. Pure. */
+/** Builds and parses the Ethernet frames of virtual addresses. Pure. */
 import { addressBytes } from '@flotilla/shared/runtime';
+import { internetChecksum } from '../system/checksum.ts';
+import { ipFromBytes, macBytes, macFromBytes } from '../system/ip.ts';
+
+export const ETHER_TYPE_ARP = 0x0806;
+/** IEEE 802 reserves this type for local use. */
+export const ETHER_TYPE_BEACON = 0x88b5;
 
 const ALL_NODES = addressBytes('ff02::1');
+const BROADCAST = macBytes('ff:ff:ff:ff:ff:ff');
+const ETHERNET_HEADER_BYTES = 14;
+const ETHERNET_MIN_BYTES = 60;
+const BEACON_PREFIX = 'flotilla ';
 
-/** An ARP request for the sender's own address (RFC 5227 section 2.3). */
-export function arpAnnouncement(ip: string, link: string): Buffer {
-  const [own, address] = [hex(link), addressBytes(ip)];
-  const ethernet = [hex('ff:ff:ff:ff:ff:ff'), own, hex('0806')];
-  // Ethernet, IPv4, the lengths of their addresses, a request.
-  const header = hex('0001 0800 06 04 0001');
-  return Buffer.concat([...ethernet, header, own, address, hex('00:00:00:00:00:00'), address]);
+function hex(text: string): Buffer {
+  return Buffer.from(text.replaceAll(' ', ''), 'hex');
 }
 
-/** Unsolicited (RFC 4861 sections 4.4 and 7.2.6). `isRouter`: hosts stop using a gateway that does not say so. */
-export function neighborAdvertisement(ip: string, link: string, isRouter: boolean): Buffer {
-  const [own, address] = [hex(link), addressBytes(ip)];
-  const ethernet = [hex('33:33:00:00:00:01'), own, hex('86dd')];
-  // 32 bytes of ICMPv6, and the hop limit that proves that no router has passed it on.
+function broadcast(mac: string, etherType: number, ...payload: Buffer[]): Buffer {
+  const frame = Buffer.concat([BROADCAST, macBytes(mac), Buffer.of(etherType >> 8, etherType & 0xff), ...payload]);
+  return Buffer.concat([frame], Math.max(frame.length, ETHERNET_MIN_BYTES));
+}
+
+function arpRequest(mac: string, senderIp: string, targetIp: string): Buffer {
+  // Ethernet, IPv4, the lengths of their addresses, a request.
+  const header = hex('0001 0800 06 04 0001');
+  const addresses = [macBytes(mac), addressBytes(senderIp), Buffer.alloc(6), addressBytes(targetIp)];
+  return broadcast(mac, ETHER_TYPE_ARP, header, ...addresses);
+}
+
+/** RFC 5227 section 2.3. */
+export function gratuitousArp(ip: string, mac: string): Buffer {
+  return arpRequest(mac, ip, ip);
+}
+
+/** Asks who has the address, without changing any ARP cache (RFC 5227 section 2.1.1). */
+export function arpProbe(ip: string, mac: string): Buffer {
+  return arpRequest(mac, '0.0.0.0', ip);
+}
+
+export function arpSender(frame: Buffer): { readonly mac: string; readonly ip: string } | null {
+  const sender = frame.subarray(ETHERNET_HEADER_BYTES + 8, ETHERNET_HEADER_BYTES + 18);
+  return sender.length < 10 ? null : { mac: macFromBytes(sender.subarray(0, 6)), ip: ipFromBytes(sender.subarray(6)) };
+}
+
+/** Unsolicited (RFC 4861 sections 4.4 and 7.2.6). Hosts stop using a gateway whose advertisement lacks the router flag. */
+export function neighborAdvertisement(ip: string, mac: string, isRouter: boolean): Buffer {
+  const [source, address] = [macBytes(mac), addressBytes(ip)];
+  const ethernet = [hex('333300000001'), source, hex('86dd')];
+  // 32 bytes of ICMPv6, and the hop limit that proves that no router has forwarded it.
   const header = hex('60000000 0020 3a ff');
-  // With the override flag, and the hardware address as its one option.
-  const message = Buffer.concat([hex(`88 00 0000 ${isRouter ? 'a0' : '20'}000000`), address, hex('02 01'), own]);
+  // With the override flag, and the MAC address as its one option.
+  const message = Buffer.concat([hex(`88 00 0000 ${isRouter ? 'a0' : '20'}000000`), address, hex('02 01'), source]);
   const pseudoHeader = [address, ALL_NODES, hex('00000020 0000003a')];
-  message.writeUInt16BE(checksum(Buffer.concat([...pseudoHeader, message])), 2);
+  message.writeUInt16BE(internetChecksum(Buffer.concat([...pseudoHeader, message])), 2);
   return Buffer.concat([...ethernet, header, address, ALL_NODES, message]);
 }
 
-function hex(text: string): Buffer {
-  return Buffer.from(text.replace(/[ :]/g, ''), 'hex');
+/** `ip` is a virtual address of the interface. It tells this network from the others of the cluster, and from other clusters. */
+export function beacon(ip: string, mac: string): Buffer {
+  return broadcast(mac, ETHER_TYPE_BEACON, Buffer.from(`${BEACON_PREFIX}${ip}\0`));
 }
 
-/** RFC 1071, of an even number of bytes. */
-function checksum(bytes: Buffer): number {
-  let sum = 0;
-  for (let at = 0; at < bytes.length; at += 2) sum += bytes.readUInt16BE(at);
-  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
-  return ~sum & 0xffff;
+export function beaconAddress(frame: Buffer): string | null {
+  const [text = ''] = frame.toString('latin1', ETHERNET_HEADER_BYTES).split('\0');
+  return text.startsWith(BEACON_PREFIX) ? text.slice(BEACON_PREFIX.length) : null;
 }

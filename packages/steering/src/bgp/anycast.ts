@@ -3,7 +3,7 @@
  * are asked to use other ways, then the route is withdrawn, then the address is taken off its interface. All else goes at once.
  */
 import type { AddressStatus, BgpNeighborStatus, SteeredAddress, SteeringView } from '@flotilla/shared';
-import { placeOf } from '../addresses/device.ts';
+import { parseCidr } from '../system/ip.ts';
 import { WITHDRAWN_MS } from './limits.ts';
 import { Speaker } from './speaker.ts';
 import { familyOfIp } from './update.ts';
@@ -48,7 +48,7 @@ export class Anycast {
 
   follow(view: SteeringView): void {
     this.#view = view;
-    this.#virtual = new Set(view.addresses.map(({ address }) => placeOf(address).ip));
+    this.#virtual = new Set(view.addresses.map(({ address }) => parseCidr(address).ip));
     const tasks = new Map(this.#addresses().map(({ address, task }) => [address, task]));
     for (const [address, { timer }] of this.#leaving) {
       if (tasks.get(address) === 'yield') continue;
@@ -116,7 +116,7 @@ export class Anycast {
     const routes = this.#addresses().flatMap(({ address, task }) => {
       const stage = this.#leaving.get(address)?.stage;
       if (isOver || task === 'none' || !this.#held.has(address) || (stage ?? 'asked') !== 'asked') return [];
-      const { ip } = placeOf(address);
+      const { ip } = parseCidr(address);
       return [{ ip, family: familyOfIp(ip), leaving: stage === 'asked' }];
     });
     this.#speaker.announce(routes);

@@ -64,7 +64,7 @@ it.runIf(isPossible).each([false, true])('names the backend that gets the packet
   const clients = Array.from({ length: CLIENTS_COUNT }, (_, at) =>
     isV6 ? `fd01:f${at}:${at}:ff:${at}:fff::f${at}` : `10.${at}.200.${at * 20 + 1}`,
   );
-  const ways = service.backends.map((one) => ({ ...one, device: { name: 'back', link: '02:00:00:00:00:01' } }));
+  const ways = service.backends.map((one) => ({ ...one, device: { name: 'back', mac: '02:00:00:00:00:01' } }));
   const served = { service, buckets: bucketsOf(service.backends, null), ways };
   const own = { TO: service.addresses.join(), CLIENTS: clients.join(' '), FLAGS: isV6 ? 'nodad' : '' };
   const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {

@@ -41,7 +41,7 @@ function rulesOf(table: 'carrier' | 'hearer', drained: readonly number[]): (form
       return { ...place, weight: 1, priority: 0, takesNew: !slots.includes(slot), keepsOpen: true };
     });
     const service = testService({ backends });
-    const ways = backends.map((one) => ({ ...one, device: { name: 'back', link: '02:00:00:00:00:02' } }));
+    const ways = backends.map((one) => ({ ...one, device: { name: 'back', mac: '02:00:00:00:00:02' } }));
     const buckets = new Transition(service, 0).follow(service, 0);
     return rulesetOf([table === 'carrier' ? 'front' : 'hearer'], [{ service, buckets, ways }], 'alive');
   };

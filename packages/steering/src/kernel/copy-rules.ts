@@ -4,7 +4,7 @@
  * The copy of a SYN names the backend in its acknowledgment number, which a SYN does not use. Those who hear it cannot choose the backend
  * themselves, because nodes do not load a change at the same moment.
  */
-import type { Device } from '../addresses/device.ts';
+import type { Link } from '../system/machine.ts';
 import { TOLD_MAX_PER_SECOND } from './limits.ts';
 import { MOVED } from './rule-names.ts';
 
@@ -15,13 +15,13 @@ const NO_SLOT = 1;
 export const TOLD_SLOT = `tcp ackseq != ${NO_SLOT} meta mark set tcp ackseq meta mark set meta mark & ${MOVED - 1}`;
 
 /** `begins`: rules for a SYN whose mark is that of its place. `ends`: statements for a FIN or a reset. */
-export function copyRules(ways: readonly { readonly slot: number; readonly device: Device }[]): {
+export function copyRules(ways: readonly { readonly slot: number; readonly device: Pick<Link, 'name' | 'mac'> }[]): {
   readonly begins: readonly string[];
   readonly ends: string;
 } {
   if (ways.length === 0) return { begins: [], ends: '' };
   // With the client's hardware address as its source, a copy would make switches send the client's packets to this node.
-  const copies = new Set(ways.map(({ device }) => `ether saddr set ${device.link} dup to "${device.name}"`));
+  const copies = new Set(ways.map(({ device }) => `ether saddr set ${device.mac} dup to "${device.name}"`));
   // Without a burst, the kernel would pass only five copies of connections that begin together.
   const limit = `limit rate ${TOLD_MAX_PER_SECOND}/second burst ${TOLD_MAX_PER_SECOND} packets`;
   const send = `ether daddr set ff:ff:ff:ff:ff:ff ${[...copies].join(' ')}`;

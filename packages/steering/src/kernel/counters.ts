@@ -3,7 +3,7 @@
  * also lists all connections that are remembered, which takes seconds.
  */
 import type { KernelCount, KernelService } from '@flotilla/shared';
-import { readTool } from '../addresses/run-tool.ts';
+import { runNft } from '../system/nft.ts';
 import { counterNames } from './rule-names.ts';
 
 /** As `nft` shows it. */
@@ -23,8 +23,11 @@ export class Counters {
 
   /** Adds what was passed on since the last time. */
   async read(): Promise<void> {
-    const text = await readTool('nft', ['-j', 'reset', 'counters', 'table', 'netdev', this.#table]);
-    if (text === '') return;
+    let text = '';
+    const error = await runNft(['-j', 'reset', 'counters', 'table', 'netdev', this.#table], {
+      onOutput: (part) => (text += part),
+    });
+    if (error !== null || text === '') return;
     const { nftables } = JSON.parse(text) as { readonly nftables: readonly { readonly counter?: Counter }[] };
     for (const { counter } of nftables) {
       if (counter === undefined || counter.packets === 0) continue;

@@ -3,35 +3,53 @@
  * taken away after it went: in between, the machine would refuse connections that are under way.
  */
 import type { KernelCount, KernelRecall, KernelService, KernelStatus } from '@flotilla/shared';
-import { type Devices, devicesHere, findDevice, forwards } from '../addresses/device.ts';
-import { runTool } from '../addresses/run-tool.ts';
+import type { Blackhole, Machine } from '../system/machine.ts';
+import { runNftScript } from '../system/nft.ts';
+import { type NftFamily, NftMarker } from '../system/nft-marker.ts';
 import { Counters } from './counters.ts';
 import { Exchange, type ExchangeOptions, type Remembered } from './exchange.ts';
+import { IcmpRelay } from './icmp-relay.ts';
 import { HEARD_MS, KEEP_RULES_MS, LOAD_MAX_MS, LOOK_EVERY_MS, START_MAX_MS } from './limits.ts';
 import { removal, type Ruleset, rulesetOf, transaction } from './ruleset.ts';
 import { answerRules } from './answer-rules.ts';
 import { keyOf } from './rule-names.ts';
-import type { ServedService, Way } from './service-rules.ts';
+import { isRefusing, type ServedService } from './service-rules.ts';
+import { type Topology, topologyOf } from './topology.ts';
 import { Transition } from './transition.ts';
 import { Waker } from './wake.ts';
 
 export interface EngineOptions extends Omit<ExchangeOptions, 'table' | 'onLearned'> {
   readonly node: string;
+  readonly machine: () => Machine;
+  /** `blackholes` or `isLoading` may have changed. */
+  readonly onLoad: () => void;
   readonly onStatus: () => void;
 }
 
 export class KernelEngine {
   readonly #options: EngineOptions;
   readonly #table: string;
-  /** A chain without rules. That it is there tells that all rules are, and that they are of this process. */
+  /** An empty chain that shows that the rules are those of this process. */
   readonly #witness = `alive_${process.pid}`;
   /** Null: the node has not said anything yet. */
   #services: readonly KernelService[] | null = null;
   readonly #transitions = new Map<string, Transition>();
   /** What the kernel has; null: nothing, or nobody knows. */
   #loaded: Ruleset | null = null;
-  /** The interfaces that the rules were made for. */
-  #links = '';
+  #marker: NftMarker | null = null;
+  /** The machine as the rules were made for it, and the snapshot that was last compared with that. */
+  #topology = '';
+  #compared: Machine | null = null;
+  /** Interfaces that the configuration names. They may have no address until a virtual one arrives. */
+  #named: readonly string[] = [];
+  #isLoadQueued = false;
+  #loadsCount = 0;
+  /**
+   * While a firewall reload has removed the rules, packets reach this machine's TCP stack, which would reset their connections.
+   * Routing rules survive a reload, and discard those resets.
+   */
+  blackholes: readonly Blackhole[] = [];
+  readonly #icmp = new IcmpRelay();
   readonly #counters: Counters;
   /** What was passed on to each backend, as the kernel last said. */
   counts: readonly KernelCount[] = [];
@@ -52,19 +70,25 @@ export class KernelEngine {
     const table = (this.#table = `flotilla_${options.node.replaceAll('-', '_')}_kernel`);
     this.#counters = new Counters(table);
     this.#waker = new Waker(table);
-    this.#exchange = new Exchange({ ...options, table, onLearned: () => this.#do(() => this.#load()) });
+    this.#exchange = new Exchange({ ...options, table, onLearned: () => this.#queueLoad() });
     this.#looking = setInterval(() => void this.#look(), LOOK_EVERY_MS);
   }
 
   /** Resolves when an address may come: the kernel serves all of them, or cannot, and this node has heard from `fellows`. */
-  async follow(services: readonly KernelService[], fellows: readonly string[]): Promise<void> {
+  async follow(
+    services: readonly KernelService[],
+    fellows: readonly string[],
+    named: readonly string[],
+  ): Promise<void> {
     this.#fellows = fellows;
+    this.#named = named;
+    this.#compared = null;
     const former = this.#services;
     if (JSON.stringify(services) !== JSON.stringify(former)) {
       clearTimeout(this.#leaving);
       this.#services = services;
       if (services.length > 0) {
-        const isLoaded = this.#do(() => this.#load());
+        const isLoaded = this.#queueLoad();
         if (former === null || former.length === 0) this.#informed = isLoaded.then(() => within(this.#learn()));
       } else {
         // What an earlier run of the node left behind has no address any more.
@@ -72,7 +96,29 @@ export class KernelEngine {
         this.#leaving = setTimeout(() => void this.#do(() => this.#remove()), laterMs);
       }
     }
+    this.reconcile();
     await Promise.all([this.#work, this.#informed]);
+  }
+
+  /** An address that is added now might not find its rules. */
+  get isLoading(): boolean {
+    return this.#loadsCount > 0 && this.#fault === '';
+  }
+
+  /** Loads the rules again if interfaces or networks have changed. */
+  reconcile(): void {
+    if (this.#services === null || this.#services.length === 0 || this.#isLoadQueued) return;
+    const machine = this.#options.machine();
+    if (machine === this.#compared) return;
+    this.#compared = machine;
+    if (keyOfTopology(topologyOf(machine, this.#services, this.#named)) !== this.#topology) void this.#queueLoad();
+  }
+
+  /** Loads the rules again if a firewall has removed them. */
+  verify(): void {
+    if (this.#marker?.isPresent() !== false) return;
+    this.#marker = this.#loaded = null;
+    void this.#queueLoad();
   }
 
   /** After a partition, which copies of packets did not pass. No address waits for it: one of the others may have just died. */
@@ -98,7 +144,8 @@ export class KernelEngine {
       const instead = engine === 'auto' ? 'is served by the proxy, not by the kernel' : 'is refused';
       return fault === '' ? [] : [`listener ${listener} ${instead}: ${fault}`];
     });
-    return [...new Set(found)];
+    const { error } = this.#icmp;
+    return [...new Set(found), ...(error === null ? [] : [`the kernel engine has no path MTU discovery: ${error}`])];
   }
 
   /** To be called when the addresses are off their interfaces. `isFound`: clients may go on sending to this machine for a while. */
@@ -106,7 +153,7 @@ export class KernelEngine {
     clearInterval(this.#looking);
     clearTimeout(this.#leaving);
     await this.#work;
-    if (this.#loaded === null) return;
+    if (this.#loaded === null) return this.#serve([]);
     if (isFound) await new Promise((resolve) => void setTimeout(resolve, HEARD_MS));
     await this.#remove();
   }
@@ -120,25 +167,46 @@ export class KernelEngine {
     return (this.#work = this.#work.then(work));
   }
 
+  /** A load that has not started yet will see every change until then. */
+  #queueLoad(): Promise<void> {
+    if (this.#isLoadQueued) return this.#work;
+    this.#isLoadQueued = true;
+    this.#loadsCount++;
+    return this.#do(async () => {
+      await this.#load();
+      this.#loadsCount--;
+      this.#options.onLoad();
+    });
+  }
+
   async #load(): Promise<void> {
+    this.#isLoadQueued = false;
     const before = JSON.stringify(this.status());
-    const devices = devicesHere();
+    const topology = topologyOf(this.#options.machine(), this.#services ?? [], this.#named);
+    this.#topology = keyOfTopology(topology);
     const hindered = new Set(this.#obstacles.keys());
-    const served = this.#served(devices);
-    const ruleset = rulesetOf(entrancesOf(devices), served, this.#witness);
-    const answers = answerRules(this.#table, served);
+    const served = this.#served(topology);
+    const ruleset = rulesetOf(
+      topology.entrances.map(({ name }) => name),
+      served,
+      this.#witness,
+    );
+    const marker = new NftMarker(this.#table, familiesOf(ruleset, served));
+    const rest = answerRules(this.#table, served) + marker.script;
     const former = this.#loaded;
-    let fault = await this.#nft(transaction(this.#table, ruleset, former) + answers);
+    this.#marker = null;
+    let fault = await this.#nft(transaction(this.#table, ruleset, former) + rest);
     if (fault !== '' && former !== null) {
-      // Somebody else may have changed what was there.
+      // Another program may have changed what was there.
       this.#loaded = null;
-      fault = await this.#nft(transaction(this.#table, ruleset, null) + answers);
+      fault = await this.#nft(transaction(this.#table, ruleset, null) + rest);
     }
     if (this.#loaded === null) this.#exchange.askAgain();
     // Former rules would send connections elsewhere than the other nodes do.
     if (fault !== '') await this.#remove();
-    else this.#loaded = ruleset;
+    else [this.#loaded, this.#marker] = [ruleset, marker];
     this.#waker.follow(fault === '' ? served : []);
+    this.#serve(fault === '' ? served : []);
     // While a listener could not be served, as when a cable was out, the kernel forgot its connections.
     if (
       fault === '' &&
@@ -147,31 +215,39 @@ export class KernelEngine {
       this.#exchange.askAgain();
       this.#informed = this.#work.then(() => within(this.#learn()));
     }
-    this.#links = linksOf(devices);
     this.#fault = fault;
     if (JSON.stringify(this.status()) !== before) this.#options.onStatus();
+    // The event of a flush during the load was ignored.
+    this.verify();
+  }
+
+  #serve(served: readonly ServedService[]): void {
+    this.#icmp.follow(served.map(({ service }) => service));
+    const guarded = served.flatMap((one) => (one.service.protocol === 'tcp' && !isRefusing(one) ? [one.service] : []));
+    this.blackholes = guarded.flatMap(({ addresses, port }) => addresses.map((ip) => ({ ip, port })));
+    this.#options.onLoad();
   }
 
   async #remove(): Promise<void> {
     // The node may run again by now, and have rules of its own.
     const ownOnly = this.#loaded === null ? [] : [`flush chain netdev ${this.#table} ${this.#witness}`];
-    this.#loaded = null;
+    this.#loaded = this.#marker = null;
+    this.#serve([]);
     await this.#nft(`${[...ownOnly, ...removal(this.#table)].join('\n')}\n${answerRules(this.#table, [])}`);
   }
 
   async #nft(rules: string): Promise<string> {
-    return reasonOf(await runTool('nft', ['-f', '-'], rules, LOAD_MAX_MS));
+    return (await runNftScript(rules, LOAD_MAX_MS))?.message ?? '';
   }
 
-  /** Firewalls flush all rules when they start anew, interfaces come and go, and connections are forgotten in time. */
+  /** Periodic work: counters, the phases of transitions, and another attempt after a failed load. */
   async #look(): Promise<void> {
     if (this.#services === null || this.#services.length === 0) return;
     await this.#work;
     await this.#count();
     const nowMs = this.#options.nowMs();
     const isDue = [...this.#transitions.values()].some((one) => one.isDue(nowMs));
-    const isSame = !isDue && this.#obstacles.size === 0 && linksOf(devicesHere()) === this.#links;
-    if (!isSame || this.#loaded === null || !(await this.#isThere())) await this.#do(() => this.#load());
+    if (isDue || this.#loaded === null) await this.#queueLoad();
     await this.#learn();
   }
 
@@ -193,71 +269,33 @@ export class KernelEngine {
     });
   }
 
-  async #isThere(): Promise<boolean> {
-    return (await runTool('nft', ['flush', 'chain', 'netdev', this.#table, this.#witness])) === '';
-  }
-
-  #served(devices: Devices): ServedService[] {
+  #served(topology: Topology): ServedService[] {
     const services = this.#services ?? [];
     const nowMs = this.#options.nowMs();
     this.#obstacles.clear();
     for (const key of this.#transitions.keys())
       if (!services.some((one) => keyOf(one) === key)) this.#transitions.delete(key);
-    return services.flatMap((service) => {
-      const ways = this.#ways(service, devices);
+    return topology.services.flatMap(({ service, ways, obstacle }) => {
+      if (obstacle !== null) this.#obstacles.set(service.listener, obstacle);
       if (ways === null) return [];
       const transition = this.#transitions.get(keyOf(service)) ?? new Transition(service, nowMs);
       this.#transitions.set(keyOf(service), transition);
       return [{ service, buckets: transition.follow(service, nowMs), ways }];
     });
   }
-
-  /** Null where one of its backends cannot be reached from here: other nodes would send connections there. */
-  #ways({ listener, backends, isRouted, isV6 }: KernelService, devices: Devices): Way[] | null {
-    const ways: Way[] = [];
-    if (isRouted && !forwards(isV6)) {
-      const setting = isV6 ? 'net.ipv6.conf.all.forwarding' : 'net.ipv4.ip_forward';
-      this.#obstacles.set(listener, `answers of the backends cannot pass this machine: sysctl ${setting} is 0`);
-      return null;
-    }
-    for (const { id, ip, port, slot, keepsOpen, takesNew } of backends) {
-      const isOwn = Object.values(devices).some((places) => places?.some(({ address }) => address === ip));
-      const device = findDevice(`${ip}/${ip.includes(':') ? 128 : 32}`, null, devices);
-      if (isOwn || device === null) {
-        const why = isOwn ? 'is this machine itself' : 'is not in a network of this machine';
-        this.#obstacles.set(listener, `backend ${id} (${ip}) ${why}`);
-        return null;
-      }
-      if (keepsOpen || takesNew) ways.push({ slot, ip, port, device });
-    }
-    return ways;
-  }
 }
 
-/** Interfaces through which clients can come: those of containers have addresses for this machine alone. */
-function entrancesOf(devices: Devices): string[] {
-  return Object.entries(devices).flatMap(([name, places = []]) =>
-    places.some(({ internal, address }) => !internal && !address.startsWith('fe80')) ? [name] : [],
-  );
+function keyOfTopology({ entrances, services }: Topology): string {
+  return JSON.stringify([entrances, services.map(({ ways, obstacle }) => [ways, obstacle])]);
 }
 
-/** Their names and hardware addresses: that of a bond can change while it runs. */
-function linksOf(devices: Devices): string {
-  return entrancesOf(devices)
-    .map((name) => `${name} ${devices[name]?.[0]?.mac}`)
-    .join();
+/** The families in which the rules have a table. */
+function familiesOf({ refusals }: Ruleset, served: readonly ServedService[]): NftFamily[] {
+  const routed = served.flatMap(({ service }): NftFamily[] => (service.isRouted ? [service.isV6 ? 'ip6' : 'ip'] : []));
+  return ['netdev', ...(refusals.length > 0 ? (['inet'] as const) : []), ...new Set(routed)];
 }
 
 /** Resolves with it, or without it when a node that starts has waited long enough. */
 function within(work: Promise<void>): Promise<void> {
   return Promise.race([work, new Promise<void>((resolve) => void setTimeout(resolve, START_MAX_MS).unref())]);
-}
-
-/** What `nft` complains of, in words for people who do not know it. */
-function reasonOf(fault: string): string {
-  if (fault === '') return '';
-  if (fault.includes('ENOENT')) return 'the program nft is missing (package nftables)';
-  if (/not permitted/i.test(fault)) return 'the capability CAP_NET_ADMIN is missing';
-  const [first = ''] = fault.split('\n');
-  return `the kernel does not take the rules, it may be too old or lack modules of nf_tables: ${first.slice(0, 200)}`;
 }

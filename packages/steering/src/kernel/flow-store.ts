@@ -1,5 +1,5 @@
 /** Connections that the kernel of this machine remembers, read and written by `nft`. */
-import { streamTool, runTool } from '../addresses/run-tool.ts';
+import { runNft, runNftScript } from '../system/nft.ts';
 import { FLOWS_AT_ONCE_COUNT, LIST_MAX_MS, LOAD_MAX_MS } from './limits.ts';
 import { type Flow, flowKey, type Flows, LIFE_PARTS, placeOfFlow } from './memory.ts';
 
@@ -28,8 +28,8 @@ export async function listFlows({ table, name, idleMs }: FlowMap): Promise<Flows
       flows.set(flowKey(numberOf(address), Number(port)), { slot: Number(mark) % 0x1_0000, life: part });
     }
   };
-  const isRead = await streamTool('nft', ['list', 'map', 'netdev', table, name], read, LIST_MAX_MS);
-  return isRead ? flows : null;
+  const error = await runNft(['list', 'map', 'netdev', table, name], { onOutput: read, timeoutMs: LIST_MAX_MS });
+  return error === null ? flows : null;
 }
 
 /** `known`: what is there already, which is replaced. False where something else has changed it meanwhile. */
@@ -42,7 +42,7 @@ export async function putFlows(map: FlowMap, flows: Flows, known: Flows): Promis
     const gone =
       there.length === 0 ? '' : `delete ${where} { ${there.map(([key]) => keyText(map, key)).join(', ')} }\n`;
     const rules = `${gone}add ${where} { ${some.map((one) => elementText(map, one)).join(', ')} }\n`;
-    if ((await runTool('nft', ['-f', '-'], rules, LOAD_MAX_MS)) !== '') return false;
+    if ((await runNftScript(rules, LOAD_MAX_MS)) !== null) return false;
   }
   return true;
 }

@@ -51,7 +51,7 @@ const HELPERS = `
 function play(more: Partial<KernelService>, client: string): string {
   const backend = { id: 'b1', ip: '10.2.0.2', port: 5432, slot: 1, weight: 1, priority: 0 };
   const service = testService({ backends: [{ ...backend, takesNew: true, keepsOpen: true }], ...more });
-  const ways = [{ ...backend, device: { name: 'back', link: '02:00:00:00:00:01' } }];
+  const ways = [{ ...backend, device: { name: 'back', mac: '02:00:00:00:00:01' } }];
   const served = { service, buckets: bucketsOf(service.backends, null), ways };
   const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
     input: transaction('test', rulesetOf(['front'], [served], 'alive'), null),

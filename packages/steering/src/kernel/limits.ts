@@ -26,7 +26,7 @@ export const LOAD_MAX_MS = 15_000;
 export const KEEP_RULES_MS = 3_000;
 /** By then clients have heard where the addresses of a dead node are. Its next run may wait for this process to end. */
 export const HEARD_MS = 1_000;
-/** How often it is looked whether the rules are still there, and right for the interfaces. */
+/** How often counters are read, and a failed load is repeated. */
 export const LOOK_EVERY_MS = 5_000;
 /** Nodes notice one after the other that nothing has changed for long. Until all have, they tell each other of connections. */
 export const TOLD_LONGER_MS = 60_000;
@@ -56,3 +56,5 @@ export const WAKE_AT_ONCE_COUNT = 64;
 export const WAKE_REST_MS = 5;
 /** The rule for that ends by itself if the process dies. */
 export const WAKE_RULE_S = 30;
+/** ICMP messages that are read or sent for path MTU discovery. */
+export const RELAYED_MAX_PER_SECOND = 5_000;

@@ -45,7 +45,7 @@ function served(weight: number): ServedService[] {
     return { ...place, weight: slot === 1 ? weight : 100, priority: 0, takesNew: true, keepsOpen: true };
   });
   const service = testService({ backends, isRouted: true });
-  const ways = backends.map((one) => ({ ...one, device: { name: 'back', link: '02:00:00:00:00:02' } }));
+  const ways = backends.map((one) => ({ ...one, device: { name: 'back', mac: '02:00:00:00:00:02' } }));
   return [{ service, buckets: new Transition(service, 0).follow(service, 0), ways }];
 }
 

@@ -26,7 +26,7 @@ function served(more: Partial<KernelService> = {}): ServedService {
     slot,
     ip,
     port,
-    device: { name: 'lo', link: '02:00:00:00:00:01' },
+    device: { name: 'lo', mac: '02:00:00:00:00:01' },
   }));
   return { service, buckets: bucketsOf(service.backends, null), ways };
 }

@@ -5,6 +5,7 @@
  * address of a backend, which has the virtual address on its loopback interface and answers the client itself.
  */
 import type { KernelService } from '@flotilla/shared';
+import { tableDeletion } from '../system/nft-marker.ts';
 import { limitsOf } from './limit-rules.ts';
 import { REFUSALS_PRIORITY, RULES_PRIORITY } from './limits.ts';
 import { openSets } from './open-rules.ts';
@@ -127,7 +128,7 @@ export function transaction(table: string, next: Ruleset, former: Ruleset | null
     ),
   );
   const begin =
-    former === null ? removal(table) : [`flush table netdev ${table}`, ...gone, ...deletion(`inet ${table}`)];
+    former === null ? removal(table) : [`flush table netdev ${table}`, ...gone, ...tableDeletion(`inet ${table}`)];
   const hook = `type filter hook prerouting priority ${REFUSALS_PRIORITY};`;
   const refusals =
     next.refusals.length === 0 ? [] : [`table inet ${table} {`, 'chain refusals {', hook, ...next.refusals, '}', '}'];
@@ -135,10 +136,5 @@ export function transaction(table: string, next: Ruleset, former: Ruleset | null
 }
 
 export function removal(table: string): string[] {
-  return [...deletion(`netdev ${table}`), ...deletion(`inet ${table}`)];
-}
-
-/** The first line makes sure that there is something to delete. */
-export function deletion(table: string): string[] {
-  return [`table ${table}`, `delete table ${table}`];
+  return [...tableDeletion(`netdev ${table}`), ...tableDeletion(`inet ${table}`)];
 }

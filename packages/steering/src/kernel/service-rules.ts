@@ -7,7 +7,7 @@
  * the packets that begin and end them tells the other nodes: see `copy-rules.ts`.
  */
 import type { KernelService } from '@flotilla/shared';
-import type { Device } from '../addresses/device.ts';
+import type { Link } from '../system/machine.ts';
 import type { Buckets } from './buckets.ts';
 import { copyRules, TOLD_SLOT } from './copy-rules.ts';
 import { limitsOf } from './limit-rules.ts';
@@ -20,7 +20,7 @@ export interface Way {
   readonly slot: number;
   readonly ip: string;
   readonly port: number;
-  readonly device: Device;
+  readonly device: Pick<Link, 'name' | 'mac'>;
 }
 
 export interface ServedService {

@@ -8,7 +8,8 @@
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KernelService } from '@flotilla/shared';
-import { runTool, streamTool } from '../addresses/run-tool.ts';
+import { type NftError, runNft, runNftScript } from '../system/nft.ts';
+import { tableDeletion } from '../system/nft-marker.ts';
 import {
   FLOWS_AT_ONCE_COUNT,
   LOAD_MAX_MS,
@@ -19,7 +20,6 @@ import {
   WAKE_RULE_S,
 } from './limits.ts';
 import { keyOf, openName } from './rule-names.ts';
-import { deletion } from './ruleset.ts';
 import type { ServedService } from './service-rules.ts';
 
 interface Connection {
@@ -80,7 +80,10 @@ export class Waker {
         if (slots.has(Number(slot))) found.push({ host, port: Number(port), address });
     };
     if (slots.size > 0)
-      await streamTool('nft', ['list', 'set', 'netdev', this.#table, openName(service)], read, OPEN_LIST_MAX_MS);
+      await runNft(['list', 'set', 'netdev', this.#table, openName(service)], {
+        onOutput: read,
+        timeoutMs: OPEN_LIST_MAX_MS,
+      });
     return found;
   }
 
@@ -88,7 +91,7 @@ export class Waker {
     const table = `inet ${this.#table}_wake`;
     const family = isV6 ? 'ip6' : 'ip';
     const rules = [
-      ...deletion(table),
+      ...tableDeletion(table),
       `table ${table} {`,
       ` set clients { type ${isV6 ? 'ipv6_addr' : 'ipv4_addr'} . inet_service; timeout ${WAKE_RULE_S}s;`,
       `  elements = { ${clients.map((one) => `${one.host} . ${one.port}`).join(', ')} }; }`,
@@ -96,18 +99,18 @@ export class Waker {
       `  tcp flags & (syn | ack) == syn ${family} daddr . tcp dport @clients ${family} saddr set ${address} tcp sport set ${port}; }`,
       '}',
     ];
-    if ((await nft(rules)) !== '') return;
+    if ((await nft(rules)) !== null) return;
     for (const some of chunks(clients, WAKE_AT_ONCE_COUNT)) {
       const sockets = some.map((one) => connect(one.port, one.host).on('error', () => undefined));
       await sleep(WAKE_REST_MS);
       for (const socket of sockets) socket.destroy();
     }
-    await nft(deletion(table));
+    await nft(tableDeletion(table));
   }
 }
 
-function nft(lines: readonly string[]): Promise<string> {
-  return runTool('nft', ['-f', '-'], `${lines.join('\n')}\n`, LOAD_MAX_MS);
+function nft(lines: readonly string[]): Promise<NftError | null> {
+  return runNftScript(`${lines.join('\n')}\n`, LOAD_MAX_MS);
 }
 
 function slotsOf(served: ServedService | undefined): Set<number> {

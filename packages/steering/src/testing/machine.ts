@@ -1,31 +1,128 @@
-/** The network namespace in which tests run the steering process, and what its kernel shows. */
-import { execFileSync, spawnSync } from 'node:child_process';
+/** Machines for tests of the steering process: network namespaces whose `eth0` and `eth1` are on two switches. */
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface, type Interface } from 'node:readline';
+import { onTestFinished } from 'vitest';
 
-export const NAMESPACE = `fl-steer-${process.pid}`;
-export const isPossible =
-  spawnSync('ip', ['netns', 'add', NAMESPACE]).status === 0 &&
-  spawnSync('ip', ['netns', 'exec', NAMESPACE, 'nft', 'list', 'tables']).status === 0;
-spawnSync('ip', ['netns', 'del', NAMESPACE]);
+export const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'tables']).status === 0;
 
-export function within(...command: readonly string[]): string {
-  return execFileSync('ip', ['netns', 'exec', NAMESPACE, ...command], { encoding: 'utf8' });
+let createdCount = 0;
+
+export class TestMachine {
+  readonly namespace = `fl-steer-${process.pid}-${++createdCount}`;
+  readonly #children: ChildProcess[] = [];
+
+  /** It is removed when the test ends. */
+  constructor() {
+    execFileSync('ip', ['netns', 'add', this.namespace]);
+    onTestFinished(() => {
+      for (const child of this.#children) child.kill('SIGKILL');
+      execFileSync('ip', ['netns', 'del', this.namespace]);
+    });
+    this.sh('ip link set lo up');
+  }
+
+  sh(script: string): string {
+    return execFileSync('nsenter', [...this.enter, 'sh', '-ec', script], { encoding: 'utf8' });
+  }
+
+  /** Arguments of `nsenter`. */
+  get enter(): string[] {
+    return [`--net=/run/netns/${this.namespace}`];
+  }
+
+  has(ip: string, device = 'eth0'): boolean {
+    return this.addresses(device).includes(ip);
+  }
+
+  addresses(device = 'eth0'): string[] {
+    return Array.from(this.sh(`ip -o addr show dev ${device}`).matchAll(/ inet6? ([^/]+)/g), ([, ip = '']) => ip);
+  }
+
+  mac(device = 'eth0'): string {
+    return /link\/ether (\S+)/.exec(this.sh(`ip link show dev ${device}`))?.[1] ?? '';
+  }
+
+  /** Everything that steering adds apart from addresses. */
+  leftovers(): string[] {
+    const routing = ['route show table all', 'neighbor show', 'rule show'].flatMap((what) => [
+      `ip -4 ${what}`,
+      `ip -6 ${what}`,
+    ]);
+    const lines = this.sh([...routing, 'nft list tables'].join(';')).split('\n');
+    return lines.filter((line) => /proto 117|flotilla/.test(line));
+  }
+
+  /** Returns a function that counts the announcements of an address which this machine has received since. */
+  countAnnouncements(ip: string): () => number {
+    const table = `netdev announced_${ip.replace(/\W/g, '_')}`;
+    const frame = ip.includes(':')
+      ? `ip6 saddr ${ip} icmpv6 type nd-neighbor-advert`
+      : `arp saddr ip ${ip} arp operation request`;
+    this.sh(
+      `nft 'table ${table} { chain frames { type filter hook ingress device eth0 priority 0; ${frame} counter; }; }'`,
+    );
+    return () => Number(/packets (\d+)/.exec(this.sh(`nft list table ${table}`))?.[1]);
+  }
+
+  /** Starts a Python interpreter that evaluates one statement for each call. It starts much faster than Node.js. */
+  python(): (statement: string) => Promise<string> {
+    const child = spawn('nsenter', [...this.enter, '/usr/bin/python3', '-Suc', INTERPRETER], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
+    const lines: Interface = createInterface({ input: child.stdout });
+    this.#children.push(child);
+    return async (statement) => {
+      child.stdin.write(`${statement}\n`);
+      return String((await once(lines, 'line'))[0]);
+    };
+  }
 }
 
-/** Asked for once for all of them: leases are renewed by the same thread. */
-export function areOn(addresses: readonly string[], device = 'eth0'): boolean {
-  const shown = within('ip', '-o', 'addr', 'show', 'dev', device);
-  return addresses.every((address) => shown.includes(` ${address} `));
-}
+/** `serve(name, port)` replies to each byte with the name, or to `L` with 300,000 bytes. Errors are printed by their type. */
+const INTERPRETER = `
+import socket, sys, _thread
+def reply(peer, name):
+    try:
+        while request := peer.recv(1): peer.sendall(b'x' * 300000 if request == b'L' else name)
+    except OSError: pass
+    peer.close()
+def serve(name, port=80):
+    server = socket.create_server(('::', port), family=socket.AF_INET6, dualstack_ipv6=True)
+    def accept():
+        while True: _thread.start_new_thread(reply, (server.accept()[0], name.encode()))
+    _thread.start_new_thread(accept, ())
+def dial(host, port=80, timeout=30): return socket.create_connection((host, port), timeout)
+def ask(peer): peer.send(b'?'); return peer.recv(99).decode()
+def download(peer): peer.send(b'L'); return len(peer.makefile('rb').read(300000))
+for line in sys.stdin:
+    try: print(eval(line, globals()))
+    except OSError as error: print(type(error).__name__)`;
 
-export const isOn = (address: string, device?: string): boolean => areOn([address], device);
+export class TestLan {
+  readonly switch = new TestMachine();
+  #hostsCount = 0;
 
-/** Answers how many announcements of an address the other end of the cable has got from now on. */
-export function countAnnouncements(ip: string): () => number {
-  const table = `netdev heard_${ip.replace(/\W/g, '_')}`;
-  const frame = ip.includes(':') ? `ip6 saddr ${ip} icmpv6 type nd-neighbor-advert` : `arp saddr ip ${ip}`;
-  within(
-    'nft',
-    `table ${table} { chain frames { type filter hook ingress device far0 priority 0; ${frame} counter; }; }`,
-  );
-  return () => Number(/packets (\d+)/.exec(within('nft', `list table ${table}`))?.[1]);
+  constructor() {
+    this.switch.sh('for lan in lan0 lan1; do ip link add $lan up type bridge forward_delay 0 mcast_snooping 0; done');
+  }
+
+  /** Machine N has 10.0.0.N and fd00::N on `eth0`, and 10.0.1.N and fd01::N on `eth1`. */
+  add(): TestMachine {
+    const machine = new TestMachine();
+    const host = ++this.#hostsCount;
+    // Link-local addresses would be unusable for a second.
+    machine.sh('echo 0 > /proc/sys/net/ipv6/conf/default/accept_dad');
+    for (const lan of [0, 1]) this.connect(machine, host, lan);
+    return machine;
+  }
+
+  /** Creates an interface. Its port on the switch is `pHOST-LAN`. */
+  connect(machine: TestMachine, host: number, lan: number): void {
+    const [port, device] = [`p${host}-${lan}`, `eth${lan}`];
+    this.switch.sh(`ip link add ${port} up master lan${lan} type veth peer name ${device} netns ${machine.namespace}`);
+    machine.sh(
+      `ip addr add 10.0.${lan}.${host}/24 dev ${device}; ip addr add fd0${lan}::${host}/64 dev ${device}; ip link set ${device} up`,
+    );
+  }
 }

@@ -1,0 +1,216 @@
+/**
+ * The reconciliation loop: decides when a pass runs, and owns the connections to the kernel that passes use. A pass is
+ * synchronous and takes well under a millisecond if nothing has changed.
+ */
+import type { AddressStatus, SteeringView } from '@flotilla/shared';
+import { isSystemError, type SystemError } from '@flotilla/shared/runtime';
+import type { HeldAddress } from '../hooks/hook-runner.ts';
+import { type Blackhole, EMPTY_MACHINE, type Machine } from '../system/machine.ts';
+import type { NetlinkEvents } from '../system/netlink.ts';
+import { hasNetAdmin, MachineNetwork } from '../system/network.ts';
+import { watchNftables } from '../system/nft-marker.ts';
+import { NftTable } from '../system/nft-table.ts';
+import { readNeighbors, resolveNeighbor } from '../system/rtnetlink.ts';
+import { checkAnnouncements } from './announcer.ts';
+import { anycastIps, type EcmpForwarding, ecmpRules, forwardingOf, type Ring, ringOf } from './ecmp-forwarding.ts';
+import { EVENT_DELAY_MS, HANDOVER_IDLE_MS, HANDOVER_IDLE_WITH_HOOK_MS, PASS_EVERY_MS } from './limits.ts';
+import { routingFor } from './next-hop.ts';
+import { AddressReconciler } from './reconciler.ts';
+
+export interface AddressLayerOptions {
+  readonly node: string;
+  readonly nowMs: () => number;
+  /** The node has an `addressHook`. */
+  readonly hasHook: boolean;
+  /** Lets the kernel engine follow the machine, and returns what it needs. */
+  readonly beforePass: () => { readonly blackholes: readonly Blackhole[]; readonly areRulesLoading: boolean };
+  readonly onReleased: (token: number, mac: string) => void;
+  readonly onFirewallChange: () => void;
+  readonly onPass: () => void;
+}
+
+export class AddressLayer {
+  readonly #options: AddressLayerOptions;
+  readonly #network: MachineNetwork;
+  readonly #reconciler: AddressReconciler;
+  readonly #ecmp: NftTable<EcmpForwarding>;
+  #view: SteeringView | null = null;
+  #machine = EMPTY_MACHINE;
+  /** Why the kernel's state cannot be read. */
+  #error: SystemError | null = null;
+  /** Null until there are addresses: a node that only serves DNS needs no capabilities. */
+  #access: {
+    readonly hasNetAdmin: boolean;
+    readonly announceError: string | null;
+    readonly firewall: NetlinkEvents | null;
+  } | null = null;
+  #nextNode: { readonly ip: string; readonly mac: string | null; readonly machine: Machine } | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  #timerDueMs = Infinity;
+  #phase: 'running' | 'leaving' | 'closed' = 'running';
+
+  constructor(options: AddressLayerOptions) {
+    this.#options = options;
+    const { node, nowMs, onReleased } = options;
+    const table = `flotilla_${node.replaceAll('-', '_')}`;
+    const handoverIdleMs = options.hasHook ? HANDOVER_IDLE_WITH_HOOK_MS : HANDOVER_IDLE_MS;
+    const onLoad = (): void => this.#pass();
+    this.#network = new MachineNetwork({ node, nowMs, onChange: () => this.schedule() });
+    this.#reconciler = new AddressReconciler({
+      table,
+      network: this.#network,
+      nowMs,
+      handoverIdleMs,
+      onReleased,
+      onChange: onLoad,
+    });
+    // Version 0.2.0 gave the table this name. Keeping it replaces what that version has left behind.
+    this.#ecmp = new NftTable({ name: `${table}_strays`, render: ecmpRules, nowMs, onLoad });
+  }
+
+  /** The current state of the kernel, or the last one that could be read. */
+  machine(): Machine {
+    this.#guarded(() => (this.#machine = this.#network.read()));
+    return this.#machine;
+  }
+
+  status(): AddressStatus[] {
+    return this.#reconciler.status();
+  }
+
+  held(): HeldAddress[] {
+    return this.#reconciler.states.flatMap(({ isHeld, entry, link, addedMs }) =>
+      isHeld ? [{ ...entry, addedMs, interface: link?.name ?? '' }] : [],
+    );
+  }
+
+  /** A fault that starts with "cannot" keeps addresses off this node. */
+  faults(): string[] {
+    const access = this.#access;
+    if (access === null || this.#view?.addresses.length === 0) return [];
+    if (this.#error !== null) return [`cannot set addresses: ${this.#error.message}`];
+    const needsAnnouncements =
+      access.announceError !== null && this.#view?.addresses.some(({ mode }) => mode === 'single') === true;
+    const announcements = needsAnnouncements
+      ? [`clients are not told when an address moves: ${access.announceError}`]
+      : [];
+    if (!access.hasNetAdmin) return ['cannot set addresses: the capability CAP_NET_ADMIN is missing', ...announcements];
+    const handover = this.#reconciler.rules.error?.message ?? this.#reconciler.routingError;
+    const ecmp = this.#view !== null && anycastIps(this.#view).length > 0 ? this.#ecmp.error : null;
+    return [
+      ...announcements,
+      ...(handover === null ? [] : [`connections break when an address moves: ${handover}`]),
+      ...(ecmp === null ? [] : [`anycast connections break when ECMP paths change: ${ecmp.message}`]),
+    ];
+  }
+
+  follow(view: SteeringView): void {
+    this.#view = view;
+    if (view.addresses.length > 0)
+      this.#access ??= {
+        hasNetAdmin: hasNetAdmin(),
+        announceError: checkAnnouncements(),
+        firewall: watchNftables(() => this.#repairRules()),
+      };
+    this.#reconciler.want(view.addresses);
+    this.#pass();
+  }
+
+  renewed(tokens: readonly number[], untilMs: number): void {
+    this.#reconciler.renewed(tokens, untilMs);
+    this.#pass();
+  }
+
+  announceAll(): void {
+    this.#reconciler.announceAll();
+  }
+
+  standIn(addresses: readonly string[], untilMs: number): void {
+    this.#reconciler.standIn(addresses, untilMs);
+    this.#pass();
+  }
+
+  /** Resolves when clients that still connect to a released address are made to retry instead of being refused. */
+  async closing(): Promise<void> {
+    this.#reconciler.closing();
+    this.#pass();
+    await this.#reconciler.rules.idle();
+  }
+
+  /** Runs a pass soon. Events come in bursts, and a program that flushes addresses repeats it until none is left. */
+  schedule(delayMs = EVENT_DELAY_MS): void {
+    const dueMs = this.#options.nowMs() + delayMs;
+    if (dueMs >= this.#timerDueMs) return;
+    clearTimeout(this.#timer);
+    this.#timerDueMs = dueMs;
+    this.#timer = setTimeout(() => this.#pass(), delayMs);
+  }
+
+  /** Returns false while an address may still be on an interface. */
+  removeAll(): boolean {
+    this.#phase = 'leaving';
+    this.#reconciler.want([]);
+    this.#pass();
+    if (this.#access === null || this.#error?.code === 'ENOSYS') return true;
+    const { addresses } = this.machine();
+    return this.#error === null && !addresses.some(({ owner }) => owner === 'self');
+  }
+
+  async close(): Promise<void> {
+    this.#pass();
+    await Promise.all([this.#reconciler.rules.idle(), this.#ecmp.idle()]);
+    this.#phase = 'closed';
+    clearTimeout(this.#timer);
+    this.#access?.firewall?.close();
+    this.#reconciler.close();
+    this.#network.close();
+  }
+
+  #repairRules(): void {
+    const tables = [this.#reconciler.rules, this.#ecmp];
+    this.#options.onFirewallChange();
+    if (tables.map((table) => table.verify()).includes(false)) this.#pass();
+  }
+
+  #pass(): void {
+    const view = this.#view;
+    clearTimeout(this.#timer);
+    this.#timerDueMs = Infinity;
+    if (view === null || this.#phase === 'closed') return;
+    if (this.#access !== null) this.#guarded(() => this.#reconcile(view));
+    const nextMs = this.#error === null ? this.#reconciler.nextPassMs - this.#options.nowMs() : Infinity;
+    this.schedule(Math.max(EVENT_DELAY_MS, Math.min(PASS_EVERY_MS, nextMs)));
+    this.#options.onPass();
+  }
+
+  #reconcile(view: SteeringView): void {
+    const machine = this.#network.read();
+    const ips = anycastIps(view);
+    const ring = ips.length === 0 ? null : ringOf(view, machine);
+    const families = ring === null ? [] : forwardingOf(ips, ring, () => this.#macOf(ring, machine));
+    const routing = routingFor(families.flatMap(({ neighbor }) => neighbor ?? []));
+    this.#reconciler.reconcile({ ...routing, ...this.#options.beforePass() });
+    // The others use this machine as a part of the ring until they know that it has left.
+    this.#ecmp.reconcile({ families, isLast: this.#phase === 'leaving' && families.length > 0 });
+  }
+
+  /** Looked up once for each snapshot. The last known address is used while the kernel resolves it again. */
+  #macOf({ next: ip, link }: Ring, machine: Machine): string | null {
+    const known = this.#nextNode?.ip === ip ? this.#nextNode : null;
+    if (known?.machine === machine) return known.mac;
+    const mac = readNeighbors().find((one) => one.ip === ip && one.linkIndex === link.index)?.mac;
+    if (mac === undefined && this.#access?.hasNetAdmin === true) resolveNeighbor({ ip, linkIndex: link.index });
+    this.#nextNode = { ip, mac: mac ?? known?.mac ?? null, machine };
+    return this.#nextNode.mac;
+  }
+
+  #guarded(work: () => unknown): void {
+    try {
+      work();
+      this.#error = null;
+    } catch (error) {
+      if (!isSystemError(error)) throw error;
+      this.#error = error;
+    }
+  }
+}

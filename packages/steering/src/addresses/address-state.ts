@@ -1,0 +1,288 @@
+/**
+ * What one virtual address needs on this machine, derived from the cluster's view and the kernel's state. It does no I/O, and
+ * remembers only what the kernel cannot show: deadlines, backoff, and that a handover is under way.
+ */
+import type { AddressStatus, SteeredAddress } from '@flotilla/shared';
+import type { SystemError } from '@flotilla/shared/runtime';
+import { type Cidr, contains, hostCidr, isV6, networkOf, parseCidr } from '../system/ip.ts';
+import {
+  type Address,
+  type Link,
+  LOOPBACK_INDEX,
+  linkFor,
+  linkNamed,
+  type Machine,
+  type Route,
+} from '../system/machine.ts';
+import { lifetimeSeconds } from '../system/network.ts';
+import type { DesiredAddress } from '../system/plan.ts';
+import type { Adopted, Released } from './handover-rules.ts';
+import {
+  FOREIGN_GONE_MS,
+  LEASE_MARGIN_MS,
+  PROBE_EVERY_MS,
+  REFUSED_MAX_MS,
+  REFUSED_MIN_MS,
+  RULES_WAIT_MS,
+} from './limits.ts';
+import type { ProbeResult } from './link-monitor.ts';
+import { nextHopFor } from './next-hop.ts';
+
+/** Errors that the next pass resolves, because they come from a race with another change or from a passing shortage. */
+const TRANSIENT_ERRORS = new Set([
+  'EEXIST',
+  'ENODEV',
+  'ENETDOWN',
+  'ETIMEDOUT',
+  'ENOMEM',
+  'ENOBUFS',
+  'EMFILE',
+  'ENFILE',
+]);
+
+export interface Observation {
+  readonly machine: Machine;
+  /** The kernel's addresses with this IP address. */
+  readonly instances: readonly Address[];
+  readonly nowMs: number;
+  /** When the lease of the entry's token ends; undefined before its first renewal. */
+  readonly leaseEndMs: number | undefined;
+  /** The lease was given back. Another node may have the address, whatever the view still says. */
+  readonly isReturned: boolean;
+  readonly handoverIdleMs: number;
+}
+
+export class AddressState {
+  entry: SteeredAddress;
+  cidr: Cidr;
+  /** The interface on which it belongs. */
+  link: Link | null = null;
+  /** This node's instance in the kernel. */
+  present: Address | null = null;
+  /** Another program's instance, now or until moments ago. */
+  foreign: {
+    readonly link: Link;
+    readonly sinceMs: number;
+    readonly seenMs: number;
+    readonly isPresent: boolean;
+  } | null = null;
+  /** This node has given the address back, and had connections through it at that time. */
+  handover: { busyMs: number } | null = null;
+  probe: ProbeResult = 'pending';
+  isLinkSilent = false;
+  announceError: string | null = null;
+  /** When this process last added it. */
+  addedMs = -Infinity;
+  #wantsHold = false;
+  /** An anycast address that the machine's own configuration has on the loopback interface. */
+  #isPreinstalled = false;
+  /** The latest end of the leases under which it was held without a gap. */
+  #validUntilMs: number | null = null;
+  #extendedToMs = 0;
+  #rulesAwaitedMs: number | null = null;
+  #refusal: {
+    readonly message: string;
+    readonly linkIndex: number;
+    readonly delayMs: number;
+    readonly untilMs: number;
+  } | null = null;
+  #nowMs = 0;
+
+  constructor(entry: SteeredAddress) {
+    this.entry = entry;
+    this.cidr = parseCidr(entry.address);
+  }
+
+  update(entry: SteeredAddress): void {
+    if (entry.address !== this.entry.address) this.cidr = parseCidr(entry.address);
+    this.entry = entry;
+  }
+
+  /** This node is entitled to the address, as far as the view says. */
+  get wantsHold(): boolean {
+    return this.#wantsHold;
+  }
+
+  get isHeld(): boolean {
+    return this.#isPreinstalled ? this.#mayStay : this.present !== null && !this.present.isTentative;
+  }
+
+  /** When this process must remove the address, unless the lease is renewed. */
+  get deadlineMs(): number {
+    return this.#validUntilMs === null ? Infinity : this.#validUntilMs - LEASE_MARGIN_MS;
+  }
+
+  get isOverdue(): boolean {
+    return this.#nowMs >= this.deadlineMs;
+  }
+
+  /** An address without a lease is added only if no other machine answers for it. IPv6 has its own detection. */
+  get needsProbe(): boolean {
+    return (
+      this.#wantsHold &&
+      this.entry.isOrphan &&
+      this.present === null &&
+      !isV6(this.entry.address) &&
+      this.link?.mac !== ''
+    );
+  }
+
+  observe({ machine, instances, nowMs, leaseEndMs, isReturned, handoverIdleMs }: Observation): void {
+    const { mode, task, token, interface: name } = this.entry;
+    const loopback = machine.links.find(({ index }) => index === LOOPBACK_INDEX) ?? null;
+    this.#nowMs = nowMs;
+    this.link = mode === 'anycast' ? loopback : name === null ? linkFor(machine, this.cidr) : linkNamed(machine, name);
+    this.present = instances.find(({ owner }) => owner === 'self') ?? null;
+    this.#observeOtherPrograms(machine, instances);
+    this.#wantsHold = task === 'hold' && !isReturned;
+    const hasLease = mode === 'anycast' || (task !== 'none' && token !== 0 && !isReturned);
+    if (!this.#wantsHold && this.present === null) this.#validUntilMs = null;
+    else if (hasLease && leaseEndMs !== undefined) this.#validUntilMs = Math.max(this.#validUntilMs ?? 0, leaseEndMs);
+    if (this.#refusal?.linkIndex !== this.link?.index) this.#refusal = null;
+    const isIdle = this.handover !== null && this.present === null && nowMs - this.handover.busyMs > handoverIdleMs;
+    const isMovedOn = mode === 'single' && (task === 'none' || (this.present !== null && !hasLease));
+    if (this.#wantsHold || isIdle || isMovedOn || this.foreign !== null) this.handover = null;
+    else if (this.present !== null && !this.isLinkSilent) this.handover ??= { busyMs: nowMs };
+  }
+
+  /** The part of the handover rules that releases the address. */
+  released(machine: Machine): Released | null {
+    if (this.handover === null) return null;
+    const own = machine.addresses.find(
+      ({ owner, ip, linkIndex }) => owner === 'machine' && linkIndex === this.link?.index && !isV6(ip),
+    );
+    // Neighbors also answer a request from 0.0.0.0, and learn nothing from it.
+    return { ip: this.cidr.ip, arpSource: own === undefined || own.linkIndex === LOOPBACK_INDEX ? '0.0.0.0' : own.ip };
+  }
+
+  /** The part of the handover rules that passes packets to the previous holder. */
+  adopted(): Adopted | null {
+    const { link, entry, cidr } = this;
+    const mac = entry.formerLink ?? '';
+    if (!this.#wantsHold || link?.isUp !== true || link.mac === '' || !/^(..:){5}..$/.test(mac) || mac === link.mac)
+      return null;
+    return { ip: cidr.ip, linkName: link.name, previous: nextHopFor(mac, link.index, isV6(cidr.ip)) };
+  }
+
+  /** `areRulesPending`: rules that this address needs are being loaded. */
+  desiredAddress(areRulesPending: boolean): DesiredAddress | null {
+    const { link, present } = this;
+    this.#rulesAwaitedMs = areRulesPending ? (this.#rulesAwaitedMs ?? this.#nowMs) : null;
+    const awaitsRules = this.#rulesAwaitedMs !== null && this.#nowMs - this.#rulesAwaitedMs < RULES_WAIT_MS;
+    const stays = this.#mayStay || (this.handover !== null && awaitsRules && !this.isOverdue);
+    if (link === null || !stays) return null;
+    const isThere = present?.linkIndex === link.index;
+    if (!isThere && (awaitsRules || !this.#mayAdd)) return null;
+    const untilMs = this.#validUntilMs ?? 0;
+    const isDue = lifetimeSeconds(untilMs, this.#nowMs) > 0 && (!isThere || untilMs > this.#extendedToMs);
+    return {
+      ip: this.cidr.ip,
+      linkIndex: link.index,
+      extendToMs: isDue ? untilMs : null,
+      detectsDuplicates: this.entry.isOrphan,
+    };
+  }
+
+  /** `hasReleaseRules`: the kernel has the rules that keep this machine from answering ARP for the address. */
+  desiredRoutes(machine: Machine, hasReleaseRules: boolean): Route[] {
+    const { link, cidr, handover } = this;
+    const routes: Route[] = [];
+    if (hasReleaseRules && (handover !== null || this.#wantsHold))
+      routes.push({ type: 'local', ...hostCidr(cidr.ip), linkIndex: LOOPBACK_INDEX });
+    const isServed = handover !== null || this.present !== null;
+    if (!isServed || link?.isUp !== true || link.index === LOOPBACK_INDEX || cidr.prefix === hostCidr(cidr.ip).prefix)
+      return routes;
+    const covers = (own: Address): boolean =>
+      own.owner === 'machine' && own.linkIndex === link.index && own.prefix <= cidr.prefix && contains(own, cidr.ip);
+    if (!machine.addresses.some(covers)) routes.push({ type: 'link', ...networkOf(cidr), linkIndex: link.index });
+    return routes;
+  }
+
+  /** Records the result of adding or extending the address. */
+  applied(action: 'add' | 'extend', { extendToMs, linkIndex }: DesiredAddress, error: SystemError | null): void {
+    if (error === null) {
+      this.#extendedToMs = extendToMs ?? 0;
+      if (action === 'add') this.addedMs = this.#nowMs;
+      this.#refusal = null;
+    } else if (!TRANSIENT_ERRORS.has(error.code)) {
+      const delayMs = this.#refusal === null ? REFUSED_MIN_MS : Math.min(2 * this.#refusal.delayMs, REFUSED_MAX_MS);
+      this.#refusal = { message: error.message, linkIndex, delayMs, untilMs: this.#nowMs + delayMs };
+    }
+  }
+
+  /** Changes whenever neighbors have to be told where the address is; null if it must not be announced. */
+  get location(): string | null {
+    const { link } = this;
+    if (!this.isHeld || !this.#mayStay || link?.isUp !== true || this.present?.linkIndex !== link.index) return null;
+    return `${link.index} ${link.mac} ${this.addedMs}`;
+  }
+
+  status(): AddressStatus {
+    const { name, address, mode, task, token } = this.entry;
+    const obstacle = this.#obstacle;
+    return {
+      name,
+      address,
+      held: this.isHeld,
+      foreign: this.foreign !== null,
+      interface: obstacle === null ? (this.link?.name ?? null) : null,
+      fault: obstacle ?? this.#warning ?? '',
+      isUnreachable: obstacle === null && this.isLinkSilent,
+      isDrained: mode === 'single' && task === 'yield' && token === 0 && this.handover === null,
+    };
+  }
+
+  get #mayStay(): boolean {
+    return this.#wantsHold && this.foreign === null && !this.#isRefused && !this.isOverdue;
+  }
+
+  get #mayAdd(): boolean {
+    if (!this.#mayStay || this.#obstacle !== null) return false;
+    // The kernel deletes an IPv6 address at once if it finds a duplicate.
+    if (this.entry.isOrphan && this.#nowMs - this.addedMs < PROBE_EVERY_MS) return false;
+    return !this.needsProbe || this.probe === 'free';
+  }
+
+  get #isRefused(): boolean {
+    return this.#refusal !== null && this.#nowMs < this.#refusal.untilMs;
+  }
+
+  /** Why this node cannot hold the address. */
+  get #obstacle(): string | null {
+    const { link, foreign, entry } = this;
+    if (foreign !== null) {
+      const remedy =
+        'remove it there (Pacemaker, keepalived, DHCP, the network configuration) or from steering.addresses';
+      return `another program has it on ${foreign.link.name}: ${remedy}`;
+    }
+    if (link === null) return `no interface ${entry.interface ?? `has a network that contains ${entry.address}`}`;
+    if (!link.isUp) return `interface ${link.name} is down`;
+    if (isV6(entry.address) && !link.hasIpv6) return `IPv6 is disabled on ${link.name} (sysctl disable_ipv6)`;
+    return this.#isRefused ? `refused by ${link.name}: ${this.#refusal?.message}` : null;
+  }
+
+  get #warning(): string | null {
+    if (this.isLinkSilent)
+      return `${this.link?.name} is up, but receives nothing from other nodes: check its switch port`;
+    if (this.needsProbe && this.probe === 'taken') return 'another machine answers on it';
+    if (this.#isPreinstalled)
+      return 'the machine has it on lo by itself, so it stays there while the node is not ready';
+    return this.announceError === null ? null : `cannot be announced to neighbors: ${this.announceError}`;
+  }
+
+  /** The backends of direct server return have virtual addresses on their loopback interface, which is no conflict. */
+  #observeOtherPrograms({ links }: Machine, instances: readonly Address[]): void {
+    const isSingle = this.entry.mode === 'single';
+    const others = instances.filter(({ owner }) => owner === 'machine');
+    const other = others.find(({ linkIndex }) => linkIndex !== LOOPBACK_INDEX || linkIndex === this.link?.index);
+    const link = links.find(({ index }) => index === other?.linkIndex);
+    this.#isPreinstalled = !isSingle && others.some(({ linkIndex }) => linkIndex === LOOPBACK_INDEX);
+    const { foreign } = this;
+    const nowMs = this.#nowMs;
+    if (isSingle && link !== undefined)
+      this.foreign = { link, sinceMs: foreign?.sinceMs ?? nowMs, seenMs: nowMs, isPresent: true };
+    else
+      this.foreign =
+        foreign === null || nowMs - foreign.seenMs >= FOREIGN_GONE_MS ? null : { ...foreign, isPresent: false };
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * The nftables rules by which TCP connections survive a planned move of their address. Pure.
+ *
+ * The previous holder has a local route instead of the address, so it still serves what reaches it. It neither answers ARP for
+ * the address nor uses it in its own requests. The new holder passes on the packets for which it has no socket. It keeps no
+ * record of connections, so none is lost when the firewall is reloaded, and there is no table that could fill up.
+ */
+import { isV6 } from '../system/ip.ts';
+import type { Neighbor } from '../system/machine.ts';
+import type { NftRules } from '../system/nft-table.ts';
+import { HANDSHAKE_S, HANDSHAKES_MAX_COUNT, ICMP_MAX_PER_SECOND } from './limits.ts';
+
+/** An address that this node has given back, and whose connections it still serves. */
+export interface Released {
+  readonly ip: string;
+  /** Replaces it as the sender of ARP requests. */
+  readonly arpSource: string;
+}
+
+/** An address whose previous holder still has connections. */
+export interface Adopted {
+  readonly ip: string;
+  readonly linkName: string;
+  readonly previous: Neighbor;
+}
+
+export interface Handovers {
+  readonly released: readonly Released[];
+  readonly adopted: readonly Adopted[];
+  /** The listeners are about to close. A client that missed the move must retry at the new holder instead of being refused. */
+  readonly isClosing: boolean;
+  /** Packets of the holder's connections arrive here for a moment. They must not be reset, because the holder may return. */
+  readonly isStandingIn: boolean;
+}
+
+const SYN = 'tcp flags & (syn | ack) == syn';
+const familyOf = (ip: string): string => (isV6(ip) ? 'ip6' : 'ip');
+
+function baseChain(name: string, hook: string, rules: readonly string[], priority = 0): string[] {
+  return rules.length === 0 ? [] : [`chain ${name} {`, `type filter hook ${hook} priority ${priority};`, ...rules, '}'];
+}
+
+function forwardingChains(family: string, { ip, linkName, previous }: Adopted): string[] {
+  const copy = `dup to ${previous.ip} device "${linkName}"`;
+  const flow = `${family} saddr . tcp sport`;
+  const icmpErrors = isV6(ip) ? 'icmpv6 type packet-too-big' : 'icmp type destination-unreachable';
+  return [
+    `chain ${chainOf(ip)}_unknown {`,
+    `${flow} @handshakes return`,
+    `${family} daddr @flooded return`,
+    `${copy} drop`,
+    '}',
+    `chain ${chainOf(ip)} {`,
+    `${icmpErrors} limit rate ${ICMP_MAX_PER_SECOND}/second burst ${ICMP_MAX_PER_SECOND} packets ${copy}`,
+    'meta l4proto != tcp return',
+    `${SYN} update @handshakes { ${flow} } return`,
+    // The set is full. New connections come first, so nothing is passed on until there is room again.
+    `${SYN} update @flooded { ${family} daddr }`,
+    `${SYN} return`,
+    // Only a listener matches: this machine has no such connection.
+    `socket wildcard 1 goto ${chainOf(ip)}_unknown`,
+    'socket transparent { 0, 1 } return',
+    `goto ${chainOf(ip)}_unknown`,
+    '}',
+  ];
+}
+
+function chainOf(ip: string): string {
+  return `for_${ip.replace(/\W/g, '_')}`;
+}
+
+function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
+  const adopted = all.filter(({ ip }) => familyOf(ip) === family);
+  if (adopted.length === 0) return [];
+  const type = family === 'ip' ? 'ipv4_addr' : 'ipv6_addr';
+  const options = `flags dynamic, timeout; timeout ${HANDSHAKE_S}s; size ${HANDSHAKES_MAX_COUNT};`;
+  const targets = adopted.map(({ ip }) => `${ip} : goto ${chainOf(ip)}`).join(', ');
+  return [
+    `set handshakes { type ${type} . inet_service; ${options} }`,
+    `set flooded { type ${type}; ${options} }`,
+    ...adopted.flatMap((one) => forwardingChains(family, one)),
+    // After DNAT, which takes packets elsewhere, and before firewalls, which drop packets of unknown connections.
+    ...baseChain('handover', 'input', [`iif != lo ${family} daddr vmap { ${targets} }`], -300),
+  ];
+}
+
+export function handoverRules({ released, adopted, isClosing, isStandingIn }: Handovers): NftRules {
+  const v4 = released.filter(({ ip }) => !isV6(ip));
+  const closing = released.map(({ ip }) => `${familyOf(ip)} daddr ${ip} ${SYN} drop`);
+  const resets = released.map(({ ip }) => `${familyOf(ip)} saddr ${ip} tcp flags & rst != 0 drop`);
+  return {
+    arp: [
+      ...baseChain(
+        'replies',
+        'input',
+        v4.map(({ ip }) => `arp daddr ip ${ip} drop`),
+      ),
+      ...baseChain(
+        'requests',
+        'output',
+        v4.map(({ ip, arpSource }) => `arp saddr ip ${ip} arp saddr ip set ${arpSource}`),
+      ),
+    ],
+    inet: [
+      ...baseChain('closing', 'input', isClosing ? closing : []),
+      ...baseChain('standing_in', 'output', isStandingIn ? resets : []),
+    ],
+    ip: forwarding('ip', adopted),
+    ip6: forwarding('ip6', adopted),
+  };
+}

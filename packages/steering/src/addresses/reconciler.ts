@@ -1,0 +1,284 @@
+/**
+ * Brings the kernel's addresses, routes and handover rules in line with the cluster's view. Each pass starts from what the kernel
+ * has at that moment, so it does not matter who has changed what since the last one.
+ *
+ * Every address has a lifetime in the kernel that ends before its lease, so a process that is paused or dead loses it.
+ */
+import { type AddressStatus, LEASE_OVERDUE_LEFT_MS, type SteeredAddress } from '@flotilla/shared';
+import { isSystemError } from '@flotilla/shared/runtime';
+import { addressesInUse } from '../system/connections.ts';
+import { parseCidr } from '../system/ip.ts';
+import type { Link, Machine, Routing } from '../system/machine.ts';
+import type { MachineNetwork } from '../system/network.ts';
+import { NftTable } from '../system/nft-table.ts';
+import { type Change, type DesiredState, planChanges } from '../system/plan.ts';
+import { AddressState } from './address-state.ts';
+import { AnnouncementSchedule, announce } from './announcer.ts';
+import { type Handovers, handoverRules } from './handover-rules.ts';
+import {
+  ANNOUNCE_AFTER_MS,
+  FOREIGN_ANNOUNCE_AFTER_MS,
+  HANDOVER_CHECK_MS,
+  PLAN_ROUNDS_COUNT,
+  STAND_IN_MAX_MS,
+} from './limits.ts';
+import { LinkMonitor } from './link-monitor.ts';
+import { routingFor } from './next-hop.ts';
+
+export interface ReconcilerOptions {
+  /** The name of the nftables tables. */
+  readonly table: string;
+  readonly network: Pick<MachineNetwork, 'read' | 'apply'>;
+  readonly nowMs: () => number;
+  /** A handover ends after this long without a connection. */
+  readonly handoverIdleMs: number;
+  /** The address of this lease is off its interface. `mac`: where its remaining connections are, or ''. */
+  readonly onReleased: (token: number, mac: string) => void;
+  /** Another pass is needed. */
+  readonly onChange: () => void;
+}
+
+/** What other parts of the process need in the kernel. */
+interface OtherNeeds extends Routing {
+  /** Addresses are added when this is over. */
+  readonly areRulesLoading: boolean;
+}
+
+interface Tracked {
+  readonly state: AddressState;
+  readonly schedule: AnnouncementSchedule;
+  announced: string | null;
+}
+
+export class AddressReconciler {
+  readonly rules: NftTable<Handovers>;
+  /** The last error of a route, neighbor or routing rule, while it lasts. */
+  routingError: string | null = null;
+  readonly #options: ReconcilerOptions;
+  /** By IP address, in the order of the configuration. */
+  #tracked = new Map<string, Tracked>();
+  /** By link index. */
+  readonly #monitors = new Map<number, LinkMonitor>();
+  /** By token; 0 stands for anycast addresses. */
+  readonly #leaseEndsMs = new Map<number, number>();
+  readonly #returned = new Set<number>();
+  #standIn: { readonly addresses: Set<string>; readonly announceByMs: number; readonly endMs: number } | null = null;
+  #isClosing = false;
+  #connectionsCheckedMs = -Infinity;
+
+  constructor(options: ReconcilerOptions) {
+    this.#options = options;
+    const { table: name, nowMs, onChange: onLoad } = options;
+    this.rules = new NftTable({ name, render: handoverRules, nowMs, onLoad });
+  }
+
+  get states(): AddressState[] {
+    return Array.from(this.#tracked.values(), ({ state }) => state);
+  }
+
+  /** When the next pass is due at the latest. */
+  get nextPassMs(): number {
+    const times = [...this.#tracked.values()].flatMap(({ state, schedule }) => [
+      schedule.nextMs,
+      state.isHeld ? state.deadlineMs : Infinity,
+    ]);
+    return Math.min(this.#standIn?.endMs ?? Infinity, ...times);
+  }
+
+  status(): AddressStatus[] {
+    return this.states.map((state) => state.status());
+  }
+
+  want(entries: readonly SteeredAddress[]): void {
+    const before = this.#tracked;
+    this.#tracked = new Map();
+    for (const entry of entries) {
+      const { ip } = parseCidr(entry.address);
+      const tracked = before.get(ip) ?? {
+        state: new AddressState(entry),
+        schedule: new AnnouncementSchedule(),
+        announced: null,
+      };
+      tracked.state.update(entry);
+      this.#tracked.set(ip, tracked);
+    }
+    const tokens = new Set(entries.map(({ token }) => token));
+    for (const token of this.#returned) if (!tokens.has(token)) this.#returned.delete(token);
+    // A renewal can arrive before its view.
+    const nowMs = this.#options.nowMs();
+    for (const [token, endMs] of this.#leaseEndsMs)
+      if (!tokens.has(token) && endMs < nowMs) this.#leaseEndsMs.delete(token);
+  }
+
+  renewed(tokens: readonly number[], untilMs: number): void {
+    const overdueMs = this.#options.nowMs() + LEASE_OVERDUE_LEFT_MS;
+    const late = new Set(tokens.filter((token) => (this.#leaseEndsMs.get(token) ?? Infinity) <= overdueMs));
+    // Another node may have taken over early meanwhile.
+    for (const tracked of this.#tracked.values()) if (late.has(tracked.state.entry.token)) tracked.announced = null;
+    for (const token of tokens) this.#leaseEndsMs.set(token, Math.max(untilMs, this.#leaseEndsMs.get(token) ?? 0));
+  }
+
+  announceAll(): void {
+    for (const { schedule } of this.#tracked.values()) schedule.addOne(this.#options.nowMs());
+  }
+
+  /** Announces addresses of another node without taking them, so that the kernel engine here gets their packets. */
+  standIn(addresses: readonly string[], announceByMs: number): void {
+    const nowMs = this.#options.nowMs();
+    if (nowMs >= announceByMs) return;
+    const all = new Set([...(this.#standIn?.addresses ?? []), ...addresses]);
+    this.#standIn = { addresses: all, announceByMs, endMs: nowMs + STAND_IN_MAX_MS };
+  }
+
+  /** The listeners are about to close. */
+  closing(): void {
+    this.#isClosing = true;
+  }
+
+  /** Throws a `SystemError` if the kernel's state cannot be read. */
+  reconcile(more: OtherNeeds): void {
+    this.#checkConnections();
+    let machine = this.#observe();
+    this.#pollLinks();
+    this.routingError = null;
+    for (let round = 0; round < PLAN_ROUNDS_COUNT; round++) {
+      const changes = planChanges(this.#desired(machine, more), machine);
+      const hasChanged = changes.map((change) => this.#apply(change)).includes(true);
+      // Also after an extension alone: if the process was paused before that call, the lease may be over.
+      if (changes.length > 0) machine = this.#observe();
+      if (!hasChanged && !this.states.some((state) => state.present !== null && state.isOverdue)) break;
+    }
+    this.#announce();
+    this.#release();
+    this.rules.reconcile(this.#handovers(machine));
+  }
+
+  close(): void {
+    for (const monitor of this.#monitors.values()) monitor.close();
+    this.#monitors.clear();
+  }
+
+  #observe(): Machine {
+    const machine = this.#options.network.read();
+    const nowMs = this.#options.nowMs();
+    const { handoverIdleMs } = this.#options;
+    const byIp = Map.groupBy(machine.addresses, ({ ip }) => ip);
+    for (const [ip, { state }] of this.#tracked) {
+      const { token } = state.entry;
+      const lease = { leaseEndMs: this.#leaseEndsMs.get(token), isReturned: this.#returned.has(token) };
+      state.observe({ machine, instances: byIp.get(ip) ?? [], nowMs, handoverIdleMs, ...lease });
+    }
+    if (this.#standIn !== null && nowMs >= this.#standIn.endMs) this.#standIn = null;
+    return machine;
+  }
+
+  #checkConnections(): void {
+    const nowMs = this.#options.nowMs();
+    const releasing = this.states.filter(({ handover }) => handover !== null);
+    if (releasing.length === 0 || nowMs - this.#connectionsCheckedMs < HANDOVER_CHECK_MS) return;
+    this.#connectionsCheckedMs = nowMs;
+    let inUse: ReadonlySet<string> | null = null;
+    try {
+      inUse = addressesInUse(releasing.map(({ cidr }) => cidr.ip));
+    } catch (error) {
+      // Without socket diagnostics, the handover lasts until the address moves again or this node stops.
+      if (!isSystemError(error)) throw error;
+    }
+    for (const state of releasing) if (inUse?.has(state.cidr.ip) !== false) state.handover = { busyMs: nowMs };
+  }
+
+  #pollLinks(): void {
+    const nowMs = this.#options.nowMs();
+    const byLink = Map.groupBy(this.states, ({ link }): Link | null => (link?.mac === '' ? null : link));
+    const indexes = new Set(byLink.keys().map((link) => link?.index));
+    for (const [index, monitor] of this.#monitors)
+      if (!indexes.has(index) && this.#monitors.delete(index)) monitor.close();
+    for (const [link, states] of byLink) {
+      const monitor = link === null ? null : (this.#monitors.get(link.index) ?? new LinkMonitor(link.index));
+      if (link !== null && monitor !== null) {
+        this.#monitors.set(link.index, monitor);
+        const probed = states.flatMap(({ needsProbe, cidr }) => (needsProbe ? [cidr.ip] : []));
+        monitor.poll({ link, addresses: states.map(({ cidr }) => cidr), probed }, nowMs);
+      }
+      for (const state of states) {
+        state.isLinkSilent = monitor?.isSilent(nowMs) ?? false;
+        state.probe = monitor?.probeResult(state.cidr.ip) ?? 'pending';
+      }
+    }
+  }
+
+  #handovers(machine: Machine): Handovers {
+    const released = this.states.flatMap((state) => state.released(machine) ?? []);
+    return {
+      released,
+      adopted: this.states.flatMap((state) => state.adopted() ?? []),
+      isClosing: this.#isClosing && released.length > 0,
+      isStandingIn: this.#standIn !== null && released.length > 0,
+    };
+  }
+
+  #desired(machine: Machine, more: OtherNeeds): DesiredState {
+    const { loaded, error } = this.rules;
+    const loadedReleased = new Set(loaded?.released.map(({ ip }) => ip));
+    const loadedAdopted = new Map(loaded?.adopted.map((one) => [one.ip, JSON.stringify(one)]));
+    const parts = [...this.#tracked].map(([ip, { state }]) => {
+      const adopted = state.adopted();
+      const isAdoptionPending = adopted !== null && loadedAdopted.get(ip) !== JSON.stringify(adopted);
+      const isPending = isAdoptionPending || loadedReleased.has(ip) !== (state.handover !== null);
+      const address = state.desiredAddress(
+        (isPending && error === null) || (more.areRulesLoading && state.wantsHold && state.present === null),
+      );
+      return { address, routes: state.desiredRoutes(machine, loadedReleased.has(ip)), previous: adopted?.previous };
+    });
+    const forwarding = routingFor(parts.flatMap(({ previous }) => previous ?? []));
+    return {
+      addresses: parts.flatMap(({ address }) => address ?? []),
+      routes: [...parts.flatMap(({ routes }) => routes), ...forwarding.routes, ...more.routes],
+      neighbors: [...forwarding.neighbors, ...more.neighbors],
+      blackholes: more.blackholes,
+    };
+  }
+
+  /** Returns true if the set of objects in the kernel has changed. */
+  #apply(change: Change): boolean {
+    const error = this.#options.network.apply(change);
+    if (change.kind === 'address' && change.action !== 'delete')
+      this.#tracked.get(change.address.ip)?.state.applied(change.action, change.address, error);
+    if (change.kind !== 'address' && change.action === 'add' && error !== null)
+      this.routingError = `a ${change.kind} could not be added: ${error.message}`;
+    return error === null && change.action !== 'extend';
+  }
+
+  #announce(): void {
+    for (const [ip, tracked] of this.#tracked) {
+      const { state, schedule } = tracked;
+      const { foreign } = state;
+      const nowMs = this.#options.nowMs();
+      const location = foreign === null ? state.location : foreign.isPresent ? `foreign ${foreign.sinceMs}` : null;
+      if (location !== tracked.announced) {
+        const delaysMs = location === null ? [] : foreign === null ? ANNOUNCE_AFTER_MS : FOREIGN_ANNOUNCE_AFTER_MS;
+        schedule.start(delaysMs, nowMs, location !== null && foreign === null);
+        tracked.announced = location;
+      }
+      const link = foreign?.link ?? state.link;
+      const isDue = schedule.take(nowMs) && (foreign !== null || nowMs < state.deadlineMs);
+      if (link !== null && (isDue || this.#takesOverEarly(state, nowMs))) state.announceError = announce(ip, link);
+    }
+  }
+
+  #takesOverEarly(state: AddressState, nowMs: number): boolean {
+    const standIn = this.#standIn;
+    const wouldReset = state.handover !== null && this.rules.loaded?.isStandingIn !== true;
+    if (standIn === null || wouldReset || !standIn.addresses.delete(state.entry.address)) return false;
+    return nowMs < standIn.announceByMs && state.status().interface !== null;
+  }
+
+  /** Repeated on every pass until the view shows that the cluster knows. */
+  #release(): void {
+    for (const { entry, wantsHold, present, handover, link } of this.states) {
+      if (wantsHold || present !== null || entry.token === 0) continue;
+      this.#returned.add(entry.token);
+      this.#options.onReleased(entry.token, handover === null ? '' : (link?.mac ?? ''));
+    }
+  }
+}

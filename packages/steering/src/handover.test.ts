@@ -1,0 +1,91 @@
+/** Two steering processes and a client: connections survive a planned move, new ones always work, and the handover ends. */
+import type { SteeredAddress } from '@flotilla/shared';
+import { waitFor } from '@flotilla/shared/testing';
+import { describe, expect, it } from 'vitest';
+import { isPossible, TestLan, type TestMachine } from './testing/machine.ts';
+import { held, SteeringProcess } from './testing/steering-process.ts';
+
+const BOTH = [held('10.0.0.100/24'), held('fd00::101/64')];
+const IPS = "['10.0.0.100', 'fd00::101']";
+
+/** The client's connections `old` were made to the first node. Then the second one has taken over. */
+async function move(prepare: (machine: TestMachine) => void = () => undefined, more: Partial<SteeredAddress> = {}) {
+  const lan = new TestLan();
+  const [first, second, neighbor] = [lan.add(), lan.add(), lan.add()];
+  const addresses = BOTH.map((one) => ({ ...one, ...more }));
+  for (const machine of [first, second]) prepare(machine);
+  const [previous, next] = [new SteeringProcess(first), new SteeringProcess(second, { node: 'n2' })];
+  const [client, onFirst] = [neighbor.python(), first.python()];
+  await Promise.all([onFirst("serve('n1')"), second.python()("serve('n2')")]);
+  await previous.hold(...addresses);
+  expect(await client(`list(map(ask, old := [dial(ip) for ip in ${IPS}]))`)).toBe("['n1', 'n1']");
+  previous.want(...addresses.map((one) => ({ ...one, task: 'yield' as const })));
+  await waitFor('the releases', () => previous.released.size === addresses.length);
+  previous.want(...addresses.map((one) => ({ ...one, task: 'yield' as const, token: 0 })));
+  await next.hold(...addresses.map((one) => ({ ...one, formerLink: first.mac() })));
+  const isMoved = () =>
+    neighbor.sh('ip neighbor show 10.0.0.100; ip neighbor show fd00::101').split(second.mac()).length === 3;
+  await waitFor('the client to send to the new holder', isMoved);
+  return { lan, first, second, previous, next, client, onFirst, addresses, isMoved };
+}
+
+const ASK_OLD = 'list(map(ask, old))';
+const OPEN_NEW = `list(map(ask, new := [dial(ip) for ip in ${IPS}]))`;
+
+describe.skipIf(!isPossible)('a handover', () => {
+  it('keeps old and new connections through a firewall reload, and ends with the last old connection', async () => {
+    const { first, second, previous, next, client, addresses, isMoved } = await move();
+    expect([await client(ASK_OLD), await client(OPEN_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+    const before = [first, second].map((machine) => machine.leftovers().sort());
+    for (const machine of [first, second]) machine.sh('nft flush ruleset; ip route flush table all proto 117');
+    const isRestored = () =>
+      [first, second].every((machine, at) => machine.leftovers().sort().join() === before[at]?.join());
+    await waitFor('the rules and routes', isRestored);
+    expect([await client(ASK_OLD), await client('list(map(ask, new))')]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+    expect(isMoved(), 'the previous holder did not draw the client back').toBe(true);
+    const drained = () => previous.status?.addresses.map(({ isDrained }) => isDrained).join();
+    await client('old[0].close()');
+    await waitFor('the end for IPv4', () => drained() === 'true,false');
+    expect(await client('ask(old[1])')).toBe('n1');
+    await client('old[1].close()');
+    await waitFor('the end for IPv6', () => drained() === 'true,true');
+    next.want(...addresses);
+    await waitFor('the cleanup', () => first.leftovers().length + second.leftovers().length === 0);
+    expect(await client('list(map(ask, new))')).toBe("['n2', 'n2']");
+  });
+
+  it('works on interfaces without addresses, and resets the clients of a dead previous holder', async () => {
+    const { lan, next, client, addresses } = await move((machine) => machine.sh('ip addr flush dev eth0'), {
+      interface: 'eth0',
+    });
+    expect([await client(ASK_OLD), await client(OPEN_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
+    lan.switch.sh('ip link set p1-0 down');
+    next.want(...addresses);
+    expect([await client('ask(old[0])'), await client('ask(old[1])')]).toEqual([
+      'ConnectionResetError',
+      'ConnectionResetError',
+    ]);
+  });
+
+  it('accepts new connections with SYN cookies, also when its set of handshakes is full', async () => {
+    const { second, client } = await move((machine) => machine.sh('echo 2 > /proc/sys/net/ipv4/tcp_syncookies'));
+    expect([await client(OPEN_NEW), await client(ASK_OLD)]).toEqual(["['n2', 'n2']", "['n1', 'n1']"]);
+    // The same rules with a set of one element. They keep their marker, so the process leaves them alone.
+    const smaller = `nft list table ip flotilla_n2 | sed -z 's/size [0-9]*/size 1/; s/elements = {[^}]*}//'`;
+    second.sh(`{ echo delete table ip flotilla_n2; ${smaller}; } | nft -f -`);
+    expect(await client("{ask(dial('10.0.0.100', timeout=10)) for _ in range(20)}")).toBe("{'n2'}");
+    expect(second.sh('nft list set ip flotilla_n2 handshakes')).toContain('size 1\n');
+  });
+
+  it('lets a client retry that still reaches the previous holder when its listeners close', async () => {
+    const { previous, onFirst } = await move();
+    const knock = async () => [
+      await onFirst("dial('10.0.0.100', 81, 0.5)"),
+      await onFirst("dial('fd00::101', 81, 0.5)"),
+    ];
+    expect(await knock()).toEqual(['ConnectionRefusedError', 'ConnectionRefusedError']);
+    previous.send({ type: 'closing' });
+    await waitFor('the confirmation', () => previous.received.some(({ type }) => type === 'closed'));
+    expect(await knock()).toEqual(['TimeoutError', 'TimeoutError']);
+  });
+});

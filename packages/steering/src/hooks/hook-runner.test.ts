@@ -1,0 +1,60 @@
+/** The address hook, with real commands. */
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { waitFor } from '@flotilla/shared/testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { HookRunner } from './hook-runner.ts';
+
+const WEB = { name: 'web', address: '10.0.0.100/24', mode: 'single', interface: 'eth0', token: 7, addedMs: 0 };
+
+function start(script: string) {
+  const directory = mkdtempSync(join(tmpdir(), 'flotilla-hook-'));
+  const hook = new HookRunner({ command: `cd ${directory}; ${script}`, node: 'n1', onStatus: () => undefined });
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 3 }));
+  const log = join(directory, 'log');
+  const lines = (): string[] => (existsSync(log) ? readFileSync(log, 'utf8').split('\n').slice(0, -1) : []);
+  return { hook, directory, lines };
+}
+
+it('runs once for each event, with the address and the fencing token but no other setting of the node', async () => {
+  const { hook, lines } = start('echo $(env | grep ^FLOTILLA_ | sort | cut -c 10-) >> log');
+  const line = (event: string, token: number): string =>
+    `ADDRESS=10.0.0.100 ADDRESS_MODE=single ADDRESS_NAME=web ADDRESS_PREFIX=24 EVENT=${event} FENCING_TOKEN=${token} INTERFACE=eth0 NODE_ID=n1`;
+  expect(process.env['FLOTILLA_TEST_SEED'], 'a variable that must not be passed on').toBeDefined();
+  for (const [at, change] of [{}, { addedMs: 1 }, { addedMs: 1, token: 9 }].entries()) {
+    await waitFor('the hook', () => {
+      hook.update([{ ...WEB, ...change }]);
+      return lines().length > at;
+    });
+  }
+  hook.close();
+  await waitFor('the last hook', () => lines().length > 3);
+  expect(lines()).toEqual([line('gained', 7), line('gained', 7), line('gained', 9), line('lost', 9)]);
+});
+
+it('reports a failure, and runs the command again until it succeeds', async () => {
+  const { hook, directory, lines } = start(
+    '[ -e fixed ] || { echo "rate limit exceeded" >&2; exit 3; }; echo done >> log',
+  );
+  hook.update([WEB]);
+  await waitFor('the failure', () => hook.faults.length > 0);
+  expect(hook.faults).toEqual(['web: addressHook failed (gained): exit code 3: rate limit exceeded']);
+  writeFileSync(join(directory, 'fixed'), '');
+  await waitFor('the success', () => hook.faults.length === 0);
+  expect(lines()).toEqual(['done']);
+});
+
+it('kills a hanging command, with its children, when the address is lost', async () => {
+  const { hook, lines } = start(
+    'if [ $FLOTILLA_EVENT = lost ]; then echo lost >> log; else sleep 50 & echo $! >> log; wait; fi',
+  );
+  hook.update([WEB]);
+  const pid = await waitFor('the command', () => lines()[0]);
+  hook.update([]);
+  await waitFor('the next command', () => lines()[1] === 'lost');
+  const isRunning = (): boolean =>
+    existsSync(`/proc/${pid}`) && !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
+  await waitFor('the child to end', () => !isRunning(), { timeoutMs: 20_000 });
+  expect(hook.faults).toEqual([]);
+});

@@ -1,0 +1,94 @@
+/** The steering process on a test machine. The test takes the place of its node: it sends views and renews leases. */
+import { type ChildProcess, fork } from 'node:child_process';
+import { once } from 'node:events';
+import type { FromSteering, SteeredAddress, SteeringReport, SteeringView, ToSteering } from '@flotilla/shared';
+import { waitFor } from '@flotilla/shared/testing';
+import { onTestFinished } from 'vitest';
+import type { TestMachine } from './machine.ts';
+
+const ENTRY = new URL('../process.ts', import.meta.url);
+const RENEW_EVERY_MS = 250;
+/** So long that no stall of a busy machine ends it. */
+const LEASE_MS = 50_000;
+
+export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+/** An address that is to be held. The last part of `address` is its token. */
+export function held(address: string, more: Partial<SteeredAddress> = {}): SteeredAddress {
+  const token = Number(/(\d+)\//.exec(address)?.[1]);
+  return {
+    name: `a${token}`,
+    address,
+    mode: 'single',
+    interface: null,
+    task: 'hold',
+    token,
+    formerLink: null,
+    isOrphan: false,
+    ...more,
+  };
+}
+
+export class SteeringProcess {
+  readonly child: ChildProcess;
+  readonly received: FromSteering[] = [];
+  /** By token: whether the address was still on the machine when its lease was given back. */
+  readonly released = new Map<number, { readonly mac: string; readonly wasPresent: boolean }>();
+  view: SteeringView;
+  isRenewing = true;
+
+  /** `prefix`: a command that runs the process, such as `env PATH=`. */
+  constructor(machine: TestMachine, { node = 'n1', prefix = [] as readonly string[] } = {}) {
+    this.view = { node, session: 'aa', addresses: [], fellows: [], hasQuorum: true, ca: [], bgp: null, services: [] };
+    this.child = fork(ENTRY, [], { execPath: 'nsenter', execArgv: [...machine.enter, ...prefix, process.execPath] });
+    this.child.on('message', (message: FromSteering) => {
+      this.received.push(message);
+      if (message.type !== 'released' || this.released.has(message.token)) return;
+      const ip = this.view.addresses.find(({ token }) => token === message.token)?.address.split('/')[0];
+      this.released.set(message.token, { mac: message.link, wasPresent: machine.sh('ip -o addr').includes(` ${ip}/`) });
+    });
+    const renewing = setInterval(() => (this.isRenewing ? this.renew(LEASE_MS) : undefined), RENEW_EVERY_MS);
+    onTestFinished(async () => {
+      clearInterval(renewing);
+      await this.kill();
+    });
+  }
+
+  get status(): SteeringReport | undefined {
+    return this.received.findLast((message) => message.type === 'status');
+  }
+
+  send(message: ToSteering): void {
+    if (this.child.connected) this.child.send(message, () => undefined);
+  }
+
+  renew(forMs: number, addresses = this.view.addresses): void {
+    this.send({ type: 'renewed', tokens: addresses.map(({ token }) => token), untilMs: monotonicMs() + forMs });
+  }
+
+  follow(changes: Partial<SteeringView>): void {
+    this.view = { ...this.view, ...changes };
+    this.send({ type: 'view', view: this.view });
+    if (this.isRenewing) this.renew(LEASE_MS);
+  }
+
+  want(...addresses: readonly SteeredAddress[]): void {
+    this.follow({ addresses });
+  }
+
+  /** Resolves when the process reports that it has them. */
+  async hold(...addresses: readonly SteeredAddress[]): Promise<void> {
+    this.want(...addresses);
+    const isHeld = (one: SteeredAddress) => this.status?.addresses.find(({ address }) => address === one.address)?.held;
+    await waitFor('the addresses to be held', () => addresses.every(isHeld));
+  }
+
+  async stop(): Promise<void> {
+    this.send({ type: 'stop' });
+    await once(this.child, 'exit');
+  }
+
+  async kill(): Promise<void> {
+    if (this.child.kill('SIGKILL')) await once(this.child, 'exit');
+  }
+}
