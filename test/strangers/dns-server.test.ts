@@ -13,6 +13,8 @@ const STOP_TTL_SECONDS = 15;
 /** Beside the port of the listener: nodes add the same offset. */
 const DNS_PORT = 8082;
 const addressOf = (id: string): string => `127.0.1.${id.slice(1)}`;
+/** Longer than a UDP response. */
+const LONG_TEXT = 'k'.repeat(1_500);
 const ALL = ['n1', 'n2', 'n3'].map(addressOf);
 
 describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => {
@@ -42,7 +44,9 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
                 name: ZONE,
                 ttlSeconds: TTL_SECONDS,
                 records: [
-                  { name: 'www', nodes: true },
+                  { name: 'www', nodes: true, caa: [{ tag: 'issue', value: 'ca.example' }] },
+                  { name: 'key', txt: [LONG_TEXT] },
+                  { name: 'shop', values: [`www.${ZONE}`] },
                   { name: 'api', pool: 'api', service: '_http._tcp' },
                 ],
               },
@@ -50,7 +54,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
           },
         },
       }),
-      envOf: (id) => ({ FLOTILLA_PUBLIC_ADDRESSES: addressOf(id) }),
+      envOf: (id) => ({ FLOTILLA_PUBLIC_ADDRESSES: `${addressOf(id)}${id === 'n2' ? ',fd00::2' : ''}` }),
     });
     [first] = cluster.nodes as [ClusterNode];
     await cluster.countedIn();
@@ -77,8 +81,29 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     expect(await lookUp(port, ZONE, 'NS')).toEqual(['n1', 'n2', 'n3'].map((id) => `${id}.ns.${ZONE}.`));
   });
 
+  it('serves TXT and CAA records to resolvers, and keeps EDNS in errors', async () => {
+    for (const { port } of resolvers) {
+      const text = await waitFor('the text', async () => (await lookUp(port, `key.${ZONE}`, 'TXT'))[0]);
+      expect(text.replaceAll(/[" ]/g, '')).toBe(LONG_TEXT);
+      const caa = await waitFor('the policy', async () => (await lookUp(port, `shop.${ZONE}`, 'CAA'))[0]);
+      expect(caa).toBe('0 issue "ca.example"');
+    }
+    expect(await dig(portOf(first), ZONE, '+opcode=15')).toMatch(/status: NOTIMP.*EDNS: version: 0/s);
+    expect(await dig(portOf(first), ZONE, '+header-only')).toMatch(/status: FORMERR.*EDNS: version: 0/s);
+  });
+
+  it('omits the IPv6 address of a node that listens on IPv4 only, and shows why', async () => {
+    expect(await dig(portOf(first), `www.${ZONE}`, 'AAAA')).toMatch(/status: NOERROR.*ANSWER: 0,/s);
+    await waitFor('the reason', async () =>
+      JSON.stringify((await first.call('GET', '/v1/steering')).body).includes('fd00::2'),
+    );
+    const { stdout, stderr } = await flotilla(['steering', '--local', '--server', first.api]);
+    expect(stderr).toContain('n2: DNS: answers omit fd00::2 because bindAddress 127.0.0.1 accepts only IPv4');
+    expect(stdout).toMatch(/^shop\S+ +www\S+ +CNAME www\.lb\.example\.com/m);
+  });
+
   it('counts its responses, and explains a request from its name on', async () => {
-    await dig(portOf(first), `nobody.${ZONE}`);
+    await waitFor('NXDOMAIN', async () => (await dig(portOf(first), `nobody.${ZONE}`)).includes('status: NXDOMAIN'));
     const metrics = async (): Promise<string> => (await first.call('GET', '/metrics')).body;
     await waitFor('the count', async () =>
       /^flotilla_dns_responses_total{result="nxdomain"} [1-9]/m.test(await metrics()),
@@ -180,7 +205,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     }
   });
 
-  it('stops a node only when resolvers have forgotten it, and the last one although it has no quorum', async () => {
+  it('stops a node only when resolvers have forgotten it, which leaves the other one without a quorum', async () => {
     const [, second] = cluster.nodes as [ClusterNode, ClusterNode];
     // A stopping node keeps serving for the TTL plus 5 s. Raising the TTL now leaves time for the lookups below,
     // while the entries that resolvers have already cached still expire after the short TTL.
@@ -212,6 +237,18 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     } finally {
       await watch.end('SIGKILL');
     }
+  });
+
+  it('follows its own health checks without a quorum, denies no name, and can be stopped', async () => {
+    const service = (): Promise<string[]> => lookUp(portOf(first), `_http._tcp.api.${ZONE}`, 'SRV');
+    await waitFor('both backends', async () => (await service()).length === 2);
+    await fetch(`http://127.0.0.1:${cluster.backends[1]?.port}/fail`, { method: 'POST' });
+    await waitFor('only b1', async () => /^[^,]* b1\.api[^,]*$/.test(String(await service())));
+    const { stdout } = await flotilla(['steering', '--local', '--server', first.api]);
+    expect(stdout).toMatch(/^api\S+ +b1 +A 127\.0\.0\.1 +b2 \(fails local checks\)$/m);
+    await waitFor('SERVFAIL', async () =>
+      /status: SERVFAIL.*EDE: 14/s.test(await dig(portOf(first), `nobody.${ZONE}`)),
+    );
     expect((await first.process.end('SIGTERM')).code).toBe(0);
   });
 });

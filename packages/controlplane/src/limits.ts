@@ -216,6 +216,9 @@ export const leaseLookMinMs = 10;
 export const leaseLookMaxMs = 250;
 /** What DNS answers with is gathered again after so many times the time that it took: at most a twentieth of a thread's time. */
 export const dnsRestRatio = 20;
+/** How often a DNS server confirms that its state is current, and for how long it may then answer NXDOMAIN. */
+export const dnsConfirmEveryMs = 1_000;
+export const dnsCurrentForMs = 4_000;
 /** Another node is asked for what it remembers of connections, a listener at a time: long lists take their time. */
 export const recallMaxMs = 35_000;
 export const recallAgainMs = 250;

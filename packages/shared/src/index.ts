@@ -18,6 +18,7 @@ export type * from './schema/pool.ts';
 export type * from './schema/steering.ts';
 export type * from './schema/steering-bgp.ts';
 export type * from './schema/steering-dns.ts';
+export * from './dns-selection.ts';
 export * from './hidden-text.ts';
 export * from './kinds.ts';
 export * from './pins/layout.ts';

@@ -21,6 +21,10 @@ interface Name {
   readonly name: string;
   readonly answers: readonly string[];
   readonly missing: readonly string[];
+  /** Nodes of version 0.2.0 do not send the following fields. */
+  readonly standby?: readonly string[];
+  readonly reasons?: Readonly<Record<string, string>>;
+  readonly records?: readonly { readonly type: string; readonly data: string }[];
 }
 
 interface Steering {
@@ -55,9 +59,33 @@ const SESSION_COLUMNS: readonly Column<BgpSession & { readonly node: string }>[]
 
 const NAME_COLUMNS: readonly Column<Name>[] = [
   { title: 'dns name', of: ({ name }) => name },
-  { title: 'answers with', of: ({ answers }) => answers.join(', ') || 'nothing' },
-  { title: 'without', of: ({ missing }) => missing.join(', ') || null, isOptional: true },
+  { title: 'answers with', of: (name) => withReasons(name.answers, name) ?? 'nothing' },
+  { title: 'records', of: recordsText, isOptional: true },
+  { title: 'standby', of: ({ standby = [] }) => listed(standby), isOptional: true },
+  { title: 'without', of: (name) => withReasons(name.missing, name), isOptional: true },
 ];
+
+/** A pool can have thousands of backends, and a text thousands of characters. `--output json` shows everything. */
+const LISTED_MAX_COUNT = 8;
+const TEXT_MAX_CHARS = 40;
+
+function listed(items: readonly string[]): string | null {
+  const more = items.length > LISTED_MAX_COUNT ? ` and ${items.length - LISTED_MAX_COUNT} more` : '';
+  return items.length === 0 ? null : items.slice(0, LISTED_MAX_COUNT).join(', ') + more;
+}
+
+function withReasons(ids: readonly string[], { reasons = {} }: Name): string | null {
+  return listed(ids.map((id) => (Object.hasOwn(reasons, id) ? `${id} (${reasons[id]})` : id)));
+}
+
+function recordsText({ records = [] }: Name): string | null {
+  const quoted = (text: string): string =>
+    JSON.stringify(text.length > TEXT_MAX_CHARS ? `${text.slice(0, TEXT_MAX_CHARS)}…` : text);
+  const texts = [...Map.groupBy(records, ({ type }) => type)].map(
+    ([type, ofType]) => `${type} ${listed(ofType.map(({ data }) => (type === 'TXT' ? quoted(data) : data)))}`,
+  );
+  return texts.join('; ') || null;
+}
 
 export function registerSteering(program: Command): void {
   program.addCommand(

@@ -6,7 +6,7 @@ import type { Session } from '../cluster/session.ts';
 import { sessionName } from '../pins/session-names.ts';
 import type { ControlLinks } from '../ports.ts';
 import { readSession } from '../state/index.ts';
-import { dnsNameOf } from '../views/dns-view.ts';
+import { dnsNameOf } from '../views/dns-view-names.ts';
 import { kernelServices } from '../views/kernel-view.ts';
 import { steeringStatus } from '../views/steering-view.ts';
 
@@ -34,7 +34,7 @@ export function explainHere(
   // A listener of the kernel engine has one pool.
   const byKernel = choices.length === 0 ? {} : { choice: choices[0], key: clientIp, deterministic: true };
   // The way of a request begins with its name, and at the node that its address leads to.
-  const { addresses, dns } = steeringStatus(state);
+  const { addresses, dns } = steeringStatus(state, session.steering.dns.overlay);
   const resolvedBy = dnsNameOf(dns, request.host.replace(/:\d+$/, ''));
   const reachedBy = addresses.map(({ name, address, holders }) => ({ name, address, holders }));
   return { resolvedBy, reachedBy, ...answer, pools: shown.map((one) => ({ ...one, ...byKernel })) };

@@ -13,6 +13,7 @@ import { type CredentialStore, certificateWarnings, worthShowing } from '../secr
 import { isIsolated, readSettings, steeringOf } from '../state/index.ts';
 import { conditionOf } from '../views/condition.ts';
 import { diskWarnings } from '../views/disk-warnings.ts';
+import { type DnsOverlay, NO_OVERLAY } from '../views/dns-endpoints.ts';
 import { Readiness, type ReadyView, trafficView, type TrafficView, unknownBackends } from '../views/readiness.ts';
 import { storeFaultText } from '../views/store-fault.ts';
 import { leaderView, memberViews, type MemberView, ownRole, type StatusView } from '../views/views.ts';
@@ -177,6 +178,10 @@ export class OwnViews implements NodeViews {
 
   avoids(pool: string, backend: string): boolean {
     return this.#options.publisher.overlay.some((one) => one.pool === pool && one.id === backend);
+  }
+
+  get dnsOverlay(): DnsOverlay {
+    return this.#opening.session?.steering.dns.overlay ?? NO_OVERLAY;
   }
 
   get neighbors(): readonly BgpNeighborStatus[] {

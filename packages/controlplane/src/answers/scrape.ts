@@ -22,7 +22,7 @@ import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { CredentialStore } from '../secrets/credential-store.ts';
 import { steeringFamilies } from '../metrics/steering-families.ts';
-import { dnsNames } from '../views/dns-view.ts';
+import { dnsNames } from '../views/dns-view-names.ts';
 
 export interface ScrapeOptions {
   readonly links: ControlLinks;
@@ -70,7 +70,7 @@ export class Scrape {
       freeBytes: await freeBytesOf(settings.dataDir),
     });
     const discoveries = discoveryFamilies(session?.host.state.discoveries.entries() ?? []);
-    const names = session === null ? [] : dnsNames(session.host.state);
+    const names = session === null ? [] : dnsNames(session.host.state, session.steering.dns.overlay);
     const steering = steeringFamilies(session?.steering.status ?? null, names);
     const families = [...trafficFamilies(stats), ...backends, ...discoveries, pins, ...certificates, ...steering];
     return metrics.text(figuresOf(session), [...node, ...families]);

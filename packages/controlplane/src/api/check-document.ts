@@ -4,7 +4,7 @@
  */
 import { type CertificateConfig, type FaultDetail, FlotillaError } from '@flotilla/shared';
 import { checkCertificates } from '@flotilla/shared/runtime';
-import { KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
+import { findDnsErrors, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
 import { findControlCharacters } from '../cluster/control-characters.ts';
 import { isSealed } from '../secrets/keyring.ts';
 import { findStrayKeys } from '../secrets/seal-draft.ts';
@@ -19,6 +19,8 @@ export interface DocumentCheck {
 }
 
 const KEPT_STAND_IN = '-----BEGIN KEPT PRIVATE KEY-----';
+/** Stands for the members in generated DNS names. */
+const TYPICAL_NODE_ID = 'n1';
 
 /** `text`: YAML or JSON. Throws INVALID_CONFIG with all that is wrong. */
 export function checkDocument(text: string): DocumentCheck {
@@ -28,6 +30,7 @@ export function checkDocument(text: string): DocumentCheck {
   refuse([...(validated.ok ? [] : validated.faults), ...findControlCharacters(document)]);
   // Never both: whoever has faults was refused.
   if (!validated.ok) return { warnings: [], notChecked: [] };
+  refuse(findDnsErrors(validated.config, [TYPICAL_NODE_ID]));
   const { certificates, listeners } = validated.config;
   const readable = certificates.map((one) => (isElsewhere(one) ? { ...one, keyPem: '' } : one));
   const findings = checkCertificates(readable, Date.now());

@@ -13,6 +13,7 @@ import type { ListenerPort, PortFault } from '../calls/port-check.ts';
 import type { ServedAnswer, ServedQuestion } from '../calls/served.ts';
 import type { BackendLoad } from '../metrics/backend-families.ts';
 import type { NodeSeries, SeriesQuestion, SeriesScope } from '../metrics/series-store.ts';
+import type { DnsOverlay } from '../views/dns-endpoints.ts';
 import type { TraceAnswers } from '../views/traces.ts';
 import type { ReadyView, TrafficView } from '../views/readiness.ts';
 import type { MemberView, StatusView } from '../views/views.ts';
@@ -36,6 +37,8 @@ export interface NodeViews {
   apiOf(replica: string | null): string;
   /** Whether this node goes round a backend by its own probes, while there is no quorum to judge. */
   avoids(pool: string, backend: string): boolean;
+  /** What this node leaves out of DNS answers by its own checks, while there is no quorum. */
+  readonly dnsOverlay: DnsOverlay;
   /** This node's BGP sessions. */
   readonly neighbors: readonly BgpNeighborStatus[];
 }

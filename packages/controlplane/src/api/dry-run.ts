@@ -5,6 +5,7 @@
 import { type FaultDetail, FlotillaError } from '@flotilla/shared';
 import { type CertificateFindings, checkCertificates } from '@flotilla/shared/runtime';
 import { refuseControlCharacters } from '../cluster/control-characters.ts';
+import { refuseDnsErrors } from '../cluster/dns-errors.ts';
 import type { ClusterHost, Draft } from '../host/cluster-host.ts';
 import { levelWaitMs } from '../limits.ts';
 import type { Keyring } from '../secrets/keyring.ts';
@@ -21,6 +22,7 @@ export function dryRun(
   const { revision } = host;
   if (ifMatch !== undefined && ifMatch !== revision) throw revisionMismatch(revision);
   refuseControlCharacters(host, draft);
+  refuseDnsErrors(host.state, draft);
   const preview = previewed(host, draft);
   const findings = certificateFindings(preview, keyring);
   const { changed, created, summary, diff } = preview;
@@ -38,6 +40,7 @@ export async function checkBeforeProposal(host: ClusterHost, draft: Draft, keyri
   // A new cluster begins at the first level, and is raised as soon as its members have said what they speak.
   if (ahead?.isSoon === true && ahead.isAll) await whenLevel(host, ahead.level);
   refuseAhead(host, draft);
+  refuseDnsErrors(host.state, draft);
   if (bringsCertificates(draft)) certificateFindings(previewed(host, withoutConditions(draft)), keyring);
 }
 

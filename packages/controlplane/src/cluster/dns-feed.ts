@@ -1,8 +1,11 @@
-/** Tells the process beside this node what DNS answers with, whenever that changed. */
+/** Sends the DNS view to the steering process whenever it changes. */
 import type { DnsView, SteeringPort } from '@flotilla/shared';
 import { dnsRestRatio } from '../limits.ts';
 import { dnsSerial, type ReadonlyState, steeringOf } from '../state/index.ts';
-import { type AnswersChange, answersChanges, dnsView } from '../views/dns-view.ts';
+import type { DnsOverlay } from '../views/dns-endpoints.ts';
+import { dnsView } from '../views/dns-view.ts';
+import { type AnswersChange, answersChanges } from '../views/dns-view-names.ts';
+import type { LocalDns } from './dns-local.ts';
 
 export interface DnsPlace {
   readonly node: string;
@@ -12,29 +15,45 @@ export interface DnsPlace {
 
 export class DnsFeed {
   readonly #place: DnsPlace;
+  readonly #local: LocalDns;
   readonly #onAnswers: (change: AnswersChange) => void;
   #sets: DnsView['sets'] = {};
-  /** Null: it was told that there are no zones, or nothing yet. */
-  #serial: number | null = null;
+  /** The inputs of the last view. Null: it had no zones, or none was sent yet. */
+  #sent: string | null = null;
   #restUntilMs = 0;
 
-  constructor(place: DnsPlace, onAnswers: (change: AnswersChange) => void) {
+  constructor(place: DnsPlace, local: LocalDns, onAnswers: (change: AnswersChange) => void) {
     this.#place = place;
+    this.#local = local;
     this.#onAnswers = onAnswers;
   }
 
-  /** To be called again and again: where zones are so large that this takes long, changes wait for one another. */
+  get overlay(): DnsOverlay {
+    return this.#local.overlay;
+  }
+
+  /** Must be called periodically. If zones are so large that this takes long, changes are sent less often. */
   follow(port: SteeringPort, state: ReadonlyState): void {
-    const serial = steeringOf(state).dns === null ? null : dnsSerial(state);
+    const hasZones = steeringOf(state).dns !== null;
+    if (hasZones) this.#local.confirm((current) => this.#followAtOnce(port, current));
     const startMs = performance.now();
-    if (serial === this.#serial || startMs < this.#restUntilMs) return;
-    const view = dnsView(state);
+    if (startMs < this.#restUntilMs) return;
+    const { overlay, isStale, unservedAddresses } = this.#local;
+    const inputs = hasZones ? JSON.stringify([dnsSerial(state), isStale, overlay]) : null;
+    if (inputs === this.#sent) return;
+    const view = dnsView(state, overlay);
     const { node, bindAddress, portOffset } = this.#place;
-    port.send({ type: 'dns', dns: view && { ...view, node, bindAddress, port: view.port + portOffset } });
-    this.#serial = serial;
+    const own = { node, bindAddress, unservedAddresses, isStale };
+    port.send({ type: 'dns', dns: view && { ...view, ...own, port: view.port + portOffset } });
+    this.#sent = inputs;
     if (view !== null) for (const change of answersChanges(this.#sets, view)) this.#onAnswers(change);
     this.#sets = view?.sets ?? {};
     const endMs = performance.now();
     this.#restUntilMs = endMs + (endMs - startMs) * dnsRestRatio;
+  }
+
+  #followAtOnce(port: SteeringPort, state: ReadonlyState): void {
+    this.#restUntilMs = 0;
+    this.follow(port, state);
   }
 }

@@ -21,6 +21,7 @@ import {
 } from '../state/index.ts';
 import { BackendDrains } from './backend-drains.ts';
 import { refuseControlCharacters } from './control-characters.ts';
+import { refuseDnsErrors } from './dns-errors.ts';
 import { drainStep } from './drain.ts';
 import { type ClusterHost, nameOf } from '../host/cluster-host.ts';
 import { HandOver } from './full-disk.ts';
@@ -176,6 +177,7 @@ export class LeaderDuties {
     if (ahead?.isAll === true) throw new FlotillaError('CONFLICT', ahead.message, { details: ahead.details });
     try {
       refuseControlCharacters(host, draft);
+      refuseDnsErrors(host.state, draft);
       await host.proposeOwn(sealDraft(sealing, draft));
       log.info({ revision: host.revision }, 'initial configuration applied');
     } catch (error) {

@@ -48,7 +48,7 @@ export function resolversLeftMs(state: ReadonlyState, id: string): number {
   return Math.max(0, drain.startedMs + keptMs - state.meta.logTimeMs);
 }
 
-/** There is nothing to wait for without a quorum, which changes no answers, or when no node is left that clients could go to. */
+/** It does not wait without a quorum, which would have to confirm that it has left the answers, or when no node is left that clients could go to. */
 async function leaveAnswers({ host, duties }: Parts, keptMs: number): Promise<void> {
   if (keptMs === 0) return;
   duties.run();

@@ -12,16 +12,27 @@ export class Overlay {
   #withoutSinceMs: number | null = null;
   /** What the threads were told last; null: nothing yet, and they may still follow a control thread that died. */
   #shown: string | null = null;
+  #isActive = false;
 
   constructor(prober: Prober, publisher: Publisher) {
     this.#prober = prober;
     this.#publisher = publisher;
   }
 
+  /** The cluster has been unable to decide for so long that local results count. */
+  get isActive(): boolean {
+    return this.#isActive;
+  }
+
+  get down(): readonly BackendRef[] {
+    return this.#publisher.overlay;
+  }
+
   update(quorum: boolean, nowMs: number): void {
     if (quorum) this.#withoutSinceMs = null;
     else this.#withoutSinceMs ??= nowMs;
     const stale = this.#withoutSinceMs !== null && nowMs - this.#withoutSinceMs >= overlayAfterMs;
+    this.#isActive = stale;
     const opinions = stale ? [...this.#prober.opinions()] : [];
     // Whoever just started and has no quorum knows less than the threads were told before.
     if (this.#shown === null && !quorum && (opinions.length === 0 || !this.#prober.settled)) return;

@@ -6,7 +6,9 @@ import { ClusterStateMachine } from '../state-machine.ts';
 import { readConfig } from '../state/index.ts';
 import { step, WORLD } from '../state/testing/arbitrary.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand, TestLog } from '../state/testing/log.ts';
-import { answersChanges, dnsNameOf, dnsView } from './dns-view.ts';
+import { NO_OVERLAY } from './dns-endpoints.ts';
+import { dnsView } from './dns-view.ts';
+import { answersChanges, dnsNameOf, dnsNames } from './dns-view-names.ts';
 
 const ROUNDS_COUNT = 60;
 const RECORDS = [
@@ -69,6 +71,111 @@ describe('answers', () => {
     expect(first).toMatchObject({ name: 'lb.example.com', contact: 'hostmaster@lb.example.com' });
     expect(first?.nameServers[0]).toBe('n1.ns.lb.example.com');
   });
+});
+
+describe('the list of names', () => {
+  const backends = [
+    { id: 'main', address: '192.0.2.10:443' },
+    { id: 'backup', address: '[2001:db8::10]:443', priority: 1 },
+    { id: 'sorry', address: 'sorry.example.net:443', priority: 2 },
+  ];
+  const records = [
+    { name: 'www', pool: 'sites' },
+    { name: '@', pool: 'sites', caa: [{ tag: 'issue', value: 'ca.example' }] },
+    { name: '_dmarc', txt: ['v=DMARC1'] },
+  ];
+  function configured(steering: object): TestLog {
+    const log = new TestLog();
+    log.join('n1');
+    const document = { pools: [{ name: 'sites', health: { protocol: 'none' }, backends }], steering };
+    expect(log.run({ type: 'config.replace', document })).toMatchObject({ ok: true });
+    return log;
+  }
+  const sites = () => configured({ dns: { zones: [{ name: 'lb.test', records }] } });
+
+  it('shows only the best priority as the answer, with its records', () => {
+    expect(dnsNames(sites().state, NO_OVERLAY)).toMatchObject([
+      { answers: ['main'], standby: ['backup', 'sorry'], missing: [], records: [{ type: 'A', data: '192.0.2.10' }] },
+      {
+        answers: ['main'],
+        standby: ['backup'],
+        missing: ['sorry'],
+        reasons: { sorry: 'this name cannot be a CNAME' },
+        records: [{ type: 'A' }, { type: 'CAA', data: '0 issue "ca.example"' }],
+      },
+      { answers: ['TXT'], records: [{ type: 'TXT', data: 'v=DMARC1' }] },
+    ]);
+  });
+
+  it('reports a failover as one event that includes the backup', () => {
+    const log = sites();
+    const before = dnsView(log.state)!.sets;
+    log.run({ type: 'backend.set', pool: 'sites', id: 'main', state: 'maintenance' });
+    expect(answersChanges(before, dnsView(log.state)!)).toEqual([
+      { names: ['www.lb.test', 'lb.test'], added: ['backup'], removed: ['main'] },
+    ]);
+    expect(dnsNames(log.state, NO_OVERLAY)[0]).toMatchObject({ missing: ['main'], reasons: { main: 'maintenance' } });
+  });
+
+  it('takes a name from the innermost zone only', () => {
+    const outer = ['www.eu', 'old.eu'].map((name) => ({ name, values: ['192.0.2.1'] }));
+    const zones = [
+      { name: 'lb.test', records: outer },
+      { name: 'eu.lb.test', records: [{ name: 'www', values: ['192.0.2.2'] }] },
+    ];
+    expect(dnsNames(configured({ dns: { zones } }).state, NO_OVERLAY)).toMatchObject([
+      { name: 'www.eu.lb.test', answers: ['192.0.2.2'] },
+    ]);
+  });
+
+  it.each(['single', 'anycast'])('leaves out a %s address that every node rejects', (mode) => {
+    const bgp = { asn: 65_001, neighbors: [{ address: '192.0.2.254', asn: 65_000 }] };
+    const log = configured({
+      addresses: [{ name: 'six', address: mode === 'single' ? '2001:db8::9/64' : '2001:db8::9/128', mode }],
+      ...(mode === 'anycast' ? { bgp } : {}),
+      dns: { zones: [{ name: 'lb.test', records: [{ addresses: ['six'] }] }] },
+    });
+    const report = (reasons: string[]) => {
+      log.run({ type: 'steerer.report', id: 'n1', session: 'a', can: [], reasons, secretHash: '' });
+      return dnsNames(log.state, NO_OVERLAY)[0];
+    };
+    expect(report([])).toMatchObject({ answers: ['six'] });
+    expect(report(['six: no listener accepts IPv6'])).toMatchObject({
+      records: [],
+      reasons: { six: 'no node can hold it' },
+    });
+  });
+});
+
+describe('local checks without a quorum', () => {
+  const www = (log: TestLog, nodes: string[]) => dnsNames(log.state, { nodes, backends: [] })[0];
+
+  it('remove what fails them, unless everything does', () => {
+    const log = cluster();
+    expect(www(log, ['n2'])).toMatchObject({ answers: ['n1', 'n3'], reasons: { n2: 'fails local checks' } });
+    log.run({ type: 'drain.set', id: 'n2', force: true });
+    expect(www(log, ['n1', 'n2', 'n3'])?.answers).toEqual(['n1', 'n3']);
+    const backends = [
+      { pool: 'api', id: 'b1' },
+      { pool: 'other', id: 'b2' },
+    ];
+    expect(dnsNames(log.state, { nodes: [], backends })[1]?.answers).toEqual(['b2', 'b3']);
+  });
+
+  it('bring back what the cluster had removed only if nothing else passes them', () => {
+    const log = cluster();
+    log.run({ type: 'member.liveness', items: [{ id: 'n3', alive: false }] });
+    expect(www(log, ['n1'])?.answers).toEqual(['n2']);
+    expect(www(log, ['n1', 'n2'])?.answers).toEqual(['n3']);
+  });
+});
+
+it('replaces or omits stored names that are too long for a message', () => {
+  const log = cluster();
+  setZone(log, { contact: `ops@${'x'.repeat(64)}.example` });
+  expect(dnsView(log.state)?.zones[0]?.contact).toBe('hostmaster@lb.example.com');
+  setZone(log, { name: Array(5).fill('x'.repeat(49)).join('.'), records: [] });
+  expect(dnsView(log.state)?.zones[0]).toMatchObject({ contact: 'nobody@invalid', nameServers: [], names: [] });
 });
 
 it('the serial is that of the answers, however entries come together', () => {

@@ -1,7 +1,8 @@
 /** Who holds which virtual address, who could, and why, as people ask for it. */
 import type { BgpSession } from '@flotilla/shared';
 import type { FormerHolder, ReadonlyState, SteererRow } from '../state/index.ts';
-import { type DnsNameView, dnsNames } from './dns-view.ts';
+import { NO_OVERLAY } from './dns-endpoints.ts';
+import { type DnsNameView, dnsNames } from './dns-view-names.ts';
 import { addressLease, foreignPlace, planAddresses, steeringOf } from '../state/index.ts';
 
 export interface AddressView {
@@ -38,7 +39,7 @@ export interface SteeringStatus {
   readonly nodes: readonly SteererView[];
 }
 
-export function steeringStatus(state: ReadonlyState): SteeringStatus {
+export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): SteeringStatus {
   const { addresses, leaseMs } = steeringOf(state);
   const plan = planAddresses(state);
   return {
@@ -60,7 +61,7 @@ export function steeringStatus(state: ReadonlyState): SteeringStatus {
         reason: reasonOf(state, { name, holder, next, prefer }),
       };
     }),
-    dns: dnsNames(state),
+    dns: dnsNames(state, overlay),
     nodes: [...state.steerers.entries()]
       .sort(([a], [b]) => (a < b ? -1 : 1))
       .map(([id, row]) => steererView(state, id, row)),

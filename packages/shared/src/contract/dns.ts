@@ -1,6 +1,6 @@
 /**
- * What the DNS server of a node answers with, as the replicated state has it. The same on all nodes at the same serial, except where
- * a node listens.
+ * The data from which the DNS server of a node answers. With a quorum, zones and sets are the same on all nodes at the same
+ * serial. Without one, they also reflect the node's own health checks.
  */
 
 /** Something that a name can stand for. */
@@ -13,8 +13,17 @@ export interface DnsEndpoint {
   readonly port: number;
   readonly priority: number;
   readonly weight: number;
-  /** Whether answers have it. It keeps its own name in any case. */
+  /** Whether answers may have it; its priority decides whether they do. It keeps its own name in any case. */
   readonly available: boolean;
+  /** Why it should get no clients. It can be available nevertheless, if there is no better endpoint. */
+  readonly reason?: string;
+}
+
+/** The data of a CAA record (RFC 8659). */
+export interface DnsCaa {
+  readonly flags: number;
+  readonly tag: string;
+  readonly value: string;
 }
 
 export interface DnsName {
@@ -27,6 +36,8 @@ export interface DnsName {
   readonly service: string | null;
   /** Null: those of the endpoints. */
   readonly port: number | null;
+  readonly txt?: readonly string[];
+  readonly caa?: readonly DnsCaa[];
 }
 
 export interface DnsZone {
@@ -34,6 +45,7 @@ export interface DnsZone {
   readonly ttlSeconds: number;
   readonly nameServers: readonly string[];
   readonly contact: string;
+  /** Without names that belong to a nested zone. */
   readonly names: readonly DnsName[];
 }
 
@@ -41,6 +53,10 @@ export interface DnsView {
   readonly node: string;
   /** A wildcard address stands for all addresses of the machine. */
   readonly bindAddress: string;
+  /** Public addresses of this node that answers omit, because `bindAddress` is of the other address family. */
+  readonly unservedAddresses?: readonly string[];
+  /** The node may have missed changes of the configuration. */
+  readonly isStale?: boolean;
   readonly port: number;
   readonly maxAnswersPerSecond: number;
   /** Grows with each change, mod 2^32 (RFC 1982). */

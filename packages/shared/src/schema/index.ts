@@ -9,7 +9,16 @@ export * from './limits.ts';
 export * from './listener.ts';
 export * from './merge-patch.ts';
 export * from './pool.ts';
-export { absolute, isAlias, NAME_SERVERS_LABEL, recordName } from './relations-dns.ts';
+export {
+  absolute,
+  enclosingZone,
+  isAlias,
+  isEncodableContact,
+  NAME_MAX_CHARS,
+  NAME_SERVERS_LABEL,
+  recordName,
+} from './dns-names.ts';
+export { findDnsErrors } from './relations-dns-names.ts';
 export { kernelAddresses, kernelObstacle, kernelPlace, kernelPool } from './relations-engine.ts';
 export * from './steering.ts';
 export * from './steering-bgp.ts';

@@ -2,14 +2,12 @@
 import { isHostName, isIpv4, isIpv6 } from './address.ts';
 import type { Faults } from './check.ts';
 import type { Config } from './config.ts';
+import { absolute, isAlias, isTextOnly, NAME_MAX_CHARS, NAME_SERVERS_LABEL, recordName } from './dns-names.ts';
 import { checkPoolName, type RelationContext } from './relation-context.ts';
+import { checkTxtAndCaa } from './relations-dns-text.ts';
 import type { DnsRecordConfig, DnsZoneConfig } from './steering-dns.ts';
 
-/** Below it, each node has a name as a name server, unless the zone has others. */
-export const NAME_SERVERS_LABEL = 'ns';
-const NAME_MAX_CHARS = 253;
-
-export function checkDns({ steering }: Config, path: string, context: RelationContext): void {
+export function checkDns({ steering, pools }: Config, path: string, context: RelationContext): void {
   const { dns, addresses } = steering;
   if (dns === null) return;
   const { faults } = context;
@@ -23,22 +21,13 @@ export function checkDns({ steering }: Config, path: string, context: RelationCo
     );
     checkNameServers(zone, here, faults);
     checkRecords(zone, here, context);
+    checkTxtAndCaa({ zone, pools }, here, context);
     for (const [place, record] of zone.records.entries()) {
       for (const [which, name] of record.addresses.entries())
         if (!addresses.some((one) => one.name === name))
           faults.add(`${here}.records[${place}].addresses[${which}]`, `there is no virtual address "${name}"`);
     }
   }
-}
-
-/** As it is compared: in lower case, without the dot at the end. */
-export function absolute(name: string): string {
-  return name.toLowerCase().replace(/\.$/, '');
-}
-
-/** The complete name of a record, as it is compared. */
-export function recordName(record: string, zone: string): string {
-  return record === '@' ? absolute(zone) : `${record.toLowerCase()}.${absolute(zone)}`;
 }
 
 function once(seen: Map<string, number>, key: string, at: number, onAgain: (first: number) => void): void {
@@ -57,6 +46,7 @@ function checkNameServers({ name, nameServers, records }: DnsZoneConfig, path: s
     const record = records.find((one) => recordName(one.name, name) === full);
     if (record === undefined) faults.add(here, `"${server}" is in this zone and needs a record there`);
     else if (isAlias(record)) faults.add(here, `"${server}" has a CNAME record, which name servers must not have`);
+    else if (isTextOnly(record)) faults.add(here, `"${server}" is in this zone and needs IP addresses there`);
   }
 }
 
@@ -84,7 +74,8 @@ function checkSource(record: DnsRecordConfig, path: string, context: RelationCon
   const { faults } = context;
   const { nodes, addresses, pool, values } = record;
   const given = [nodes, addresses.length > 0, pool !== null, values.length > 0].filter(Boolean).length;
-  if (given !== 1) faults.add(path, `needs exactly one of nodes, addresses, pool and values; has ${given}`);
+  if (given !== 1 && !isTextOnly(record))
+    faults.add(path, `needs exactly one of nodes, addresses, pool and values; has ${given}`);
   if (pool !== null) checkPoolName(pool, `${path}.pool`, context);
   for (const [at, value] of values.entries()) {
     const here = `${path}.values[${at}]`;
@@ -101,12 +92,6 @@ function checkService(record: DnsRecordConfig, path: string, faults: Faults): vo
   if (service === null && port !== null) faults.add(`${path}.port`, 'is for SRV records: set service, too');
   if (service === null) return;
   if (port === null && pool === null) faults.add(`${path}.port`, 'is required with service, except for pools');
-  if (isAlias(record)) faults.add(`${path}.service`, 'needs records with IP addresses');
+  if (isAlias(record) || isTextOnly(record)) faults.add(`${path}.service`, 'needs records with IP addresses');
   if (record.name.startsWith('*')) faults.add(`${path}.service`, 'cannot be below a name with a star');
-}
-
-/** Whether it is a CNAME. */
-export function isAlias({ values }: Pick<DnsRecordConfig, 'values'>): boolean {
-  const [first] = values;
-  return first !== undefined && !isIpv4(first) && !isIpv6(first);
 }

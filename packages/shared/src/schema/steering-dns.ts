@@ -3,14 +3,28 @@
  * fields mean for one another is in `relations-dns.ts`.
  */
 import Type from 'typebox';
-import { closed, type CompleteStatic, id, orNull, withDefault } from './build.ts';
+import { closed, type CompleteStatic, id, oneOf, orNull, since, withDefault } from './build.ts';
 
 export const DNS_ZONES_MAX_COUNT = 64;
 export const DNS_RECORDS_MAX_COUNT = 1_000;
 const VALUES_MAX_COUNT = 32;
 const NAME_MAX_CHARS = 254;
+const TXT_MAX_CHARS = 4_096;
+const CAA_VALUE_MAX_CHARS = 1_024;
 
 const hostName = (description: string) => Type.String({ maxLength: NAME_MAX_CHARS, description });
+
+const CaaSchema = closed(
+  {
+    flags: withDefault(oneOf([0, 128], '128: authorities that do not know the tag must not issue certificates.'), 0),
+    tag: oneOf(['issue', 'issuewild', 'issuemail', 'issuevmc', 'iodef', 'contactemail', 'contactphone'], 'Property.'),
+    value: Type.String({
+      maxLength: CAA_VALUE_MAX_CHARS,
+      description: 'For issue: the domain of an authority, such as letsencrypt.org, or ";" for none.',
+    }),
+  },
+  'A CAA record (RFC 8659).',
+);
 
 export const DnsRecordSchema = closed(
   {
@@ -36,6 +50,26 @@ export const DnsRecordSchema = closed(
       }),
       [],
     ),
+    txt: since(
+      5,
+      withDefault(
+        Type.Array(Type.String({ maxLength: TXT_MAX_CHARS, description: 'Text, without surrounding quotes.' }), {
+          maxItems: VALUES_MAX_COUNT,
+          description: 'TXT records. Long texts are split into strings of 255 bytes.',
+        }),
+        [],
+      ),
+    ),
+    caa: since(
+      5,
+      withDefault(
+        Type.Array(CaaSchema, {
+          maxItems: VALUES_MAX_COUNT,
+          description: 'CAA records: which authorities may issue certificates for this name and the names below it.',
+        }),
+        [],
+      ),
+    ),
     maxAnswers: withDefault(
       Type.Integer({
         minimum: 1,
@@ -58,7 +92,7 @@ export const DnsRecordSchema = closed(
       }),
     ),
   },
-  'A name and what it answers with: exactly one of nodes, addresses, pool and values.',
+  'A name and what it answers with: one of nodes, addresses, pool and values, and any TXT and CAA records.',
 );
 
 export const DnsZoneSchema = closed(

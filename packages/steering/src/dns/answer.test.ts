@@ -33,10 +33,19 @@ const SETS: DnsView['sets'] = {
     endpoint('a', '192.0.2.10', { available: false }),
     endpoint('spare', 'spare.example.net', { priority: 1 }),
   ],
+  families: [endpoint('main', '192.0.2.10'), endpoint('backup', '2001:db8::10', { priority: 1 })],
+  failedOver: [
+    endpoint('main', '192.0.2.10', { available: false }),
+    endpoint('backup', '2001:db8::10', { priority: 1 }),
+  ],
+  dangling: [endpoint('alias', `nobody.${ZONE}`)],
   alias: [endpoint('alias', `www.${ZONE}`)],
   loop: [endpoint('alias', `loop.${ZONE}`)],
   many: Array.from({ length: 100 }, (_, at) => endpoint(`b${at}`, `192.0.2.${at}`, { port: 80 })),
 };
+
+const LONG_TEXT = `${'k'.repeat(254)}ü${'k'.repeat(254)}`;
+const CAA = [{ flags: 128, tag: 'issue', value: `ca.example; id=${'1'.repeat(300)}` }];
 
 const name = (first: string, set: string, more = {}) => ({
   name: first === '@' ? ZONE : `${first}.${ZONE}`,
@@ -64,10 +73,17 @@ const zones = new Zones({
         name('fallback', 'fallback'),
         name('shop', 'alias'),
         name('loop', 'loop'),
+        name('dangling', 'dangling'),
+        name('families', 'families'),
+        name('failed-over', 'failedOver'),
+        name('text', 'none', { txt: [LONG_TEXT, '', 'a "b" \\c'] }),
+        name('policy', 'fallback', { caa: CAA }),
+        name('a.api', 'none', { txt: ['about a'] }),
         name('*.apps', 'nodes'),
         name('many', 'many', { service: '_http._tcp' }),
       ],
     },
+    { name: `inner.deep.${ZONE}`, ttlSeconds: 10, nameServers: [], contact: 'a@example.com', names: [] },
   ],
 });
 
@@ -150,12 +166,51 @@ describe('answers', () => {
     expect(answers?.[1]?.name).toBe(`www.${ZONE}`);
     expect(rcode).toBe(0);
     expect(ask('shop', 'CNAME').data).toEqual([`www.${ZONE}`]);
-    expect(ask('loop', 'A').answers?.length).toBe(8);
+    expect(ask('loop', 'A').data).toEqual([`loop.${ZONE}`]);
   });
 
   it('has a CNAME where only host names are left, but never for the zone itself', () => {
     expect(ask('fallback', 'A').data).toEqual(['spare.example.net']);
-    expect(ask('@', 'A')).toMatchObject({ rcode: 0, data: [] });
+    expect(ask('@', 'A').data).toEqual(['192.0.2.10']);
+  });
+
+  it('chooses the priority before the address family', () => {
+    expect(ask('families', 'A').data).toEqual(['192.0.2.10']);
+    expect(ask('families', 'AAAA')).toMatchObject({ rcode: 0, data: [] });
+    expect(ask('failed-over', 'A')).toMatchObject({ rcode: 0, data: [] });
+    expect(ask('failed-over', 'AAAA').data).toEqual(['2001:db8::10']);
+  });
+
+  it('splits a long text into strings of 255 bytes within one TXT record', () => {
+    const texts = ask('text', 'TXT', { additionals: [EDNS] }).data as Buffer[][];
+    const lengths = new Map(texts.map((parts) => [Buffer.concat(parts).toString(), parts.map(({ length }) => length)]));
+    expect(Object.fromEntries(lengths)).toEqual({ [LONG_TEXT]: [255, 255], '': [0], 'a "b" \\c': [8] });
+    expect(ask('text', 'TXT').isCut).toBe(true);
+    expect(ask('text', 'A')).toMatchObject({ rcode: 0, data: [] });
+  });
+
+  it('returns CAA records, and no CNAME for a name that has them', () => {
+    expect(ask('policy', 'CAA').data).toMatchObject(CAA);
+    expect(ask('policy', 'A').data).toEqual(['192.0.2.10']);
+  });
+
+  it('answers ANY at a CNAME with the CNAME alone', () => {
+    expect(ask('shop', 'ANY').answers).toMatchObject([{ type: 'CNAME', data: `www.${ZONE}` }]);
+  });
+
+  it('has an empty answer for the names between nested zones', () => {
+    expect(ask('deep', 'A')).toMatchObject({ rcode: 0, authorities: [{ name: ZONE }] });
+  });
+
+  it('denies no name while its state is stale, and answers for the names that it knows', () => {
+    const stale = (first: string, type = 'A') => ask(first, type, { additionals: [EDNS] }, { isStale: true });
+    const notReady = { code: 15, data: Buffer.from([0, 14]) };
+    expect(stale('nobody')).toMatchObject({ rcode: 2, isOurs: false, authorities: [], opt: { options: [notReady] } });
+    expect(resultOf(stale('nobody').bytes)).toBe('servfail');
+    expect(ask('dangling', 'A').rcode).toBe(3);
+    expect(stale('dangling')).toMatchObject({ rcode: 0, data: [`nobody.${ZONE}`], authorities: [] });
+    expect(stale('families')).toMatchObject({ isOurs: true, data: ['192.0.2.10'] });
+    expect(stale('families', 'AAAA')).toMatchObject({ rcode: 0, data: [] });
   });
 
   it('lets a star stand for missing names at any depth (RFC 4592)', () => {
@@ -258,9 +313,10 @@ describe('size', () => {
   });
 
   it('sends a client that asks too much to TCP, with no more bytes than it sent', () => {
-    const message = question('www', 'A', { additionals: [EDNS] });
+    const nsid = { ...EDNS, options: [{ code: 'NSID', data: Buffer.alloc(0) }] } as unknown as typeof EDNS;
+    const message = question('www', 'A', { additionals: [nsid] });
     const answer = send(message, { isLimited: true });
-    expect(answer?.length).toBe(message.length);
+    expect(answer?.length).toBeLessThanOrEqual(message.length);
     expect(decode(answer ?? message)).toMatchObject({ answers: [] });
     expect((answer?.[2] ?? 0) & 0x02).toBe(2);
   });
@@ -280,6 +336,23 @@ describe('EDNS (RFC 6891)', () => {
 
   it('refuses two of them', () => {
     expect(ask('www', 'A', { additionals: [EDNS, EDNS] }).rcode).toBe(1);
+  });
+
+  const www = { name: `www.${ZONE}`, type: 'A' } as Question;
+  it.each<[string, number, Partial<Packet>]>([
+    ['an unknown opcode', 4, { flags: 15 << 11 }],
+    ['an update', 4, { flags: 5 << 11, authorities: [{ type: 'A', name: ZONE, data: '192.0.2.1' }] }],
+    ['no question', 1, { questions: [] }],
+    ['two questions', 1, { questions: [www, www] }],
+    ['two OPT records', 1, { additionals: [EDNS, EDNS] }],
+  ])('keeps the OPT record in the response to %s', (_, rcode, more) => {
+    expect(ask('www', 'A', { additionals: [EDNS], ...more })).toMatchObject({ rcode, additionals: [{ type: 'OPT' }] });
+  });
+
+  it('keeps the OPT record in the response to a malformed option', () => {
+    const message = Buffer.concat([question('www', 'A', { additionals: [EDNS] }), Buffer.from([0])]);
+    message.writeUInt16BE(1, message.length - 3);
+    expect(decode(send(message)!)).toMatchObject({ rcode: 'FORMERR', additionals: [{ type: 'OPT' }] });
   });
 
   it('says which node answers', () => {

@@ -3,17 +3,20 @@
  * section 4.3.2; the codes for what it cannot answer are in RFC 6895 and 6891.
  */
 import { ALIASES_MAX_COUNT, TCP_MAX_BYTES, UDP_MAX_BYTES, UDP_PLAIN_MAX_BYTES } from './limits.ts';
-import { OPCODE_QUERY, type Query, readQuery } from './query.ts';
+import { type Edns, OPCODE_QUERY, type Query, readQuery } from './query.ts';
+import { TYPE } from './records.ts';
 import { type DnsRecord, Writer } from './writer.ts';
-import { type Owner, TYPE, type Zone, type Zones } from './zones.ts';
+import type { Owner, Zone, Zones } from './zones.ts';
 
-const RCODE = { NOERROR: 0, FORMERR: 1, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5, BADVERS: 16 } as const;
+const RCODE = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5, BADVERS: 16 } as const;
 const HEADER_BYTES = 12;
 const OPT_BYTES = 11;
-const NSID_HEAD_BYTES = 4;
 const CLASS_IN = 1;
 const TYPE_OPT = 41;
 const OPTION_NSID = 3;
+const NO_OPTIONS = Buffer.alloc(0);
+/** The extended DNS error "Not Ready" (RFC 8914 section 4.15). It has no text, so that the response stays small. */
+const NOT_READY_OPTION = Buffer.from([0, 15, 0, 2, 0, 14]);
 
 /** Answers are written here and copied: over TCP, nobody knows before how long one will be. */
 const scratch = Buffer.alloc(TCP_MAX_BYTES);
@@ -26,6 +29,8 @@ export interface AnswerOptions {
   readonly overTcp: boolean;
   /** The client's network got enough answers over UDP: it is told to ask over TCP. */
   readonly isLimited?: boolean;
+  /** The zones may lack recent changes, so a missing name is not proof that it does not exist. */
+  readonly isStale?: boolean;
   /** Told to those who ask which server this is. */
   readonly node: string;
   readonly random: () => number;
@@ -45,8 +50,9 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
   if (query === null) return null;
   const { question, edns } = query;
   const questionEnd = question?.end ?? HEADER_BYTES;
-  const nsid = edns?.nsid === true ? Buffer.from(options.node) : null;
-  const optBytes = edns === null ? 0 : OPT_BYTES + (nsid === null ? 0 : NSID_HEAD_BYTES + nsid.length);
+  // A rate-limited response must not be longer than its query.
+  const nsid = edns?.nsid === true && options.isLimited !== true ? nsidOption(options.node) : NO_OPTIONS;
+  const optBytes = edns === null ? 0 : OPT_BYTES + nsid.length;
   const maxBytes = answerMaxBytes(query, options.overTcp);
   const buffer = scratch;
   message.copy(buffer, 0, 0, questionEnd);
@@ -54,7 +60,10 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
   const outcome = decide(query, writer, options);
   if (outcome.isCut) writer.clear(questionEnd);
   writeHeader(buffer, { query, outcome, writer });
-  const end = edns === null ? writer.at : writeOpt(buffer, writer.at, { edns, rcode: outcome.rcode, nsid });
+  const { rcode } = outcome;
+  // SERVFAIL has no records, so there is room for another option.
+  const optData = rcode === RCODE.SERVFAIL ? Buffer.concat([nsid, NOT_READY_OPTION]) : nsid;
+  const end = edns === null ? writer.at : writeOpt(buffer, writer.at, { edns, rcode, optData });
   return Buffer.from(buffer.subarray(0, end));
 }
 
@@ -93,20 +102,28 @@ interface Found {
   readonly zone: Zone;
 }
 
-function resolve(found: Found, writer: Writer, { zones, random }: AnswerOptions): Outcome {
+function resolve(found: Found, writer: Writer, { zones, random, isStale }: AnswerOptions): Outcome {
   let { name, owner, zone } = found;
   const { type } = found;
   const done = (rcode: number, isCut = false): Outcome => ({ rcode, isOurs: true, isCut });
-  for (let aliases = 0; owner?.alias && type !== TYPE.CNAME && type !== TYPE.ANY; aliases++) {
+  const followed: string[] = [];
+  while (owner?.alias && type !== TYPE.CNAME && type !== TYPE.ANY) {
     const [alias] = owner.alias.pick(random);
-    if (alias === undefined || aliases === ALIASES_MAX_COUNT) return done(RCODE.NOERROR);
+    // Pools that fall back to each other can form a loop. The resolver detects it in the chain.
+    if (alias === undefined || followed.includes(name) || followed.length === ALIASES_MAX_COUNT)
+      return done(RCODE.NOERROR);
     if (!writer.add('answer', name, [alias])) return done(RCODE.NOERROR, true);
+    followed.push(name);
     const next = zones.find(alias.target);
     // The client asks those who know.
     if (next.zone === null) return done(RCODE.NOERROR);
     ({ owner, zone } = { owner: next.owner, zone: next.zone });
     name = alias.target;
   }
+  // Resolvers cache NXDOMAIN, but try another server after SERVFAIL. After a CNAME, they query its target themselves.
+  // A missing type is still answered: some clients fail the whole lookup if the query for AAAA fails.
+  if (owner === null && isStale === true)
+    return followed.length > 0 ? done(RCODE.NOERROR) : { ...refused, rcode: RCODE.SERVFAIL };
   const records = owner === null ? [] : recordsOf(owner, type, random);
   if (records.length === 0) {
     const fits = writer.add('authority', zone.name, [zone.negativeSoa]);
@@ -118,10 +135,10 @@ function resolve(found: Found, writer: Writer, { zones, random }: AnswerOptions)
 }
 
 function recordsOf(owner: Owner, type: number, random: () => number): readonly DnsRecord[] {
-  if (type === TYPE.CNAME) return owner.alias?.pick(random) ?? [];
+  // Only queries for CNAME and ANY stop at an alias. HINFO must not exist next to it (RFC 8482 section 4.2).
+  if (owner.alias !== null) return owner.alias.pick(random);
   if (type !== TYPE.ANY) return owner.records.get(type)?.pick(random) ?? [];
-  const isEmpty = owner.records.size === 0 && owner.alias === null;
-  return isEmpty ? [] : [{ type: TYPE.HINFO, ttlSeconds: 3_600, data: ANY_DATA }];
+  return owner.records.size === 0 ? [] : [{ type: TYPE.HINFO, ttlSeconds: 3_600, data: ANY_DATA }];
 }
 
 /** Saves clients a question each, as far as there is room. */
@@ -152,11 +169,7 @@ function writeHeader(
 function writeOpt(
   buffer: Buffer,
   start: number,
-  {
-    edns,
-    rcode,
-    nsid,
-  }: { readonly edns: NonNullable<Query['edns']>; readonly rcode: number; readonly nsid: Buffer | null },
+  { edns, rcode, optData }: { readonly edns: Edns; readonly rcode: number; readonly optData: Buffer },
 ): number {
   buffer[start] = 0;
   buffer.writeUInt16BE(TYPE_OPT, start + 1);
@@ -164,11 +177,10 @@ function writeOpt(
   buffer[start + 5] = rcode >> 4;
   buffer[start + 6] = 0;
   buffer.writeUInt16BE(edns.dnssecOk ? 0x8000 : 0, start + 7);
-  const optionBytes = nsid === null ? 0 : NSID_HEAD_BYTES + nsid.length;
-  buffer.writeUInt16BE(optionBytes, start + 9);
-  if (nsid === null) return start + OPT_BYTES;
-  buffer.writeUInt16BE(OPTION_NSID, start + OPT_BYTES);
-  buffer.writeUInt16BE(nsid.length, start + OPT_BYTES + 2);
-  nsid.copy(buffer, start + OPT_BYTES + NSID_HEAD_BYTES);
-  return start + OPT_BYTES + optionBytes;
+  buffer.writeUInt16BE(optData.length, start + 9);
+  return start + OPT_BYTES + optData.copy(buffer, start + OPT_BYTES);
+}
+
+function nsidOption(node: string): Buffer {
+  return Buffer.concat([Buffer.from([0, OPTION_NSID, 0, node.length]), Buffer.from(node)]);
 }

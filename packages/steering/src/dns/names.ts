@@ -16,7 +16,7 @@ export function wireLabel(label: string): string {
 /** `jane.doe@example.org` → `\x08jane.doe\x07example\x03org\0`: the first label may have dots (RFC 1035 section 8). */
 export function wireMailbox(contact: string): string {
   const at = contact.indexOf('@');
-  return wireLabel(contact.slice(0, at)) + wireName(contact.slice(at + 1));
+  return wireLabel(Buffer.from(contact.slice(0, at)).toString('latin1')) + wireName(contact.slice(at + 1));
 }
 
 /** The name above; null above the root. */

@@ -42,15 +42,23 @@ export interface Query {
 export function readQuery(message: Buffer): Query | null {
   if (message.length < HEADER_BYTES || ((message[2] ?? 0) & 0x80) !== 0) return null;
   const opcode = ((message[2] ?? 0) >> 3) & 0x0f;
-  const broken = { opcode, question: null, edns: null, isBroken: true };
-  if (opcode !== OPCODE_QUERY) return { ...broken, isBroken: false };
-  const question = message.readUInt16BE(4) === 1 ? readQuestion(message) : null;
-  if (question === null) return broken;
-  const records = message.readUInt16BE(6) + message.readUInt16BE(8);
-  const additional = message.readUInt16BE(10);
-  if (records + additional === 0) return { opcode, question, edns: null, isBroken: false };
-  const edns = readRecords(message, { at: question.end, skipped: records, count: records + additional });
-  return edns === undefined ? { ...broken, question } : { opcode, question, edns, isBroken: false };
+  const questionCount = message.readUInt16BE(4);
+  const question = questionCount === 1 ? readQuestion(message) : null;
+  // Error responses need the OPT record too: without it, clients conclude that the server lacks EDNS (RFC 6891 section 7).
+  const recordsAt = question?.end ?? skipQuestions(message, questionCount);
+  const { edns, isBroken } = recordsAt === null ? UNREADABLE : readRecords(message, recordsAt);
+  return { opcode, question, edns, isBroken };
+}
+
+/** Returns the offset after the question section, or null if it is malformed. */
+function skipQuestions(message: Buffer, count: number): number | null {
+  let at = HEADER_BYTES;
+  for (let index = 0; index < count; index++) {
+    const nameEnd = skipName(message, at, true);
+    if (nameEnd === null || nameEnd + 4 > message.length) return null;
+    at = nameEnd + 4;
+  }
+  return at;
 }
 
 function readQuestion(message: Buffer): Question | null {
@@ -79,34 +87,33 @@ function skipName(message: Buffer, start: number, pointers: boolean): number | n
   }
 }
 
-interface Records {
-  readonly at: number;
-  /** Before the additional ones. */
-  readonly skipped: number;
-  readonly count: number;
-}
+type Records = Pick<Query, 'edns' | 'isBroken'>;
+const UNREADABLE: Records = { edns: null, isBroken: true };
 
-/** What EDNS says; null where the query has none, undefined where the records are broken. */
-function readRecords(message: Buffer, { at: start, skipped, count }: Records): Edns | null | undefined {
+/** Looks for the OPT record in the sections after the question. A malformed OPT record is still returned. */
+function readRecords(message: Buffer, start: number): Records {
+  const additionalFrom = message.readUInt16BE(6) + message.readUInt16BE(8);
+  const count = additionalFrom + message.readUInt16BE(10);
   let at = start;
   let edns: Edns | null = null;
-  for (let which = 0; which < count; which++) {
+  for (let index = 0; index < count; index++) {
     const nameEnd = skipName(message, at, true);
-    if (nameEnd === null || nameEnd + 10 > message.length) return undefined;
+    if (nameEnd === null || nameEnd + 10 > message.length) return { edns, isBroken: true };
     const end = nameEnd + 10 + message.readUInt16BE(nameEnd + 8);
-    if (end > message.length) return undefined;
     if (message.readUInt16BE(nameEnd) === TYPE_OPT) {
-      // One at most, in its place, with the root as its name.
-      if (edns !== null || which < skipped || nameEnd !== at + 1) return undefined;
-      const nsid = hasNsid(message.subarray(nameEnd + 10, end));
-      if (nsid === null) return undefined;
-      const maxBytes = message.readUInt16BE(nameEnd + 2);
+      // RFC 6891 section 6.1.1: at most one, in the additional section, with the root as its name.
+      const isMisplaced = edns !== null || index < additionalFrom || nameEnd !== at + 1;
+      const version = message[nameEnd + 5] ?? 0;
+      // The format of options is only known for version 0.
+      const nsid = version === 0 && hasNsid(message.subarray(nameEnd + 10, end));
       const dnssecOk = (message.readUInt16BE(nameEnd + 6) & DNSSEC_OK) !== 0;
-      edns = { version: message[nameEnd + 5] ?? 0, maxBytes, dnssecOk, nsid };
+      edns = { version, maxBytes: message.readUInt16BE(nameEnd + 2), dnssecOk, nsid: nsid === true };
+      if (isMisplaced || nsid === null) return { edns, isBroken: true };
     }
+    if (end > message.length) return { edns, isBroken: true };
     at = end;
   }
-  return edns;
+  return { edns, isBroken: false };
 }
 
 /** Null where the options are broken. */

@@ -167,3 +167,24 @@ it('says that answers lack the node itself', async () => {
   expect(server.faults).toEqual([expect.stringContaining('set publicAddresses')]);
   await server.look();
 });
+
+it('reports when a public address is omitted because of bindAddress', async () => {
+  await server.close();
+  const reports: (readonly string[])[] = [];
+  server = new DnsServer(view(port), () => reports.push(server.faults));
+  await server.look();
+  server.follow(view(port, { unservedAddresses: ['2001:db8::1'] }));
+  await server.look();
+  expect(reports).toEqual([
+    [expect.stringContaining('omit 2001:db8::1 because bindAddress 127.0.0.1 accepts only IPv4')],
+  ]);
+});
+
+it('applies a change that arrives while it opens sockets', async () => {
+  const [first = 0, second = 0] = await freePorts(2);
+  server.follow(view(first));
+  await Promise.resolve();
+  server.follow(view(second));
+  await server.look();
+  expect(await ask(second, [query(1)])).toHaveLength(1);
+});

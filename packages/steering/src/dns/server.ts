@@ -26,7 +26,7 @@ interface Listening {
 
 export class DnsServer {
   /** By result. Those that alerts look for are there from the start. */
-  readonly responses: Record<string, number> = { noerror: 0, nxdomain: 0, refused: 0, limited: 0 };
+  readonly responses: Record<string, number> = { noerror: 0, nxdomain: 0, servfail: 0, refused: 0, limited: 0 };
   readonly #onStatus: () => void;
   readonly #listening = new Map<string, Listening>();
   readonly #faults = new Map<string, string>();
@@ -36,6 +36,9 @@ export class DnsServer {
   #view: DnsView;
   #zones: Zones;
   #looking: Promise<void> | null = null;
+  /** `look` was called during a look, which may have read the addresses before they changed. */
+  #looksAgain = false;
+  #reportedFaults = '';
   /** Something was answered since the last look. */
   #isCounted = false;
   #isClosed = false;
@@ -61,15 +64,19 @@ export class DnsServer {
 
   /** What keeps it from answering, for people. */
   get faults(): readonly string[] {
-    const { node, sets } = this.#view;
-    const isMissing = sets['nodes']?.every(({ id }) => id !== node) === true;
-    const missing = 'DNS: this node is missing in answers because its address is not known: set publicAddresses';
-    return [...this.#faults.values(), ...(isMissing ? [missing] : [])];
+    return [...this.#faults.values(), ...publicAddressFaults(this.#view)];
   }
 
   /** Listens on addresses that came, and no longer on those that went. */
   look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => (this.#looking = null));
+    this.#looksAgain = true;
+    this.#looking ??= Promise.resolve().then(async () => {
+      try {
+        while (this.#looksAgain) await this.#look();
+      } finally {
+        this.#looking = null;
+      }
+    });
     return this.#looking;
   }
 
@@ -82,9 +89,9 @@ export class DnsServer {
   }
 
   async #look(): Promise<void> {
+    this.#looksAgain = false;
     const { bindAddress, port } = this.#view;
     const wanted = new Map(ownAddresses(bindAddress).map((address) => [`${address} ${port}`, address]));
-    const before = this.faults.join('\n');
     const nowMs = performance.now();
     for (const [key, listening] of this.#listening) {
       if (wanted.has(key)) listening.seenMs = nowMs;
@@ -92,7 +99,10 @@ export class DnsServer {
     }
     for (const key of this.#faults.keys()) if (!wanted.has(key)) this.#faults.delete(key);
     for (const [key, address] of wanted) if (!this.#listening.has(key)) await this.#listen(key, { address, port });
-    if (this.faults.join('\n') !== before) this.#onStatus();
+    const faults = this.faults.join('\n');
+    if (faults === this.#reportedFaults) return;
+    this.#reportedFaults = faults;
+    this.#onStatus();
   }
 
   async #listen(key: string, place: { readonly address: string; readonly port: number }): Promise<void> {
@@ -121,9 +131,16 @@ export class DnsServer {
 
   #responder(overTcp: boolean): Responder {
     return (message, client) => {
-      const { node, maxAnswersPerSecond: max } = this.#view;
+      const { node, isStale = false, maxAnswersPerSecond: max } = this.#view;
       const isLimited = !overTcp && max > 0 && this.#counts.count(client, performance.now()) > max;
-      const answer = answerQuery(message, { zones: this.#zones, overTcp, isLimited, node, random: Math.random });
+      const answer = answerQuery(message, {
+        zones: this.#zones,
+        overTcp,
+        isLimited,
+        isStale,
+        node,
+        random: Math.random,
+      });
       if (answer === null) return null;
       const result = isLimited ? 'limited' : resultOf(answer);
       this.responses[result] = (this.responses[result] ?? 0) + 1;
@@ -131,6 +148,18 @@ export class DnsServer {
       return answer;
     };
   }
+}
+
+/** Explains why answers lack addresses of this node. */
+function publicAddressFaults({ node, sets, bindAddress, unservedAddresses = [] }: DnsView): string[] {
+  const { nodes } = sets;
+  if (nodes === undefined) return [];
+  if (unservedAddresses.length > 0) {
+    const why = `bindAddress ${bindAddress} accepts only IPv${isIP(bindAddress)} connections`;
+    return [`DNS: answers omit ${unservedAddresses.join(', ')} because ${why}: set bindAddress to "::"`];
+  }
+  if (nodes.some(({ id }) => id === node)) return [];
+  return ['DNS: this node is missing in answers because its address is not known: set publicAddresses'];
 }
 
 /** All but those that are of use on one link only, which a socket has to name. */

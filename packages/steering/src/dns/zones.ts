@@ -2,26 +2,30 @@
  * The names of all zones, made ready to be answered for. What each stands for was decided by the replicated state; here it becomes
  * records.
  */
-import { isIP } from 'node:net';
-import type { DnsEndpoint, DnsName, DnsView, DnsZone } from '@flotilla/shared';
-import { addressBytes } from '@flotilla/shared/runtime';
+import {
+  allowsCname,
+  type DnsEndpoint,
+  type DnsName,
+  type DnsView,
+  type DnsZone,
+  hasHostName,
+  selectEndpoints,
+} from '@flotilla/shared';
 import { Choice } from './choice.ts';
-import { SERVICE_RECORDS_MAX_COUNT, SOA_EXPIRE_S, SOA_REFRESH_S, SOA_RETRY_S, ZONE_TTL_S } from './limits.ts';
-import { NAME_MAX_BYTES, parentOf, ROOT, wireLabel, wireMailbox, wireName } from './names.ts';
+import { SERVICE_RECORDS_MAX_COUNT, ZONE_TTL_S } from './limits.ts';
+import { NAME_MAX_BYTES, parentOf, ROOT, wireLabel, wireName } from './names.ts';
+import {
+  addressRecord,
+  type AliasRecord,
+  aliasRecord,
+  caaRecord,
+  nameRecord,
+  serviceRecord,
+  soaRecord,
+  textRecord,
+  TYPE,
+} from './records.ts';
 import type { DnsRecord } from './writer.ts';
-
-export const TYPE = {
-  A: 1,
-  NS: 2,
-  CNAME: 5,
-  SOA: 6,
-  HINFO: 13,
-  AAAA: 28,
-  SRV: 33,
-  IXFR: 251,
-  AXFR: 252,
-  ANY: 255,
-} as const;
 
 export interface Zone {
   readonly name: string;
@@ -35,7 +39,7 @@ export interface Owner {
   readonly zone: Zone;
   readonly records: ReadonlyMap<number, Choice<DnsRecord>>;
   /** Where CNAME records lead, in the same order. */
-  readonly alias: Choice<DnsRecord & { readonly target: string }> | null;
+  readonly alias: Choice<AliasRecord> | null;
   /** Names that NS and SRV records refer to. */
   readonly mentioned: readonly string[];
 }
@@ -47,27 +51,51 @@ interface Draft {
   mentioned: string[];
 }
 
+/** A configured name, with what is needed to create its records. */
+interface Entry {
+  readonly name: DnsName;
+  readonly endpoints: readonly DnsEndpoint[];
+  readonly zone: Zone;
+  readonly ttlSeconds: number;
+  readonly mayBeAlias: boolean;
+}
+
+type Destination = Pick<Owner, 'records' | 'alias'>;
+
 export class Zones {
   readonly #owners = new Map<string, Draft>();
+  /** Many names can point to one large pool. They share its records. */
+  readonly #destinations = new Map<string, Destination>();
 
   constructor({ zones, sets, serial }: Pick<DnsView, 'zones' | 'sets' | 'serial'>) {
-    const known = zones.map((zone) => ({ zone, made: makeZone(zone, serial) }));
-    for (const { zone, made } of known) {
-      const apex = this.#owner(made.name, made);
-      apex.records.set(TYPE.SOA, new Choice([{ value: made.soa, weight: 1 }], 1));
-      const servers = zone.nameServers.map(wireName);
-      if (servers.length === 0) continue;
-      const records = servers.map((name) => nameRecord(TYPE.NS, name, ZONE_TTL_S));
-      apex.records.set(TYPE.NS, new Choice(records.map(even), servers.length));
-      apex.mentioned = servers;
+    const known = zones.map((config) => ({ config, zone: makeZone(config, serial) }));
+    for (const { config, zone } of known) {
+      const apex = this.#owner(zone.name, zone);
+      apex.mentioned = config.nameServers.map(wireName);
+      setRecords(apex, [zone.soa]);
+      setRecords(
+        apex,
+        apex.mentioned.map((name) => nameRecord(TYPE.NS, name, ZONE_TTL_S)),
+      );
     }
-    for (const { zone, made } of known) {
-      for (const name of zone.names) {
-        // A zone of its own below this one is the one to say what is there.
-        if (this.#zoneOf(wireName(name.name)) !== made) continue;
-        this.#fill({ name, endpoints: sets[name.set] ?? [], zone: made, ttlSeconds: zone.ttlSeconds });
-      }
+    for (const { zone } of known) {
+      // The names between nested zones exist. After NXDOMAIN, resolvers would not look below them (RFC 8020).
+      const parent = parentOf(zone.name) ?? ROOT;
+      const outer = this.find(parent).zone;
+      if (outer !== null) this.#owner(parent, outer);
     }
+    const entries = known.flatMap(({ config, zone }) =>
+      config.names.map((name) => ({
+        name,
+        endpoints: sets[name.set] ?? [],
+        zone,
+        ttlSeconds: config.ttlSeconds,
+        mayBeAlias: allowsCname(name, config.name),
+      })),
+    );
+    for (const entry of entries) this.#addName(entry);
+    // Last, because configured names take precedence over the generated names of SRV targets.
+    for (const entry of entries) this.#addService(entry);
   }
 
   /** The name itself, or what a star stands for. `zone`: the one that it would be in; null: none of ours. */
@@ -82,14 +110,6 @@ export class Zones {
     return { owner: null, zone: null };
   }
 
-  #zoneOf(name: string): Zone | null {
-    for (let rest: string | null = name; rest !== null; rest = parentOf(rest)) {
-      const owner = this.#owners.get(rest);
-      if (owner !== undefined) return owner.zone;
-    }
-    return null;
-  }
-
   /** Also makes all names between it and its zone. */
   #owner(name: string, zone: Zone): Draft {
     const present = this.#owners.get(name);
@@ -101,61 +121,54 @@ export class Zones {
     return made;
   }
 
-  #fill(given: { name: DnsName; endpoints: readonly DnsEndpoint[]; zone: Zone; ttlSeconds: number }): void {
-    const { name, endpoints, zone, ttlSeconds } = given;
-    const full = wireName(name.name);
-    const owner = this.#owner(full, zone);
-    const usable = shuffled(endpoints.filter(({ available }) => available));
-    const aliases = full === zone.name ? [] : firstOf(usable).filter(({ hosts }) => hosts.every(isName));
-    if (aliases.length > 0 && aliases.length === firstOf(usable).length) {
-      const items = aliases.map(({ hosts, weight }) => ({ value: aliasRecord(hosts[0] ?? '', ttlSeconds), weight }));
-      owner.alias = new Choice(items, 1);
-    } else {
-      addAddresses(owner, usable, { ttlSeconds, maxAnswers: name.maxAnswers });
-    }
-    if (name.service !== null) this.#addService(given, { full, usable });
+  #addName(entry: Entry): void {
+    const { name, zone, ttlSeconds, mayBeAlias } = entry;
+    const owner = this.#owner(wireName(name.name), zone);
+    const key = `${name.set} ${name.maxAnswers} ${ttlSeconds} ${mayBeAlias}`;
+    const destination = this.#destinations.get(key) ?? destinationOf(entry);
+    this.#destinations.set(key, destination);
+    owner.alias = destination.alias;
+    for (const [type, choice] of destination.records) owner.records.set(type, choice);
+    setRecords(owner, name.txt?.map((text) => textRecord(text, ttlSeconds)) ?? []);
+    setRecords(owner, name.caa?.map((property) => caaRecord(property, ttlSeconds)) ?? []);
   }
 
-  #addService(
-    {
-      name,
-      endpoints,
-      zone,
-      ttlSeconds,
-    }: { name: DnsName; endpoints: readonly DnsEndpoint[]; zone: Zone; ttlSeconds: number },
-    { full, usable }: { readonly full: string; readonly usable: readonly DnsEndpoint[] },
-  ): void {
-    const targetOf = ({ id, hosts }: DnsEndpoint): string =>
-      hosts.every(isName) ? wireName(hosts[0] ?? '') : wireLabel(id) + full;
-    const named = (list: readonly DnsEndpoint[]) => list.filter((one) => targetOf(one).length <= NAME_MAX_BYTES);
-    for (const one of named(endpoints)) {
-      const target = targetOf(one);
-      // What somebody configured for this name counts more.
-      if (hasRecords(this.#owners.get(target)) || one.hosts.every(isName)) continue;
-      addAddresses(this.#owner(target, zone), [one], { ttlSeconds, maxAnswers: one.hosts.length });
+  #addService({ name, endpoints, zone, ttlSeconds }: Entry): void {
+    if (name.service === null) return;
+    const full = wireName(name.name);
+    const targetOf = (one: DnsEndpoint): string =>
+      hasHostName(one) ? wireName(one.hosts[0] ?? '') : wireLabel(one.id) + full;
+    const named = endpoints.filter((one) => targetOf(one).length <= NAME_MAX_BYTES);
+    for (const one of named) {
+      if (hasHostName(one)) continue;
+      const target = this.#owner(targetOf(one), zone);
+      if (target.alias !== null || target.records.has(TYPE.A) || target.records.has(TYPE.AAAA)) continue;
+      for (const [type, choice] of addressChoices([one], ttlSeconds, one.hosts.length))
+        target.records.set(type, choice);
     }
-    const owner = this.#owner(wireName(name.service ?? '').slice(0, -1) + full, zone);
-    const reachable = named(usable).slice(0, SERVICE_RECORDS_MAX_COUNT);
-    const records = reachable.map((one) => {
-      const { priority, weight, port } = one;
-      return serviceRecord({ priority, weight, port: name.port ?? port, target: targetOf(one), ttlSeconds });
-    });
-    if (records.length > 0) owner.records.set(TYPE.SRV, new Choice(records.map(even), records.length));
+    const owner = this.#owner(wireName(name.service).slice(0, -1) + full, zone);
+    const reachable = shuffled(named.filter(({ available }) => available)).slice(0, SERVICE_RECORDS_MAX_COUNT);
+    const records = reachable.map((one) =>
+      serviceRecord({ ...one, port: name.port ?? one.port }, targetOf(one), ttlSeconds),
+    );
+    setRecords(owner, records);
     owner.mentioned = reachable.map(targetOf);
   }
 }
 
-function hasRecords(owner: Draft | undefined): boolean {
-  return owner !== undefined && (owner.records.size > 0 || owner.alias !== null);
+/** Sets records of one type that are always returned together. */
+function setRecords(owner: Draft, records: readonly DnsRecord[]): void {
+  const [first] = records;
+  const items = records.map((value) => ({ value, weight: 1 }));
+  if (first !== undefined) owner.records.set(first.type, new Choice(items, items.length));
 }
 
-const even = <T>(value: T) => ({ value, weight: 1 });
-const isName = (host: string): boolean => isIP(host) === 0;
-
-/** Those to be used before all others. */
-function firstOf(endpoints: readonly DnsEndpoint[]): readonly DnsEndpoint[] {
-  const first = Math.min(...endpoints.map(({ priority }) => priority));
-  return endpoints.filter(({ priority }) => priority === first);
+function destinationOf({ name, endpoints, ttlSeconds, mayBeAlias }: Entry): Destination {
+  const selected = shuffled(selectEndpoints(endpoints, mayBeAlias));
+  if (!selected.some(hasHostName))
+    return { alias: null, records: addressChoices(selected, ttlSeconds, name.maxAnswers) };
+  const items = selected.map(({ hosts, weight }) => ({ value: aliasRecord(hosts[0] ?? '', ttlSeconds), weight }));
+  return { alias: new Choice(items, 1), records: new Map() };
 }
 
 /** What is chosen together is next to each other: not always the same. */
@@ -167,61 +180,15 @@ function shuffled<T>(items: T[]): T[] {
   return items;
 }
 
-function addAddresses(
-  owner: Draft,
-  endpoints: readonly DnsEndpoint[],
-  { ttlSeconds, maxAnswers }: { readonly ttlSeconds: number; readonly maxAnswers: number },
-): void {
-  for (const [type, family] of [
-    [TYPE.A, 4],
-    [TYPE.AAAA, 6],
-  ] as const) {
-    const reachable = endpoints.filter(({ hosts }) => hosts.some((host) => isIP(host) === family));
-    const items = firstOf(reachable).flatMap(({ hosts, weight }) => {
-      const own = hosts.filter((host) => isIP(host) === family);
-      return own.map((host) => ({ value: { type, ttlSeconds, data: addressBytes(host) }, weight }));
-    });
-    if (items.length > 0) owner.records.set(type, new Choice(items, maxAnswers));
-  }
-}
-
-function nameRecord(type: number, name: string, ttlSeconds: number): DnsRecord {
-  return { type, ttlSeconds, data: (writer) => writer.name(name) };
-}
-
-function aliasRecord(host: string, ttlSeconds: number): DnsRecord & { readonly target: string } {
-  const target = wireName(host);
-  return { ...nameRecord(TYPE.CNAME, target, ttlSeconds), target };
-}
-
-function serviceRecord(
-  given: { readonly priority: number; readonly weight: number; readonly port: number; readonly target: string } & Pick<
-    DnsRecord,
-    'ttlSeconds'
-  >,
-): DnsRecord {
-  const { priority, weight, port, target, ttlSeconds } = given;
-  const data = Buffer.alloc(6 + target.length);
-  data.writeUInt16BE(priority, 0);
-  data.writeUInt16BE(weight, 2);
-  data.writeUInt16BE(port, 4);
-  // Without pointers (RFC 2782).
-  data.write(target, 6, 'latin1');
-  return { type: TYPE.SRV, ttlSeconds, data };
+function addressChoices(endpoints: readonly DnsEndpoint[], ttlSeconds: number, maxAnswers: number): Owner['records'] {
+  const items = endpoints.flatMap(({ hosts, weight }) =>
+    hosts.map((host) => ({ value: addressRecord(host, ttlSeconds), weight })),
+  );
+  const byType = Map.groupBy(items, ({ value }) => value.type);
+  return new Map([...byType].map(([type, ofType]) => [type, new Choice(ofType, maxAnswers)]));
 }
 
 function makeZone(zone: DnsZone, serial: number): Zone {
-  const name = wireName(zone.name);
-  const primary = wireName(zone.nameServers[0] ?? zone.name);
-  const contact = wireMailbox(zone.contact);
-  const soa: DnsRecord = {
-    type: TYPE.SOA,
-    ttlSeconds: ZONE_TTL_S,
-    data: (writer) => {
-      writer.name(primary);
-      writer.name(contact);
-      for (const value of [serial, SOA_REFRESH_S, SOA_RETRY_S, SOA_EXPIRE_S, zone.ttlSeconds]) writer.uint32(value);
-    },
-  };
-  return { name, soa, negativeSoa: { ...soa, ttlSeconds: zone.ttlSeconds } };
+  const soa = soaRecord(zone, serial);
+  return { name: wireName(zone.name), soa, negativeSoa: { ...soa, ttlSeconds: zone.ttlSeconds } };
 }

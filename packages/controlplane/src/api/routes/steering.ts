@@ -33,7 +33,8 @@ export function steeringRoutes(app: FastifyInstance, context: ApiContext): void 
     async (request, reply) => {
       const { state } = await fresh(context, request, reply);
       const { nodeId, views } = context;
-      return { ...steeringStatus(state), sessions: views.neighbors.map((one) => ({ node: nodeId, ...one })) };
+      const sessions = views.neighbors.map((one) => ({ node: nodeId, ...one }));
+      return { ...steeringStatus(state, views.dnsOverlay), sessions };
     },
   );
   app.get(
