@@ -21,6 +21,7 @@ import { peerAddresses } from './address-book.ts';
 import type { Opened } from './boot.ts';
 import type { EventList } from '../views/events.ts';
 import { announceChanges } from '../views/watch-events.ts';
+import { LocalDns, servedAddresses } from './dns-local.ts';
 import { OwnDrain } from './drain.ts';
 import { Healing } from './healing.ts';
 import { ClusterHost, nameOf } from '../host/cluster-host.ts';
@@ -120,11 +121,10 @@ export class Session {
     const onRound = (): void => this.#look();
     const { version, featureLevel: level = featureLevel } = settings;
     const facts = { raft: raftAddress, api, version, featureLevel: level };
-    const { publicAddresses = [], bindAddress, portOffset } = settings;
     this.duties = new NodeDuties({
       host,
       facts,
-      later: { callKey: options.callKey, publicAddresses },
+      later: { callKey: options.callKey, publicAddresses: servedAddresses(settings) },
       ready,
       log,
       onRound,
@@ -178,7 +178,8 @@ export class Session {
     this.steering = new Steering({
       host,
       start: options.startSteering,
-      listen: { bindAddress, portOffset },
+      listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
+      dns: new LocalDns({ host, settings, overlay: this.#overlay, peers: this.peers, ready }),
       ready: () => own.traffic().ready,
       isOpen: () => this.opened,
       fellows: () => this.#others(),

@@ -34,9 +34,10 @@ import {
   steeringSettledMs,
 } from '../limits.ts';
 import { clusterLevel, commandLevel, type SteererRow, steeringOf } from '../state/index.ts';
-import type { AnswersChange } from '../views/dns-view.ts';
+import type { AnswersChange } from '../views/dns-view-names.ts';
 import { kernelServices } from '../views/kernel-view.ts';
 import { DnsFeed, type DnsPlace } from './dns-feed.ts';
+import type { LocalDns } from './dns-local.ts';
 import { Recall } from './recall.ts';
 import { StandIn } from './stand-in.ts';
 import { steererFacts, unknownFacts } from './steerer-report.ts';
@@ -54,6 +55,7 @@ export interface SteeringOptions {
   readonly host: ClusterHost;
   readonly start: StartSteering | undefined;
   readonly listen: Omit<DnsPlace, 'node'>;
+  readonly dns: LocalDns;
   readonly ready: () => boolean;
   /** The state is as new as this node can know by itself. */
   readonly isOpen: () => boolean;
@@ -73,7 +75,7 @@ export class Steering {
   readonly #options: SteeringOptions;
   readonly #timers: readonly NodeJS.Timeout[];
   readonly #startedMs = performance.now();
-  readonly #dns: DnsFeed;
+  readonly dns: DnsFeed;
   readonly #recall: Recall;
   #port: SteeringPort | null = null;
   #status: SteeringReport | null = null;
@@ -94,7 +96,7 @@ export class Steering {
   constructor(options: SteeringOptions) {
     this.#options = options;
     this.#recall = new Recall(options);
-    this.#dns = new DnsFeed({ node: options.host.nodeId, ...options.listen }, options.onAnswers);
+    this.dns = new DnsFeed({ node: options.host.nodeId, ...options.listen }, options.dns, options.onAnswers);
     const standIn = new StandIn({
       nodeId: options.host.nodeId,
       state: () => options.host.state,
@@ -150,7 +152,7 @@ export class Steering {
       this.#sent = text;
       this.#port.send({ type: 'view', view });
     }
-    this.#dns.follow(this.#port, host.state);
+    this.dns.follow(this.#port, host.state);
     const tokens = new Set(ownLeases(host.state, this.#own()).map(({ token }) => token));
     // What was just granted is not used before it was renewed: the grant may be old news.
     const isNew = [...tokens].some((token) => !this.#known.has(token));
