@@ -39,7 +39,7 @@ export function steeredAddresses(state: ReadonlyState, steered: Steered): Steere
     }
     const next = plan.get(name) ?? (foreignPlace(state, name) === null ? nodeId : null);
     const { former } = lease;
-    const isServing = former !== undefined && state.members.get(former.node)?.alive === true;
+    const isServing = former !== undefined && hasConnections(state, former.node, name);
     const formerLink = isServing && former.link !== '' ? former.link : null;
     return {
       ...common,
@@ -48,6 +48,12 @@ export function steeredAddresses(state: ReadonlyState, steered: Steered): Steere
       token: lease.token,
     };
   });
+}
+
+/** Whether the previous holder of an address may still have connections through it. */
+function hasConnections(state: ReadonlyState, id: string, address: string): boolean {
+  const report = state.steerers.get(id);
+  return state.members.get(id)?.alive === true && report !== undefined && report.drained?.includes(address) !== true;
 }
 
 /** A node that is emptied in order gives its addresses back in steps; one that must not get traffic, at once. */

@@ -344,7 +344,11 @@ export class Steering {
       return isEarlier ? { session, sinceMs: 0, ...unknownFacts(row) } : null;
     }
     const beside = this.#isBeside && steeringOf(this.#options.host.state).addresses.length > 0 ? [OFFSET_FAULT] : [];
-    return { session, sinceMs: 0, ...steererFacts(this.#status, this.#leaving, beside) };
+    return {
+      session,
+      sinceMs: 0,
+      ...steererFacts(this.#status, this.#leaving, beside, clusterLevel(this.#options.host.state)),
+    };
   }
 }
 

@@ -179,6 +179,8 @@ export const COMMAND_SCHEMAS: Readonly<Record<Exclude<CommandType, 'pins.put'>, 
     reasons: Type.Array(text, { maxItems: ADDRESSES_MAX_COUNT }),
     secretHash: text,
     foreign: Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT })),
+    unreachable: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
+    drained: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
     bgp: Type.Optional(
       Type.Array(closed({ neighbor: text, asn: count, established: Type.Boolean(), since: count, reason: text }), {
         maxItems: BGP_NEIGHBORS_MAX_COUNT,

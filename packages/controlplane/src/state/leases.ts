@@ -75,11 +75,19 @@ export function applyLeaseRelease(context: Context, { name, token, link }: Lease
 /** A node says which addresses it can hold. A new session of it holds nothing yet: what the former one had ends by itself. */
 export function applySteererReport(context: Context, command: SteererReport): CommandResult {
   const { state, timeMs } = context;
-  const { id, session, can, reasons, secretHash, foreign, bgp } = command;
+  const { id, session, can, reasons, secretHash, foreign, bgp, unreachable, drained } = command;
   if (!state.members.has(id)) return refuse(context, 'NOT_FOUND', `there is no member ${id}`);
   const before = state.steerers.get(id);
   const sinceMs = before?.session === session ? before.sinceMs : timeMs;
-  const row = { session, sinceMs, can, reasons, secretHash };
+  const row = {
+    session,
+    sinceMs,
+    can,
+    reasons,
+    secretHash,
+    ...(unreachable && { unreachable }),
+    ...(drained && { drained }),
+  };
   state.steerers.set(id, { ...row, ...(foreign && { foreign }), ...(bgp && { bgp }) });
   noteSessions(context, command, before?.bgp ?? []);
   context.changes.leases.add('');

@@ -281,6 +281,10 @@ export interface SteererRow {
   readonly secretHash: string;
   /** Addresses that another program has on its machine; left out where there are none. */
   readonly foreign?: readonly string[];
+  /** Addresses whose interface is up, but receives nothing from their network. Left out if there are none. */
+  readonly unreachable?: readonly string[];
+  /** Addresses that it has given back, and through which it has no connections any more. Left out if there are none. */
+  readonly drained?: readonly string[];
   /** Left out where it has no neighbors. */
   readonly bgp?: readonly BgpSession[];
 }

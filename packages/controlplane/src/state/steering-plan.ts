@@ -77,13 +77,28 @@ interface Candidate {
 /** Ready nodes that nobody empties, by name. */
 function candidates(state: ReadonlyState): Candidate[] {
   const { logTimeMs } = state.meta;
-  return state.steerers.sortedKeys().flatMap((id) => {
+  const ready = state.steerers.sortedKeys().flatMap((id) => {
     const member = state.members.get(id);
     const row = state.steerers.get(id);
     if (row === undefined || member?.ready !== true || !member.alive) return [];
     if (state.drains.has(id) || isIsolated(state, id)) return [];
     return [{ id, can: new Set(row.can), settled: logTimeMs - row.sinceMs >= STEER_BACK_MS }];
   });
+  const suspected = new Set(ready.flatMap(({ id }) => state.steerers.get(id)?.unreachable ?? []));
+  for (const one of singleAddresses(state)) if (suspected.has(one.name)) excludeUnreachable(state, ready, one);
+  return ready;
+}
+
+/** If all nodes have lost the network of an address, nothing shows whose port is dead, so it stays with its holder. */
+function excludeUnreachable(
+  state: ReadonlyState,
+  nodes: readonly { id: string; can: Set<string> }[],
+  one: VirtualAddress,
+): void {
+  const able = nodes.filter(({ can }) => can.has(one.name));
+  const reachable = able.filter(({ id }) => state.steerers.get(id)?.unreachable?.includes(one.name) !== true);
+  const remaining = reachable.length > 0 ? reachable : able.filter(({ id }) => id === holderOf(state, one));
+  if (remaining.length > 0) for (const node of able) if (!remaining.includes(node)) node.can.delete(one.name);
 }
 
 /** A node that comes and goes must not pull addresses to and fro. One that nobody holds goes to whoever is there. */

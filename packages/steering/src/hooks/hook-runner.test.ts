@@ -39,7 +39,7 @@ it('reports a failure, and runs the command again until it succeeds', async () =
   );
   hook.update([WEB]);
   await waitFor('the failure', () => hook.faults.length > 0);
-  expect(hook.faults).toEqual(['web: addressHook failed (gained): exit code 3: rate limit exceeded']);
+  expect(hook.faults).toEqual(['addressHook failed for web (gained): exit code 3: rate limit exceeded']);
   writeFileSync(join(directory, 'fixed'), '');
   await waitFor('the success', () => hook.faults.length === 0);
   expect(lines()).toEqual(['done']);

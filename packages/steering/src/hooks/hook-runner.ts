@@ -55,7 +55,7 @@ export class HookRunner {
 
   get faults(): string[] {
     return [...this.#jobs.values()].flatMap(({ event, held, error }) =>
-      error === null ? [] : [`${held.name}: addressHook failed (${event}): ${error}`],
+      error === null ? [] : [`addressHook failed for ${held.name} (${event}): ${error}`],
     );
   }
 
