@@ -108,10 +108,16 @@ const CASES: readonly Case[] = [
     mend: restart,
   },
   {
+    // As in a killed container: the steering process cannot remove the address or tell the other nodes.
+    name: 'all processes killed',
+    strike: (side, holder) => side.lan.powerOff(holder),
+    mend: restart,
+  },
+  {
     name: 'power lost',
     strike(side, holder) {
       side.lan.plug(holder, false);
-      side.signal(holder, 'SIGKILL');
+      side.lan.powerOff(holder);
       // A machine without power has no addresses.
       side.lan.forget(holder, ADDRESS);
     },

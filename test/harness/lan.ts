@@ -60,16 +60,30 @@ export class Lan {
       const namespace = `${tag}-${name}`;
       const address = `10.77.0.${at + 1}`;
       run('ip', ['netns', 'add', namespace]);
-      run('ip', [...lan, 'link', 'add', `to-${name}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace]);
-      run('ip', [...lan, 'link', 'set', `to-${name}`, 'master', 'br0', 'up']);
-      const own = ['-n', namespace];
-      run('ip', [...own, 'link', 'set', 'lo', 'up']);
-      run('ip', [...own, 'link', 'set', 'eth0', 'up']);
-      run('ip', [...own, 'addr', 'add', `${address}/24`, 'dev', 'eth0']);
-      run('ip', [...own, 'addr', 'add', `fd77::${at + 1}/64`, 'dev', 'eth0', 'nodad']);
+      run('ip', ['-n', namespace, 'link', 'set', 'lo', 'up']);
       return { name, address, namespace, within: ['ip', 'netns', 'exec', namespace] };
     });
+    for (const name of names) this.connect(name);
     this.#switch = new SwitchWatch(this.#bridge);
+  }
+
+  /** Creates the machine's interface, with its addresses. */
+  connect(name: string): void {
+    const { namespace } = this.machine(name);
+    const port = ['link', 'add', `to-${name}`, 'up', 'master', 'br0'];
+    run('ip', ['-n', this.#bridge, ...port, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', namespace]);
+    this.assignAddresses(name);
+  }
+
+  /** `options`: more words for `ip addr add`. */
+  assignAddresses(name: string, options = ''): void {
+    const { namespace, address } = this.machine(name);
+    const commands = [
+      'link set eth0 up',
+      `addr add ${address}/24 dev eth0 ${options}`,
+      `addr add fd77::${address.split('.')[3]}/64 dev eth0 nodad ${options}`,
+    ];
+    run('ip', ['-n', namespace, '-batch', '-'], `${commands.join('\n')}\n`);
   }
 
   machine(name: string): Machine {
@@ -102,13 +116,17 @@ export class Lan {
 
   /** Everything that runs on a machine ends at once. */
   powerOff(name: string): void {
-    endAll(this.machine(name).namespace, isWatching);
+    this.signalAll(name, 'SIGKILL');
+  }
+
+  signalAll(name: string, signal: NodeJS.Signals): void {
+    signalProcesses(this.machine(name).namespace, signal, isWatching);
   }
 
   /** Ends what still runs there, and the network. Throws where a machine has misled the switch. */
   remove(): void {
     for (const { namespace } of [...this.machines, { namespace: this.#bridge }]) {
-      endAll(namespace);
+      signalProcesses(namespace, 'SIGKILL');
       run('ip', ['netns', 'del', namespace]);
     }
     this.#switch.check();
@@ -120,10 +138,14 @@ function isWatching(pid: string): boolean {
   return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('\0monitor\0');
 }
 
-function endAll(namespace: string, isSpared: (pid: string) => boolean = () => false): void {
+function signalProcesses(
+  namespace: string,
+  signal: NodeJS.Signals,
+  isSpared: (pid: string) => boolean = () => false,
+): void {
   for (const pid of run('ip', ['netns', 'pids', namespace]).split('\n')) {
     try {
-      if (pid !== '' && !isSpared(pid)) process.kill(Number(pid), 'SIGKILL');
+      if (pid !== '' && !isSpared(pid)) process.kill(Number(pid), signal);
     } catch {
       // Gone by itself.
     }

@@ -92,7 +92,13 @@ export class MachineFaults {
     };
   }
 
-  /** The same for a container, of which only the clock and slow syncs are in our hands: what it is to be given, and to see. */
+  /** Only for slow disks, without the cost of the other libraries. */
+  slowDiskEnvOf(id: string): Record<string, string> {
+    this.slowDisk(id, 0);
+    return { LD_PRELOAD: this.#slowDisk ?? '', FLOTILLA_TEST_FSYNC: this.#file(id, 'fsync') };
+  }
+
+  /** The same as `envOf` for a container, of which only the clock and slow syncs are in our hands: what it is to be given, and to see. */
   forContainer(id: string): { readonly environment: Record<string, string>; readonly mounts: readonly string[] } {
     const libraries = [this.#slowDisk, this.#faketime].filter((path) => typeof path === 'string');
     const environment = { ...this.envOf(id), LD_PRELOAD: libraries.join(':') };

@@ -2,9 +2,14 @@
  * Virtual addresses on real machines (network namespaces): whatever happens to their holder, clients soon reach another node, and no
  * address ever stands on two interfaces.
  */
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
-import { canMakeNetworks } from '../harness/lan.ts';
+import { canMakeNetworks, run } from '../harness/lan.ts';
+import { MACHINE_EVENTS } from '../harness/machine-events.ts';
+import { MachineFaults } from '../harness/machine-faults.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
 
@@ -15,11 +20,12 @@ const BOTH = [
   { name: 'mail', address: `${MAIL}/64` },
 ];
 const LONG_LEASE_MS = 10_000;
-/** For each of two concurrent sequences of faults. */
+/** For each of three concurrent sequences of faults. */
 const FAULTS_COUNT = rounds(6, 40);
 
 interface Lease {
   readonly name: string;
+  readonly token: number;
   readonly since: number;
   readonly renewed: number;
   readonly ttlMs: number;
@@ -30,13 +36,24 @@ if (!isPossible) console.log('no root or no nftables here: virtual addresses are
 
 describe.skipIf(!isPossible)('virtual addresses', () => {
   let cluster: SteeredCluster;
+  let directory: string;
+  let disks: MachineFaults;
   beforeAll(async () => {
-    cluster = new SteeredCluster([WEB, MAIL]);
+    directory = mkdtempSync(join(tmpdir(), 'flotilla-machines-'));
+    disks = new MachineFaults(directory);
+    const FLOTILLA_ADDRESS_HOOK = `echo $FLOTILLA_NODE_ID $FLOTILLA_EVENT $FLOTILLA_FENCING_TOKEN >> ${directory}/$FLOTILLA_ADDRESS_NAME`;
+    cluster = new SteeredCluster([WEB, MAIL], (name) => ({ ...disks.slowDiskEnvOf(name), FLOTILLA_ADDRESS_HOOK }));
     await cluster.start({
       addresses: BOTH,
     });
   });
-  afterAll(() => cluster?.remove());
+  afterAll(() => {
+    cluster?.remove();
+    rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  });
+
+  const shell = (name: string, script: string): string =>
+    run('ip', ['netns', 'exec', cluster.lan.machine(name).namespace, 'sh', '-c', script]);
 
   async function moved(from: string, address = WEB): Promise<string> {
     const elsewhere = () => cluster.watch.holders(address).find((name) => name !== from) ?? null;
@@ -84,6 +101,24 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     expect(answered).toBeGreaterThan(0);
     node.start();
     await cluster.settled();
+  });
+
+  it('run the hook with a growing fencing token', async () => {
+    const file = join(directory, 'web');
+    const tokensOf = (name: string, event: string): number[] =>
+      Array.from(
+        (existsSync(file) ? readFileSync(file, 'utf8') : '').matchAll(new RegExp(`^${name} ${event} (\\d+)`, 'gm')),
+        ([, token]) => Number(token),
+      );
+    const from = await cluster.holder(WEB);
+    const to = from === 'n1' ? 'n2' : 'n1';
+    const token = (await leases()).find(({ name }) => name === `address/${WEB}`)?.token ?? NaN;
+    await cluster.configure({ addresses: [{ ...BOTH[0], prefer: [to] }], leaseMs: LONG_LEASE_MS });
+    await waitFor(
+      'both hooks',
+      () => tokensOf(from, 'lost').length > 0 && tokensOf(to, 'gained').some((one) => one > token),
+    );
+    expect(tokensOf(from, 'gained')).toContain(token);
   });
 
   it('move from a node that dies at once, without waiting for its lease', async () => {
@@ -137,7 +172,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   });
 
-  it('never stand on two interfaces, whatever happens to the nodes', async () => {
+  it('never stand on two interfaces, whatever happens to the nodes and their machines', async () => {
     const names = [...cluster.nodes.keys()];
     const kill = async (name: string, random: SeededRandom): Promise<void> => {
       await cluster.node(name).end('SIGKILL');
@@ -159,6 +194,14 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
       await pause(random.integer(0, 3_000));
       cluster.lan.plug(name, true);
     };
+    const stallDisks = async (_: string, random: SeededRandom): Promise<void> => {
+      for (const name of names) disks.slowDisk(name, 3_000);
+      await pause(random.integer(0, 3_000));
+      for (const name of names) disks.slowDisk(name, 0);
+    };
+    const machineEvents = Object.values(MACHINE_EVENTS).map(
+      (event) => async (name: string, random: SeededRandom) => event(cluster.lan, name, random),
+    );
     const repeat = async (random: SeededRandom, faults: readonly (typeof kill)[]): Promise<void> => {
       for (let count = 0; count < FAULTS_COUNT; count += 1) {
         const name = random.pick(names);
@@ -169,8 +212,25 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     };
     const eventsBefore = cluster.watch.events.length;
     const random = new SeededRandom();
-    await Promise.all([repeat(random.fork(), [kill, freeze]), repeat(random.fork(), [cutOff, unplug])]);
+    const sequences = [
+      [kill, freeze],
+      [cutOff, unplug],
+      [stallDisks, ...machineEvents],
+    ];
+    await Promise.all(sequences.map((faults) => repeat(random.fork(), faults)));
     await cluster.settled();
+    for (const url of [`http://${WEB}/`, `http://[${MAIL}]/`]) {
+      const isServed = () =>
+        shell('client', `curl -gsm 2 --noproxy '*' -o /dev/null -w '%{http_code}' '${url}' || true`).startsWith('3');
+      await waitFor(`a response from ${url}`, isServed);
+    }
+    for (const name of names) {
+      const own = shell(name, 'ip route get 10.77.0.4; ip route get fd77::4').match(/src \S+/g);
+      expect(own, `the own addresses and routes of ${name}`).toEqual([
+        `src 10.77.0.${name[1]}`,
+        `src fd77::${name[1]}`,
+      ]);
+    }
     expect(cluster.watch.events.length, 'address moves').toBeGreaterThan(eventsBefore);
     expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
   });
