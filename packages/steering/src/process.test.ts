@@ -46,7 +46,7 @@ describe.skipIf(!isPossible)('the steering process', () => {
       return machine.has('10.0.0.102') && machine.has('fd00::103');
     });
     steering.child.kill('SIGSTOP');
-    steering.renew(1_200, late);
+    steering.renew(1_400, late);
     await waitFor('the kernel to remove them', () => !machine.has('10.0.0.102') && !machine.has('fd00::103'));
     steering.child.kill('SIGCONT');
     await waitFor(

@@ -8,8 +8,8 @@ import { NetlinkEvents } from './netlink.ts';
 import type { Change } from './plan.ts';
 import * as rtnetlink from './rtnetlink.ts';
 
-/** The kernel removes an address at most this much later than requested: measured 30 to 110 ms. */
-const EXPIRY_SLACK_MS = 130;
+/** The kernel removes an address late: it rounds its timer up by at most 250 ms, and the timer itself is coarse. */
+const EXPIRY_SLACK_MS = 290;
 
 /** The kernel counts lifetimes in whole seconds. 0: too little time is left to add or extend an address. */
 export function lifetimeSeconds(untilMs: number, nowMs: number): number {
