@@ -1,8 +1,9 @@
 /** Story: a port that a new listener needs is taken on one node. Nothing is committed; where it is all the same, that node says so. */
 import { createServer, type Server } from 'node:net';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { flotilla } from '../harness/process.ts';
 
 const OTHER_PORT = 8081;
 const LISTENER = { port: OTHER_PORT, protocol: 'http', routes: [{ match: {}, pool: 'api' }] };
@@ -58,4 +59,21 @@ it('insisted upon, is reported at once by the node that cannot follow, and heals
   await new Promise((done) => stranger.close(done));
   await odd.waitReady();
   expect((await fetch(`http://127.0.0.1:${odd.webPort + 1}/`)).status).toBe(200);
+});
+
+it('checks only the addresses of a listener, and explains which listener has an address', async () => {
+  const other = createServer((socket) => socket.end());
+  await new Promise<void>((done) => other.listen({ host: '127.0.0.2', port: odd.webPort + 1 }, done));
+  onTestFinished(() => void other.close());
+  expect((await first.call('DELETE', '/v1/listeners/other?wait=all')).status).toBe(200);
+  const put = (name: string, address: string) =>
+    first.call('PUT', `/v1/listeners/${name}?wait=all`, { body: { ...LISTENER, addresses: [address] } });
+  const message = expect.stringMatching(/^n3 cannot listen on 127.0.0.2:\d+: .*EADDRINUSE/);
+  expect((await put('two', '127.0.0.2')).body.error.details).toEqual([{ path: 'port', message }]);
+  expect([(await put('three', '127.0.0.3')).status, (await put('four', '127.0.0.4')).status]).toEqual([200, 200]);
+  expect((await fetch(`http://127.0.0.4:${odd.webPort + 1}/`)).status).toBe(200);
+  const explain = (host: string) =>
+    flotilla(['explain', `http://${host}:${OTHER_PORT}/`], { env: { FLOTILLA_SERVER: first.api } });
+  expect((await explain('127.0.0.4')).stdout).toContain('of listener four');
+  expect((await explain('shop.example')).stderr).toContain('add --listener with one of:');
 });

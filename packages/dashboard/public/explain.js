@@ -78,7 +78,13 @@ export function explainPage() {
   const result = element('div', { 'aria-live': 'polite' });
   get('/v1/listeners?consistency=local').then(({ items }) => {
     listener.append(
-      ...items.map((/** @type {any} */ { name, port }) => element('option', { value: name }, `${name}, port ${port}`)),
+      ...items.map((/** @type {any} */ { name, port, addresses = [] }) =>
+        element(
+          'option',
+          { value: name },
+          `${name}, port ${port}${addresses.length > 0 ? ` of ${listed(addresses)}` : ''}`,
+        ),
+      ),
     );
     if (items.length === 0) result.replaceChildren(element('p', { class: 'hint' }, 'There is no listener yet.'));
   }, fail);

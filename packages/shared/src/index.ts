@@ -2,6 +2,7 @@
 export * from './errors.ts';
 export * from './balancing/hash.ts';
 export * from './balancing/maglev-table.ts';
+export * from './bind-address.ts';
 export type * from './contract/explain.ts';
 export type * from './contract/dns.ts';
 export type * from './contract/kernel.ts';

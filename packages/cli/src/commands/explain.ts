@@ -2,7 +2,7 @@
  * `flotilla explain`: where a request would go and why, as the cluster itself decides it.
  */
 import type { Command } from 'commander';
-import { EXIT, targetText } from '@flotilla/shared';
+import { canonicalIp, EXIT, targetText } from '@flotilla/shared';
 import type { ApiClient } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
 import { renderList, renderValue } from '../output/render.ts';
@@ -22,16 +22,19 @@ interface Listener {
   readonly name: string;
   readonly port: number;
   readonly protocol: string;
+  /** Absent in older versions. */
+  readonly addresses?: readonly string[];
 }
 
-/** By the port of the URL, else `web`, else the only one that there is. */
+/** By the port and address of the URL, else `web`, else the only one that there is. */
 async function listenerFor(client: ApiClient, url: string): Promise<string> {
   const { items } = await client.get<{ items: Listener[] }>('/v1/listeners?consistency=local');
   const all = items.filter(({ protocol }) => protocol === 'http' || protocol === 'https');
   const [, scheme = 'http', port] = /^(?:(https?):\/\/)?(?:[^/?#]*:(\d+)(?=$|[/?#]))?/i.exec(url) ?? [];
   const asked = Number(port ?? (scheme.toLowerCase() === 'https' ? 443 : 80));
-  const fitting =
-    (url.startsWith('/') ? undefined : all.find((one) => one.port === asked)) ?? all.find(({ name }) => name === 'web');
+  const onPort = url.startsWith('/') ? [] : all.filter((one) => one.port === asked);
+  if (onPort.some(({ addresses = [] }) => addresses.length > 0)) return listenerByAddress(client, url, onPort);
+  const fitting = onPort[0] ?? all.find(({ name }) => name === 'web');
   if (fitting !== undefined) return fitting.name;
   const [only, ...others] = all;
   if (only !== undefined && others.length === 0) return only.name;
@@ -40,6 +43,29 @@ async function listenerFor(client: ApiClient, url: string): Promise<string> {
     EXIT.usage,
     all.length === 0 ? 'there is no http or https listener' : `add --listener with one of: ${names}`,
   );
+}
+
+/** A host name does not tell which address a client uses. */
+async function listenerByAddress(client: ApiClient, url: string, onPort: readonly Listener[]): Promise<string> {
+  const host = URL.parse(`http://${targetOf(url).host}`)?.hostname ?? '';
+  const ip = canonicalIp(host.replace(/^\[|\]$/g, ''));
+  const names = onPort.map(({ name }) => name).join(', ');
+  if (ip === null) {
+    if (onPort.length === 1) return names;
+    throw new CliError(
+      EXIT.usage,
+      `the listener depends on the address of ${host}: add --listener with one of: ${names}`,
+    );
+  }
+  const steering = await client.get<{ addresses: { name: string; address: string }[] }>(
+    '/v1/steering?consistency=local',
+  );
+  const virtual = steering.addresses.find(({ address }) => canonicalIp(address.split('/')[0] ?? '') === ip);
+  const found =
+    onPort.find(({ addresses = [] }) => addresses.some((one) => one === virtual?.name || canonicalIp(one) === ip)) ??
+    onPort.find(({ addresses = [] }) => addresses.length === 0);
+  if (found !== undefined) return found.name;
+  throw new CliError(EXIT.usage, `no listener accepts on ${host} at this port; these have other addresses: ${names}`);
 }
 
 interface Candidate {

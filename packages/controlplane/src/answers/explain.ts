@@ -2,6 +2,7 @@
  * Where a request would go and why, with the state of this node: `GET /v1/explain`.
  */
 import { canonicalIp, type ExplainRequest, FlotillaError } from '@flotilla/shared';
+import { virtualAddressesOf } from '@flotilla/shared/schema';
 import type { Session } from '../cluster/session.ts';
 import { sessionName } from '../pins/session-names.ts';
 import type { ControlLinks } from '../ports.ts';
@@ -36,6 +37,9 @@ export function explainHere(
   // The way of a request begins with its name, and at the node that its address leads to.
   const { addresses, dns } = steeringStatus(state, session.steering.dns.overlay);
   const resolvedBy = dnsNameOf(dns, request.host.replace(/:\d+$/, ''));
-  const reachedBy = addresses.map(({ name, address, holders }) => ({ name, address, holders }));
+  const listeners = [...state.listeners.entries()].map(([, one]) => one);
+  const asked = state.listeners.get(request.listener);
+  const own = asked === undefined ? [] : virtualAddressesOf(asked, listeners, addresses);
+  const reachedBy = own.map(({ name, address, holders }) => ({ name, address, holders }));
   return { resolvedBy, reachedBy, ...answer, pools: shown.map((one) => ({ ...one, ...byKernel })) };
 }

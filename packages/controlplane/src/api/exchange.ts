@@ -163,8 +163,8 @@ export async function takenPorts(context: ApiContext, request: FastifyRequest, d
   const opened = openedPorts(context.host().state, draft).slice(0, portsCheckedMax);
   if (opened.length === 0) return [];
   const faults = await context.serving.portFaultsOfAll(opened, callerOf(request));
-  return faults.map(({ node, port, udp, message }) => {
-    const path = opened.find((one) => portKey(one.port, one.udp) === portKey(port, udp))?.path ?? 'listeners';
+  return faults.map(({ node, message, ...failed }) => {
+    const path = opened.find((one) => portKey(one) === portKey(failed))?.path ?? 'listeners';
     return { path, message: `${node} ${message}` };
   });
 }

@@ -2,11 +2,20 @@
  * What a change of the configuration does to listeners: which ports it would open, so that they can be tried on every node
  * before anything is committed, and which listeners it changed, so that all nodes can be asked whether they serve them.
  */
-import type { StoredListener } from '@flotilla/shared';
-import { mergePatch, transportOf } from '@flotilla/shared/schema';
+import { type StoredListener, wildcardFor } from '@flotilla/shared';
+import {
+  ADDRESSES_MAX_COUNT,
+  LISTENER_ADDRESSES_MAX_COUNT,
+  LISTENERS_MAX_COUNT,
+  listenerIps,
+  mergePatch,
+  type NamedAddress,
+  transportOf,
+  virtualIp,
+} from '@flotilla/shared/schema';
 import type { Draft } from '../host/cluster-host.ts';
 import type { ListenerPort } from '../calls/port-check.ts';
-import { readRollback, type ReadonlyState } from '../state/index.ts';
+import { readRollback, type ReadonlyState, steeringOf } from '../state/index.ts';
 
 export interface OpenedPort extends ListenerPort {
   /** Where the change names it. */
@@ -17,40 +26,57 @@ export interface OpenedPort extends ListenerPort {
 /** Ports that no listener has yet. Whatever is wrong with the listeners themselves is for the state machine to say. */
 export function openedPorts(state: ReadonlyState, draft: Draft): OpenedPort[] {
   if (!touchesListeners(draft)) return [];
-  const taken = new Set(
-    [...state.listeners.entries()].flatMap(([, one]) =>
-      one.engine === 'kernel' ? [] : [portKey(one.port, transportOf(one.protocol) === 'udp')],
-    ),
+  const present = steeringOf(state).addresses;
+  const taken = new Set([...state.listeners.entries()].flatMap(([, one]) => portsOf(one, present).map(portKey)));
+  const { listeners, virtual = present } = wanted(state, draft);
+  return listeners.flatMap(({ path, value }) =>
+    portsOf(value, virtual)
+      .filter((one) => !taken.has(portKey(one)) && !taken.has(portKey({ port: one.port, udp: one.udp })))
+      .map((one) => ({ ...one, path, listener: String(fieldsOf(value)['name']) })),
   );
-  return wanted(state, draft).flatMap(({ path, value }) => {
-    if (typeof value !== 'object' || value === null) return [];
-    const { name, port, protocol, engine } = value as Readonly<Record<string, unknown>>;
-    // The kernel serves it without opening it.
-    if (engine === 'kernel') return [];
-    const udp = transportOf(protocol) === 'udp';
-    if (typeof port !== 'number' || !Number.isInteger(port) || port < 1 || port > 65_535) return [];
-    return taken.has(portKey(port, udp)) ? [] : [{ path, listener: String(name), port, udp }];
-  });
 }
 
-export function portKey(port: number, udp: boolean): string {
-  return `${udp ? 'udp' : 'tcp'}/${port}`;
+export function portKey({ port, udp, address = '' }: ListenerPort): string {
+  return `${udp ? 'udp' : 'tcp'}/${port}/${address}`;
 }
 
-function wanted(state: ReadonlyState, draft: Draft): { readonly path: string; readonly value: unknown }[] {
+type Virtual = NamedAddress & { readonly mode?: unknown };
+
+/** The sockets that the proxy needs for a listener, which may not have been validated yet. */
+function portsOf(listener: unknown, virtual: readonly Virtual[]): ListenerPort[] {
+  const { port, protocol, engine, addresses } = fieldsOf(listener);
+  // The kernel serves it without opening it.
+  if (engine === 'kernel') return [];
+  if (typeof port !== 'number' || !Number.isInteger(port) || port < 1 || port > 65_535) return [];
+  const udp = transportOf(protocol) === 'udp';
+  if (!Array.isArray(addresses) || addresses.length === 0) return [{ port, udp }];
+  const entries = addresses.slice(0, LISTENER_ADDRESSES_MAX_COUNT).filter((one) => typeof one === 'string');
+  // TCP on an anycast address needs a wildcard socket.
+  const anycast = new Set(udp ? [] : virtual.filter(({ mode }) => mode === 'anycast').map(virtualIp));
+  const hosts = listenerIps({ addresses: entries }, virtual).map((ip) => (anycast.has(ip) ? wildcardFor(ip, ip) : ip));
+  return [...new Set(hosts)].map((address) => ({ port, udp, address }));
+}
+
+interface Wanted {
+  readonly listeners: readonly { readonly path: string; readonly value: unknown }[];
+  /** Absent if the change leaves the virtual addresses alone. */
+  readonly virtual?: readonly Virtual[];
+}
+
+function wanted(state: ReadonlyState, draft: Draft): Wanted {
   switch (draft.type) {
     case 'config.replace':
-      return listed((draft.document as { readonly listeners?: unknown } | null)?.listeners);
+      return inDocument(draft.document);
     case 'config.rollback':
-      return listed(readRollback(state, draft)?.listeners);
+      return inDocument(readRollback(state, draft));
     case 'resource.put':
-      return draft.kind === 'listener' ? [{ path: 'port', value: named(draft.name, draft.value) }] : [];
+      return { listeners: draft.kind === 'listener' ? [{ path: 'port', value: named(draft.name, draft.value) }] : [] };
     case 'resource.patch': {
       const present = draft.kind === 'listener' ? state.listeners.get(draft.name) : undefined;
-      return present === undefined ? [] : [{ path: 'port', value: mergePatch(present, draft.patch) }];
+      return { listeners: present === undefined ? [] : [{ path: 'port', value: mergePatch(present, draft.patch) }] };
     }
     default:
-      return [];
+      return { listeners: [] };
   }
 }
 
@@ -58,9 +84,22 @@ function named(name: string, value: unknown): unknown {
   return typeof value === 'object' && value !== null ? { name, ...value } : value;
 }
 
-function listed(listeners: unknown): { readonly path: string; readonly value: unknown }[] {
-  if (!Array.isArray(listeners)) return [];
-  return listeners.map((value: unknown, at) => ({ path: `listeners[${at}].port`, value }));
+function inDocument(document: unknown): Wanted {
+  const { listeners, steering } = fieldsOf(document);
+  const virtual = itemsOf(fieldsOf(steering)['addresses'], ADDRESSES_MAX_COUNT).flatMap((one) => {
+    const { name, address, mode } = fieldsOf(one);
+    return typeof name === 'string' && typeof address === 'string' ? [{ name, address, mode }] : [];
+  });
+  const all = itemsOf(listeners, LISTENERS_MAX_COUNT);
+  return { listeners: all.map((value, at) => ({ path: `listeners[${at}].port`, value })), virtual };
+}
+
+function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
+}
+
+function itemsOf(value: unknown, maxCount: number): unknown[] {
+  return Array.isArray(value) ? value.slice(0, maxCount) : [];
 }
 
 export type ListenerRows = ReadonlyMap<string, StoredListener>;

@@ -7,7 +7,7 @@ import type { ClusterHost } from '../host/cluster-host.ts';
 import type { CallAs, Caller } from './ask-as.ts';
 import { parseHostPort } from './host-port.ts';
 import type { NodeTls } from './node-tls.ts';
-import type { ListenerPort, PortFault } from './port-check.ts';
+import { type ListenerPort, type PortFault, portParameter } from './port-check.ts';
 import { type ServedAnswer, servedByOthers, type ServedQuestion } from './served.ts';
 
 export interface MemberCall {
@@ -57,7 +57,7 @@ export class FellowNodes {
   /** Of all living nodes, this one included. Who does not say in time is left out: it tells when it follows. */
   async portFaults(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]> {
     const named = (node: string, faults: readonly PortFault[]) => faults.map((fault) => ({ ...fault, node }));
-    const path = `/v1/ports?${ports.map(({ port, udp }) => `${udp ? 'udp' : 'tcp'}=${port}`).join('&')}`;
+    const path = `/v1/ports?${ports.map(portParameter).join('&')}`;
     const call = { method: 'GET', path, caller, timeoutMs: portCheckTimeoutMs } as const;
     const host = this.#options.host();
     const asked = livingOthers(host).map(async (id) => {

@@ -4,12 +4,21 @@
  */
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';
-import { reusePort } from '@flotilla/shared/runtime';
+import { errorText } from '@flotilla/shared';
+import {
+  bindListeningSocket,
+  canBindNatively,
+  cannotListenText,
+  type ListeningAddress,
+  reusePort,
+} from '@flotilla/shared/runtime';
 
 /** A port as the configuration names it. */
 export interface ListenerPort {
   readonly port: number;
   readonly udp: boolean;
+  /** Absent: the node's bind address. */
+  readonly address?: string;
 }
 
 export interface PortFault extends ListenerPort {
@@ -29,12 +38,26 @@ export async function portFaults(ports: readonly ListenerPort[], binding: Bindin
   return checked.filter((one) => one !== null);
 }
 
-async function portFault({ port, udp }: ListenerPort, { bindAddress, portOffset }: Binding): Promise<PortFault | null> {
-  const own = port + portOffset;
-  const error = own < 1 || own > 65_535 ? 'invalid port number' : await (udp ? tryUdp : tryTcp)(bindAddress, own);
-  return error === ''
-    ? null
-    : { port, udp, message: `cannot listen on ${bindAddress}:${own}${udp ? '/udp' : ''}: ${error}` };
+async function portFault(wanted: ListenerPort, { bindAddress, portOffset }: Binding): Promise<PortFault | null> {
+  const { port, udp, address } = wanted;
+  const host = address ?? bindAddress;
+  const own = { host, port: port + portOffset, isBindAddress: host === bindAddress };
+  const transport = udp ? 'udp' : 'tcp';
+  const error = await tryPort(transport, own);
+  if (error === '') return null;
+  return { port, udp, ...(address === undefined ? {} : { address }), message: cannotListenText(transport, own, error) };
+}
+
+async function tryPort(transport: 'tcp' | 'udp', address: ListeningAddress): Promise<string> {
+  const { host, port, isBindAddress } = address;
+  if (port < 1 || port > 65_535) return 'invalid port number';
+  if (isBindAddress || !canBindNatively(host)) return (transport === 'udp' ? tryUdp : tryTcp)(host, port);
+  try {
+    bindListeningSocket(transport, address).close();
+    return '';
+  } catch (error) {
+    return errorText(error);
+  }
 }
 
 function tryTcp(host: string, port: number): Promise<string> {
@@ -55,4 +78,11 @@ function tryUdp(address: string, port: number): Promise<string> {
     });
     socket.bind({ address, port }, () => socket.close(() => resolve('')));
   });
+}
+
+/** As a query parameter of `GET /v1/ports`. */
+export function portParameter({ port, udp, address }: ListenerPort): string {
+  const transport = udp ? 'udp' : 'tcp';
+  if (address === undefined) return `${transport}=${port}`;
+  return `${transport}At=${isIPv6(address) ? `%5B${address}%5D` : address}:${port}`;
 }

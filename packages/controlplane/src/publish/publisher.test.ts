@@ -28,6 +28,7 @@ function snapshot(revision: number): RoutingSnapshot {
     revision,
     logTimeMs: 1,
     listeners: [{ name: 'web', port: 8080 } as RoutingSnapshot['listeners'][number]],
+    virtualAddresses: [],
     pools: [],
     certificates: [],
     settings: { viaName: 'flotilla', affinityKey: '' },

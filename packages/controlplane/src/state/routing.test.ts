@@ -16,6 +16,7 @@ describe('a routing snapshot', () => {
       revision: 0,
       logTimeMs: 0,
       listeners: [],
+      virtualAddresses: [],
       pools: [],
       certificates: [],
       settings: { viaName: 'flotilla', affinityKey: '' },

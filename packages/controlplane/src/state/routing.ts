@@ -12,8 +12,8 @@ import {
   type RouteSpec,
   type RoutingSnapshot,
 } from '@flotilla/shared';
-import { parseAddress } from '@flotilla/shared/schema';
-import { readItem, readSettings } from './reads.ts';
+import { listenerIps, type NamedAddress, parseAddress, virtualIp } from '@flotilla/shared/schema';
+import { readItem, readSettings, steeringOf } from './reads.ts';
 import type { BackendRow, PoolRow, VerdictRow } from './rows.ts';
 import { backendIds, backendKey, type ReadonlyState } from './state.ts';
 import { completeBackend, completePool } from './stored.ts';
@@ -26,11 +26,15 @@ export function compileRouting(state: ReadonlyState): RoutingSnapshot {
   const { index, revision, logTimeMs, affinityKey } = state.meta;
   const inOrder = <V>(kind: string, get: (name: string) => V | undefined) =>
     (state.order.get(kind) ?? []).flatMap((name) => get(name) ?? []);
+  const { addresses } = steeringOf(state);
   return {
     index,
     revision,
     logTimeMs,
-    listeners: inOrder('listeners', (name) => readItem(state, 'listeners', name)).map(listenerSpec),
+    listeners: inOrder('listeners', (name) => readItem(state, 'listeners', name)).map((one) =>
+      listenerSpec(one, addresses),
+    ),
+    virtualAddresses: addresses.map((one) => ({ ip: virtualIp(one), mode: one.mode })),
     pools: inOrder('pools', (name) => state.pools.get(name)).map((row) => poolSpec(state, row)),
     certificates: inOrder('certificates', (name) => readItem(state, 'certificates', name)),
     settings: { viaName: readSettings(state).viaName, affinityKey },
@@ -55,8 +59,9 @@ function upSinceMs(row: BackendRow, verdict: VerdictRow): number {
 /** What an older version stored lacks what was added since. */
 const LISTENER_DEFAULTS = { maxResponseBodyBytes: 0, traceContext: { startRatio: 0 } };
 
-function listenerSpec(listener: ListenerConfig): ListenerSpec {
-  return { ...LISTENER_DEFAULTS, ...listener, routes: listener.routes.map(routeSpec) };
+function listenerSpec(listener: ListenerConfig, virtual: readonly NamedAddress[]): ListenerSpec {
+  const addresses = listenerIps(listener, virtual);
+  return { ...LISTENER_DEFAULTS, ...listener, addresses, routes: listener.routes.map(routeSpec) };
 }
 
 function routeSpec(route: RouteConfig): RouteSpec {

@@ -53,6 +53,24 @@ describe('the kernel serves', () => {
     expect(service?.backends.map(({ id, port }) => [id, port])).toContainEqual(['other-port', 5433]);
   });
 
+  it('its own addresses, or else those that no listener on its port has', () => {
+    const log = cluster();
+    const addresses = ['a', 'b', 'c'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
+    const common = { port: 5432, protocol: 'tcp', engine: 'auto', routes: [{ pool: 'db' }] };
+    const listeners = [
+      { ...common, name: 'own', addresses: ['a', '10.0.0.11'] },
+      { ...common, name: 'proxied', engine: 'proxy', addresses: ['10.0.0.101'] },
+      { ...common, name: 'rest' },
+      { ...common, name: 'udp', protocol: 'udp' },
+    ];
+    log.run({ type: 'config.replace', document: { ...readConfig(log.state), listeners, steering: { addresses } } });
+    expect(Object.fromEntries(kernelServices(log.state).map((one) => [one.listener, one.addresses]))).toEqual({
+      own: ['10.0.0.100'],
+      rest: ['10.0.0.102'],
+      udp: ['10.0.0.100', '10.0.0.101', '10.0.0.102'],
+    });
+  });
+
   it('with the limits that somebody has set, and none by default', () => {
     expect(kernelServices(cluster().state)).toMatchObject([{ maxConnections: 0, maxPerBackend: 0 }]);
     const { state } = cluster({ upstream: { maxConnections: 10 } }, { maxConnections: 15 });

@@ -42,8 +42,9 @@ function servicesOf(state: ReadonlyState, listener: StoredListener, engine: Kern
     maxConnections: maxConnections === DEFAULT_CONNECTIONS_COUNT ? 0 : maxConnections,
     maxPerBackend: pool.upstream.maxConnections,
   };
+  const config = { listeners: [...state.listeners.entries()].map(([, one]) => one), steering: steeringOf(state) };
   return [false, true].flatMap((isV6) => {
-    const addresses = kernelAddresses(steeringOf(state).addresses, listener, isV6);
+    const addresses = kernelAddresses(config, listener, isV6);
     const own = failingOpen(
       pool,
       backends.filter(({ ip }) => isIpv6(ip) === isV6),

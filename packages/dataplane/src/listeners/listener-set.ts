@@ -2,10 +2,16 @@
  * The listeners of one proxy thread, made to follow a table: what stays is never touched, what is new is bound, what is gone
  * stops accepting and finishes what it has.
  */
+import { canonicalIp, type ListenerSpec } from '@flotilla/shared';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
+import { hasPktinfo } from '../wire/pktinfo-socket.ts';
 import { DRAIN_CLOSE_IDLE_RATIO, REMOVED_LISTENER_DEADLINE_MS } from './limits.ts';
+import { PortGroup } from './port-group.ts';
+import { PortPlan } from './port-plan.ts';
 import { StreamListener } from './stream-listener.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
+import { TcpEndpoint } from './tcp-endpoint.ts';
+import { UdpEndpoint } from './udp-endpoint.ts';
 import { UdpListener } from './udp-listener.ts';
 
 type Listener = StreamListener | UdpListener;
@@ -18,32 +24,52 @@ export interface ListenerState {
   readonly error: string;
 }
 
+/** The node's settings for all listeners. */
+interface Binding {
+  readonly bindAddress: string;
+  readonly portOffset: number;
+}
+
+const portKey = ({ protocol, port }: ListenerSpec): string => `${protocol === 'udp' ? 'udp' : 'tcp'}/${port}`;
+
 export class ListenerSet {
   readonly #environment: ListenerEnvironment;
+  readonly #binding: Binding;
   readonly #report: (state: ListenerState) => void;
-  readonly #bound = new Map<string, Listener>();
+  readonly #active = new Map<string, Listener>();
+  /** By {@link portKey}. */
+  readonly #ports = new Map<string, PortGroup<StreamListener> | PortGroup<UdpListener>>();
   readonly #states = new Map<string, ListenerState>();
   /** Removed, with connections left. */
   readonly #leaving = new Set<Listener>();
 
-  constructor(environment: ListenerEnvironment, report: (state: ListenerState) => void) {
+  constructor(
+    environment: ListenerEnvironment,
+    { bindAddress, portOffset }: Binding,
+    report: (state: ListenerState) => void,
+  ) {
     this.#environment = environment;
+    this.#binding = { bindAddress: canonicalIp(bindAddress) ?? bindAddress, portOffset };
     this.#report = report;
   }
 
   /** Resolves when every listener of the table is bound, or has failed and said why. Calls must not overlap. */
   async follow(table: RoutingTable): Promise<void> {
-    for (const [name, listener] of this.#bound) {
-      const next = table.listeners.get(name);
-      if (next === undefined || !this.#continues(listener, next)) this.#remove(name, listener);
+    for (const [name, listener] of this.#active) {
+      const next = table.listeners.get(name)?.spec;
+      const continues =
+        next !== undefined && next.engine !== 'kernel' && portKey(next) === portKey(listener.table().spec);
+      if (!continues) this.#remove(name, listener);
     }
     for (const name of this.#states.keys()) if (!table.listeners.has(name)) this.#states.delete(name);
-    await Promise.all([...table.listeners.values()].map((next) => this.#followOne(next)));
+    const byPort = Map.groupBy(table.listeners.values(), ({ spec }) => portKey(spec));
+    const keys = new Set([...this.#ports.keys(), ...byPort.keys()]);
+    await Promise.all([...keys].map((key) => this.#followPort(key, byPort.get(key) ?? [], table)));
   }
 
-  /** Whether some listener could not be bound: worth another try, since whoever has the port may go. */
+  /** Whether some listener or socket could not be bound: worth another try, since whoever has the port may go. */
   anyUnbound(): boolean {
-    return this.states().some((state) => !state.bound);
+    return this.states().some((state) => !state.bound) || [...this.#ports.values()].some((port) => port.hasErrors);
   }
 
   /** Told again to a new control thread. */
@@ -56,7 +82,8 @@ export class ListenerSet {
   }
 
   stopAccepting(): void {
-    for (const listener of this.#bound.values()) listener.stopAccepting();
+    for (const listener of this.#active.values()) listener.stopAccepting();
+    for (const port of this.#ports.values()) port.close();
   }
 
   closeConnections(): void {
@@ -69,34 +96,67 @@ export class ListenerSet {
   }
 
   #all(): Listener[] {
-    return [...this.#bound.values(), ...this.#leaving];
+    return [...this.#active.values(), ...this.#leaving];
   }
 
-  #continues(listener: Listener, next: ListenerTable): boolean {
-    const sameKind = listener instanceof UdpListener === (next.spec.protocol === 'udp');
-    return next.spec.engine !== 'kernel' && sameKind && listener.port === next.spec.port + this.#environment.portOffset;
+  async #followPort(key: string, tables: readonly ListenerTable[], { snapshot }: RoutingTable): Promise<void> {
+    const [name, number] = key.split('/');
+    const transport = name === 'udp' ? 'udp' : 'tcp';
+    const { bindAddress, portOffset } = this.#binding;
+    const port = Number(number) + portOffset;
+    const updates = tables.map((table) => ({ spec: table.spec, error: this.#update(table) }));
+    const plan = new PortPlan({
+      listeners: tables.map(({ spec }) => ({ ...spec, isProxied: this.#active.has(spec.name) })),
+      virtualAddresses: snapshot.virtualAddresses,
+      bindAddress,
+      transport,
+      seesLocalAddress: transport === 'tcp' || hasPktinfo(bindAddress),
+    });
+    const group = this.#ports.get(key) ?? this.#createGroup(transport, port);
+    this.#ports.set(key, group);
+    const bindErrors = await group.reconcile(plan);
+    if (group.isEmpty) this.#ports.delete(key);
+    for (const { spec, error } of updates) {
+      const bindError = bindErrors.get(spec.name);
+      // The packets of the kernel engine never reach a process of this node.
+      const bound = spec.engine === 'kernel' || (this.#active.has(spec.name) && bindError === undefined);
+      this.#setState({ name: spec.name, port, bound, error: bindError ?? error });
+    }
   }
 
-  async #followOne(next: ListenerTable): Promise<void> {
-    const { name, engine, port } = next.spec;
-    // Its packets never reach a process of this node.
-    if (engine === 'kernel') {
-      this.#setState({ name, port: port + this.#environment.portOffset, bound: true, error: '' });
-      return;
-    }
-    const existing = this.#bound.get(name);
-    if (existing !== undefined) {
-      this.#setState({ name, port: existing.port, bound: true, error: existing.update(next) });
-      return;
-    }
-    const listener =
-      next.spec.protocol === 'udp'
-        ? new UdpListener(next, this.#environment)
-        : new StreamListener(next, this.#environment);
-    const error = await listener.bind();
-    if (error === '') this.#bound.set(name, listener);
+  /** Creates or updates a listener, and returns '' or what is wrong with its TLS settings. A new one does not start then. */
+  #update(table: ListenerTable): string {
+    const { name, engine, protocol } = table.spec;
+    if (engine === 'kernel') return '';
+    const existing = this.#active.get(name);
+    if (existing !== undefined) return existing.update(table);
+    const listener = new (protocol === 'udp' ? UdpListener : StreamListener)(table, this.#environment);
+    const error = listener.update(table);
+    if (error === '') this.#active.set(name, listener);
     else this.#environment.context.log.error({ listener: name }, error);
-    this.#setState({ name, port: listener.port, bound: error === '', error });
+    return error;
+  }
+
+  #createGroup(transport: 'tcp' | 'udp', port: number): PortGroup<StreamListener> | PortGroup<UdpListener> {
+    const { timers, log } = this.#environment.context;
+    const common = { port, bindAddress: this.#binding.bindAddress, timers, log };
+    const finder =
+      <L>(kind: new (...parameters: never[]) => L) =>
+      (name: string): L | null => {
+        const listener = this.#active.get(name);
+        return listener instanceof kind ? listener : null;
+      };
+    return transport === 'udp'
+      ? new PortGroup<UdpListener>({
+          ...common,
+          listener: finder(UdpListener),
+          createEndpoint: (address, target) => new UdpEndpoint(address, target, log),
+        })
+      : new PortGroup<StreamListener>({
+          ...common,
+          listener: finder(StreamListener),
+          createEndpoint: (address, target) => new TcpEndpoint(address, target, log),
+        });
   }
 
   #setState(state: ListenerState): void {
@@ -108,7 +168,7 @@ export class ListenerSet {
   }
 
   #remove(name: string, listener: Listener): void {
-    this.#bound.delete(name);
+    this.#active.delete(name);
     this.#states.delete(name);
     listener.stopAccepting();
     if (listener.connectionCount === 0) return;

@@ -1,13 +1,10 @@
 /**
- * One listener over TCP on one proxy thread, whatever it speaks on top: binds with SO_REUSEPORT beside its siblings, admits,
- * finds out who the client is, hands the connection to the protocol, ages it, and drains.
+ * One listener over TCP on one proxy thread, whatever it speaks on top: admits a connection, finds out who the client is, hands the
+ * connection to the protocol, ages it, and drains. Its connections come from the sockets in `tcp-endpoint.ts`.
  *
  * A change of configuration only replaces its table; only another port makes another listener.
  */
 import { Socket } from 'node:net';
-import type { Server } from 'node:net';
-import { errorText } from '@flotilla/shared';
-import { reusePort } from '@flotilla/shared/runtime';
 import { NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, Endpoints, ListenerHandle, TlsIdentity } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
@@ -17,18 +14,15 @@ import type { Timer } from '../base/timers.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../routing/address.ts';
 import type { ListenerTable } from '../routing/table.ts';
-import { createWireServer } from '../wire/wire-server.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { Admission } from './admission.ts';
-import { ACCEPT_BACKLOG_COUNT, CONNECTION_AGE_JITTER_RATIO } from './limits.ts';
+import { CONNECTION_AGE_JITTER_RATIO } from './limits.ts';
 import type { Protocols } from './protocols.ts';
 import { readProxyHeader } from './proxy-header-reader.ts';
 import { TlsTermination } from './tls-termination.ts';
 
 export interface ListenerEnvironment {
   readonly context: DataplaneContext;
-  readonly bindAddress: string;
-  readonly portOffset: number;
   readonly admission: Admission;
   readonly protocols: Protocols;
 }
@@ -44,51 +38,19 @@ interface Tracked extends Placed {
 
 export class StreamListener implements ListenerHandle {
   readonly name: string;
-  readonly port: number;
   readonly stats: ListenerStats;
   readonly #environment: ListenerEnvironment;
   readonly #connections = new Roster<Tracked>();
   readonly #tls: TlsTermination;
   #table: ListenerTable;
-  #server: Server | null = null;
   #removed = false;
 
   constructor(table: ListenerTable, environment: ListenerEnvironment) {
     this.name = table.spec.name;
-    this.port = table.spec.port + environment.portOffset;
     this.stats = environment.context.stats.listener(this.name);
     this.#environment = environment;
     this.#table = table;
     this.#tls = new TlsTermination(this.name);
-  }
-
-  /** Resolves with '' or with what went wrong. */
-  async bind(): Promise<string> {
-    const fault = this.#configureTls();
-    if (fault !== '') return fault;
-    const server = createWireServer({
-      needsSocket: () => this.#table.spec.protocol === 'https',
-      accepted: (wire) => this.#accept(wire),
-    });
-    const { bindAddress } = this.#environment;
-    return new Promise((resolve) => {
-      server.once('error', (error) => resolve(`cannot listen on ${bindAddress}:${this.port}: ${errorText(error)}`));
-      server.listen({ host: bindAddress, port: this.port, reusePort, backlog: ACCEPT_BACKLOG_COUNT }, () => {
-        this.#server = server;
-        // An accept that fails (no file descriptors left) costs that connection, not the thread.
-        server.on('error', (error) =>
-          this.#environment.context.log.error({ err: error, listener: this.name }, 'accept'),
-        );
-        if (this.#removed) server.close();
-        resolve('');
-      });
-    });
-  }
-
-  /** Where the kernel chose the port; 0 while it is not bound. */
-  get boundPort(): number {
-    const address = this.#server?.address();
-    return typeof address === 'object' && address !== null ? address.port : 0;
   }
 
   /** New connections and requests follow this table; answers '' or why its TLS settings cannot be followed. */
@@ -101,6 +63,10 @@ export class StreamListener implements ListenerHandle {
     return this.#table;
   }
 
+  get terminatesTls(): boolean {
+    return this.#table.spec.protocol === 'https';
+  }
+
   closing(): boolean {
     return this.#removed || this.#environment.context.draining();
   }
@@ -109,11 +75,9 @@ export class StreamListener implements ListenerHandle {
     return this.#connections.count;
   }
 
-  /** Accepts no more; what is open may go on until it is closed or destroyed. */
+  /** Gets no more connections; what is open may go on until it is closed or destroyed. */
   stopAccepting(): void {
     this.#removed = true;
-    this.#server?.close();
-    this.#server = null;
   }
 
   closeConnections(): void {
@@ -138,7 +102,7 @@ export class StreamListener implements ListenerHandle {
     return this.#tls.configure(spec, snapshot.certificates, snapshot.settings.affinityKey);
   }
 
-  #accept(socket: Wire): void {
+  accept(socket: Wire): void {
     const { admission } = this.#environment;
     const { spec } = this.#table;
     const peerIp = socket.remoteAddress;

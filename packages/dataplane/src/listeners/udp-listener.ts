@@ -1,26 +1,29 @@
 /**
- * One UDP listener on one proxy thread: a session per client address and port, each with its own socket to one backend.
+ * One UDP listener on one proxy thread: a session per client address, client port and local address, each with its own socket to one
+ * backend. Its datagrams come from the sockets in `udp-endpoint.ts`.
  *
  * The kernel keeps a client on one thread (SO_REUSEPORT hashes addresses and ports). Sessions end after a silence; on a full
  * table new clients are refused and counted, because forgetting an old session would break it without a sign.
  */
 import { createSocket } from 'node:dgram';
-import type { RemoteInfo, Socket } from 'node:dgram';
+import type { Socket } from 'node:dgram';
 import { isIPv6 } from 'node:net';
-import { errorText } from '@flotilla/shared';
-import { reusePort } from '@flotilla/shared/runtime';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../routing/address.ts';
 import type { Backend, ListenerTable } from '../routing/table.ts';
+import type { DatagramPeer } from '../wire/datagram-socket.ts';
 import type { Admission } from './admission.ts';
 import { chooseByAddress, pickByAddress } from './choose-by-address.ts';
 import { UDP_SESSIONS_MAX_COUNT, UDP_WAITING_MAX_COUNT } from './limits.ts';
 import type { ListenerEnvironment } from './stream-listener.ts';
 import { logStream } from './stream-log.ts';
 
-interface Session {
+export interface UdpSession {
+  readonly listener: UdpListener;
+  readonly peer: DatagramPeer;
+  readonly onEnd: () => void;
   readonly backend: Backend;
   socket: Socket;
   /** Of the socket. */
@@ -38,41 +41,19 @@ interface Session {
 
 export class UdpListener {
   readonly name: string;
-  readonly port: number;
   readonly stats: ListenerStats;
   readonly #context: DataplaneContext;
   readonly #admission: Admission;
-  readonly #bindAddress: string;
-  readonly #sessions = new Map<string, Session>();
+  readonly #sessions = new Set<UdpSession>();
   #table: ListenerTable;
-  #socket: Socket | null = null;
   #removed = false;
 
   constructor(table: ListenerTable, environment: ListenerEnvironment) {
     this.name = table.spec.name;
-    this.port = table.spec.port + environment.portOffset;
     this.#context = environment.context;
     this.stats = this.#context.stats.listener(this.name);
     this.#admission = environment.admission;
-    this.#bindAddress = environment.bindAddress;
     this.#table = table;
-  }
-
-  async bind(): Promise<string> {
-    const type = isIPv6(this.#bindAddress) ? 'udp6' : 'udp4';
-    // Asked for any port to share, Linux may choose one that another listener has.
-    const socket = createSocket({ type, reusePort: reusePort && this.port !== 0 });
-    return new Promise((resolve) => {
-      socket.once('error', (error) =>
-        resolve(`cannot listen on ${this.#bindAddress}:${this.port}/udp: ${errorText(error)}`),
-      );
-      socket.bind({ address: this.#bindAddress, port: this.port }, () => {
-        this.#socket = socket;
-        socket.on('error', (error) => this.#context.log.error({ err: error, listener: this.name }, 'udp socket'));
-        socket.on('message', (datagram, from) => this.#received(datagram, from));
-        resolve('');
-      });
-    });
   }
 
   update(table: ListenerTable): string {
@@ -80,9 +61,8 @@ export class UdpListener {
     return '';
   }
 
-  /** Differs from `port` where that is 0. */
-  get boundPort(): number {
-    return this.#socket?.address().port ?? this.port;
+  table(): ListenerTable {
+    return this.#table;
   }
 
   get connectionCount(): number {
@@ -92,7 +72,6 @@ export class UdpListener {
   /** New clients are turned away; sessions go on. */
   stopAccepting(): void {
     this.#removed = true;
-    if (this.#sessions.size === 0) this.#closeSocket();
   }
 
   /** Sessions end by silence only. */
@@ -100,20 +79,14 @@ export class UdpListener {
 
   destroyConnections(): number {
     const count = this.#sessions.size;
-    for (const [key, session] of this.#sessions) {
+    for (const session of this.#sessions) {
       this.stats.error('drain-deadline');
-      this.#end(key, session);
+      this.#end(session);
     }
-    if (this.#removed) this.#closeSocket();
     return count;
   }
 
-  #received(datagram: Buffer, from: RemoteInfo): void {
-    // Allowed by RFC 768, and nobody can be answered there: the attempt alone throws.
-    if (from.port === 0) return;
-    const key = `${from.address}|${from.port}`;
-    const session = this.#sessions.get(key) ?? this.#open(key, from);
-    if (session === null) return;
+  forward(session: UdpSession, datagram: Buffer): void {
     this.#context.timers.restart(session.idle, this.#table.spec.timeouts.udpIdleMs);
     this.stats.bytesIn += datagram.length;
     session.bytesIn += datagram.length;
@@ -121,14 +94,15 @@ export class UdpListener {
     else if (session.waiting.length < UDP_WAITING_MAX_COUNT) session.waiting.push(datagram);
   }
 
-  #open(key: string, from: RemoteInfo): Session | null {
+  /** Returns null if the client is refused. */
+  open(peer: DatagramPeer, onEnd: () => void): UdpSession | null {
     if (this.#removed) return null;
     const { maxConnections, maxConnectionsPerClient } = this.#table.spec;
     if (this.#sessions.size >= Math.min(this.#admission.share(maxConnections), UDP_SESSIONS_MAX_COUNT)) {
       this.stats.error('max-connections');
       return null;
     }
-    const client = canonicalAddress(from.address);
+    const client = canonicalAddress(peer.ip);
     const network = clientNetwork(client);
     const pool = this.#table.matchSni('')?.pool(() => this.#context.random()) ?? null;
     const backend = pool === null ? null : chooseByAddress(this.#context, pool, pickByAddress(client));
@@ -141,8 +115,11 @@ export class UdpListener {
       return null;
     }
     const family = isIPv6(backend.host) ? 6 : 4;
-    const idle = this.#context.timers.after(this.#table.spec.timeouts.udpIdleMs, () => this.#end(key, session));
-    const session: Session = {
+    const idle = this.#context.timers.after(this.#table.spec.timeouts.udpIdleMs, () => this.#end(session));
+    const session: UdpSession = {
+      listener: this,
+      peer,
+      onEnd,
       backend,
       socket: createSocket({ type: `udp${family}` }),
       family,
@@ -156,17 +133,17 @@ export class UdpListener {
     };
     backend.runtime.begin();
     this.stats.open++;
-    this.#sessions.set(key, session);
-    this.#connect(key, session, from);
+    this.#sessions.add(session);
+    this.#connect(session);
     return session;
   }
 
-  #connect(key: string, session: Session, from: RemoteInfo): void {
+  #connect(session: UdpSession): void {
     const { backend, socket } = session;
     // The session ends, so that the next datagram may go elsewhere.
     const failed = (): void => {
       backend.runtime.suspectUntilMs = this.#context.nowMs() + this.#table.spec.timeouts.udpIdleMs;
-      this.#end(key, session);
+      this.#end(session);
     };
     // ECONNREFUSED of an earlier datagram.
     socket.on('error', failed);
@@ -174,15 +151,15 @@ export class UdpListener {
       this.stats.bytesOut += answer.length;
       session.bytesOut += answer.length;
       this.#context.timers.restart(session.idle, this.#table.spec.timeouts.udpIdleMs);
-      this.#socket?.send(answer, from.port, from.address);
+      session.peer.send(answer);
     });
     // Connected, so that the kernel drops what strangers send to it.
     socket.connect(backend.port, backend.host, (error?: NodeJS.ErrnoException | null) => {
-      if (this.#sessions.get(key) !== session) return;
+      if (!this.#sessions.has(session)) return;
       // No such name, no way there: told to the callback alone.
       if (error instanceof Error) {
         if (session.family === 6 || error.syscall !== 'getaddrinfo') failed();
-        else this.#connectByIpv6(key, session, from);
+        else this.#connectByIpv6(session);
         return;
       }
       for (const datagram of session.waiting ?? []) socket.send(datagram);
@@ -191,16 +168,15 @@ export class UdpListener {
   }
 
   /** The name has no IPv4 address. */
-  #connectByIpv6(key: string, session: Session, from: RemoteInfo): void {
+  #connectByIpv6(session: UdpSession): void {
     session.socket.close();
     session.socket = createSocket({ type: 'udp6' });
     session.family = 6;
-    this.#connect(key, session, from);
+    this.#connect(session);
   }
 
-  #end(key: string, session: Session): void {
-    if (this.#sessions.get(key) !== session) return;
-    this.#sessions.delete(key);
+  #end(session: UdpSession): void {
+    if (!this.#sessions.delete(session)) return;
     session.idle.cancel();
     session.socket.close();
     session.backend.runtime.end();
@@ -208,11 +184,6 @@ export class UdpListener {
     this.stats.open--;
     this.stats.request(session.backend.pool, session.backend.id, 0, this.#context.nowMs() - session.startedMs);
     logStream(this.#context, this.#table.spec, { ...session, serverName: '', reason: '' });
-    if (this.#removed && this.#sessions.size === 0) this.#closeSocket();
-  }
-
-  #closeSocket(): void {
-    this.#socket?.close();
-    this.#socket = null;
+    session.onEnd();
   }
 }

@@ -16,6 +16,7 @@ const NOTHING: RoutingSnapshot = {
   revision: 0,
   logTimeMs: 0,
   listeners: [],
+  virtualAddresses: [],
   pools: [],
   certificates: [],
   settings: { viaName: 'flotilla', affinityKey: '' },

@@ -86,6 +86,7 @@ export function listenerSpec(name: string, spec: Partial<ListenerSpec> = {}): Li
   return {
     name,
     port: 8080,
+    addresses: [],
     protocol: 'http',
     engine: 'proxy',
     gateway: null,
@@ -111,6 +112,7 @@ export function routingSnapshot(snapshot: Partial<RoutingSnapshot> = {}): Routin
     revision: 1,
     logTimeMs: 1_700_000_000_000,
     listeners: [],
+    virtualAddresses: [],
     pools: [],
     certificates: [],
     settings: { viaName: 'flotilla', affinityKey: 'a key for tests' },

@@ -92,13 +92,8 @@ class ProxyThread {
     });
     const context = this.#context();
     this.#listeners = new ListenerSet(
-      {
-        context,
-        bindAddress: data.bindAddress,
-        portOffset: data.portOffset,
-        admission: new Admission(data.memory.connections, data.threadId),
-        protocols,
-      },
+      { context, admission: new Admission(data.memory.connections, data.threadId), protocols },
+      data,
       (state) => this.#link.send({ type: 'listener', ...state }),
     );
     this.#drain = new Drain(this.#listeners, context, (cutCount) =>

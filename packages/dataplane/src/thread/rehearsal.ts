@@ -9,7 +9,9 @@ import type { DataplaneContext } from '../base/context.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { Admission } from '../listeners/admission.ts';
-import { StreamListener } from '../listeners/stream-listener.ts';
+import { type ListenerEnvironment, StreamListener } from '../listeners/stream-listener.ts';
+import { TcpEndpoint } from '../listeners/tcp-endpoint.ts';
+import { UdpEndpoint } from '../listeners/udp-endpoint.ts';
 import { UdpListener } from '../listeners/udp-listener.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { buildTable } from '../routing/build-table.ts';
@@ -51,18 +53,17 @@ export async function openRehearsal(snapshot: RoutingSnapshot, ports: InnerPorts
     reportOutlier: () => {},
   };
   const admission = new Admission(new SharedArrayBuffer(0), 0);
-  const environment = { context, bindAddress: LOOPBACK, portOffset: 0, admission, protocols };
-  const all = [...table.listeners.values()].map((listener: ListenerTable) => ({
-    spec: listener.spec,
-    listener: new (listener.spec.protocol === 'udp' ? UdpListener : StreamListener)(listener, environment),
-  }));
-  const faults = await Promise.all(all.map(({ listener }) => listener.bind()));
+  const all = [...table.listeners.values()].map((one) => onLoopback(one, { context, admission, protocols }));
+  const errors = await Promise.all(
+    all.map(async ({ listener, endpoint }) => listener.update(listener.table()) || endpoint.open()),
+  );
   return {
     listeners: all
-      .filter((_, at) => faults[at] === '')
-      .map(({ listener, spec }) => ({ port: listener.boundPort, spec })),
+      .filter((_, at) => errors[at] === '')
+      .map(({ listener, endpoint }) => ({ port: endpoint.boundPort, spec: listener.table().spec })),
     close() {
-      for (const { listener } of all) {
+      for (const { listener, endpoint } of all) {
+        endpoint.close();
         listener.stopAccepting();
         listener.destroyConnections();
       }
@@ -70,6 +71,17 @@ export async function openRehearsal(snapshot: RoutingSnapshot, ports: InnerPorts
       timers.close();
     },
   };
+}
+
+function onLoopback(table: ListenerTable, environment: ListenerEnvironment) {
+  const address = { host: LOOPBACK, port: 0, isBindAddress: true };
+  const { log } = environment.context;
+  if (table.spec.protocol === 'udp') {
+    const listener = new UdpListener(table, environment);
+    return { listener, endpoint: new UdpEndpoint(address, listener, log) };
+  }
+  const listener = new StreamListener(table, environment);
+  return { listener, endpoint: new TcpEndpoint(address, listener, log) };
 }
 
 function rehearsed(snapshot: RoutingSnapshot, ports: InnerPorts): RoutingSnapshot {

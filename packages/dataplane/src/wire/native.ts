@@ -4,7 +4,7 @@
  *
  * The only file that accesses them. On other versions of Node.js the public sockets do the same, more slowly.
  */
-import { hasKnownSocketHandles } from '@flotilla/shared/runtime';
+import { hasKnownSocketHandles, systemError } from '@flotilla/shared/runtime';
 
 /** A write that the kernel did not take at once. */
 export interface PendingWrite {
@@ -82,6 +82,27 @@ function load(): Native | null {
 
 /** Null on a Node whose handles are not known. */
 export const native: Native | null = load();
+
+interface PipeBinding {
+  readonly Pipe: new (type: number) => StreamHandle & { open(fd: number): number };
+  readonly constants: { readonly SOCKET: number };
+}
+
+/**
+ * Calls `listener` in each turn of the event loop in which `fd` is readable, and reads nothing: given an empty buffer, libuv reports
+ * ENOBUFS instead of reading. Takes ownership of `fd`, and returns the function that closes it. Needs {@link native}.
+ */
+export function watchReadable(fd: number, listener: () => void): () => void {
+  const { binding } = process as unknown as { binding(name: 'pipe_wrap'): PipeBinding };
+  const { Pipe, constants } = binding('pipe_wrap');
+  const handle = new Pipe(constants.SOCKET);
+  const status = handle.open(fd);
+  if (status !== 0) throw systemError(-status, 'open');
+  handle.useUserBuffer(Buffer.alloc(0));
+  handle.onread = listener;
+  handle.readStart();
+  return () => handle.close(() => {});
+}
 
 /** The handle of a server or a plain socket of Node, while it has one. */
 export function handleOf(owner: object): TcpHandle | null {

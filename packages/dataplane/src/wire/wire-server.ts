@@ -9,8 +9,8 @@ import { TcpWire } from './tcp-wire.ts';
 import type { Wire } from './wire.ts';
 
 export interface WireServerOptions {
-  /** Whether the next connection needs a socket of Node, as TLS does. */
-  needsSocket(): boolean;
+  /** Whether this connection needs a socket of Node, as TLS does. */
+  needsSocket(client: TcpHandle): boolean;
   accepted(wire: Wire): void;
 }
 
@@ -34,7 +34,7 @@ function takeOver(handle: TcpHandle, { needsSocket, accepted }: WireServerOption
   // Connections inherit it: no system call for each.
   handle.setNoDelay(true);
   handle.onconnection = function accept(status, client) {
-    if (status !== 0 || client === undefined || needsSocket()) acceptSocket.call(handle, status, client);
+    if (status !== 0 || client === undefined || needsSocket(client)) acceptSocket.call(handle, status, client);
     else accepted(new TcpWire(client));
   };
 }

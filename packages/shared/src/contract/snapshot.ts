@@ -23,15 +23,24 @@ export interface RoutingSnapshot {
   /** Replicated time of `index`, ms since the epoch: what slow start and expiry are measured in. */
   readonly logTimeMs: number;
   readonly listeners: readonly ListenerSpec[];
+  readonly virtualAddresses: readonly VirtualAddressSpec[];
   readonly pools: readonly PoolSpec[];
   readonly certificates: readonly CertificateSpec[];
   readonly settings: { readonly viaName: string; readonly affinityKey: string };
 }
 
+export interface VirtualAddressSpec {
+  /** Canonical. */
+  readonly ip: string;
+  readonly mode: 'single' | 'anycast';
+}
+
 export interface ListenerSpec {
   readonly name: string;
-  /** As configured; the node adds its port offset and its bind address. 1–65535. */
+  /** As configured; the node adds its port offset. 1–65535. */
   readonly port: number;
+  /** Canonical IP addresses. Empty: the node's bind address, except for the addresses of other listeners on the port. */
+  readonly addresses: readonly string[];
   readonly protocol: ListenerProtocol;
   /** kernel: no thread opens its port. */
   readonly engine: 'proxy' | 'kernel' | 'auto';

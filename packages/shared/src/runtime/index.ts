@@ -1,6 +1,7 @@
 /** What needs a library or the time of day, apart from the pure vocabulary: the logger, the look into certificates. */
 export * from './address-bytes.ts';
 export * from './libc.ts';
+export * from './listening-socket.ts';
 export * from './log.ts';
 export * from './native-socket.ts';
 export * from './nodejs.ts';

@@ -20,6 +20,7 @@ export function disabledFeatures(): DisabledFeature[] {
     { feature: 'the fast socket path', reason: handles },
     { feature: 'the safe retry of POST requests that a backend did not read', reason: handles ?? ffi },
     { feature: 'virtual addresses and the kernel engine', reason: isLinux ? ffi : null },
+    { feature: 'the correct source of UDP replies on secondary addresses', reason: handles ?? ffi },
     { feature: 'systemd notification', reason: isLinux ? ffi : null },
   ];
   return features.flatMap(({ feature, reason }) => (reason === null ? [] : [{ feature, reason }]));

@@ -7,6 +7,7 @@ export type { DiscoverConfig } from './discover.ts';
 export { compact, complete, laterProperties, NEWEST_LEVEL, schemaAt } from './levels.ts';
 export * from './limits.ts';
 export * from './listener.ts';
+export * from './listener-addresses.ts';
 export * from './merge-patch.ts';
 export * from './pool.ts';
 export {

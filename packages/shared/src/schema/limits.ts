@@ -29,6 +29,9 @@ export const DEPTH_MAX_COUNT = 32;
 export const VALUES_MAX_COUNT = 1_500_000;
 /** All listeners together. */
 export const ROUTES_TOTAL_MAX_COUNT = 20_000;
+/** Addresses of one listener, and of all together. Each is a socket in every proxy thread. */
+export const LISTENER_ADDRESSES_MAX_COUNT = 256;
+export const LISTENER_ADDRESSES_TOTAL_MAX_COUNT = 4_096;
 /** Backends that one name may stand for. */
 export const DISCOVERED_MAX_COUNT = 1_000;
 /** DNS servers of one name. */

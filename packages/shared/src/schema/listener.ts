@@ -20,6 +20,7 @@ import {
   DURATION_MAX_MS,
   HEADER_EDITS_MAX_COUNT,
   HEADER_VALUE_MAX_CHARS,
+  LISTENER_ADDRESSES_MAX_COUNT,
   ROUTES_MAX_COUNT,
   SPLITS_MAX_COUNT,
   TEXT_MAX_CHARS,
@@ -110,8 +111,19 @@ export const ListenerSchema = closed(
     port: Type.Integer({
       minimum: 1,
       maximum: 65_535,
-      description: 'Each node adds its bind address and port offset.',
+      description: 'Each node adds its port offset.',
     }),
+    addresses: since(
+      5,
+      withDefault(
+        Type.Array(Type.String({ minLength: 1, maxLength: 64 }), {
+          maxItems: LISTENER_ADDRESSES_MAX_COUNT,
+          description:
+            "Names of virtual addresses, or IP addresses, on which it accepts. Empty: each node's bind address, except for the addresses of other listeners on this port.",
+        }),
+        [],
+      ),
+    ),
     protocol: oneOf(['http', 'https', 'tcp', 'tls', 'udp'], 'tls: passed through by server name, not terminated.'),
     engine: since(
       4,

@@ -61,6 +61,39 @@ it('takes any port of backends that answer through a gateway, for one address of
   expect(check({ listener: { gateway: 'inner', engine: 'proxy' } })[1]).toContain('is for the kernel engine');
 });
 
+it('accepts a gateway with several virtual addresses if the listener names one', () => {
+  const addresses = ['db', 'inner', 'more'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
+  expect(check({ listener: { gateway: 'inner' }, steering: { addresses } })[1]).toContain("the listener's addresses");
+  const [isAccepted] = check({ listener: { gateway: 'inner', addresses: ['more'] }, steering: { addresses } });
+  expect(isAccepted).toBe(true);
+});
+
+it('rejects addresses that are not virtual, unless the proxy may serve them', () => {
+  const addresses = ['db', '10.0.0.11'];
+  expect(check({ listener: { addresses } })).toEqual([
+    false,
+    'listeners[0].addresses[1] must be a virtual address with engine kernel, is "10.0.0.11"',
+  ]);
+  expect(check({ listener: { addresses, engine: 'auto' } })).toEqual([true]);
+});
+
+it('rejects two gateway listeners whose responses come from the same backend port', () => {
+  const listeners = ['a', 'b'].map((name) => ({
+    name,
+    port: 5432,
+    protocol: 'tcp',
+    engine: 'kernel',
+    gateway: 'inner',
+    addresses: [name],
+    routes: [{ pool: 'db' }],
+  }));
+  const addresses = ['a', 'b', 'inner'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
+  const pools = [{ name: 'db', backends: [{ id: 'b1', address: '10.0.0.1:5432' }] }];
+  expect(validateConfig({ listeners, pools, steering: { addresses } })).toMatchObject({
+    faults: [{ path: 'listeners[1].gateway', message: expect.stringContaining('responses of backend 10.0.0.1:5432') }],
+  });
+});
+
 it('says what becomes of a backend that only the proxy can reach', () => {
   const [named, plain] = ['app.internal:5432', '10.0.0.1:5432'].map((address, at) => ({ id: `b${at}`, address }));
   const listener = { engine: 'auto' };

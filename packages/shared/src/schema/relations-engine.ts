@@ -2,6 +2,13 @@
 import { type HostPort, isIpv4, isIpv6, parseAddress } from './address.ts';
 import type { Config } from './config.ts';
 import type { ListenerConfig, StoredListener } from './listener.ts';
+import {
+  type AddressedListener,
+  listenerIps,
+  resolveListenerAddress,
+  virtualAddressesOf,
+  virtualIp,
+} from './listener-addresses.ts';
 import type { StoredPool } from './pool.ts';
 import type { RelationContext } from './relation-context.ts';
 import type { StoredSteering } from './steering.ts';
@@ -10,6 +17,16 @@ import type { StoredSteering } from './steering.ts';
 const KERNEL_LISTENERS_MAX_COUNT = 64;
 
 type Served = Pick<StoredListener, 'proxyProtocol' | 'routes' | 'maxConnectionsPerClient'>;
+
+interface Addressing {
+  readonly listeners: readonly AddressedListener[];
+  readonly steering: Pick<StoredSteering, 'addresses'>;
+}
+
+interface Located {
+  readonly listener: ListenerConfig;
+  readonly path: string;
+}
 
 /** The pool that the kernel sends all connections of a listener to; null where there is none, or several. */
 export function kernelPool({ routes: [route] }: Pick<StoredListener, 'routes'>): string | null {
@@ -43,16 +60,19 @@ export function kernelPlace(
   return isIp && (gateway !== null || parsed.port === port) ? parsed : null;
 }
 
-/** Virtual addresses of one family at which the kernel serves a listener; with a gateway those of the gateway's family, but for itself. */
+/** The listener's virtual addresses of one family. With a gateway: only those of the gateway's family, and not the gateway itself. */
 export function kernelAddresses(
-  addresses: StoredSteering['addresses'],
-  { gateway = null }: Pick<StoredListener, 'gateway'>,
+  { listeners, steering: { addresses } }: Addressing,
+  listener: AddressedListener & Pick<StoredListener, 'gateway'>,
   isV6: boolean,
 ): string[] {
+  const { gateway = null } = listener;
   const isOf = ({ address }: { readonly address: string }): boolean => address.includes(':') === isV6;
   const inner = addresses.find(({ name }) => name === gateway);
   if (gateway !== null && (inner === undefined || !isOf(inner))) return [];
-  return addresses.filter((one) => one !== inner && isOf(one)).map(({ address }) => address.split('/')[0] ?? '');
+  return virtualAddressesOf(listener, listeners, addresses)
+    .filter((one) => one !== inner && isOf(one))
+    .map(({ address }) => address.split('/')[0] ?? '');
 }
 
 export function checkEngines(config: Config, context: RelationContext): void {
@@ -66,13 +86,12 @@ export function checkEngines(config: Config, context: RelationContext): void {
         `listeners[${at}].gateway`,
         'is for the kernel engine; with engine proxy, answers pass the proxy',
       );
+  checkSharedBackends(config, context);
 }
 
-function checkEngine(
-  { pools, steering }: Config,
-  { listener, path }: { readonly listener: ListenerConfig; readonly path: string },
-  { faults, warnings }: RelationContext,
-): void {
+function checkEngine(config: Config, { listener, path }: Located, context: RelationContext): void {
+  const { pools } = config;
+  const { faults, warnings } = context;
   const { engine, protocol, port, name } = listener;
   if (protocol !== 'tcp' && protocol !== 'udp') {
     faults.add(`${path}.engine`, `"${engine}" is for tcp and udp listeners; this one is ${protocol}`);
@@ -80,9 +99,9 @@ function checkEngine(
   }
   const at = pools.findIndex((one) => one.name === kernelPool(listener));
   const isUnknown = faults.has('steering') || faults.has('steering.addresses');
-  if (!isUnknown) checkGateway(steering.addresses, { listener, path }, faults);
-  const hasAddress = isUnknown || steering.addresses.length > 0;
-  const noAddress = hasAddress ? null : 'it serves virtual addresses only, and steering.addresses is empty';
+  if (!isUnknown) checkGateway(config, { listener, path }, context);
+  if (!isUnknown && engine === 'kernel') checkOnlyVirtual(config, { listener, path }, context);
+  const noAddress = isUnknown ? null : addressObstacle(config, listener);
   const obstacle = kernelObstacle(listener, pools[at]) ?? noAddress;
   if (obstacle !== null) {
     if (engine === 'kernel') faults.add(`${path}.engine`, `the kernel cannot serve this listener: ${obstacle}`);
@@ -102,22 +121,63 @@ function checkEngine(
   }
 }
 
+function addressObstacle({ listeners, steering }: Config, listener: ListenerConfig): string | null {
+  if (virtualAddressesOf(listener, listeners, steering.addresses).length > 0) return null;
+  const rule = 'it serves virtual addresses only, and';
+  if (steering.addresses.length === 0) return `${rule} steering.addresses is empty`;
+  return listener.addresses.length > 0
+    ? `${rule} the listener's addresses include none`
+    : `${rule} other listeners on port ${listener.port} have all of them`;
+}
+
+/** With engine auto, the proxy serves the other addresses. */
+function checkOnlyVirtual({ steering }: Config, { listener, path }: Located, { faults }: RelationContext): void {
+  if (listener.addresses.length === 0) return;
+  const virtual = new Set(steering.addresses.map(virtualIp));
+  for (const [at, entry] of listener.addresses.entries()) {
+    const ip = resolveListenerAddress(entry, steering.addresses);
+    if (ip !== null && !virtual.has(ip))
+      faults.add(`${path}.addresses[${at}]`, `must be a virtual address with engine kernel, is "${entry}"`);
+  }
+}
+
+/**
+ * The gateway recognizes a response by the backend's address and port, so these can stand for only one address of clients.
+ * Released levels accept two such listeners without addresses.
+ */
+function checkSharedBackends({ listeners, pools, steering }: Config, { faults }: RelationContext): void {
+  const users = new Map<string, ListenerConfig>();
+  for (const [at, listener] of listeners.entries()) {
+    if (listener.engine === 'proxy' || listener.gateway === null) continue;
+    const backends = pools.find(({ name }) => name === kernelPool(listener))?.backends ?? [];
+    for (const { address } of backends) {
+      const first = users.get(`${listener.protocol} ${address}`) ?? listener;
+      users.set(`${listener.protocol} ${address}`, first);
+      if (first === listener || [first, listener].every((one) => listenerIps(one, steering.addresses).length === 0))
+        continue;
+      faults.add(
+        `listeners[${at}].gateway`,
+        `cannot tell responses of backend ${address} from those for listener "${first.name}"; use another backend port`,
+      );
+      break;
+    }
+  }
+}
+
 /** Nothing in an answer tells at which address its client had asked, so there can be one only. */
-function checkGateway(
-  addresses: Config['steering']['addresses'],
-  { listener, path }: { readonly listener: ListenerConfig; readonly path: string },
-  faults: RelationContext['faults'],
-): void {
+function checkGateway(config: Config, { listener, path }: Located, { faults, level }: RelationContext): void {
+  const { addresses } = config.steering;
   const { gateway } = listener;
   if (gateway === null) return;
   if (!addresses.some(({ name }) => name === gateway)) {
     faults.add(`${path}.gateway`, `there is no virtual address "${gateway}"`);
     return;
   }
-  const count = [false, true].reduce((sum, isV6) => sum + kernelAddresses(addresses, listener, isV6).length, 0);
+  const count = [false, true].reduce((sum, isV6) => sum + kernelAddresses(config, listener, isV6).length, 0);
+  const hint = level >= 5 && count > 1 ? ": choose one in the listener's addresses" : '';
   if (count !== 1)
     faults.add(
       `${path}.gateway`,
-      `needs exactly one other virtual address of its family, for clients; there are ${count}`,
+      `needs exactly one other virtual address of its family, for clients; there are ${count}${hint}`,
     );
 }

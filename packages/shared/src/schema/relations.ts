@@ -8,10 +8,11 @@ import { isCidr } from './address.ts';
 import type { Faults } from './check.ts';
 import type { CertificateConfig, Config } from './config.ts';
 import { BACKENDS_MAX_COUNT, ROUTES_TOTAL_MAX_COUNT } from './limits.ts';
-import { type ListenerConfig, transportOf } from './listener.ts';
+import type { ListenerConfig } from './listener.ts';
 import { checkCertificateName, type RelationContext } from './relation-context.ts';
 import { checkDns } from './relations-dns.ts';
 import { checkEngines } from './relations-engine.ts';
+import { checkListenerPorts } from './relations-listener.ts';
 import { checkPool } from './relations-pool.ts';
 import { checkRoutes } from './relations-route.ts';
 import { checkSteering } from './relations-steering.ts';
@@ -28,7 +29,7 @@ export function checkRelations(
     level,
   };
   for (const list of LIST_NAMES) unique(config[list], list, faults);
-  checkPorts(config.listeners, faults);
+  checkListenerPorts(config, context);
   checkTotals(config, faults);
   for (const [at, listener] of config.listeners.entries()) checkListener(listener, `listeners[${at}]`, context);
   for (const [at, pool] of config.pools.entries()) checkPool(pool, `pools[${at}]`, context);
@@ -55,17 +56,6 @@ function unique(items: readonly { readonly name: string }[], path: string, fault
     const first = seen.get(name);
     if (first === undefined) seen.set(name, at);
     else faults.add(`${path}[${at}].name`, `"${name}" is already the name of ${path}[${first}]`);
-  }
-}
-
-/** TCP and UDP have ports of their own. */
-function checkPorts(listeners: readonly ListenerConfig[], faults: Faults): void {
-  const seen = new Map<string, number>();
-  for (const [at, { port, protocol }] of listeners.entries()) {
-    const family = transportOf(protocol);
-    const first = seen.get(`${family} ${port}`);
-    if (first === undefined) seen.set(`${family} ${port}`, at);
-    else faults.add(`listeners[${at}].port`, `${port} (${family}) is already the port of listeners[${first}]`);
   }
 }
 

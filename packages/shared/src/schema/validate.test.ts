@@ -110,7 +110,7 @@ const FAULTS: readonly [what: string, document: unknown, faults: readonly string
     [
       'certificates[1].name: "site" is already the name of certificates[0]',
       'listeners[1].name: "web" is already the name of listeners[0]',
-      'listeners[1].port: 8080 (tcp) is already the port of listeners[0]',
+      'listeners[1].port: 8080 (tcp) is already the port of listeners[0]; to share it, give one of them addresses',
       'pools[1].backends[1].id: "b1" is already the id of pools[1].backends[0]',
       'pools[1].name: "api" is already the name of pools[0]',
     ],

@@ -2,7 +2,7 @@
  * This node: alive, ready, status, measurements. Nothing here waits for anybody.
  */
 import { FlotillaError } from '@flotilla/shared';
-import { closed } from '@flotilla/shared/schema';
+import { canonicalIp, closed, parseAddress } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../context.ts';
@@ -27,9 +27,21 @@ interface ServedParameters {
 }
 const port = Type.Integer({ minimum: 1, maximum: 65_535 });
 const ports = Type.Optional(Type.Union([Type.Array(port, { maxItems: portsCheckedMax }), port]));
-const PortsQuery = closed({ tcp: ports, udp: ports });
+const endpoint = Type.String({ maxLength: 64, description: 'IP address and port, such as 10.0.0.100:80.' });
+const endpoints = Type.Optional(Type.Union([Type.Array(endpoint, { maxItems: portsCheckedMax }), endpoint]));
+const PortsQuery = closed({ tcp: ports, udp: ports, tcpAt: endpoints, udpAt: endpoints });
+type PortsParameters = Partial<Record<'tcp' | 'udp', number | number[]> & Record<'tcpAt' | 'udpAt', string | string[]>>;
 
 const numbered = (list: number | number[], udp: boolean) => [list].flat().map((one) => ({ port: one, udp }));
+
+const addressed = (list: string | string[], udp: boolean) =>
+  [list].flat().map((text) => {
+    const parsed = parseAddress(text);
+    const address = canonicalIp(parsed?.host ?? '');
+    if (parsed === null || address === null)
+      throw new FlotillaError('BAD_REQUEST', `"${text}" is not an IP address with a port, such as 10.0.0.100:80`);
+    return { port: parsed.port, udp, address };
+  });
 
 export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
   const tags = ['node'];
@@ -100,8 +112,13 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
       schema: { tags, summary: 'Check which ports this node cannot open', querystring: PortsQuery },
     },
     async (request) => {
-      const { tcp = [], udp = [] } = request.query as { tcp?: number | number[]; udp?: number | number[] };
-      const asked = [...numbered(tcp, false), ...numbered(udp, true)];
+      const { tcp = [], udp = [], tcpAt = [], udpAt = [] } = request.query as PortsParameters;
+      const asked = [
+        ...numbered(tcp, false),
+        ...numbered(udp, true),
+        ...addressed(tcpAt, false),
+        ...addressed(udpAt, true),
+      ];
       return { node: context.nodeId, items: await context.serving.portFaults(asked) };
     },
   );

@@ -1,0 +1,105 @@
+/**
+ * The sockets of one port and transport on a proxy thread, reconciled with a {@link PortPlan}. A socket stays open while a
+ * listener gets clients through it, so a change of addresses loses no connection that waits to be accepted.
+ */
+import type { ListeningAddress, Logger } from '@flotilla/shared/runtime';
+import type { Timer, Timers } from '../base/timers.ts';
+import type { Endpoint, Target } from './endpoint.ts';
+import { REPLACED_SOCKET_LINGER_MS } from './limits.ts';
+import type { PlannedSocket, PortPlan } from './port-plan.ts';
+
+export interface PortGroupOptions<L> {
+  /** With the node's offset. */
+  readonly port: number;
+  readonly bindAddress: string;
+  readonly timers: Timers;
+  readonly log: Logger;
+  readonly listener: (name: string) => L | null;
+  readonly createEndpoint: (address: ListeningAddress, target: Target<L>) => Endpoint<L>;
+}
+
+export class PortGroup<L> {
+  readonly #options: PortGroupOptions<L>;
+  /** By host. */
+  readonly #endpoints = new Map<string, Endpoint<L>>();
+  readonly #lingering = new Map<string, Timer>();
+  /** By host, for planned sockets that could not be opened. */
+  #errors = new Map<string, string>();
+
+  constructor(options: PortGroupOptions<L>) {
+    this.#options = options;
+  }
+
+  get hasErrors(): boolean {
+    return this.#errors.size > 0;
+  }
+
+  get isEmpty(): boolean {
+    return !this.hasErrors && ![...this.#endpoints.values()].some(({ isOpen }) => isOpen);
+  }
+
+  /** Resolves with an error for each listener that lacks a socket. Calls must not overlap. */
+  async reconcile(plan: PortPlan): Promise<Map<string, string>> {
+    for (const [host, { isOpen }] of this.#endpoints) if (!isOpen) this.#endpoints.delete(host);
+    const kept = [...this.#endpoints.keys()].filter((host) => plan.isWorthKeeping(host));
+    const planned = plan.sockets(kept);
+    const wanted = new Set([...kept, ...planned.map(({ host }) => host)]);
+    const existing = [...this.#endpoints];
+    for (const [host, endpoint] of existing) {
+      endpoint.target = this.#target(plan, host);
+      if (wanted.has(host)) this.#keep(host, endpoint);
+    }
+    const errors = await Promise.all(planned.map((socket) => this.#open(plan, socket)));
+    this.#errors = new Map(planned.flatMap(({ host }, at) => (errors[at] ? [[host, errors[at]]] : [])));
+    // Only now, so that every address has a socket all the time.
+    for (const [host, endpoint] of existing) if (!wanted.has(host)) this.#retire(host, endpoint, plan);
+    return new Map(
+      planned.flatMap(({ requiredBy }, at) => requiredBy.flatMap((name) => (errors[at] ? [[name, errors[at]]] : []))),
+    );
+  }
+
+  close(): void {
+    for (const timer of this.#lingering.values()) timer.cancel();
+    for (const endpoint of this.#endpoints.values()) endpoint.close();
+  }
+
+  #target(plan: PortPlan, host: string): Target<L> {
+    const find = (ip: string): L | null => {
+      const name = plan.listenerAt(ip);
+      return name === null ? null : this.#options.listener(name);
+    };
+    return plan.isShared(host) ? find : find(host);
+  }
+
+  async #open(plan: PortPlan, { host, requiredBy }: PlannedSocket): Promise<string> {
+    if (this.#endpoints.has(host)) return '';
+    const { port, bindAddress, createEndpoint, log } = this.#options;
+    const endpoint = createEndpoint({ host, port, isBindAddress: host === bindAddress }, this.#target(plan, host));
+    this.#endpoints.set(host, endpoint);
+    const error = await endpoint.open();
+    if (error !== '' && error !== this.#errors.get(host)) {
+      if (requiredBy.length > 0) log.error({ listener: requiredBy.join(',') }, error);
+      else log.warn(`a virtual address is not served on this port: ${error}`);
+    }
+    return error;
+  }
+
+  #keep(host: string, endpoint: Endpoint<L>): void {
+    this.#lingering.get(host)?.cancel();
+    this.#lingering.delete(host);
+    endpoint.keep();
+  }
+
+  #retire(host: string, endpoint: Endpoint<L>, plan: PortPlan): void {
+    if (!plan.isShared(host) || !plan.servesThrough(host)) {
+      this.#keep(host, endpoint);
+      endpoint.close();
+    } else if (!this.#lingering.has(host)) {
+      const close = (): void => {
+        this.#lingering.delete(host);
+        endpoint.close();
+      };
+      this.#lingering.set(host, this.#options.timers.after(REPLACED_SOCKET_LINGER_MS, close));
+    }
+  }
+}

@@ -1,0 +1,95 @@
+/** One listening TCP socket of a proxy thread, bound with SO_REUSEPORT. It passes each connection to the listener for its address. */
+import { once } from 'node:events';
+import type { Server } from 'node:net';
+import { errorText } from '@flotilla/shared';
+import {
+  bindListeningSocket,
+  canBindNatively,
+  cannotListenText,
+  type ListeningAddress,
+  type Logger,
+  reusePort,
+} from '@flotilla/shared/runtime';
+import { canonicalAddress } from '../routing/address.ts';
+import type { Address, TcpHandle } from '../wire/native.ts';
+import { createWireServer } from '../wire/wire-server.ts';
+import type { Wire } from '../wire/wire.ts';
+import type { Endpoint, Target } from './endpoint.ts';
+import { ACCEPT_BACKLOG_COUNT } from './limits.ts';
+import type { StreamListener } from './stream-listener.ts';
+
+export class TcpEndpoint implements Endpoint<StreamListener> {
+  target: Target<StreamListener>;
+  readonly #address: ListeningAddress;
+  readonly #log: Logger;
+  #server: Server | null = null;
+  #isClosed = false;
+
+  constructor(address: ListeningAddress, target: Target<StreamListener>, log: Logger) {
+    this.#address = address;
+    this.target = target;
+    this.#log = log;
+  }
+
+  async open(): Promise<string> {
+    const { host, port, isBindAddress } = this.#address;
+    const server = createWireServer({
+      needsSocket: (client) => this.#needsTls(client),
+      accepted: (wire) => this.#accept(wire),
+    });
+    try {
+      if (!isBindAddress && canBindNatively(host))
+        server.listen({ fd: bindListeningSocket('tcp', this.#address).detach() }, ACCEPT_BACKLOG_COUNT);
+      else
+        server.listen({
+          host,
+          port,
+          reusePort,
+          ipv6Only: !isBindAddress && host === '::',
+          backlog: ACCEPT_BACKLOG_COUNT,
+        });
+      await once(server, 'listening');
+    } catch (error) {
+      return cannotListenText('tcp', this.#address, errorText(error));
+    }
+    // An accept that fails (no file descriptors left) costs that connection, not the thread.
+    server.on('error', (error) => this.#log.error({ err: error, host, port }, 'accept'));
+    this.#server = server;
+    if (this.#isClosed) this.close();
+    return '';
+  }
+
+  get isOpen(): boolean {
+    return this.#server !== null;
+  }
+
+  /** Differs from the requested port if that is 0. */
+  get boundPort(): number {
+    const address = this.#server?.address();
+    return typeof address === 'object' && address !== null ? address.port : 0;
+  }
+
+  /** Accepted connections do not need the listening socket. */
+  close(): void {
+    this.#isClosed = true;
+    this.#server?.close();
+    this.#server = null;
+  }
+
+  keep(): void {}
+
+  #needsTls(client: TcpHandle): boolean {
+    const { target } = this;
+    if (typeof target !== 'function') return target?.terminatesTls === true;
+    const local: Address = {};
+    client.getsockname(local);
+    return target(canonicalAddress(local.address ?? ''))?.terminatesTls === true;
+  }
+
+  #accept(wire: Wire): void {
+    const { target } = this;
+    const listener = typeof target === 'function' ? target(canonicalAddress(wire.localAddress ?? '')) : target;
+    if (listener === null) wire.resetAndDestroy();
+    else listener.accept(wire);
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * One UDP socket for clients on a proxy thread. It passes a datagram to its session, or else to the listener for its address. A
+ * session therefore stays with its listener when the addresses of listeners change.
+ */
+import { errorText } from '@flotilla/shared';
+import { cannotListenText, type ListeningAddress, type Logger } from '@flotilla/shared/runtime';
+import { canonicalAddress } from '../routing/address.ts';
+import {
+  type DatagramPeer,
+  type DatagramReceiver,
+  type DatagramSocket,
+  openDgramSocket,
+} from '../wire/datagram-socket.ts';
+import { hasPktinfo, PktinfoSocket } from '../wire/pktinfo-socket.ts';
+import type { Endpoint, Target } from './endpoint.ts';
+import type { UdpListener, UdpSession } from './udp-listener.ts';
+
+export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
+  target: Target<UdpListener>;
+  readonly #address: ListeningAddress;
+  readonly #log: Logger;
+  readonly #sessions = new Map<string, UdpSession>();
+  #socket: DatagramSocket | null = null;
+  #isClosing = false;
+
+  constructor(address: ListeningAddress, target: Target<UdpListener>, log: Logger) {
+    this.#address = address;
+    this.target = target;
+    this.#log = log;
+  }
+
+  async open(): Promise<string> {
+    const address = this.#address;
+    try {
+      this.#socket = hasPktinfo(address.host)
+        ? PktinfoSocket.open(address, this)
+        : await openDgramSocket(address, this);
+    } catch (error) {
+      return cannotListenText('udp', address, errorText(error));
+    }
+    this.#closeIfUnused();
+    return '';
+  }
+
+  get isOpen(): boolean {
+    return this.#socket !== null;
+  }
+
+  /** Differs from the requested port if that is 0. */
+  get boundPort(): number {
+    return this.#socket?.port ?? 0;
+  }
+
+  close(): void {
+    this.#isClosing = true;
+    this.#closeIfUnused();
+  }
+
+  keep(): void {
+    this.#isClosing = false;
+  }
+
+  received(datagram: Buffer, key: string, peer: () => DatagramPeer): void {
+    const session = this.#sessions.get(key) ?? this.#openSession(key, peer());
+    session?.listener.forward(session, datagram);
+  }
+
+  failed(error: Error): void {
+    const { host, port } = this.#address;
+    this.#log.error({ err: error, host, port }, 'udp socket');
+  }
+
+  #openSession(key: string, peer: DatagramPeer): UdpSession | null {
+    // RFC 768 allows source port 0, but no reply can be sent to it.
+    if (peer.port === 0) return null;
+    const { target } = this;
+    const listener = typeof target === 'function' ? target(canonicalAddress(peer.localIp)) : target;
+    const onEnd = (): void => {
+      this.#sessions.delete(key);
+      this.#closeIfUnused();
+    };
+    const session = listener?.open(peer, onEnd) ?? null;
+    if (session !== null) this.#sessions.set(key, session);
+    return session;
+  }
+
+  #closeIfUnused(): void {
+    if (!this.#isClosing || this.#sessions.size > 0) return;
+    this.#socket?.close();
+    this.#socket = null;
+  }
+}

@@ -1,0 +1,83 @@
+/** Both implementations of the UDP socket for clients, and what only the one with IP_PKTINFO can do. */
+import { execFile, spawnSync } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { promisify } from 'node:util';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { type DatagramReceiver, openDgramSocket } from './datagram-socket.ts';
+import { hasPktinfo, PktinfoSocket } from './pktinfo-socket.ts';
+
+const echo: DatagramReceiver = {
+  received: (datagram, _key, peer) => peer().send(datagram),
+  failed: (error) => expect.unreachable(error.message),
+};
+
+describe.skipIf(!hasPktinfo('::')).each([
+  ['dgram', openDgramSocket, '127.0.0.2', false],
+  ['dgram on the bind address', openDgramSocket, '127.0.0.2', true],
+  ['IP_PKTINFO', PktinfoSocket.open, '0.0.0.0', true],
+  ['IP_PKTINFO on a dual-stack socket', PktinfoSocket.open, '::', true],
+])('%s', (_, open, host, isBindAddress) => {
+  test.each([0, 1, 65_507])('echoes %i bytes from the address that the client used', async (length) => {
+    const socket = await open({ host, port: 0, isBindAddress }, echo);
+    const client = createSocket('udp4');
+    onTestFinished(() => {
+      socket.close();
+      client.close();
+    });
+    const datagram = Buffer.alloc(length, 'abc');
+    client.send(datagram, socket.port, '127.0.0.2');
+    const [reply, from] = await once(client, 'message');
+    expect([from.address, datagram.equals(reply)]).toEqual(['127.0.0.2', true]);
+  });
+});
+
+const canUnshare = hasPktinfo('::') && spawnSync('unshare', ['-n', 'ip', 'link', 'set', 'lo', 'up']).status === 0;
+
+/** Runs `script` in a network namespace of its own, with a socket that replies with `count` datagrams, and returns its output. */
+async function inNamespace(count: number, script: string): Promise<string> {
+  const program = `
+    import { execSync } from 'node:child_process';
+    import { createSocket } from 'node:dgram';
+    import { once } from 'node:events';
+    import { PktinfoSocket } from '${import.meta.resolve('./pktinfo-socket.ts')}';
+    execSync('ip link set lo up');
+    PktinfoSocket.open({ host: '::', port: 53, isBindAddress: true }, {
+      received(datagram, key, peer) { for (let at = 0; at < ${count}; at++) peer().send(Buffer.alloc(1000, at)); },
+    });
+    ${script}
+    process.exit();`;
+  const command = ['-n', process.execPath, '--input-type=module', '-e', program];
+  return (await promisify(execFile)('unshare', command, { timeout: 50_000 })).stdout;
+}
+
+test.skipIf(!canUnshare)('replies from addresses that arrive later or have only a local route', async () => {
+  const output = await inNamespace(
+    1,
+    `
+    execSync('ip addr add fd00::1/128 dev lo nodad; ip route add local fd00::2 dev lo; ip route add local 10.0.0.2 dev lo');
+    for (const [type, own, host] of [['udp6', '::1', 'fd00::1'], ['udp6', '::1', 'fd00::2'], ['udp4', '127.0.0.1', '10.0.0.2']]) {
+      const client = createSocket(type).bind(0, own);
+      client.send('?', 53, host);
+      console.log((await once(client, 'message'))[1].address);
+    }`,
+  );
+  expect(output).toBe('fd00::1\nfd00::2\n10.0.0.2\n');
+});
+
+test.skipIf(!canUnshare)('queues replies while the send buffer is full', async () => {
+  // The slow link holds the datagrams back, and they count against the send buffer until they have left.
+  const output = await inNamespace(
+    400,
+    `
+    execSync('tc qdisc add dev lo root tbf rate 20mbit burst 4k limit 10m');
+    const client = createSocket('udp4').bind(0, '127.0.0.1');
+    await once(client, 'listening');
+    // The client could drop replies, so the counter of the kernel tells how many were sent.
+    client.send('?', 53, '127.0.0.1');
+    const sent = () => Number(/^Udp: (?:\\d+ ){3}(\\d+)/m.exec(execSync('cat /proc/net/snmp').toString())[1]);
+    while (sent() < 401) await new Promise((resolve) => setTimeout(resolve, 50));
+    console.log(sent());`,
+  );
+  expect(output).toBe('401\n');
+});

@@ -1,0 +1,63 @@
+/**
+ * A UDP socket for clients, and its implementation with `node:dgram`. That one cannot see the destination of a datagram, so it
+ * replies from the right address only if it is bound to that address. `pktinfo-socket.ts` has no such limit.
+ */
+import { createSocket, type RemoteInfo } from 'node:dgram';
+import { once } from 'node:events';
+import { isIPv6 } from 'node:net';
+import { bindListeningSocket, canBindNatively, type ListeningAddress, reusePort } from '@flotilla/shared/runtime';
+
+export interface DatagramPeer {
+  readonly ip: string;
+  readonly port: number;
+  /** The address that the client used, and that replies come from. */
+  readonly localIp: string;
+  /** Drops the datagram if it cannot be delivered, as a network would. */
+  send(datagram: Buffer): void;
+}
+
+export interface DatagramReceiver {
+  /** `key` is the same for all datagrams of one peer. `peer` can be called only during this call. */
+  received(datagram: Buffer, key: string, peer: () => DatagramPeer): void;
+  failed(error: Error): void;
+}
+
+export interface DatagramSocket {
+  readonly port: number;
+  close(): void;
+}
+
+export async function openDgramSocket(address: ListeningAddress, receiver: DatagramReceiver): Promise<DatagramSocket> {
+  const { host, port, isBindAddress } = address;
+  const socket = createSocket({
+    type: isIPv6(host) ? 'udp6' : 'udp4',
+    // For port 0, Linux could otherwise choose one that another listener has.
+    reusePort: reusePort && port !== 0,
+    ipv6Only: isIPv6(host) && !isBindAddress,
+  });
+  let isOpen = true;
+  const peerOf = (from: RemoteInfo): DatagramPeer => ({
+    ip: from.address,
+    port: from.port,
+    localIp: host,
+    send: (datagram) => (isOpen ? socket.send(datagram, from.port, from.address) : undefined),
+  });
+  socket.on('message', (datagram, from) =>
+    receiver.received(datagram, `${from.address}|${from.port}`, () => peerOf(from)),
+  );
+  try {
+    if (!isBindAddress && canBindNatively(host)) socket.bind({ fd: bindListeningSocket('udp', address).detach() });
+    else await once(socket.bind({ address: host, port }), 'listening');
+  } catch (error) {
+    socket.close();
+    throw error;
+  }
+  socket.on('error', (error) => receiver.failed(error));
+  return {
+    port: socket.address().port,
+    close() {
+      isOpen = false;
+      socket.close();
+    },
+  };
+}

@@ -1,0 +1,56 @@
+/** Binds sockets for listeners with options that Node.js lacks, so that they can have addresses that the machine does not have yet. */
+import { isIPv6 } from 'node:net';
+import { libcFunctions } from './libc.ts';
+import { ipSocketAddress, isSystemError, NativeSocket } from './native-socket.ts';
+
+const [SOL_SOCKET, SO_REUSEADDR, SO_REUSEPORT] = [1, 2, 15];
+const [IPPROTO_IP, IP_PKTINFO, IP_FREEBIND] = [0, 8, 15];
+const [IPPROTO_IPV6, IPV6_V6ONLY, IPV6_RECVPKTINFO] = [41, 26, 49];
+
+export interface ListeningAddress {
+  readonly host: string;
+  readonly port: number;
+  /**
+   * The node's `bindAddress` must exist on the machine, and `::` includes IPv4. Any other address may be absent, and `::` is for
+   * IPv6 only.
+   */
+  readonly isBindAddress: boolean;
+}
+
+let hasFfi: boolean | undefined;
+
+/** False without `node:ffi`, and for an address with a zone, which Node.js has to resolve. */
+export function canBindNatively(host: string): boolean {
+  hasFfi ??= libcFunctions({}) !== null;
+  return hasFfi && !host.includes('%');
+}
+
+/** The socket shares its port with the other proxy threads. A UDP socket reports the destination address of each datagram. */
+export function bindListeningSocket(transport: 'tcp' | 'udp', address: ListeningAddress): NativeSocket {
+  const { host, port, isBindAddress } = address;
+  const isV6 = isIPv6(host);
+  const socket = NativeSocket.open(isV6 ? 'ipv6' : 'ipv4', transport === 'tcp' ? 'stream' : 'datagram');
+  try {
+    // For port 0, Linux could otherwise choose one that another listener has.
+    if (port !== 0) socket.setOption(SOL_SOCKET, SO_REUSEPORT, 1);
+    if (transport === 'tcp') socket.setOption(SOL_SOCKET, SO_REUSEADDR, 1);
+    else socket.setOption(IPPROTO_IP, IP_PKTINFO, 1);
+    if (isV6) socket.setOption(IPPROTO_IPV6, IPV6_V6ONLY, isBindAddress ? 0 : 1);
+    if (isV6 && transport === 'udp') socket.setOption(IPPROTO_IPV6, IPV6_RECVPKTINFO, 1);
+    if (!isBindAddress) socket.setOption(IPPROTO_IP, IP_FREEBIND, 1);
+    if (port > 65_535 || port < 0) throw new RangeError('invalid port number');
+    socket.bind(ipSocketAddress(host, port));
+    // IPv6 needs it to reply from an address that has only a local route, as on the former holder of a virtual address.
+    socket.setOption(IPPROTO_IP, IP_FREEBIND, 1);
+    return socket;
+  } catch (error) {
+    socket.close();
+    // Like the errors of Node.js, whose codes operators search for.
+    if (isSystemError(error)) error.message = `${error.syscall} ${error.code}: ${error.message}`;
+    throw error;
+  }
+}
+
+export function cannotListenText(transport: 'tcp' | 'udp', { host, port }: ListeningAddress, reason: string): string {
+  return `cannot listen on ${isIPv6(host) ? `[${host}]` : host}:${port}${transport === 'udp' ? '/udp' : ''}: ${reason}`;
+}

@@ -1,0 +1,45 @@
+/** Resolves the `addresses` of listeners to IP addresses. Whether they are valid is checked in `relations-listener.ts`. */
+import { canonicalIp } from './address.ts';
+import { type StoredListener, transportOf } from './listener.ts';
+
+/** A virtual address, as far as listeners depend on it. */
+export interface NamedAddress {
+  readonly name: string;
+  /** With its prefix length. */
+  readonly address: string;
+}
+
+export type AddressedListener = Pick<StoredListener, 'port' | 'protocol' | 'addresses'>;
+
+/** The canonical IP address, without the prefix length. */
+export function virtualIp({ address }: Pick<NamedAddress, 'address'>): string {
+  const [ip = ''] = address.split('/');
+  return canonicalIp(ip) ?? ip;
+}
+
+/** The canonical IP address for an entry of `addresses`, or null if it is neither an IP address nor the name of a virtual one. */
+export function resolveListenerAddress(entry: string, virtual: readonly NamedAddress[]): string | null {
+  const named = virtual.find(({ name }) => name === entry);
+  return named === undefined ? canonicalIp(entry) : virtualIp(named);
+}
+
+export function listenerIps(
+  { addresses = [] }: Pick<StoredListener, 'addresses'>,
+  virtual: readonly NamedAddress[],
+): string[] {
+  return addresses.flatMap((entry) => resolveListenerAddress(entry, virtual) ?? []);
+}
+
+/** The virtual addresses that belong to a listener: those that it lists, or else those that no listener on its port lists. */
+export function virtualAddressesOf<T extends NamedAddress>(
+  listener: AddressedListener,
+  listeners: readonly AddressedListener[],
+  virtual: readonly T[],
+): T[] {
+  const hasAddresses = (listener.addresses?.length ?? 0) > 0;
+  const sharesPort = ({ port, protocol }: AddressedListener): boolean =>
+    port === listener.port && transportOf(protocol) === transportOf(listener.protocol);
+  const sources = hasAddresses ? [listener] : listeners.filter(sharesPort);
+  const listed = new Set(sources.flatMap((one) => listenerIps(one, virtual)));
+  return virtual.filter((one) => (listed.size > 0 && listed.has(virtualIp(one))) === hasAddresses);
+}
