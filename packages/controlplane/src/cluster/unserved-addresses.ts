@@ -1,0 +1,28 @@
+/** Remembers and logs the virtual addresses on which this node accepts nothing. The decision is in `views/unserved-addresses.ts`. */
+import type { SteeredAddress, SteeringReport } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
+import type { ReadonlyState } from '../state/index.ts';
+import { reportUnserved, type Unserved, unservedAddresses, withoutUnserved } from '../views/unserved-addresses.ts';
+
+export class UnservedAddresses {
+  #reasons: Unserved = new Map();
+
+  update(
+    state: ReadonlyState,
+    node: { readonly listen: { readonly bindAddress: string }; readonly log: Logger },
+  ): void {
+    const reasons = unservedAddresses(state, node.listen.bindAddress);
+    for (const [name, reason] of reasons) if (this.#reasons.get(name) !== reason) node.log.warn(`steering: ${reason}`);
+    this.#reasons = reasons;
+  }
+
+  /** For the steering process. */
+  restrict(addresses: readonly SteeredAddress[]): SteeredAddress[] {
+    return withoutUnserved(addresses, this.#reasons);
+  }
+
+  /** For the other nodes. */
+  amend(report: SteeringReport): SteeringReport {
+    return reportUnserved(report, this.#reasons);
+  }
+}
