@@ -50,6 +50,7 @@ import {
   steeredAddresses,
   steeredBgp,
 } from './steering-view.ts';
+import { UnservedAddresses } from './unserved-addresses.ts';
 
 export interface SteeringOptions {
   readonly host: ClusterHost;
@@ -77,6 +78,7 @@ export class Steering {
   readonly #startedMs = performance.now();
   readonly dns: DnsFeed;
   readonly #recall: Recall;
+  readonly #unserved = new UnservedAddresses();
   #port: SteeringPort | null = null;
   #status: SteeringReport | null = null;
   #services: readonly KernelService[] = [];
@@ -146,6 +148,7 @@ export class Steering {
     }
     const isServing = !this.#isBeside && isTrusted(host.state, host.nodeId);
     this.#services = isServing ? kernelServices(host.state) : [];
+    this.#unserved.update(host.state, this.#options);
     const view = this.#view();
     const text = JSON.stringify(view);
     if (text !== this.#sent) {
@@ -249,7 +252,7 @@ export class Steering {
     return {
       node: host.nodeId,
       session: this.session,
-      addresses: this.#isBeside ? [] : steeredAddresses(host.state, this.#own()),
+      addresses: this.#isBeside ? [] : this.#unserved.restrict(steeredAddresses(host.state, this.#own())),
       fellows: fellows().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: `${scheme}://${api}` }] : [])),
       hasQuorum: host.status().quorum,
       ca: secure?.ca ?? [],
@@ -347,7 +350,12 @@ export class Steering {
     return {
       session,
       sinceMs: 0,
-      ...steererFacts(this.#status, this.#leaving, beside, clusterLevel(this.#options.host.state)),
+      ...steererFacts(
+        this.#unserved.amend(this.#status),
+        this.#leaving,
+        beside,
+        clusterLevel(this.#options.host.state),
+      ),
     };
   }
 }
