@@ -67,7 +67,10 @@ it('changes of two people are both kept, and a mistake is taken back', async () 
   writeFileSync(file, await run('get', 'config'));
   await run('weight', 'api/b1', '40');
   const text = readFileSync(file, 'utf8').replace('maxConnections: 20000', 'maxConnections: 15000');
-  writeFileSync(file, text.replace('addresses: []', `addresses: [{ name: vip, address: ${VIP}/32, interface: lo }]`));
+  writeFileSync(
+    file,
+    text.replace(/(?<=^steering:\s+)addresses: \[\]/m, `addresses: [{ name: vip, address: ${VIP}/32, interface: lo }]`),
+  );
   await run('apply', '--yes', '--merge', file);
   const [node] = cluster.nodes;
   expect(await weightOf(node!, 'b1')).toBe(40);

@@ -40,10 +40,8 @@ export function portKey({ port, udp, address = '' }: ListenerPort): string {
   return `${udp ? 'udp' : 'tcp'}/${port}/${address}`;
 }
 
-type Virtual = NamedAddress & { readonly mode?: unknown };
-
 /** The sockets that the proxy needs for a listener, which may not have been validated yet. */
-function portsOf(listener: unknown, virtual: readonly Virtual[]): ListenerPort[] {
+function portsOf(listener: unknown, virtual: readonly NamedAddress[]): ListenerPort[] {
   const { port, protocol, engine, addresses } = fieldsOf(listener);
   // The kernel serves it without opening it.
   if (engine === 'kernel') return [];
@@ -51,16 +49,16 @@ function portsOf(listener: unknown, virtual: readonly Virtual[]): ListenerPort[]
   const udp = transportOf(protocol) === 'udp';
   if (!Array.isArray(addresses) || addresses.length === 0) return [{ port, udp }];
   const entries = addresses.slice(0, LISTENER_ADDRESSES_MAX_COUNT).filter((one) => typeof one === 'string');
-  // TCP on an anycast address needs a wildcard socket.
-  const anycast = new Set(udp ? [] : virtual.filter(({ mode }) => mode === 'anycast').map(virtualIp));
-  const hosts = listenerIps({ addresses: entries }, virtual).map((ip) => (anycast.has(ip) ? wildcardFor(ip, ip) : ip));
+  // TCP on a virtual address needs a wildcard socket.
+  const wildcards = new Map(udp ? [] : virtual.map(virtualIp).map((ip) => [ip, wildcardFor(ip, ip)]));
+  const hosts = listenerIps({ addresses: entries }, virtual).map((ip) => wildcards.get(ip) ?? ip);
   return [...new Set(hosts)].map((address) => ({ port, udp, address }));
 }
 
 interface Wanted {
   readonly listeners: readonly { readonly path: string; readonly value: unknown }[];
   /** Absent if the change leaves the virtual addresses alone. */
-  readonly virtual?: readonly Virtual[];
+  readonly virtual?: readonly NamedAddress[];
 }
 
 function wanted(state: ReadonlyState, draft: Draft): Wanted {
@@ -87,8 +85,8 @@ function named(name: string, value: unknown): unknown {
 function inDocument(document: unknown): Wanted {
   const { listeners, steering } = fieldsOf(document);
   const virtual = itemsOf(fieldsOf(steering)['addresses'], ADDRESSES_MAX_COUNT).flatMap((one) => {
-    const { name, address, mode } = fieldsOf(one);
-    return typeof name === 'string' && typeof address === 'string' ? [{ name, address, mode }] : [];
+    const { name, address } = fieldsOf(one);
+    return typeof name === 'string' && typeof address === 'string' ? [{ name, address }] : [];
   });
   const all = itemsOf(listeners, LISTENERS_MAX_COUNT);
   return { listeners: all.map((value, at) => ({ path: `listeners[${at}].port`, value })), virtual };

@@ -4,7 +4,7 @@
  */
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';
-import { errorText } from '@flotilla/shared';
+import { errorText, isWildcard } from '@flotilla/shared';
 import {
   bindListeningSocket,
   canBindNatively,
@@ -45,7 +45,10 @@ async function portFault(wanted: ListenerPort, { bindAddress, portOffset }: Bind
   const transport = udp ? 'udp' : 'tcp';
   const error = await tryPort(transport, own);
   if (error === '') return null;
-  return { port, udp, ...(address === undefined ? {} : { address }), message: cannotListenText(transport, own, error) };
+  const message = cannotListenText(transport, own, error);
+  if (address === undefined) return { port, udp, message };
+  const note = isWildcard(address) ? '; TCP on a virtual address needs its port on all addresses' : '';
+  return { port, udp, address, message: message + note };
 }
 
 async function tryPort(transport: 'tcp' | 'udp', address: ListeningAddress): Promise<string> {

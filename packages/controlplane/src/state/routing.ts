@@ -34,7 +34,7 @@ export function compileRouting(state: ReadonlyState): RoutingSnapshot {
     listeners: inOrder('listeners', (name) => readItem(state, 'listeners', name)).map((one) =>
       listenerSpec(one, addresses),
     ),
-    virtualAddresses: addresses.map((one) => ({ ip: virtualIp(one), mode: one.mode })),
+    virtualAddresses: addresses.map(virtualIp),
     pools: inOrder('pools', (name) => state.pools.get(name)).map((row) => poolSpec(state, row)),
     certificates: inOrder('certificates', (name) => readItem(state, 'certificates', name)),
     settings: { viaName: readSettings(state).viaName, affinityKey },

@@ -104,7 +104,7 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
   });
 
   test('a listener without addresses accepts on a virtual IPv6 address although the bind address is IPv4', async () => {
-    await configure({ rest: {}, a: { protocol: 'udp' } }, { virtualAddresses: [{ ip: '::1', mode: 'single' }] });
+    await configure({ rest: {}, a: { protocol: 'udp' } }, { virtualAddresses: ['::1'] });
     expect(await request('::1')).toBe('rest');
     expect(await udpClient('udp6')('::1')).toMatch(/^::1 a /);
   });

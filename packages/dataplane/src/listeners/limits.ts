@@ -13,8 +13,6 @@ export const DRAIN_CLOSE_IDLE_RATIO = 0.75;
 export const REMOVED_LISTENER_DEADLINE_MS = 30_000;
 /** A wildcard socket stays open this long after specific sockets have replaced it, so that its handshakes can complete. */
 export const REPLACED_SOCKET_LINGER_MS = 4_000;
-/** Sockets that a listener without addresses opens for virtual addresses of the other IP family. For more, it opens a wildcard socket. */
-export const IMPLICIT_SOCKETS_MAX_COUNT = 16;
 /** A PROXY header of version 1: 107 bytes by the specification. */
 export const PROXY_V1_MAX_BYTES = 107;
 /** A PROXY header of version 2 with its extensions: more than any sender uses. */

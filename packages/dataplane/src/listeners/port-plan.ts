@@ -2,9 +2,7 @@
  * Decides which sockets the listeners of one port need, and which listener gets what arrives at each address. Pure: the sockets
  * are in `port-group.ts`.
  */
-import type { VirtualAddressSpec } from '@flotilla/shared';
 import { bindCovers, isWildcard, wildcardFor } from '@flotilla/shared';
-import { IMPLICIT_SOCKETS_MAX_COUNT } from './limits.ts';
 
 interface PlannedListener {
   readonly name: string;
@@ -16,7 +14,7 @@ interface PlannedListener {
 export interface PortInputs {
   /** All with the same port and transport. */
   readonly listeners: readonly PlannedListener[];
-  readonly virtualAddresses: readonly VirtualAddressSpec[];
+  readonly virtualAddresses: readonly string[];
   /** Canonical. */
   readonly bindAddress: string;
   readonly transport: 'tcp' | 'udp';
@@ -48,15 +46,11 @@ export class PortPlan {
     this.#fallback = listeners.find(({ addresses, isProxied }) => addresses.length === 0 && isProxied)?.name ?? null;
     // A specific bind address is a deliberate restriction. The default, 0.0.0.0, is not.
     const extensible = this.#fallback !== null && isWildcard(bindAddress) ? virtualAddresses : [];
-    const implicit = extensible
-      .map(({ ip }) => ip)
-      .filter((ip) => !this.#owners.has(ip) && !this.#covers(bindAddress, ip));
+    const implicit = extensible.filter((ip) => !this.#owners.has(ip) && !this.#covers(bindAddress, ip));
     this.#implicit = new Set(implicit);
-    // The steering rules pass on anycast packets that belong to no local connection. They recognize them by `socket wildcard`,
-    // because nftables has no other way to tell a listening socket from a connection.
-    const anycast = transport === 'tcp' ? virtualAddresses.filter(({ mode }) => mode === 'anycast') : [];
-    const isMany = seesLocalAddress && implicit.length > IMPLICIT_SOCKETS_MAX_COUNT;
-    this.#needsWildcard = new Set([...anycast.map(({ ip }) => ip), ...(isMany ? implicit : [])]);
+    // Handovers and anycast pass on TCP packets that belong to no local connection. Their rules recognize these by `socket wildcard`,
+    // because nftables has no other way to tell a listening socket from a connection. UDP only saves sockets this way.
+    this.#needsWildcard = new Set(transport === 'tcp' ? virtualAddresses : seesLocalAddress ? implicit : []);
   }
 
   /** The name of the listener for a canonical local address, or null if there is none. */
@@ -74,9 +68,10 @@ export class PortPlan {
 
   /** Whether an open socket that is not planned should stay, because closing it would lose connections or sessions. */
   isWorthKeeping(host: string): boolean {
-    if (!isWildcard(host)) return this.listenerAt(host) !== null && !this.#needsWildcard.has(host);
+    const isUdp = this.#inputs.transport === 'udp';
+    if (!isWildcard(host)) return this.listenerAt(host) !== null && (isUdp || !this.#needsWildcard.has(host));
     // With other sockets, the kernel would distribute the clients differently among the threads, which have their sessions.
-    return this.#inputs.transport === 'udp' && this.servesThrough(host);
+    return isUdp && this.servesThrough(host);
   }
 
   /** Whether a listener still has an address that this socket receives. */

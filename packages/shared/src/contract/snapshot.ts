@@ -23,16 +23,11 @@ export interface RoutingSnapshot {
   /** Replicated time of `index`, ms since the epoch: what slow start and expiry are measured in. */
   readonly logTimeMs: number;
   readonly listeners: readonly ListenerSpec[];
-  readonly virtualAddresses: readonly VirtualAddressSpec[];
+  /** Canonical IP addresses. */
+  readonly virtualAddresses: readonly string[];
   readonly pools: readonly PoolSpec[];
   readonly certificates: readonly CertificateSpec[];
   readonly settings: { readonly viaName: string; readonly affinityKey: string };
-}
-
-export interface VirtualAddressSpec {
-  /** Canonical. */
-  readonly ip: string;
-  readonly mode: 'single' | 'anycast';
 }
 
 export interface ListenerSpec {
