@@ -53,7 +53,9 @@ async function dial(port: number): Promise<Socket> {
   socket.on('error', () => {});
   cleanups.push(() => socket.destroy());
   // The proxy thread can accept the connection and reset it before this thread sees that it was established.
-  await once(socket, 'connect').catch((error: unknown) => expect(error).toHaveProperty('code', 'ECONNRESET'));
+  await once(socket, 'connect').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ECONNRESET') throw error;
+  });
   return socket;
 }
 
