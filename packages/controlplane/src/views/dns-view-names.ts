@@ -36,18 +36,18 @@ export function dnsNames(state: ReadonlyState, overlay: DnsOverlay): readonly Dn
   const view = dnsView(state, overlay);
   if (view === null) return [];
   const described = new Map<DnsName, DnsNameView>();
-  for (const group of groupsOf(view)) {
-    if (group.set.startsWith('node ')) continue;
+  for (const group of groupsOf(view, (set) => !set.startsWith('node '))) {
     const common = describe(view.sets[group.set] ?? [], group);
     for (const name of group.names) described.set(name, withTxtAndCaa({ name: name.name, ...common }, name));
   }
   return view.zones.flatMap(({ names }) => names.flatMap((name) => described.get(name) ?? []));
 }
 
-function groupsOf({ zones }: ZonesView): Group[] {
+function groupsOf({ zones }: ZonesView, includes: (set: string) => boolean): Group[] {
   const groups = new Map<string, Group & { readonly names: DnsName[] }>();
   for (const zone of zones)
     for (const name of zone.names) {
+      if (!includes(name.set)) continue;
       const mayBeAlias = allowsCname(name, zone.name);
       const key = `${mayBeAlias} ${name.set}`;
       const group = groups.get(key) ?? { set: name.set, mayBeAlias, names: [] };
@@ -111,8 +111,8 @@ export interface AnswersChange {
 
 /** New, deleted and fixed records are not listed: they are changes of the configuration. */
 export function answersChanges(before: ZonesView['sets'], view: ZonesView): AnswersChange[] {
-  const changes = groupsOf(view).flatMap(({ set, mayBeAlias, names }) => {
-    if (before[set] === undefined || set.startsWith('values ')) return [];
+  const groups = groupsOf(view, (set) => !set.startsWith('values ') && before[set] !== undefined);
+  const changes = groups.flatMap(({ set, mayBeAlias, names }) => {
     const idsOf = (endpoints: readonly DnsEndpoint[] = []): Set<string> =>
       new Set(selectEndpoints(endpoints, mayBeAlias).map(({ id }) => id));
     const [was, is] = [idsOf(before[set]), idsOf(view.sets[set])];

@@ -1,5 +1,13 @@
 /** Builds the zones that the DNS server answers from. `dns-view-names.ts` describes them for people. */
-import type { DnsEndpoint, DnsName, DnsRecordConfig, DnsView, DnsZone, DnsZoneConfig } from '@flotilla/shared';
+import type {
+  DnsConfig,
+  DnsEndpoint,
+  DnsName,
+  DnsRecordConfig,
+  DnsView,
+  DnsZone,
+  DnsZoneConfig,
+} from '@flotilla/shared';
 import {
   absolute,
   complete,
@@ -23,11 +31,16 @@ interface Context {
   readonly sets: Record<string, readonly DnsEndpoint[]>;
 }
 
+/** Views are built after every change of health, while the stored configuration rarely changes. */
+const completed = new WeakMap<object, DnsConfig>();
+
 /** Returns null if no zones are configured. */
 export function dnsView(state: ReadonlyState, overlay = NO_OVERLAY): ZonesView | null {
   const stored = steeringOf(state).dns;
   if (stored === null) return null;
-  const { port, maxAnswersPerSecond, zones } = complete(DnsSchema, stored);
+  const config = completed.get(stored) ?? complete(DnsSchema, stored);
+  completed.set(stored, config);
+  const { port, maxAnswersPerSecond, zones } = config;
   const context: Context = { state, overlay, zoneNames: new Set(zones.map(({ name }) => absolute(name))), sets: {} };
   const views = zones.map((zone) => zoneView(zone, context));
   return { port, maxAnswersPerSecond, serial: dnsSerial(state), zones: views, sets: context.sets };
@@ -44,7 +57,8 @@ export function answeredNodes(state: ReadonlyState): string[] {
  */
 function zoneView(zone: DnsZoneConfig, context: Context): DnsZone {
   const name = absolute(zone.name);
-  const isOwn = (full: string): boolean => enclosingZone(full, context.zoneNames) === name;
+  const hasNested = [...context.zoneNames].some((other) => other.endsWith(`.${name}`));
+  const isOwn = (full: string): boolean => !hasNested || enclosingZone(full, context.zoneNames) === name;
   const names = zone.records.flatMap((record) => {
     const full = recordName(record.name, name);
     return isOwn(full) ? [recordView(record, full, context)] : [];

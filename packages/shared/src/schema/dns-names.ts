@@ -6,7 +6,7 @@ import type { DnsRecordConfig } from './steering-dns.ts';
 export const NAME_SERVERS_LABEL = 'ns';
 /** RFC 1035 section 2.3.4. In messages, a name is two bytes longer than its text. */
 export const NAME_MAX_CHARS = 253;
-const LABEL_MAX_BYTES = 63;
+export const LABEL_MAX_BYTES = 63;
 
 /** Normalizes a name for comparison: lower case, without the final dot. */
 export function absolute(name: string): string {

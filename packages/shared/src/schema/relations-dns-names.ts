@@ -12,6 +12,7 @@ import {
   enclosingZone,
   isAlias,
   isEncodableContact,
+  LABEL_MAX_BYTES,
   NAME_MAX_CHARS,
   NAME_SERVERS_LABEL,
   recordName,
@@ -67,7 +68,7 @@ function zoneErrors(zone: DnsZoneConfig, path: string, nodeIds: readonly string[
 }
 
 function serviceErrors({ name, path, record, pool }: NamedRecord, nodeIds: readonly string[]): FaultDetail[] {
-  if (record.service === null) return [];
+  if (record.service === null || name.length + 1 + LABEL_MAX_BYTES <= NAME_MAX_CHARS) return [];
   const prefixes = [
     record.service,
     ...(record.nodes ? nodeIds : []),
@@ -97,11 +98,12 @@ function hostNameOf(address: string): string | null {
 }
 
 /** The targets of a name that is always a CNAME. Pools that also have addresses may name each other as their backup. */
-function cnameTargets({ name, zone, record, pool }: NamedRecord): string[] {
+function cnameTargets({ name, zone, record, pool }: NamedRecord): readonly string[] {
   if (isAlias(record)) return record.values.map(absolute);
   if (pool?.discover !== null || !allowsCname({ ...record, name }, zone)) return [];
-  const hosts = pool.backends.map(({ address }) => hostNameOf(address));
-  return hosts.every((host) => host !== null) ? hosts : [];
+  // Many names can share a large pool, so this stops at the first IP address.
+  if (pool.backends.some(({ address }) => hostNameOf(address) === null)) return [];
+  return pool.backends.flatMap(({ address }) => hostNameOf(address) ?? []);
 }
 
 function loopErrors(records: readonly NamedRecord[], zones: ReadonlySet<string>): FaultDetail[] {
