@@ -2,7 +2,7 @@
 
 /** The session with one router. */
 export interface BgpNeighborStatus {
-  /** Its address, with the port where that is not 179. */
+  /** Its address or interface, with the port if that is not 179. */
   readonly neighbor: string;
   readonly asn: number;
   /** connecting: there is no connection; opening: there is one, and both say who they are. */
@@ -11,13 +11,17 @@ export interface BgpNeighborStatus {
   readonly since: number;
   /** Addresses that the router was told. */
   readonly announced: readonly string[];
+  /** Address families that the session can announce now. */
+  readonly families: readonly ('ipv4' | 'ipv6')[];
+  /** null: BFD is not configured. */
+  readonly bfd: 'up' | 'down' | null;
   /** Why the last session or attempt ended, or what the router does not take; '' where nothing is wrong. */
   readonly reason: string;
 }
 
 /** What all nodes know of it. */
 export interface BgpSession {
-  /** Its address, with the port where that is not 179. */
+  /** Its address or interface, with the port if that is not 179. */
   readonly neighbor: string;
   readonly asn: number;
   readonly established: boolean;

@@ -4,8 +4,9 @@ import type { Faults } from './check.ts';
 import { checkBgp } from './relations-bgp.ts';
 import type { SteeringConfig, VirtualAddress } from './steering.ts';
 
-export function checkSteering({ addresses, bgp }: SteeringConfig, path: string, faults: Faults): void {
-  if (bgp !== null) checkBgp(bgp, `${path}.bgp`, faults);
+export function checkSteering(steering: SteeringConfig, path: string, faults: Faults): void {
+  checkBgp(steering, `${path}.bgp`, faults);
+  const { addresses } = steering;
   const names = new Map<string, number>();
   const taken = new Map<string, number>();
   for (const [at, one] of addresses.entries()) {

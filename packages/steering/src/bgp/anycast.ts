@@ -1,9 +1,14 @@
 /**
- * When which anycast address is announced, and in which order it goes. An address that another node can serve leaves in steps: routers
- * are asked to use other ways, then the route is withdrawn, then the address is taken off its interface. All else goes at once.
+ * Decides which virtual addresses this node announces. An anycast address leaves in steps if the node drains: routers are asked to
+ * prefer other paths, then the route is withdrawn, then the address is removed. In all other cases the route is withdrawn at once.
  */
-import type { AddressStatus, BgpNeighborStatus, SteeredAddress, SteeringView } from '@flotilla/shared';
-import { parseCidr } from '../system/ip.ts';
+import {
+  type AddressStatus,
+  type BgpNeighborStatus,
+  canonicalIp,
+  type SteeredAddress,
+  type SteeringView,
+} from '@flotilla/shared';
 import { WITHDRAWN_MS } from './limits.ts';
 import { Speaker } from './speaker.ts';
 import { familyOfIp } from './update.ts';
@@ -48,7 +53,7 @@ export class Anycast {
 
   follow(view: SteeringView): void {
     this.#view = view;
-    this.#virtual = new Set(view.addresses.map(({ address }) => parseCidr(address).ip));
+    this.#virtual = new Set(view.addresses.map(({ address }) => ipOf(address)));
     const tasks = new Map(this.#addresses().map(({ address, task }) => [address, task]));
     for (const [address, { timer }] of this.#leaving) {
       if (tasks.get(address) === 'yield') continue;
@@ -57,8 +62,8 @@ export class Anycast {
     }
     for (const [address, task] of tasks)
       if (task === 'yield' && !this.#leaving.has(address)) this.#leave(address, view.bgp?.gracefulShutdownMs ?? 0);
-    this.#announce();
     this.#speaker.configure(view.bgp);
+    this.#announce();
   }
 
   /** What the interfaces are to have now. */
@@ -70,12 +75,14 @@ export class Anycast {
     });
   }
 
-  /** Only what is on the interface is announced. */
+  /** Only addresses that are on an interface are announced. Call it after every change of the machine's links and addresses. */
   noteHeld(addresses: readonly AddressStatus[]): void {
     const held = new Set(addresses.flatMap(({ address, held: isHeld }) => (isHeld ? [address] : [])));
-    if (held.size === this.#held.size && [...held].every((address) => this.#held.has(address))) return;
-    this.#held = held;
-    this.#announce();
+    if (held.symmetricDifference(this.#held).size > 0) {
+      this.#held = held;
+      this.#announce();
+    }
+    this.#speaker.checkMachine();
   }
 
   renewed(untilMs: number): void {
@@ -107,18 +114,30 @@ export class Anycast {
       if (stage === 'withdrawn') leaving.timer = setTimeout(() => enter('off'), WITHDRAWN_MS);
       else this.#options.onStage();
     };
-    if (!this.#speaker.isHeard || !this.#held.has(address)) leaving.stage = 'off';
+    if (!this.#speaker.hasSession || !this.#held.has(address)) leaving.stage = 'off';
     else leaving.timer = setTimeout(() => enter('withdrawn'), askedMs);
   }
 
   #announce(): void {
-    const isOver = this.#untilMs <= this.#options.nowMs();
-    const routes = this.#addresses().flatMap(({ address, task }) => {
-      const stage = this.#leaving.get(address)?.stage;
-      if (isOver || task === 'none' || !this.#held.has(address) || (stage ?? 'asked') !== 'asked') return [];
-      const { ip } = parseCidr(address);
-      return [{ ip, family: familyOfIp(ip), leaving: stage === 'asked' }];
-    });
+    const routes = (this.#view?.addresses ?? [])
+      .filter((one) => this.#isAnnounced(one))
+      .map(({ address }) => {
+        const ip = ipOf(address);
+        return { ip, family: familyOfIp(ip), leaving: this.#leaving.has(address) };
+      });
     this.#speaker.announce(routes);
   }
+
+  #isAnnounced({ name, address, mode, task }: SteeredAddress): boolean {
+    if (task === 'none' || !this.#held.has(address)) return false;
+    // Its lease limits how long it is on the interface.
+    if (mode === 'single') return this.#view?.bgp?.announce.includes(name) === true;
+    return this.#untilMs > this.#options.nowMs() && (this.#leaving.get(address)?.stage ?? 'asked') === 'asked';
+  }
+}
+
+/** Without the prefix length, in the form that the kernel reports. */
+function ipOf(address: string): string {
+  const [ip = ''] = address.split('/');
+  return canonicalIp(ip) ?? ip;
 }

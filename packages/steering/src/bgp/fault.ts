@@ -1,4 +1,4 @@
-/** Why BGP sessions end: the codes of NOTIFICATION messages (RFC 4271, 4486, 6608, 9003, 9687), and what they say to people. */
+/** Why BGP sessions end: the codes of NOTIFICATION messages (RFC 4271, 4486, 6608, 9003, 9384, 9687), and what they say to people. */
 
 export interface Fault {
   readonly code: number;
@@ -15,6 +15,7 @@ export const CEASE = 6;
 export const CEASE_SHUTDOWN = 2;
 export const CEASE_DECONFIGURED = 3;
 export const CEASE_CONFIGURATION = 6;
+export const CEASE_BFD_DOWN = 10;
 
 const NAMES: Readonly<Record<number, readonly [name: string, ...subcodes: string[]]>> = {
   [HEADER]: ['message header', 'not synchronized', 'bad length', 'bad type'],

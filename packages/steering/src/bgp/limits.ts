@@ -18,3 +18,12 @@ export const UNSENT_MAX_BYTES = 262_144;
 export const GOODBYE_MAX_MS = 100;
 /** Routers send to an address for so long at most after its route was withdrawn. */
 export const WITHDRAWN_MS = 200;
+/** TCP_MD5SIG_MAXKEYLEN of Linux. */
+export const PASSWORD_MAX_BYTES = 80;
+/** Router solicitations and advertisements on an unnumbered link without a session (RFC 4861: at least 3 s). */
+export const SOLICIT_EVERY_MS = 3_000;
+/** Router advertisements while the session is established. */
+export const ADVERTISE_EVERY_MS = 10_000;
+export const DISCOVERY_POLL_MS = 200;
+/** Advertisements that are read per poll. */
+export const DISCOVERY_READ_MAX_COUNT = 64;

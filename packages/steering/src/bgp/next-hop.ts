@@ -1,19 +1,50 @@
-/** The addresses of this machine by which a neighbor reaches it: one of each family, of the interface that the session uses. */
+/** Chooses the next hops of a session: the addresses, one per family, by which the router reaches this machine. */
 import { isIPv4, isIPv6 } from 'node:net';
-import { networkInterfaces } from 'node:os';
 import type { Family } from './open.ts';
 
 export type NextHops = Readonly<Record<Family, string | null>>;
 
-/** `isVirtual`: addresses that may be on another machine soon. */
-export function nextHops(
-  local: string,
-  isVirtual: (ip: string) => boolean,
-  interfaces = networkInterfaces(),
-): NextHops {
-  const device = Object.values(interfaces).find((places) => places?.some(({ address }) => address === local));
-  const usable = (device ?? []).filter(({ address }) => !/^fe[89ab]/i.test(address) && !isVirtual(address));
-  const first = (isOfFamily: (ip: string) => boolean): string | null =>
-    isOfFamily(local) ? local : (usable.find(({ address }) => isOfFamily(address))?.address ?? null);
-  return { ipv4: first(isIPv4), ipv6: first(isIPv6) };
+export const NO_NEXT_HOPS: NextHops = { ipv4: null, ipv6: null };
+
+/** As `os.networkInterfaces()` returns them: without interfaces that are down. */
+export type Interfaces = Readonly<NodeJS.Dict<readonly { readonly address: string }[]>>;
+
+export function isLinkLocal(ip: string): boolean {
+  return /^fe[89ab][0-9a-f]:/i.test(ip);
+}
+
+/** The name of the interface that has this address. */
+export function interfaceWith(ip: string, interfaces: Interfaces): string | null {
+  const label = Object.keys(interfaces).find((name) => interfaces[name]?.some(({ address }) => address === ip));
+  return label === undefined ? null : withoutLabel(label);
+}
+
+export function addressesOn(name: string | null, interfaces: Interfaces): string[] {
+  return Object.entries(interfaces).flatMap(([label, list = []]) =>
+    withoutLabel(label) === name ? list.map(({ address }) => address) : [],
+  );
+}
+
+/** Node.js lists an address with a label (`eth0:1`) as an interface of its own. */
+function withoutLabel(label: string): string {
+  return label.split(':')[0] ?? label;
+}
+
+/**
+ * `local` is the next hop of its own family. The other one comes from `candidates`, the machine's own addresses on that interface.
+ * A `previous` choice is kept while it exists, so that additional addresses change no routes.
+ */
+export function nextHops(local: string, candidates: readonly string[], previous: NextHops): NextHops {
+  const choose = (isOfFamily: (ip: string) => boolean, before: string | null): string | null => {
+    if (isOfFamily(local)) return local;
+    const usable = candidates.filter((ip) => isOfFamily(ip) && !isLinkLocal(ip));
+    return usable.find((ip) => ip === before) ?? usable[0] ?? null;
+  };
+  return { ipv4: choose(isIPv4, previous.ipv4), ipv6: choose(isIPv6, previous.ipv6) };
+}
+
+/** True if another address has taken the place of `local`. One that is only missing may return, as after a network restart. */
+export function isReplaced(local: string, candidates: readonly string[]): boolean {
+  const sameKind = candidates.filter((ip) => isIPv6(ip) === isIPv6(local) && isLinkLocal(ip) === isLinkLocal(local));
+  return sameKind.length > 0 && !sameKind.includes(local);
 }

@@ -1,4 +1,4 @@
-/** OPEN messages: who speaks, for how long it may be silent, and what it can do (RFC 4271 section 4.2, 5492, 6793, 9072). */
+/** OPEN messages: who speaks, for how long it may be silent, and what it can do (RFC 4271 section 4.2, 5492, 6793, 8950, 9072). */
 import { fault, type Fault, OPEN } from './fault.ts';
 
 export type Family = 'ipv4' | 'ipv6';
@@ -10,6 +10,8 @@ export interface Open {
   readonly routerId: number;
   /** Of unicast routes; those without the capability speak IPv4 alone. */
   readonly families: readonly Family[];
+  /** IPv4 routes may have an IPv6 next hop. */
+  readonly extendedNextHop: boolean;
   /** 4-byte AS numbers. */
   readonly wide: boolean;
 }
@@ -22,9 +24,12 @@ const CAPABILITIES = 2;
 const EXTENDED = 255;
 const MULTIPROTOCOL = 1;
 const ROUTE_REFRESH = 2;
+const EXTENDED_NEXT_HOP = 5;
 const WIDE_ASN = 65;
 const UNICAST = 1;
 const AFI: Readonly<Record<Family, number>> = { ipv4: 1, ipv6: 2 };
+/** An entry of the extended next hop capability: IPv4 unicast routes with IPv6 next hops. */
+const IPV4_VIA_IPV6 = Buffer.of(0, AFI.ipv4, 0, UNICAST, 0, AFI.ipv6);
 
 export function familyOf(afi: number, safi: number): Family | null {
   if (safi !== UNICAST) return null;
@@ -37,8 +42,9 @@ export function familyBytes(family: Family, between: readonly number[] = []): nu
 }
 
 /** The body, without the header that all messages have. */
-export function openBody({ asn, holdSeconds, routerId, families }: Omit<Open, 'wide'>): Buffer {
+export function openBody({ asn, holdSeconds, routerId, families, extendedNextHop }: Omit<Open, 'wide'>): Buffer {
   const capabilities = families.flatMap((family) => [MULTIPROTOCOL, 4, ...familyBytes(family, [0])]);
+  if (extendedNextHop) capabilities.push(EXTENDED_NEXT_HOP, IPV4_VIA_IPV6.length, ...IPV4_VIA_IPV6);
   capabilities.push(ROUTE_REFRESH, 0, WIDE_ASN, 4);
   const length = capabilities.length + 4;
   const body = Buffer.alloc(FIXED_BYTES + 2 + length);
@@ -60,6 +66,7 @@ export function readOpen(body: Buffer): Open | Fault {
   let asn = body.readUInt16BE(1);
   let wide = false;
   let multiprotocol = false;
+  let extendedNextHop = false;
   const families = new Set<Family>();
   for (const { code, value } of parameters) {
     if (code !== CAPABILITIES) return fault(OPEN, 4);
@@ -75,12 +82,21 @@ export function readOpen(body: Buffer): Open | Fault {
         multiprotocol = true;
         const family = familyOf(capability.value.readUInt16BE(0), capability.value.readUInt8(3));
         if (family !== null) families.add(family);
+      } else if (capability.code === EXTENDED_NEXT_HOP) {
+        extendedNextHop ||= hasEntry(capability.value, IPV4_VIA_IPV6);
       }
     }
   }
   const holdSeconds = body.readUInt16BE(3);
   if (holdSeconds === 1 || holdSeconds === 2) return fault(OPEN, 6);
-  return { asn, holdSeconds, routerId: body.readUInt32BE(5), families: multiprotocol ? [...families] : ['ipv4'], wide };
+  const routerId = body.readUInt32BE(5);
+  return { asn, holdSeconds, routerId, families: multiprotocol ? [...families] : ['ipv4'], extendedNextHop, wide };
+}
+
+function hasEntry(list: Buffer, entry: Buffer): boolean {
+  for (let at = 0; at < list.length; at += entry.length)
+    if (list.subarray(at, at + entry.length).equals(entry)) return true;
+  return false;
 }
 
 /** What an OPEN must say to be that of the neighbor; null: it is. */

@@ -6,8 +6,14 @@ import { message, readMessages } from './messages.ts';
 import { type Open, openBody } from './open.ts';
 import { beginSession, nextMs, receive, type SessionState, type Step, tick } from './session.ts';
 
-const own: Omit<Open, 'wide'> = { asn: 4_200_000_001, holdSeconds: 9, routerId: 1, families: ['ipv4', 'ipv6'] };
-const router = { asn: 65_000, holdSeconds: 3, routerId: 2, families: ['ipv4'] } as const;
+const own: Omit<Open, 'wide'> = {
+  asn: 4_200_000_001,
+  holdSeconds: 9,
+  routerId: 1,
+  families: ['ipv4', 'ipv6'],
+  extendedNextHop: false,
+};
+const router = { asn: 65_000, holdSeconds: 3, routerId: 2, families: ['ipv4'], extendedNextHop: true } as const;
 const open = message('open', openBody(router));
 const keepalive = message('keepalive');
 const update = message('update', Buffer.alloc(4));

@@ -1,78 +1,109 @@
-/** Announces this node's anycast addresses to the routers of the configuration: one session each. */
+/** Keeps one session with each configured router and announces this node's routes in all of them. */
+import { networkInterfaces } from 'node:os';
 import type { BgpConfig, BgpNeighborStatus } from '@flotilla/shared';
+import type { Announcement } from './connection.ts';
 import { CEASE_CONFIGURATION, CEASE_DECONFIGURED, CEASE_SHUTDOWN } from './fault.ts';
-import { Neighbor } from './neighbor.ts';
+import { Neighbor, type NeighborOptions } from './neighbor.ts';
+import type { Interfaces } from './next-hop.ts';
 import type { Route } from './routes.ts';
 
-export interface SpeakerOptions {
-  readonly node: string;
-  /** Addresses that may move to other nodes: no way to this one. */
-  readonly isVirtual: (ip: string) => boolean;
-  readonly onChange: () => void;
-}
+export type SpeakerOptions = Pick<NeighborOptions, 'node' | 'isVirtual' | 'onChange'>;
 
 export class Speaker {
   readonly #options: SpeakerOptions;
-  /** By all that a session depends on: whatever changes makes a new one. */
+  /** The key has everything that a session depends on, so a change of it starts a new session. */
   #neighbors = new Map<string, Neighbor>();
-  #routes: readonly Route[] = [];
+  #announcement: Announcement = {
+    routes: [],
+    attributes: { communities: [], med: null, localPreference: 0, prependCount: 0 },
+  };
+  #holdMs = 0;
 
   constructor(options: SpeakerOptions) {
     this.#options = options;
   }
 
-  /** `bgp`: with the neighbors of this node. */
+  /** `bgp` has only the neighbors of this node. Changed attributes are sent with the next `announce`. */
   configure(bgp: BgpConfig | null): void {
-    const former = this.#neighbors;
-    this.#neighbors = new Map();
-    const { asn = 0, holdMs = 0, communities = [], neighbors = [] } = bgp ?? {};
-    const manners = { holdMs, communities };
-    for (const neighbor of neighbors) {
-      const key = JSON.stringify([{ ...neighbor, nodes: [] }, asn]);
-      const known = former.get(key);
-      former.delete(key);
-      known?.adapt(manners);
-      this.#neighbors.set(key, known ?? this.#begin(new Neighbor({ ...this.#options, neighbor, asn }, manners)));
-    }
-    const places = new Set(neighbors.map(placeOf));
-    for (const one of former.values())
-      void one.close(places.has(placeOf(one.configured)) ? CEASE_CONFIGURATION : CEASE_DECONFIGURED);
-  }
-
-  announce(routes: readonly Route[]): void {
-    this.#routes = routes;
-    for (const neighbor of this.#neighbors.values()) neighbor.announce(routes);
-  }
-
-  /** Somebody hears what is announced. */
-  get isHeard(): boolean {
-    return [...this.#neighbors.values()].some(({ isEstablished }) => isEstablished);
-  }
-
-  get status(): BgpNeighborStatus[] {
-    const neighbors = [...this.#neighbors.values()];
-    const families = new Set(this.#routes.map(({ family }) => family));
-    // A router may have a session for each family.
-    const untold = [...families].filter(
-      (family) => !neighbors.some((one) => one.isEstablished && one.untold(family) === ''),
-    );
-    return neighbors.map((one) => {
-      const reasons = [one.status.reason, ...untold.map((family) => one.untold(family))];
-      return { ...one.status, reason: reasons.filter((reason) => reason !== '').join('; ') };
+    const previous = this.#neighbors;
+    this.#neighbors = bgp === null ? new Map() : this.#neighborsFor(bgp, previous);
+    const names = new Set(this.#all().map(({ name }) => name));
+    const closed = [...previous]
+      .filter(([key]) => !this.#neighbors.has(key))
+      .map(([, neighbor]) => neighbor.close(names.has(neighbor.name) ? CEASE_CONFIGURATION : CEASE_DECONFIGURED));
+    const added = [...this.#neighbors].filter(([key]) => !previous.has(key));
+    // A router rejects a second session with this node while the first one exists.
+    void Promise.all(closed).then(() => {
+      for (const [, neighbor] of added) neighbor.start();
     });
   }
 
+  announce(routes: readonly Route[]): void {
+    this.#announcement = { ...this.#announcement, routes };
+    for (const neighbor of this.#all()) neighbor.sendRoutes();
+  }
+
+  /** Adapts the sessions to the addresses that the machine has now. */
+  checkMachine(): void {
+    if (this.#neighbors.size === 0) return;
+    let interfaces: Interfaces;
+    try {
+      interfaces = networkInterfaces();
+    } catch {
+      // For example, no file descriptor is free. The next call is at most a second away.
+      return;
+    }
+    for (const neighbor of this.#all()) neighbor.checkMachine(interfaces);
+  }
+
+  get hasSession(): boolean {
+    return this.#all().some(({ isEstablished }) => isEstablished);
+  }
+
+  get status(): BgpNeighborStatus[] {
+    // A router may have one session per family.
+    const covered = new Set(this.#all().flatMap(({ families }) => families));
+    const missing = new Set(this.#announcement.routes.map(({ family }) => family)).difference(covered);
+    return this.#all().map((neighbor) => neighbor.status([...missing]));
+  }
+
   async close(): Promise<void> {
-    await Promise.all([...this.#neighbors.values()].map((neighbor) => neighbor.close(CEASE_SHUTDOWN)));
+    await Promise.all(this.#all().map((neighbor) => neighbor.close(CEASE_SHUTDOWN)));
   }
 
-  #begin(neighbor: Neighbor): Neighbor {
-    neighbor.announce(this.#routes);
-    neighbor.start();
-    return neighbor;
+  #all(): Neighbor[] {
+    return [...this.#neighbors.values()];
   }
-}
 
-function placeOf({ address, port }: { readonly address: string; readonly port: number }): string {
-  return `${address} ${port}`;
+  #neighborsFor(bgp: BgpConfig, previous: ReadonlyMap<string, Neighbor>): Map<string, Neighbor> {
+    const own = bgp.nodes.find(({ name }) => name === this.#options.node);
+    const localAsn = own?.asn ?? bgp.asn;
+    const attributes = {
+      communities: bgp.communities,
+      med: own?.med ?? bgp.med,
+      localPreference: own?.localPreference ?? bgp.localPreference,
+      prependCount: own?.prependCount ?? bgp.prependCount,
+    };
+    this.#announcement = { ...this.#announcement, attributes };
+    this.#holdMs = bgp.holdMs;
+    return new Map(
+      bgp.neighbors.map((entry) => {
+        const { nodes: _, bfd, ...config } = entry;
+        const key = JSON.stringify([config, localAsn]);
+        const neighbor = previous.get(key) ?? this.#createNeighbor(config, localAsn);
+        neighbor.configureBfd(bfd);
+        return [key, neighbor];
+      }),
+    );
+  }
+
+  #createNeighbor(config: NeighborOptions['config'], localAsn: number): Neighbor {
+    return new Neighbor({
+      ...this.#options,
+      config,
+      localAsn,
+      holdMs: () => this.#holdMs,
+      announcement: () => this.#announcement,
+    });
+  }
 }

@@ -1,11 +1,20 @@
 /** UPDATE messages byte for byte, as the RFCs write them down. Real routers read them in the long tests. */
+import { addressBytes } from '@flotilla/shared/runtime';
 import { expect, test } from 'vitest';
 import { MESSAGE_MAX_BYTES } from './limits.ts';
 import { readMessages } from './messages.ts';
-import { routeChanges } from './routes.ts';
-import { announce, endOfRoutes, familyOfIp, ipBytes, withdraw } from './update.ts';
+import { markForRefresh, routeChanges } from './routes.ts';
+import { announce, endOfRoutes, familyOfIp, withdraw } from './update.ts';
 
-const terms = { asn: 65_010, internal: false, wide: true, communities: [] };
+const terms = {
+  asn: 65_010,
+  internal: false,
+  wide: true,
+  communities: [],
+  med: null,
+  localPreference: 100,
+  prependCount: 0,
+};
 
 function bodies(messages: readonly Buffer[]): string[] {
   return messages.map((bytes) => bytes.subarray(19).toString('hex'));
@@ -55,7 +64,7 @@ test('many addresses fit into messages of the permitted length', () => {
   for (const group of groups) {
     const all = Buffer.concat(group);
     expect(
-      ips.filter((ip) => !all.includes(Buffer.from([128, ...ipBytes(ip)]))),
+      ips.filter((ip) => !all.includes(Buffer.from([128, ...addressBytes(ip)]))),
       'missing prefixes',
     ).toEqual([]);
   }
@@ -66,21 +75,49 @@ test('many addresses fit into messages of the permitted length', () => {
 });
 
 test('IPv6 addresses in all their forms', () => {
-  const hex = (ip: string): string => Buffer.from(ipBytes(ip)).toString('hex');
+  const hex = (ip: string): string => Buffer.from(addressBytes(ip)).toString('hex');
   expect(hex('::')).toBe('0'.repeat(32));
   expect(hex('fd00::')).toBe('fd00'.padEnd(32, '0'));
   expect(hex('64:ff9b::10.0.0.1')).toBe('0064ff9b00000000000000000a000001');
   expect(hex('1:2:3:4:5:6:7:8')).toBe('00010002000300040005000600070008');
 });
 
-test('a neighbor is told what changed and nothing else', () => {
-  const route = (ip: string, leaving = false) => ({ ip, family: familyOfIp(ip), leaving });
-  const towards = { terms, hops: { ipv4: '10.0.0.1', ipv6: null }, isFirst: false };
-  const first = routeChanges(new Map(), [route('10.9.0.1'), route('10.9.0.2'), route('fd00::1')], towards);
-  expect([...first.told.keys()]).toEqual(['10.9.0.1', '10.9.0.2']);
+test('encodes MED, local preference and a prepended path', () => {
+  const tuned = { ...terms, med: 0, localPreference: 200, prependCount: 2 };
+  const [origin, hop, med, network] = ['40010100', '4003040a000001', '80040400000000', '200a090001'];
+  expect(bodies(announce(['10.9.0.1'], '10.0.0.1', tuned))).toEqual([
+    '00000023' + origin + '40020e0203' + '0000fdf2'.repeat(3) + hop + med + network,
+  ]);
+  expect(bodies(announce(['10.9.0.1'], '10.0.0.1', { ...tuned, internal: true }))).toEqual([
+    '0000001c' + origin + '400200' + hop + med + '400504000000c8' + network,
+  ]);
+});
+
+test('encodes an IPv4 route with a link-local next hop (RFC 8950)', () => {
+  const [body = ''] = bodies(announce(['10.9.0.1'], 'fe80::1', terms));
+  expect(body).toContain('800e2a' + '000101' + '20' + 'fe800000000000000000000000000001'.repeat(2) + '00200a090001');
+  expect(body).not.toContain('400304');
+});
+
+const route = (ip: string, leaving = false) => ({ ip, family: familyOfIp(ip), leaving });
+
+test('sends only the routes that have changed', () => {
+  const hops = { ipv4: '10.0.0.1', ipv6: null };
+  const first = routeChanges(new Map(), [route('10.9.0.1'), route('10.9.0.2'), route('fd00::1')], hops, terms);
+  expect([...first.sent.keys()]).toEqual(['10.9.0.1', '10.9.0.2']);
   expect(first.messages).toEqual(announce(['10.9.0.1', '10.9.0.2'], '10.0.0.1', terms));
-  expect(routeChanges(first.told, [route('10.9.0.1'), route('10.9.0.2')], towards).messages).toEqual([]);
-  const last = routeChanges(first.told, [route('10.9.0.2', true)], towards);
+  expect(routeChanges(first.sent, [route('10.9.0.1'), route('10.9.0.2')], hops, terms).messages).toEqual([]);
+  const last = routeChanges(first.sent, [route('10.9.0.2', true)], hops, terms);
   const leaving = { ...terms, communities: ['65535:0'] };
   expect(last.messages).toEqual([...withdraw(['10.9.0.1'], 'ipv4'), ...announce(['10.9.0.2'], '10.0.0.1', leaving)]);
+});
+
+test('announces again with a new next hop, and withdraws without one', () => {
+  const routes = [route('10.9.0.1'), route('fd99::1')];
+  const { sent } = routeChanges(new Map(), routes, { ipv4: '10.0.0.1', ipv6: 'fd00::1' }, terms);
+  const withHop = (ipv6: string | null) => routeChanges(sent, routes, { ipv4: '10.0.0.1', ipv6 }, terms).messages;
+  expect(withHop('fd00::2')).toEqual(announce(['fd99::1'], 'fd00::2', terms));
+  expect(withHop(null)).toEqual(withdraw(['fd99::1'], 'ipv6'));
+  const refreshed = routeChanges(markForRefresh(sent, ['ipv4']), routes, { ipv4: '10.0.0.1', ipv6: 'fd00::1' }, terms);
+  expect(refreshed.messages).toEqual(announce(['10.9.0.1'], '10.0.0.1', terms));
 });

@@ -1,18 +1,28 @@
 /** UPDATE messages: single addresses with what routers need to know of them (RFC 4271, 4760, 1997, 8092, 6793). */
 import { isIPv6 } from 'node:net';
+import { addressBytes } from '@flotilla/shared/runtime';
 import { PREFIXES_MAX_COUNT } from './limits.ts';
 import { message } from './messages.ts';
+import { isLinkLocal } from './next-hop.ts';
 import { AS_TRANS, type Family, familyBytes } from './open.ts';
 
-/** What a session and its configuration say of every route. */
-export interface Terms {
+/** The configured attributes of this node's routes. */
+export interface RouteAttributes {
+  /** `65010:100`, or `65010:1:100` for large ones. */
+  readonly communities: readonly string[];
+  readonly med: number | null;
+  readonly localPreference: number;
+  /** Additional copies of the AS number in the path. */
+  readonly prependCount: number;
+}
+
+/** Everything but the next hop that determines the attributes of a route in one session. */
+export interface Terms extends RouteAttributes {
   readonly asn: number;
   /** The neighbor belongs to the same AS. */
   readonly internal: boolean;
   /** It reads 4-byte AS numbers. */
   readonly wide: boolean;
-  /** `65010:100`, or `65010:1:100` for large ones. */
-  readonly communities: readonly string[];
 }
 
 export const GRACEFUL_SHUTDOWN = '65535:0';
@@ -21,11 +31,11 @@ const OPTIONAL = 0x80;
 const TRANSITIVE = 0x40;
 const EXTENDED_LENGTH = 0x10;
 const AS_SEQUENCE = 2;
-const LOCAL_PREFERENCE = 100;
 const CODES = {
   origin: 1,
   asPath: 2,
   nextHop: 3,
+  med: 4,
   localPreference: 5,
   communities: 8,
   reachable: 14,
@@ -38,24 +48,26 @@ export function familyOfIp(ip: string): Family {
   return isIPv6(ip) ? 'ipv6' : 'ipv4';
 }
 
-/** Addresses of one family. */
+/** Addresses of one family. IPv4 addresses may have an IPv6 next hop (RFC 8950). */
 export function announce(ips: readonly string[], nextHop: string, terms: Terms): Buffer[] {
-  const isV6 = isIPv6(nextHop);
+  const isMultiprotocol = isIPv6(nextHop);
+  // The field for the global address cannot be left out. Routers expect a link-local address in both (RFC 2545 section 3).
+  const hop = isLinkLocal(nextHop) ? [...addressBytes(nextHop), ...addressBytes(nextHop)] : [...addressBytes(nextHop)];
   return chunks(ips).map((some) => {
     const networks = some.flatMap(hostNetwork);
-    const hop = ipBytes(nextHop);
-    // First, as RFC 7606 asks for.
-    const reachable = [...familyBytes('ipv6'), hop.length, ...hop, 0, ...networks];
+    const reachable = [...familyBytes(familyOfIp(some[0] ?? '')), hop.length, ...hop, 0, ...networks];
     return update({
       attributes: [
-        ...(isV6 ? attribute(CODES.reachable, OPTIONAL, reachable) : []),
+        // First, as RFC 7606 requires.
+        ...(isMultiprotocol ? attribute(CODES.reachable, OPTIONAL, reachable) : []),
         ...attribute(CODES.origin, TRANSITIVE, [0]),
         ...asPath(terms),
-        ...(isV6 ? [] : attribute(CODES.nextHop, TRANSITIVE, hop)),
+        ...(isMultiprotocol ? [] : attribute(CODES.nextHop, TRANSITIVE, hop)),
+        ...(terms.med === null ? [] : attribute(CODES.med, OPTIONAL, uint32(terms.med))),
         ...(terms.internal ? attribute(CODES.localPreference, TRANSITIVE, uint32(preference(terms))) : []),
         ...communities(terms),
       ],
-      networks: isV6 ? [] : networks,
+      networks: isMultiprotocol ? [] : networks,
     });
   });
 }
@@ -92,19 +104,21 @@ function attribute(code: number, flags: number, value: readonly number[]): numbe
   return [flags, code, value.length, ...value];
 }
 
-function asPath({ asn, internal, wide }: Terms): number[] {
+function asPath({ asn, internal, wide, prependCount }: Terms): number[] {
   if (internal) return attribute(CODES.asPath, TRANSITIVE, []);
-  if (wide) return attribute(CODES.asPath, TRANSITIVE, [AS_SEQUENCE, 1, ...uint32(asn)]);
-  if (asn <= 0xffff) return attribute(CODES.asPath, TRANSITIVE, [AS_SEQUENCE, 1, ...uint16(asn)]);
+  const length = 1 + prependCount;
+  const sequence = (bytes: number[]): number[] => [AS_SEQUENCE, length, ...Array.from({ length }, () => bytes).flat()];
+  if (wide) return attribute(CODES.asPath, TRANSITIVE, sequence(uint32(asn)));
+  if (asn <= 0xffff) return attribute(CODES.asPath, TRANSITIVE, sequence(uint16(asn)));
   return [
-    ...attribute(CODES.asPath, TRANSITIVE, [AS_SEQUENCE, 1, ...uint16(AS_TRANS)]),
-    ...attribute(CODES.wideAsPath, OPTIONAL | TRANSITIVE, [AS_SEQUENCE, 1, ...uint32(asn)]),
+    ...attribute(CODES.asPath, TRANSITIVE, sequence(uint16(AS_TRANS))),
+    ...attribute(CODES.wideAsPath, OPTIONAL | TRANSITIVE, sequence(uint32(asn))),
   ];
 }
 
 /** Within an AS this is what makes others prefer another way (RFC 8326). */
 function preference(terms: Terms): number {
-  return terms.communities.includes(GRACEFUL_SHUTDOWN) ? 0 : LOCAL_PREFERENCE;
+  return terms.communities.includes(GRACEFUL_SHUTDOWN) ? 0 : terms.localPreference;
 }
 
 function communities(terms: Terms): number[] {
@@ -118,22 +132,8 @@ function communities(terms: Terms): number[] {
 }
 
 function hostNetwork(ip: string): number[] {
-  const bytes = ipBytes(ip);
+  const bytes = addressBytes(ip);
   return [bytes.length * 8, ...bytes];
-}
-
-export function ipBytes(ip: string): number[] {
-  if (!isIPv6(ip)) return ip.split('.').map(Number);
-  const [head = '', tail] = canonical(ip).split('::');
-  const groups = (text: string): number[] =>
-    text === '' ? [] : text.split(':').flatMap((group) => uint16(Number.parseInt(group, 16)));
-  const [first, last] = [groups(head), groups(tail ?? '')];
-  return [...first, ...Array.from({ length: 16 - first.length - last.length }, () => 0), ...last];
-}
-
-/** Without an IPv4 tail. */
-function canonical(ip: string): string {
-  return new URL(`http://[${ip}]`).hostname.slice(1, -1);
 }
 
 function chunks(ips: readonly string[]): (readonly string[])[] {

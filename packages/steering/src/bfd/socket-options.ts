@@ -1,0 +1,53 @@
+/** Socket options that BFD and BGP share: binding to an interface, and filters on header bytes that the kernel applies. */
+import { errorText } from '@flotilla/shared';
+import type { NativeSocket } from '@flotilla/shared/runtime';
+
+export const SOL_SOCKET = 1;
+const SO_BINDTODEVICE = 25;
+const SO_ATTACH_FILTER = 26;
+/** Makes an offset in a filter relative to the IP header. */
+const SKF_NET_OFF = -0x10_0000;
+const BPF_LOAD_BYTE = 0x30;
+const BPF_JUMP_IF_EQUAL = 0x15;
+const BPF_RETURN = 0x06;
+
+/** Link-local addresses need no zone on such a socket. */
+export function bindToInterface(socket: NativeSocket, name: string): void {
+  try {
+    socket.setOption(SOL_SOCKET, SO_BINDTODEVICE, Buffer.from(`${name}\0`));
+  } catch (error) {
+    throw new Error(`cannot use the interface ${name}: ${errorText(error)}`, { cause: error });
+  }
+}
+
+export interface HeaderByte {
+  /** From the start of the IP header. */
+  readonly offset: number;
+  readonly value: number;
+}
+
+/** The kernel drops packets for this socket unless all of these bytes match (classic BPF, see socket(7)). */
+export function acceptOnly(socket: NativeSocket, bytes: readonly HeaderByte[]): void {
+  const instructions = [
+    ...bytes.flatMap(({ offset, value }, at) => [
+      instruction(BPF_LOAD_BYTE, SKF_NET_OFF + offset),
+      instruction(BPF_JUMP_IF_EQUAL, value, 2 * (bytes.length - at) - 1),
+    ]),
+    instruction(BPF_RETURN, -1),
+    instruction(BPF_RETURN, 0),
+  ];
+  // `struct sock_fprog`, followed by the program that it points to: one buffer keeps both alive during the call.
+  const memory = Buffer.from(new ArrayBuffer(16 + 8 * instructions.length));
+  memory.set(Buffer.concat(instructions), 16);
+  memory.writeUInt16LE(instructions.length, 0);
+  memory.writeBigUInt64LE(process.getBuiltinModule('node:ffi').getRawPointer(memory) + 16n, 8);
+  socket.setOption(SOL_SOCKET, SO_ATTACH_FILTER, memory.subarray(0, 16));
+}
+
+function instruction(code: number, operand: number, skipIfFalse = 0): Buffer {
+  const bytes = Buffer.alloc(8);
+  bytes.writeUInt16LE(code, 0);
+  bytes.writeUInt8(skipIfFalse, 3);
+  bytes.writeInt32LE(operand, 4);
+  return bytes;
+}
