@@ -1,5 +1,6 @@
 /** What the replicated state means for the addresses of one node. */
 import { type BgpConfig, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/shared';
+import { BgpSchema, complete } from '@flotilla/shared/schema';
 import {
   addressLease,
   foreignPlace,
@@ -73,7 +74,7 @@ export function steeredBgp(state: ReadonlyState, nodeId: string): BgpConfig | nu
   const { bgp } = steeringOf(state);
   if (bgp === null) return null;
   const neighbors = bgp.neighbors.filter(({ nodes }) => nodes.length === 0 || nodes.includes(nodeId));
-  return neighbors.length === 0 ? null : { ...bgp, neighbors };
+  return neighbors.length === 0 ? null : complete(BgpSchema, { ...bgp, neighbors });
 }
 
 export interface OwnLease {
