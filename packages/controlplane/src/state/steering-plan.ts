@@ -4,6 +4,7 @@
  */
 import type { VirtualAddress } from '@flotilla/shared';
 import { canonicalIp } from '@flotilla/shared/schema';
+import { limitToAnnouncers } from './bgp-reach.ts';
 import { STEER_BACK_MS } from './limits.ts';
 import { isIsolated, steeringOf } from './reads.ts';
 import type { LeaseRow } from './rows.ts';
@@ -39,7 +40,7 @@ export function planAddresses(state: ReadonlyState): Plan {
   const addresses = singleAddresses(state);
   const plan = new Map<string, string | null>();
   if (addresses.length === 0) return plan;
-  const nodes = candidates(state);
+  const nodes = limitToAnnouncers(state, candidates(state));
   const free: VirtualAddress[] = [];
   for (const one of addresses) {
     if (foreignPlace(state, one.name) !== null) {
