@@ -12,6 +12,7 @@ export function steeringFamilies(report: SteeringReport | null, names: readonly 
   const { neighbors = [], addresses = [], counts = [], responses = {} } = report ?? {};
   return [
     sessionFamily(neighbors),
+    bfdFamily(neighbors),
     addressFamily(addresses),
     responseFamily(responses),
     targetFamily(names),
@@ -26,6 +27,18 @@ function sessionFamily(neighbors: readonly BgpNeighborStatus[]): Family {
     help: '1 if the BGP session with this neighbor is established.',
     type: 'gauge',
     lines: neighbors.map(({ neighbor, state }) => sample(name, { neighbor }, state === 'established' ? 1 : 0)),
+  };
+}
+
+function bfdFamily(neighbors: readonly BgpNeighborStatus[]): Family {
+  const name = 'flotilla_bfd_session_up';
+  return {
+    name,
+    help: '1 if the BFD session with this neighbor is up.',
+    type: 'gauge',
+    lines: neighbors.flatMap(({ neighbor, bfd }) =>
+      bfd === null ? [] : sample(name, { neighbor }, bfd === 'up' ? 1 : 0),
+    ),
   };
 }
 
