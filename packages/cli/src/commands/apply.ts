@@ -32,13 +32,14 @@ interface ApplyOptions {
   readonly dryRun?: boolean;
   readonly merge?: boolean;
   readonly overwrite?: boolean;
+  readonly force?: boolean;
   readonly wait: string;
 }
 
 /** What a document would change, found by the cluster itself; nothing is changed. */
-async function dryRun(client: ApiClient, yaml: string): Promise<Dry> {
+async function dryRun(client: ApiClient, yaml: string, forceQuery = ''): Promise<Dry> {
   const current = await client.call<unknown>({ path: '/v1/config' });
-  const answer = await client.call<Written>({ method: 'PUT', path: '/v1/config?dryRun=true', yaml });
+  const answer = await client.call<Written>({ method: 'PUT', path: `/v1/config?dryRun=true${forceQuery}`, yaml });
   for (const { path, message } of answer.body.warnings ?? []) remark(oneLine(`warning: ${path}: ${message}`));
   const { renderDiff } = await import('../output/diff.ts');
   return { changes: renderDiff(answer.body.diff), body: answer.body, revision: current.revision };
@@ -61,6 +62,7 @@ export function applyCommand(): Command {
       'keep what others have changed since the file was saved; where both changed a field, the file wins',
     )
     .addOption(new Option('--overwrite', 'undo what others have changed since the file was saved').conflicts('merge'))
+    .option('--force', 'apply it even if a port is in use on a node, or steering.bgp names a node that has not joined')
     .addOption(waitOption())
     .action(async (file: string, options: ApplyOptions, command: Command) => {
       const { client, format } = apiContext(command);
@@ -71,7 +73,8 @@ export function applyCommand(): Command {
       const tell = format === 'table' ? show : remark;
       if (others !== null) await tellOthers(others, tell);
       const yaml = others?.merged ?? text;
-      const { changes, body, revision } = await dryRun(client, yaml);
+      const forceQuery = options.force === true ? '&force=true' : '';
+      const { changes, body, revision } = await dryRun(client, yaml, forceQuery);
       if (changes !== '' && (format === 'table' || options.yes !== true))
         tell(others === null ? changes : `Changes of this file:\n${changes}`);
       if (others !== null) refuseUnasked(file, others, options);
@@ -85,7 +88,7 @@ export function applyCommand(): Command {
       if (options.yes !== true && !(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
       // If-Match: what was shown is what is done, or nothing.
       const ifMatch = revision === null ? {} : { ifMatch: revision };
-      const path = `/v1/config?wait=${encodeURIComponent(options.wait)}`;
+      const path = `/v1/config?wait=${encodeURIComponent(options.wait)}${forceQuery}`;
       const written = await client.call<Written>({ method: 'PUT', path, yaml, ...ifMatch });
       showDone(format, `revision ${written.body.revision}`, { ...written.body, diff: body.diff });
       if (options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);

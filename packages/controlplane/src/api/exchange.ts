@@ -34,7 +34,11 @@ export const WriteQuery = closed({
 /** For changes that may open ports. */
 export const ConfigQuery = closed({
   ...WriteQuery.properties,
-  force: Type.Optional(Type.Boolean({ description: 'Apply it even if a node cannot open one of its ports.' })),
+  force: Type.Optional(
+    Type.Boolean({
+      description: 'Apply it even if a node cannot open one of its ports, or steering.bgp names an unknown node.',
+    }),
+  ),
 });
 export const ForceQuery = closed({ force: Type.Optional(Type.Boolean({ description: 'Skip the safety checks.' })) });
 

@@ -20,6 +20,7 @@ import {
 } from '../../state/index.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { sealDraft } from '../../secrets/seal-draft.ts';
+import { checkBgpDraft } from '../bgp-checks.ts';
 import type { ApiContext } from '../context.ts';
 import { checkBeforeProposal, dryRun } from '../dry-run.ts';
 import {
@@ -155,8 +156,10 @@ async function write(
   // Before the first configuration the revision is 0, which the log compares.
   const full = { ...sealed, ...given, ...(createsOnly(request) ? { ifMatch: 0 } : {}) } as Draft;
   const { keyring } = context.sealing;
-  if ((request.query as WriteParameters).dryRun === true)
-    return dryRun(host, full, { keyring, warned: await takenPorts(context, request, full) });
+  const query = request.query as WriteParameters;
+  const bgpWarnings = checkBgpDraft(host, full, query.force === true);
+  if (query.dryRun === true)
+    return dryRun(host, full, { keyring, warned: [...bgpWarnings, ...(await takenPorts(context, request, full))] });
   await checkBeforeProposal(host, full, keyring);
   await refuseTakenPorts(context, request, full);
   return commit(context, request, reply, full);
