@@ -17,6 +17,8 @@ export const DRAIN_POLL_MS = 250;
 export const TRACE_POLL_MS = 1_000;
 /** A node that was restarted in place and is not back by then needs somebody to look at it. */
 export const RESTART_WAIT_MS = 60_000;
+/** How long a rolling restart waits for the BGP routes of other nodes before it gives up. */
+export const ROUTES_WAIT_MS = 15_000;
 
 /** Sample backend: the most that /bytes sends and /slow waits. */
 export const SAMPLE_BYTES_MAX = 1 << 30;

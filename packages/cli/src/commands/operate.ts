@@ -37,7 +37,7 @@ function drainCommand(): Command {
     )
     .option('--deadline <ms>', 'node: time after which remaining connections are closed (default: 30000)', drainMs)
     .option('--reason <text>', 'node: reason, shown to other operators')
-    .option('--force', 'node: drain it even if no ready node or no quorum remains')
+    .option('--force', 'node: drain it even if no ready node, no quorum or no BGP route remains')
     .option('--wait', 'node: show progress until it is drained')
     .option('--then-stop', 'node: show progress, then stop the process')
     .action(async (target: string, options: DrainOptions, command: Command) => {

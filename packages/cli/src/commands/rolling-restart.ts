@@ -8,8 +8,8 @@ import { VERSION } from '@flotilla/node';
 import { EXIT } from '@flotilla/shared';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
-import type { ApiClient } from '../client/api-client.ts';
-import { DRAIN_POLL_MS, RESTART_WAIT_MS } from '../limits.ts';
+import { type ApiClient, ApiError } from '../client/api-client.ts';
+import { DRAIN_POLL_MS, RESTART_WAIT_MS, ROUTES_WAIT_MS } from '../limits.ts';
 import { colors, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, showStep } from './api-command.ts';
 import { drainMs } from './operate.ts';
@@ -19,6 +19,7 @@ interface Options {
   readonly deadline?: number;
   readonly propagation?: number;
   readonly reason: string;
+  readonly force?: boolean;
 }
 
 interface Member {
@@ -56,6 +57,7 @@ export function registerRollingRestart(program: Command): void {
       )
       .option('--deadline <ms>', 'time after which remaining connections are closed (default: 30000)', drainMs)
       .option('--reason <text>', 'reason, shown to other operators', 'rolling restart')
+      .option('--force', 'drain each node even if no ready node, no quorum or no BGP route remains')
       .action(async (options: Options, command: Command) => {
         const { client, format } = apiContext(command);
         const members = await membersOf(client);
@@ -109,7 +111,7 @@ async function restartOne(
     ...(propagationMs !== undefined && { propagationMs }),
     ...(deadlineMs !== undefined && { deadlineMs }),
   };
-  await client.call({ method: 'PUT', path: drain, body: { reason, ...terms } });
+  await startDrain(client, options.force === true ? `${drain}?force=true` : drain, { reason, ...terms });
   tell('drains');
   await until(
     `${id} to be drained`,
@@ -125,6 +127,20 @@ async function restartOne(
   await until(`${id} to be ready`, async () => isFit(await membersOf(client)), RESTART_WAIT_MS);
   tell('in service');
   return { before, after };
+}
+
+/** A node that was just restarted is ready before its BGP sessions are established, so its routes get time to return. */
+async function startDrain(client: ApiClient, path: string, body: object): Promise<void> {
+  const deadlineMs = performance.now() + ROUTES_WAIT_MS;
+  for (;;) {
+    try {
+      return void (await client.call({ method: 'PUT', path, body }));
+    } catch (error) {
+      const isLastRoute = error instanceof ApiError && error.details.some((detail) => detail.path === 'steering.bgp');
+      if (!isLastRoute || performance.now() > deadlineMs) throw error;
+    }
+    await sleep(DRAIN_POLL_MS);
+  }
 }
 
 const versionOf = async (client: ApiClient, id: string): Promise<string> =>

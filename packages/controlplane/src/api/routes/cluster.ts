@@ -24,6 +24,7 @@ import {
   ReadQuery,
   WriteQuery,
 } from '../exchange.ts';
+import { refuseLastRoute } from '../last-route.ts';
 
 const IdParameters = closed({ id: idParameter });
 const address = Type.String({ minLength: 3, maxLength: 280, pattern: '^[^\\s/]+:\\d{1,5}$', description: 'HOST:PORT' });
@@ -151,7 +152,10 @@ function drainRoutes(app: FastifyInstance, context: ApiContext): void {
       const { id } = request.params as { id: string };
       const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainTerms;
       const force = (request.query as { force?: boolean }).force === true;
-      if (!force) await context.members.refuseUnsafeDrain(id);
+      if (!force) {
+        await context.members.refuseUnsafeDrain(id);
+        await refuseLastRoute(context, id, callerOf(request));
+      }
       return commit(context, request, reply, {
         type: 'drain.set',
         id,
