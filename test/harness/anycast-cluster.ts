@@ -3,7 +3,7 @@
  * All are on one network; answers go straight to the client.
  */
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
@@ -89,6 +89,28 @@ export class AnycastCluster {
     const isReady = async (name: string) => (await this.call(name, 'GET', '/ready')).status === 200;
     const all = async () => (await Promise.all(NODES.map(isReady))).every(Boolean);
     await waitFor('all nodes to be ready', all, { timeoutMs: PATIENCE_MS });
+  }
+
+  /** Runs `ip` on a machine. */
+  ip(name: string, command: string): void {
+    run('ip', ['-n', this.lan.machine(name).namespace, ...command.split(' ')]);
+  }
+
+  /** Connects a node to the router with a cable of its own: `link0` at both ends, with only the addresses fe80::a and fe80::b. */
+  addUnnumberedLink(name: string): void {
+    this.ip(name, `link add link0 type veth peer name link0 netns ${this.router.namespace}`);
+    for (const [machine, address] of Object.entries({ [name]: 'fe80::a', router: 'fe80::b' })) {
+      this.ip(machine, 'link set link0 addrgenmode none');
+      this.ip(machine, `addr add ${address}/64 dev link0 nodad`);
+      this.ip(machine, 'link set link0 up');
+    }
+  }
+
+  /** Returns the path of a file with this BGP password, for all nodes. */
+  writePassword(password: string): string {
+    const file = join(this.#directory, 'bgp-password');
+    writeFileSync(file, `${password}\n`);
+    return file;
   }
 
   hasAddress(name: string, ip: string): boolean {

@@ -47,6 +47,10 @@ class Router {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
+  isListening(): boolean {
+    return run('ip', ['netns', 'exec', this.machine.namespace, 'ss', '-Hltn', 'sport = 179']) !== '';
+  }
+
   /** Next hops of the kernel's route to an address. */
   hops(ip: string): string[] {
     const family = ip.includes(':') ? '-6' : '-4';
@@ -71,7 +75,7 @@ class Router {
 export class FrrRouter extends Router {
   readonly #config: string;
 
-  /** `config`: of bgpd. */
+  /** `config`: of bgpd. bfdd is started if it mentions BFD. */
   constructor(machine: Machine, config: string) {
     super(machine);
     this.#config = config;
@@ -82,8 +86,13 @@ export class FrrRouter extends Router {
     writeFileSync(at('zebra.conf'), 'hostname router\n');
     writeFileSync(at('bgpd.conf'), `${this.#config}\n`);
     const common = ['-z', at('zserv.api'), '--vty_socket', this.directory, '-u', 'frr', '-g', 'frr', '--log', 'stdout'];
+    rmSync(at('zserv.api'), { force: true });
     this.spawn(`${FRR}/zebra`, ['-f', at('zebra.conf'), '-i', at('zebra.pid'), ...common]);
-    this.spawn(`${FRR}/bgpd`, ['-f', at('bgpd.conf'), '-i', at('bgpd.pid'), ...common]);
+    // A daemon that finds no zebra tries again only after 10 s.
+    const afterZebra = ['-c', 'until [ -S "$0" ]; do sleep 0.05; done; exec "$@"', at('zserv.api')];
+    const bfdd = [`${FRR}/bfdd`, '-f', at('zebra.conf'), '-i', at('bfdd.pid'), '--bfdctl', at('bfdd.sock')];
+    if (this.#config.includes(' bfd')) this.spawn('sh', [...afterZebra, ...bfdd, ...common]);
+    this.spawn('sh', [...afterZebra, `${FRR}/bgpd`, '-f', at('bgpd.conf'), '-i', at('bgpd.pid'), ...common]);
   }
 
   /** What a command of its shell answers. */

@@ -3,9 +3,11 @@
  * beside each node in place of Flotilla's own announcements.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { BgpNeighborStatus } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { AnycastCluster, NODES } from '../harness/anycast-cluster.ts';
-import { canMakeNetworks } from '../harness/lan.ts';
+import { BIRD_FABRIC, FABRIC_PASSWORD, fabricBgp, FRR_FABRIC } from '../harness/bgp-fabric.ts';
+import { canMakeNetworks, run } from '../harness/lan.ts';
 import { flotilla } from '../harness/process.ts';
 import { BirdRouter, FrrRouter, hasRouters } from '../harness/routers.ts';
 
@@ -241,5 +243,69 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
       await spread();
     });
     for (const daemon of daemons) await daemon.remove();
+  });
+
+  describe('with TCP MD5, BFD, an AS per node and an unnumbered link', () => {
+    const FABRIC_V4 = ['10.77.0.1', '10.77.0.2', 'fe80::a'];
+    const SINGLE = '10.77.0.100';
+    let fabric: ReturnType<typeof fabricBgp>;
+    beforeAll(() => {
+      cluster.addUnnumberedLink('n3');
+      fabric = fabricBgp(cluster.writePassword(FABRIC_PASSWORD));
+    });
+
+    async function sessionOf(name: string): Promise<BgpNeighborStatus | undefined> {
+      const { body } = await cluster.call(name, 'GET', '/v1/steering');
+      return (body as { sessions: BgpNeighborStatus[] }).sessions[0];
+    }
+
+    async function bfdIsUp(name: string): Promise<void> {
+      await waitFor(`BFD of ${name}`, async () => (await sessionOf(name))?.bfd === 'up', { timeoutMs: PATIENCE_MS });
+    }
+
+    it.each([
+      { name: 'FRR', create: () => new FrrRouter(cluster.router, FRR_FABRIC), show: `show ip bgp ${V4}/32` },
+      { name: 'BIRD', create: () => new BirdRouter(cluster.router, BIRD_FABRIC), show: `show route ${V4}/32 all` },
+    ])('reach $name, which drops a silent node before the hold time ends', async ({ create, show }) => {
+      await router.remove();
+      await cluster.configure({ addresses });
+      router = create();
+      router.start();
+      await waitFor('the router', () => router.isListening(), { timeoutMs: PATIENCE_MS });
+      await cluster.configure({ addresses, bgp: fabric });
+      await hopsAre(V4, FABRIC_V4);
+      for (const name of NODES) await bfdIsUp(name);
+      await waitFor('IPv6 routes of all nodes', () => router.hops(V6).length === 3, { timeoutMs: PATIENCE_MS });
+      const hasAttributes = (): boolean => /65011 65011\n[^]*(metric|BGP\.med:) 7\b/.test(router.ask(show));
+      await waitFor('the prepended path and the MED', hasAttributes, { timeoutMs: PATIENCE_MS });
+
+      // The session of n3 uses its own cable, so the cluster keeps n3 in service.
+      const firewall = (command: string) => run('ip', ['netns', 'exec', cluster.router.namespace, 'nft', command]);
+      firewall('table inet cut { chain input { type filter hook input priority 0; iifname "link0" drop; }; }');
+      await hopsAre(V4, FABRIC_V4.slice(0, 2));
+      const hasNoticed = async () => (await sessionOf('n3'))?.state !== 'established';
+      await waitFor('n3 to end its session', hasNoticed, { timeoutMs: PATIENCE_MS });
+      firewall('delete table inet cut');
+    });
+
+    it('include a single address, which moves to a node with a session', async () => {
+      const all = [...addresses, { name: 'db', address: `${SINGLE}/24`, prefer: ['n2', 'n1'] }];
+      await cluster.configure({ addresses: all, bgp: { ...fabric, announce: ['db'] } });
+      await hopsAre(SINGLE, ['10.77.0.2']);
+      const neighbors = fabric.neighbors.slice(0, 1);
+      await cluster.configure({ addresses: all, bgp: { ...fabric, neighbors, announce: ['db'] } });
+      await hopsAre(SINGLE, ['10.77.0.1']);
+    });
+
+    it('keep their last route unless the drain is forced', async () => {
+      const isRefused = async (): Promise<boolean> => {
+        const { status, body } = await cluster.call('n2', 'PUT', '/v1/members/n1/drain');
+        // On a starved machine, n1 can lose its routes for a moment, and then nothing speaks against the drain.
+        if (status === 200) await drained('n1', false);
+        return /no other node can announce 10\.99\.0\.1 \(web\).*10\.77\.0\.100 \(db\)/.test(JSON.stringify(body));
+      };
+      await waitFor('the refusal', isRefused, { timeoutMs: PATIENCE_MS });
+      expect((await cluster.call('n2', 'PUT', '/v1/members/n1/drain?force=true')).status).toBe(200);
+    });
   });
 });
