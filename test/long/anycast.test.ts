@@ -288,6 +288,12 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
       firewall('delete table inet cut');
     });
 
+    it('are announced again when a next hop changes', async () => {
+      cluster.ip('n1', 'addr add fd77::11/64 dev eth0 nodad');
+      cluster.ip('n1', 'addr del fd77::1/64 dev eth0');
+      await waitFor('the new next hop', () => router.hops(V6).includes('fd77::11'), { timeoutMs: PATIENCE_MS });
+    });
+
     it('include a single address, which moves to a node with a session', async () => {
       const all = [...addresses, { name: 'db', address: `${SINGLE}/24`, prefer: ['n2', 'n1'] }];
       await cluster.configure({ addresses: all, bgp: { ...fabric, announce: ['db'] } });

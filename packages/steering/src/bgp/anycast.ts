@@ -2,13 +2,8 @@
  * Decides which virtual addresses this node announces. An anycast address leaves in steps if the node drains: routers are asked to
  * prefer other paths, then the route is withdrawn, then the address is removed. In all other cases the route is withdrawn at once.
  */
-import {
-  type AddressStatus,
-  type BgpNeighborStatus,
-  canonicalIp,
-  type SteeredAddress,
-  type SteeringView,
-} from '@flotilla/shared';
+import type { AddressStatus, BgpNeighborStatus, SteeredAddress, SteeringView } from '@flotilla/shared';
+import { parseCidr } from '../system/ip.ts';
 import { WITHDRAWN_MS } from './limits.ts';
 import { Speaker } from './speaker.ts';
 import { familyOfIp } from './update.ts';
@@ -53,7 +48,7 @@ export class Anycast {
 
   follow(view: SteeringView): void {
     this.#view = view;
-    this.#virtual = new Set(view.addresses.map(({ address }) => ipOf(address)));
+    this.#virtual = new Set(view.addresses.map(({ address }) => parseCidr(address).ip));
     const tasks = new Map(this.#addresses().map(({ address, task }) => [address, task]));
     for (const [address, { timer }] of this.#leaving) {
       if (tasks.get(address) === 'yield') continue;
@@ -122,7 +117,7 @@ export class Anycast {
     const routes = (this.#view?.addresses ?? [])
       .filter((one) => this.#isAnnounced(one))
       .map(({ address }) => {
-        const ip = ipOf(address);
+        const { ip } = parseCidr(address);
         return { ip, family: familyOfIp(ip), leaving: this.#leaving.has(address) };
       });
     this.#speaker.announce(routes);
@@ -134,10 +129,4 @@ export class Anycast {
     if (mode === 'single') return this.#view?.bgp?.announce.includes(name) === true;
     return this.#untilMs > this.#options.nowMs() && (this.#leaving.get(address)?.stage ?? 'asked') === 'asked';
   }
-}
-
-/** Without the prefix length, in the form that the kernel reports. */
-function ipOf(address: string): string {
-  const [ip = ''] = address.split('/');
-  return canonicalIp(ip) ?? ip;
 }

@@ -4,13 +4,13 @@ import { isIPv6, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { errorText } from '@flotilla/shared';
 import { addressBytes } from '@flotilla/shared/runtime';
+import { isLinkLocal } from '../system/ip.ts';
 import { CEASE_CONFIGURATION } from './fault.ts';
 import { CONNECT_MAX_MS, GOODBYE_MAX_MS, UNSENT_MAX_BYTES } from './limits.ts';
 import {
   addressesOn,
   type Interfaces,
   interfaceWith,
-  isLinkLocal,
   isReplaced,
   type NextHops,
   nextHops,

@@ -1,5 +1,6 @@
 /** Chooses the next hops of a session: the addresses, one per family, by which the router reaches this machine. */
 import { isIPv4, isIPv6 } from 'node:net';
+import { isLinkLocal } from '../system/ip.ts';
 import type { Family } from './open.ts';
 
 export type NextHops = Readonly<Record<Family, string | null>>;
@@ -8,10 +9,6 @@ export const NO_NEXT_HOPS: NextHops = { ipv4: null, ipv6: null };
 
 /** As `os.networkInterfaces()` returns them: without interfaces that are down. */
 export type Interfaces = Readonly<NodeJS.Dict<readonly { readonly address: string }[]>>;
-
-export function isLinkLocal(ip: string): boolean {
-  return /^fe[89ab][0-9a-f]:/i.test(ip);
-}
 
 /** The name of the interface that has this address. */
 export function interfaceWith(ip: string, interfaces: Interfaces): string | null {

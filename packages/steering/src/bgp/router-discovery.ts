@@ -3,11 +3,11 @@
  * peering. The node sends advertisements too, because routers such as FRR accept a session only from an address learned that way.
  */
 import { networkInterfaces } from 'node:os';
-import { canonicalIp, errorText } from '@flotilla/shared';
+import { errorText } from '@flotilla/shared';
 import { ipSocketAddress, isSystemError, NativeSocket, socketAddress } from '@flotilla/shared/runtime';
 import { acceptOnly } from '../bfd/socket-options.ts';
+import { ipFromBytes, isLinkLocal, macBytes } from '../system/ip.ts';
 import { ADVERTISE_EVERY_MS, DISCOVERY_POLL_MS, DISCOVERY_READ_MAX_COUNT, SOLICIT_EVERY_MS } from './limits.ts';
-import { isLinkLocal } from './next-hop.ts';
 
 const IPPROTO_IPV6 = 41;
 const IPPROTO_ICMPV6 = 58;
@@ -80,7 +80,6 @@ export class RouterDiscovery {
       const isDenied = isSystemError(error) && error.code === 'EPERM';
       const cause = isDenied ? 'the capability CAP_NET_RAW is missing' : errorText(error);
       this.#error = `cannot search for a router on ${this.#options.interface}: ${cause}`;
-      this.#stopListening();
     }
     if (this.#router !== before) this.#options.onRouter();
   }
@@ -91,8 +90,8 @@ export class RouterDiscovery {
       const packet = this.#listener?.receive(buffer) ?? null;
       if (packet === null) return;
       if (packet.length < buffer.length) continue;
-      const source = canonicalIp(packet.toString('hex', 8, 24).replace(/.{4}(?!$)/g, '$&:'));
-      if (source !== null && isLinkLocal(source)) this.#router = source;
+      const source = ipFromBytes(packet.subarray(8, 24));
+      if (isLinkLocal(source)) this.#router = source;
     }
   }
 
@@ -100,10 +99,8 @@ export class RouterDiscovery {
     this.#sentMs = performance.now();
     const own = networkInterfaces()[this.#options.interface]?.find(({ address }) => isLinkLocal(address));
     if (own?.scopeid === undefined) throw new Error('the interface is missing, down or has no IPv6 link-local address');
-    // A new socket each time, because the interface may have been created again with another index.
-    this.#stopListening();
     if (isSearching) this.#listen(own.scopeid);
-    const linkAddressOption = Buffer.from(`0101${own.mac.replaceAll(':', '')}`, 'hex');
+    const linkAddressOption = Buffer.of(1, 1, ...macBytes(own.mac));
     const socket = NativeSocket.open('ipv6', 'raw', IPPROTO_ICMPV6);
     const send = (type: number, headerBytes: number, group: string): void => {
       const message = Buffer.concat([Buffer.of(type), Buffer.alloc(headerBytes - 1), linkAddressOption]);
@@ -122,10 +119,15 @@ export class RouterDiscovery {
     this.#error = '';
   }
 
-  /** A packet socket, because it returns the IPv6 header with the sender's address. */
+  /**
+   * A packet socket, because it returns the IPv6 header with the sender's address. It stays open during a search: closing
+   * one blocks for tens of milliseconds. Binding it again follows an interface that was created again.
+   */
   #listen(interfaceIndex: number): void {
-    this.#listener = NativeSocket.open('packet', 'datagram');
-    acceptOnly(this.#listener, ADVERTISEMENT_FILTER);
+    if (this.#listener === null) {
+      this.#listener = NativeSocket.open('packet', 'datagram');
+      acceptOnly(this.#listener, ADVERTISEMENT_FILTER);
+    }
     // The rest of `struct sockaddr_ll`: the EtherType of IPv6, and the interface.
     const address = Buffer.alloc(18);
     address.writeUInt16BE(0x86dd, 0);

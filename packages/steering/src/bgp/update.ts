@@ -1,9 +1,9 @@
 /** UPDATE messages: single addresses with what routers need to know of them (RFC 4271, 4760, 1997, 8092, 6793). */
 import { isIPv6 } from 'node:net';
 import { addressBytes } from '@flotilla/shared/runtime';
+import { isLinkLocal } from '../system/ip.ts';
 import { PREFIXES_MAX_COUNT } from './limits.ts';
 import { message } from './messages.ts';
-import { isLinkLocal } from './next-hop.ts';
 import { AS_TRANS, type Family, familyBytes } from './open.ts';
 
 /** The configured attributes of this node's routes. */
