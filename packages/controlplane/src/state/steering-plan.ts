@@ -6,6 +6,7 @@ import type { VirtualAddress } from '@flotilla/shared';
 import { canonicalIp } from '@flotilla/shared/schema';
 import { limitToAnnouncers } from './bgp-reach.ts';
 import { STEER_BACK_MS } from './limits.ts';
+import { lostPoolCount } from './lost-pools.ts';
 import { isIsolated, steeringOf } from './reads.ts';
 import type { LeaseRow } from './rows.ts';
 import type { ReadonlyState } from './state.ts';
@@ -75,8 +76,15 @@ interface Candidate {
   readonly settled: boolean;
 }
 
-/** Ready nodes that nobody empties, by name. */
+/** The ready nodes that reach the most pools, by name. */
 function candidates(state: ReadonlyState): Candidate[] {
+  const nodes = readyNodes(state).filter(({ can }) => can.size > 0);
+  const lost = nodes.map(({ id }) => lostPoolCount(state, id));
+  const fewest = Math.min(...lost);
+  return nodes.filter((_, at) => lost[at] === fewest);
+}
+
+function readyNodes(state: ReadonlyState): Candidate[] {
   const { logTimeMs } = state.meta;
   const ready = state.steerers.sortedKeys().flatMap((id) => {
     const member = state.members.get(id);
