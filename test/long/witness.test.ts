@@ -41,7 +41,10 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
     await cluster.node(first).end('SIGKILL');
     await waitFor(`${WEB} on ${second}`, isOnSecond);
     await cluster.node('n3').end('SIGKILL');
-    await waitFor('the lease to end', () => cluster.watch.holders(WEB).length === 0);
+    // A holder would keep the address. After a restart, the node has to check that no other machine has it.
+    await cluster.node(second).end('SIGKILL');
+    await waitFor('the address to be removed', () => cluster.watch.holders(WEB).length === 0);
+    cluster.node(second).start();
     await waitFor(`${WEB} on ${second}`, isOnSecond);
     cluster.node(first).start();
     cluster.node('n3').start();

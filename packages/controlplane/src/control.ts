@@ -192,7 +192,7 @@ class Control implements ControlHandle {
       events: this.#events,
       own: this.#context,
       sealing: this.#sealing,
-      callKey: this.#identity.publicKey,
+      identity: this.#identity,
       startSteering: this.#settings.witness === true ? undefined : this.#links.steering,
       onPinsSkipped: (count) => this.#metrics.pinsSkipped(count),
       onSnapshot: (snapshot: RoutingSnapshot) =>

@@ -195,6 +195,31 @@ export const nameFaultAfterMs = 10_000;
 export const renewEveryMs = 250;
 /** Renewals under way at the same time: without a leader they would pile up. */
 export const renewalsMax = 6;
+/** The keep-alive thread sends by itself if the control thread is this late with a renewal. */
+export const keepAliveLateMs = 50;
+/** It stops if the control thread has been blocked for this long, which is more than the largest change takes. */
+export const controlBlockedMaxMs = 10_000;
+/** Keeps a datagram below the minimum MTU of IPv6. */
+export const keepAliveTokensMaxCount = 48;
+/** Votes and terms are proposed again after this time, until the state shows them. */
+export const leaseProposalRetryMs = 250;
+/** Voters give up on a holder whose renewals have been missing from a working log for this long: it follows no changes. */
+export const leaseUnloggedMaxMs = 5_000;
+/** With the log in a database: how long keep-alives bridge its absence, and how many nodes acknowledge them. */
+export const storeAbsentMaxMs = 30_000;
+export const storeVotersMaxCount = 7;
+/** How often the host names of other nodes are resolved for keep-alives. */
+export const keepAliveResolveMs = 5_000;
+/** A live voter that acknowledges nothing for this long is logged. */
+export const keepAliveWarnAfterMs = 15_000;
+/** Connections to the local socket on which the steering process receives renewals. */
+export const renewalReadersMaxCount = 8;
+/** With `takeWithoutQuorum`, a holder continues without its lease from this long before the kernel would remove the address. */
+export const overdueLeadMs = 400;
+/** An upper bound for the part of a lease that the steering process cannot pass on to the kernel. */
+export const kernelMarginMs = 200;
+/** It does not continue for this long after a voter has reported the lease as lost. */
+export const leaseLostMs = 10_000;
 export const steeringCheckMs = 250;
 /** How often a node with the kernel engine looks for silent holders, and for how long it may act on what it has found. */
 export const standInLookMs = 40;

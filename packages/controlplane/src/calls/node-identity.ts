@@ -38,7 +38,8 @@ const CURVE = { kty: 'OKP', crv: 'Ed25519' } as const;
 export class NodeIdentity {
   /** What the other nodes are told: 32 bytes as base64url. */
   readonly publicKey: string;
-  readonly #privateKey: KeyObject;
+  /** Also signs keep-alives. */
+  readonly privateKey: KeyObject;
   readonly #host: () => ClusterHost | null;
   /** Of the other nodes, by their text. */
   #keys = new Map<string, KeyObject>();
@@ -46,7 +47,7 @@ export class NodeIdentity {
   constructor(host: () => ClusterHost | null) {
     const { publicKey, privateKey } = generateKeyPairSync('ed25519');
     this.publicKey = publicKey.export({ format: 'jwk' }).x ?? '';
-    this.#privateKey = privateKey;
+    this.privateKey = privateKey;
     this.#host = host;
   }
 
@@ -56,7 +57,7 @@ export class NodeIdentity {
     if (host === null) return null;
     const claim: Claim = { from: host.nodeId, to, atMs: host.state.meta.logTimeMs, role, actor };
     const text = Buffer.from(JSON.stringify(claim)).toString('base64url');
-    return `${text}.${sign(null, signed(host, request, text), this.#privateKey).toString('base64url')}`;
+    return `${text}.${sign(null, signed(host, request, text), this.privateKey).toString('base64url')}`;
   }
 
   /** Who asked, where a member of this cluster says so to this node; null where that cannot be told. */

@@ -3,7 +3,7 @@ import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { leaseLookMaxMs, leaseLookMinMs } from '../limits.ts';
-import { leaseFreeMs } from '../state/index.ts';
+import { leaseEndMs, leaseFreeMs, type LeaseRow } from '../state/index.ts';
 
 export class LeaseWatch {
   readonly #host: ClusterHost;
@@ -24,8 +24,10 @@ export class LeaseWatch {
   }
 
   async #look(): Promise<void> {
-    const dueMs = this.#dueMs();
-    if (dueMs <= 0 && this.#host.status().role === 'leader') {
+    // A lease may wait for votes after its time in the log. They are due at about the same moment, so it is polled from then on.
+    const dueMs = this.#dueMs(leaseFreeMs);
+    const isOver = dueMs <= 0 && this.#dueMs((row) => leaseEndMs(this.#host.state, row)) <= 0;
+    if (isOver && this.#host.status().role === 'leader') {
       await this.#host.proposeOwn({ type: 'tick' }).catch((error: unknown) => {
         this.#log.debug({ reason: errorText(error) }, 'a lease is over, but this cannot be committed yet');
       });
@@ -35,13 +37,13 @@ export class LeaseWatch {
   }
 
   /** Until the first lease is over, by what this node knows of log time. */
-  #dueMs(): number {
+  #dueMs(endMs: (row: LeaseRow) => number): number {
     const { state } = this.#host;
     const nowMs = performance.now();
     if (state.meta.logTimeMs !== this.#heard.logTimeMs) this.#heard = { logTimeMs: state.meta.logTimeMs, atMs: nowMs };
     const logNowMs = this.#heard.logTimeMs + nowMs - this.#heard.atMs;
     let dueMs = leaseLookMaxMs;
-    for (const [, row] of state.leases.entries()) dueMs = Math.min(dueMs, leaseFreeMs(row) - logNowMs);
+    for (const [, row] of state.leases.entries()) dueMs = Math.min(dueMs, endMs(row) - logNowMs);
     return dueMs;
   }
 }

@@ -28,6 +28,8 @@ import { ClusterHost, nameOf } from '../host/cluster-host.ts';
 import { LeaderDuties } from './leader-duties.ts';
 import { NodeDuties } from './node-duties.ts';
 import type { MemberCall } from '../calls/fellow-nodes.ts';
+import { parseHostPort } from '../calls/host-port.ts';
+import type { NodeIdentity } from '../calls/node-identity.ts';
 import type { NodeTls } from '../calls/node-tls.ts';
 import { Peers } from '../calls/peers.ts';
 import type { ReadyView, TrafficView } from '../views/readiness.ts';
@@ -58,7 +60,7 @@ export interface SessionOptions extends Opened {
   readonly own: OwnView;
   readonly sealing: Sealing;
   /** By which this node's calls to others are known. */
-  readonly callKey: string;
+  readonly identity: NodeIdentity;
   readonly startSteering: StartSteering | undefined;
   readonly onPinsSkipped: (count: number) => void;
   readonly onSnapshot: (snapshot: RoutingSnapshot) => void;
@@ -124,7 +126,7 @@ export class Session {
     this.duties = new NodeDuties({
       host,
       facts,
-      later: { callKey: options.callKey, publicAddresses: servedAddresses(settings) },
+      later: { callKey: options.identity.publicKey, publicAddresses: servedAddresses(settings) },
       ready,
       log,
       onRound,
@@ -175,19 +177,7 @@ export class Session {
       },
       log,
     });
-    this.steering = new Steering({
-      host,
-      start: options.startSteering,
-      listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
-      dns: new LocalDns({ host, settings, overlay: this.#overlay, peers: this.peers, ready }),
-      ready: () => own.traffic().ready,
-      isOpen: () => this.opened,
-      fellows: () => this.#others(),
-      askMember: (id, call) => own.askMember(id, call),
-      tls: () => own.nodeTls,
-      onAnswers: (data) => options.watch.noticed({ type: 'dns', data }, host.state.meta.index),
-      log,
-    });
+    this.steering = this.#createSteering();
     this.#leaseWatch = new LeaseWatch(host, log);
     this.#subscribe();
   }
@@ -245,6 +235,29 @@ export class Session {
     this.peers.close();
     // Nobody is there to take over: stop at once.
     await this.host.raft.close({ transfer: this.host.status().linked.length > 0 });
+  }
+
+  #createSteering(): Steering {
+    const { host } = this;
+    const { settings, api, identity, own, watch, startSteering, log } = this.#options;
+    return new Steering({
+      host,
+      start: startSteering,
+      listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
+      dns: new LocalDns({ host, settings, overlay: this.#overlay, peers: this.peers, ready: () => own.ready() }),
+      ready: () => own.traffic().ready,
+      isOpen: () => this.opened,
+      fellows: () => this.#others(),
+      askMember: (id, call) => own.askMember(id, call),
+      tls: () => own.nodeTls,
+      keepAlive: {
+        privateKey: identity.privateKey,
+        listen: { ...settings.apiListen, port: settings.apiListen.port || (parseHostPort(api)?.port ?? 0) },
+        isCaughtUp: () => this.duties.caughtUp,
+      },
+      onAnswers: (data) => watch.noticed({ type: 'dns', data }, host.state.meta.index),
+      log,
+    });
   }
 
   #subscribe(): void {

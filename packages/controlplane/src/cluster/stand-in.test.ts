@@ -18,6 +18,7 @@ async function heldByFirst() {
   const acting: string[] = [];
   const world = {
     nowMs: 0,
+    keepAliveMs: 0,
     catchUp: (): Promise<unknown> => Promise.resolve(),
     renew(): void {
       const name = addressLease(ADDRESS.address);
@@ -38,6 +39,7 @@ async function heldByFirst() {
         state: () => log.state,
         catchUp: async () => void (await world.catchUp()),
         nowMs: () => world.nowMs,
+        keepAliveMs: () => world.keepAliveMs,
         onStandIn: () => acting.push(nodeId),
       }),
   );
@@ -58,6 +60,15 @@ it('is nobody where the renewal has only waited for an election', async () => {
   expect(await world.after(700)).toEqual([]);
   world.renew();
   expect([await world.after(40), await world.after(40)]).toEqual([[], []]);
+});
+
+it('is nobody while keep-alives arrive, although the log stalls', async () => {
+  const world = await heldByFirst();
+  for (let count = 0; count < 8; count++) {
+    world.keepAliveMs = world.nowMs + 1;
+    expect(await world.after(250)).toEqual([]);
+  }
+  expect([await world.after(600), await world.after(40)]).toEqual([[], ['n3']]);
 });
 
 it('is not a node that is cut off itself, or only behind', async () => {

@@ -14,6 +14,8 @@ export interface StandInOptions {
   /** Resolves when the state has all that was committed before. A node that is cut off misses renewals, too, but gets no further. */
   readonly catchUp: () => Promise<void>;
   readonly nowMs: () => number;
+  /** When this node last acknowledged a keep-alive for the token. A holder is not silent just because the log stalls. */
+  readonly keepAliveMs: (token: number) => number;
   readonly onStandIn: (addresses: readonly string[], untilMs: number) => void;
 }
 
@@ -64,7 +66,7 @@ export class StandIn {
 
   /** Those that this node is to stand in for, by address. */
   #overdue(atMs: number): Map<string, Renewal> {
-    const { nodeId, nowMs } = this.#options;
+    const { nodeId, nowMs, keepAliveMs } = this.#options;
     const state = this.#options.state();
     const before = this.#renewals;
     const overdue = new Map<string, Renewal>();
@@ -72,7 +74,7 @@ export class StandIn {
     for (const one of steeringOf(state).addresses) {
       const lease = one.mode === 'single' ? state.leases.get(addressLease(one.address)) : undefined;
       if (lease === undefined) continue;
-      const stamp = `${lease.token} ${lease.renewedMs}`;
+      const stamp = `${lease.token} ${lease.renewedMs} ${keepAliveMs(lease.token)}`;
       const known = before.get(one.address);
       const overdueMs = nowMs() + lease.ttlMs - LEASE_OVERDUE_LEFT_MS;
       const renewal: Renewal = known?.stamp === stamp ? known : { stamp, overdueMs, stage: 'awaited' };

@@ -1,8 +1,8 @@
-/** What the reports of the nodes mean for the holder of an address. */
+/** What the reports of the nodes and the state of its lease mean for the holder of an address. */
 import { expect, it } from 'vitest';
 import { addressLease, planAddresses } from '../state/index.ts';
 import { TestLog } from '../state/testing/log.ts';
-import { steeredAddresses } from './steering-view.ts';
+import { type Standing, steeredAddresses } from './steering-view.ts';
 
 const ADDRESS = { name: 'web', address: '10.0.0.100/24' };
 const LEASE = addressLease(ADDRESS.address);
@@ -93,4 +93,20 @@ it('the new holder passes packets on until the previous one has no connections, 
     end(cluster);
     expect(formerLink(), name).toBeNull();
   }
+});
+
+it.each<[takeWithoutQuorum: boolean, standing: Standing, takesOrphans: boolean, isOrphan: boolean]>([
+  [true, 'overdue', false, true],
+  [false, 'overdue', false, false],
+  [true, 'valid', true, false],
+  [true, 'lost', true, false],
+])('takeWithoutQuorum %s, lease %s, long without a quorum %s: continues without the lease: %s', (...row) => {
+  const [takeWithoutQuorum, standing, takesOrphans, isOrphan] = row;
+  const log = new TestLog();
+  log.join('n1');
+  log.run({ type: 'config.replace', document: { steering: { addresses: [ADDRESS], takeWithoutQuorum } } });
+  log.run({ type: 'steerer.report', id: 'n1', session: 's', can: ['web'], reasons: [], secretHash: 'aa' });
+  const standings = new Map([[log.state.leases.get(LEASE)?.token ?? 0, standing]]);
+  const own = { nodeId: 'n1', session: 's', returned: new Set<number>(), ready: true, leaving: false };
+  expect(steeredAddresses(log.state, { ...own, takesOrphans, standings })).toMatchObject([{ task: 'hold', isOrphan }]);
 });

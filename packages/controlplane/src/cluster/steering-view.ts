@@ -10,6 +10,9 @@ import {
   steeringOf,
 } from '../state/index.ts';
 
+/** valid: renewed in time; overdue: the kernel is about to remove the address, or has; lost: also, a voter knows that it is over. */
+export type Standing = 'valid' | 'overdue' | 'lost';
+
 export interface Steered {
   readonly nodeId: string;
   /** Of this run of the node: leases of an earlier one are not its own. */
@@ -22,17 +25,22 @@ export interface Steered {
   readonly returned: ReadonlySet<number>;
   /** A majority has been lost for so long that this node may take what nobody holds. */
   readonly takesOrphans: boolean;
+  /** Of this node's leases, by token. */
+  readonly standings?: ReadonlyMap<number, Standing>;
 }
 
 export function steeredAddresses(state: ReadonlyState, steered: Steered): SteeredAddress[] {
-  const { nodeId, session, returned, takesOrphans } = steered;
+  const { nodeId, session, returned, takesOrphans, standings } = steered;
+  const { takeWithoutQuorum } = steeringOf(state);
   const plan = planAddresses(state);
   const anycast = anycastTask(state, steered);
   return steeringOf(state).addresses.map(({ name, address, mode, interface: device }) => {
     const common = { name, address, mode, interface: device, formerLink: null, isOrphan: false };
     if (mode === 'anycast') return { ...common, task: anycast, token: 0 };
-    if (takesOrphans) return { ...common, task: 'hold', token: ORPHAN_TOKEN, isOrphan: true };
     const lease = state.leases.get(addressLease(address));
+    const standing = lease === undefined ? undefined : standings?.get(lease.token);
+    const orphan = { ...common, task: 'hold', token: ORPHAN_TOKEN, isOrphan: true } as const;
+    if (takesOrphans && standing !== 'valid' && standing !== 'lost') return orphan;
     if (lease?.holder !== nodeId || lease.session !== session) {
       // Connections that were made through this node are still passed on to it.
       const isFormer = lease?.former?.node === nodeId;
@@ -42,12 +50,10 @@ export function steeredAddresses(state: ReadonlyState, steered: Steered): Steere
     const { former } = lease;
     const isServing = former !== undefined && hasConnections(state, former.node, name);
     const formerLink = isServing && former.link !== '' ? former.link : null;
-    return {
-      ...common,
-      formerLink,
-      task: next === nodeId && !returned.has(lease.token) ? 'hold' : 'yield',
-      token: lease.token,
-    };
+    const task = next === nodeId && !returned.has(lease.token) ? 'hold' : 'yield';
+    // A holder cannot wait to find out whether the majority is gone: by then its clients have been without the address.
+    if (task === 'hold' && standing === 'overdue' && takeWithoutQuorum && !steered.leaving) return orphan;
+    return { ...common, formerLink, task, token: lease.token };
   });
 }
 

@@ -9,6 +9,7 @@ import {
   type KernelRecall,
   type KernelService,
   ORPHAN_TOKEN,
+  type SteeredAddress,
   type SteeringPort,
   type SteeringReport,
   type SteeringView,
@@ -19,11 +20,9 @@ import type { MemberCall } from '../calls/fellow-nodes.ts';
 import type { NodeTls } from '../calls/node-tls.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import {
-  anycastLifeMs,
   incarnationBytes,
   orphanAfterMs,
   orphanTurnMs,
-  renewalsMax,
   renewEveryMs,
   standInLookMs,
   steeringBegunMs,
@@ -38,18 +37,12 @@ import type { AnswersChange } from '../views/dns-view-names.ts';
 import { kernelServices } from '../views/kernel-view.ts';
 import { DnsFeed, type DnsPlace } from './dns-feed.ts';
 import type { LocalDns } from './dns-local.ts';
+import { type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
 import { Recall } from './recall.ts';
+import { type Kept, Renewals } from './renewals.ts';
 import { StandIn } from './stand-in.ts';
 import { steererFacts, unknownFacts } from './steerer-report.ts';
-import {
-  anycastTask,
-  isTrusted,
-  ownLeases,
-  renewedUntil,
-  type Steered,
-  steeredAddresses,
-  steeredBgp,
-} from './steering-view.ts';
+import { anycastTask, isTrusted, ownLeases, type Steered, steeredAddresses, steeredBgp } from './steering-view.ts';
 import { UnservedAddresses } from './unserved-addresses.ts';
 
 export interface SteeringOptions {
@@ -63,6 +56,7 @@ export interface SteeringOptions {
   readonly fellows: () => readonly { readonly id: string; readonly api: string }[];
   readonly askMember: (id: string, call: MemberCall) => Promise<unknown>;
   readonly tls: () => NodeTls | null;
+  readonly keepAlive: KeepAliveSetup;
   /** Told what DNS names have gained and lost. */
   readonly onAnswers: (change: AnswersChange) => void;
   readonly log: Logger;
@@ -79,16 +73,17 @@ export class Steering {
   readonly dns: DnsFeed;
   readonly #recall: Recall;
   readonly #unserved = new UnservedAddresses();
+  readonly #renewals: Renewals;
   #port: SteeringPort | null = null;
   #status: SteeringReport | null = null;
   #services: readonly KernelService[] = [];
   #sent = '';
-  #renewing = 0;
+  /** As in the last view. */
+  #addresses: readonly SteeredAddress[] = [];
   /** Leases whose end is being proposed. */
   readonly #releasing = new Set<number>();
   /** Of leases whose addresses are off the interface. Another node may have them before this one hears of it. */
   #returned: ReadonlySet<number> = new Set<number>();
-  #known = new Set<number>();
   #reporting = false;
   #quorumMs = performance.now();
   #leaving = false;
@@ -99,11 +94,19 @@ export class Steering {
     this.#options = options;
     this.#recall = new Recall(options);
     this.dns = new DnsFeed({ node: options.host.nodeId, ...options.listen }, options.dns, options.onAnswers);
+    this.#renewals = new Renewals({
+      ...options,
+      session: this.session,
+      kept: () => this.#kept(),
+      send: (message) => this.#port?.send(message),
+      onStandings: () => this.follow(),
+    });
     const standIn = new StandIn({
       nodeId: options.host.nodeId,
       state: () => options.host.state,
       catchUp: () => options.host.read('linearizable'),
       nowMs: monotonicMs,
+      keepAliveMs: (token) => this.#renewals.keepAlives.heardMs(token),
       onStandIn: (addresses, untilMs) => {
         this.#port?.send({ type: 'stand-in', addresses, untilMs });
         options.log.info({ addresses }, 'steering: their holder is silent; the kernel engine of this node stands in');
@@ -111,7 +114,6 @@ export class Steering {
     });
     this.#timers = [
       setInterval(() => (this.#services.length === 0 ? undefined : void standIn.look()), standInLookMs),
-      setInterval(() => this.#renew(), renewEveryMs),
       // Log time goes on without a change, and a plan may follow it.
       setInterval(() => this.follow(), steeringCheckMs),
     ];
@@ -157,11 +159,12 @@ export class Steering {
     }
     this.dns.follow(this.#port, host.state);
     const tokens = new Set(ownLeases(host.state, this.#own()).map(({ token }) => token));
-    // What was just granted is not used before it was renewed: the grant may be old news.
-    const isNew = [...tokens].some((token) => !this.#known.has(token));
-    this.#known = tokens;
+    // A token is not used before it was renewed: the grant may be old news.
+    const known = new Set(this.#addresses.map(({ token }) => token));
+    const isNew = view.addresses.some(({ token, task }) => task === 'hold' && !known.has(token));
+    this.#addresses = view.addresses;
     this.#returned = new Set([...this.#returned].filter((token) => tokens.has(token)));
-    if (isNew) this.#renew();
+    if (isNew) this.#renewals.renew();
     void this.#report();
   }
 
@@ -214,9 +217,9 @@ export class Steering {
     for (const timer of this.#timers) clearInterval(timer);
     const port = this.#port;
     this.#port = null;
-    if (port === null) return;
-    // Where an address may still be there, its lease ends by itself.
-    if (!(await port.close())) return;
+    const [isRemoved] = await Promise.all([port?.close(), this.#renewals.close()]);
+    // If an address may still be there, its lease ends by itself.
+    if (isRemoved !== true) return;
     const { host } = this.#options;
     await host
       .proposeOwn({ type: 'steerer.leave', id: host.nodeId, session: this.session }, renewEveryMs)
@@ -231,7 +234,7 @@ export class Steering {
     const { host, ready } = this.#options;
     const takesOrphans = !this.#leaving && this.#isAbandoned();
     const own = { nodeId: host.nodeId, session: this.session, returned: this.#returned };
-    return { ...own, ready: ready(), leaving: this.#leaving, takesOrphans };
+    return { ...own, ready: ready(), leaving: this.#leaving, takesOrphans, standings: this.#renewals.standings };
   }
 
   /** Without a majority for long enough that every lease is over, with the permission to go on alone; one node after the other. */
@@ -248,6 +251,7 @@ export class Steering {
     const { host, fellows, tls } = this.#options;
     const secure = tls();
     const scheme = secure === null ? 'http' : 'https';
+    const { renewalSocket } = this.#renewals.keepAlives;
     const isAlive = (id: string): boolean => host.state.members.get(id)?.alive === true;
     return {
       node: host.nodeId,
@@ -258,6 +262,7 @@ export class Steering {
       ca: secure?.ca ?? [],
       bgp: steeredBgp(host.state, host.nodeId),
       services: this.#services,
+      ...(renewalSocket === null ? {} : { renewalSocket }),
     };
   }
 
@@ -280,27 +285,14 @@ export class Steering {
     this.#port?.send({ type: 'answer', id, memory });
   }
 
-  #renew(): void {
-    const port = this.#port;
-    if (port === null || this.#renewing >= renewalsMax) return;
-    const { host } = this.#options;
-    const atMs = monotonicMs();
-    if (anycastTask(host.state, this.#own()) !== 'none')
-      port.send({ type: 'renewed', tokens: [0], untilMs: atMs + anycastLifeMs });
-    if (this.#isAbandoned()) port.send({ type: 'renewed', tokens: [ORPHAN_TOKEN], untilMs: atMs + anycastLifeMs });
-    const leases = ownLeases(host.state, this.#own()).filter(({ token }) => !this.#returned.has(token));
-    if (leases.length === 0) return;
-    const asked = leases.map(({ token }) => token);
-    this.#renewing++;
-    const items = leases.map(({ name, token }) => ({ name, token }));
-    host
-      .proposeOwn({ type: 'lease.renew', items }, Math.min(...leases.map(({ ttlMs }) => ttlMs)))
-      .then(() => {
-        const renewed = renewedUntil(host.state, this.#own(), { asked, atMs });
-        if (renewed !== null) port.send({ type: 'renewed', ...renewed });
-      })
-      .catch((error: unknown) => this.#options.log.debug({ reason: errorText(error) }, 'leases were not renewed'))
-      .finally(() => this.#renewing--);
+  #kept(): Kept {
+    if (this.#port === null) return { leases: [], unleased: [] };
+    const { state } = this.#options.host;
+    const own = this.#own();
+    const leases = ownLeases(state, own).filter(({ token }) => !this.#returned.has(token));
+    const anycast = this.#addresses.some(({ mode }) => mode === 'anycast') && anycastTask(state, own) !== 'none';
+    const orphans = this.#addresses.some(({ isOrphan }) => isOrphan);
+    return { leases, unleased: [...(anycast ? [0] : []), ...(orphans ? [ORPHAN_TOKEN] : [])] };
   }
 
   async #release(token: number, link: string): Promise<void> {
@@ -362,9 +354,4 @@ export class Steering {
 
 function pause(ms: number): Promise<void> {
   return new Promise((resolve) => void setTimeout(resolve, ms));
-}
-
-/** The clock that all processes of the machine share. */
-function monotonicMs(): number {
-  return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }

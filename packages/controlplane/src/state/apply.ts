@@ -25,6 +25,8 @@ import {
   applyLeaseRelease,
   applyLeaseRenew,
   applyLeaseTake,
+  applyLeaseTerms,
+  applyLeaseVote,
   applySteererLeave,
   applySteererReport,
   holdLeases,
@@ -117,6 +119,10 @@ function dispatch(context: Context, command: Command): CommandResult {
       return applyLeaseTake(context, command);
     case 'lease.renew':
       return applyLeaseRenew(context, command);
+    case 'lease.terms':
+      return applyLeaseTerms(context, command);
+    case 'lease.vote':
+      return applyLeaseVote(context, command);
     case 'lease.release':
       return applyLeaseRelease(context, command);
     case 'steerer.report':

@@ -171,6 +171,19 @@ export const COMMAND_SCHEMAS: Readonly<Record<Exclude<CommandType, 'pins.put'>, 
   'lease.renew': command({
     items: Type.Array(closed({ name: leaseName, token: count }), { maxItems: LEASES_MAX_COUNT }),
   }),
+  'lease.terms': command({
+    terms: closed({
+      voters: Type.Array(text, { maxItems: MEMBERS_MAX_COUNT, uniqueItems: true }),
+      ackCount: Type.Integer({ minimum: 1, maximum: MEMBERS_MAX_COUNT }),
+      ttlMs: Type.Integer({ minimum: LEASE_MIN_MS, maximum: LEASE_MAX_MS }),
+      limitMs: Type.Integer({ minimum: 0, maximum: LEASE_MAX_MS }),
+    }),
+    items: Type.Array(closed({ name: leaseName, token: count, epoch: count }), { maxItems: LEASES_MAX_COUNT }),
+  }),
+  'lease.vote': command({
+    voter: text,
+    items: Type.Array(closed({ name: leaseName, round: count }), { maxItems: LEASES_MAX_COUNT }),
+  }),
   'lease.release': command({ name: leaseName, token: count, link: Type.Optional(text) }),
   'steerer.report': command({
     id: node,

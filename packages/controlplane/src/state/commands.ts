@@ -6,7 +6,7 @@
  */
 import type { BackendState, ListedKind } from '@flotilla/shared';
 import type { Inspection } from './result.ts';
-import type { DrainPhase, FenceRow, LeaseRow, SteererRow } from './rows.ts';
+import type { DrainPhase, FenceRow, KeepAliveTerms, LeaseRow, SteererRow } from './rows.ts';
 
 /** Carried by every command. */
 export interface Envelope {
@@ -263,6 +263,20 @@ export interface LeaseRenew extends Envelope {
   readonly items: readonly Pick<LeaseRelease, 'name' | 'token'>[];
 }
 
+/** Sets the terms for keep-alives, and renews the leases. Skips leases whose terms are no longer those of `epoch` (0: none). */
+export interface LeaseTerms extends Envelope {
+  readonly type: 'lease.terms';
+  readonly terms: KeepAliveTerms;
+  readonly items: readonly { readonly name: string; readonly token: number; readonly epoch: number }[];
+}
+
+/** The voter has acknowledged no keep-alive for a whole lease time, and will acknowledge none in this round. */
+export interface LeaseVote extends Envelope {
+  readonly type: 'lease.vote';
+  readonly voter: string;
+  readonly items: readonly { readonly name: string; readonly round: number }[];
+}
+
 export interface LeaseRelease extends Envelope {
   readonly type: 'lease.release';
   readonly name: string;
@@ -311,6 +325,8 @@ export type Command =
   | Tick
   | LeaseTake
   | LeaseRenew
+  | LeaseTerms
+  | LeaseVote
   | LeaseRelease
   | SteererReport
   | SteererLeave

@@ -44,6 +44,8 @@ const LEVELS: Partial<Record<CommandType, number>> = {
   'lease.release': 4,
   'steerer.report': 4,
   'steerer.leave': 4,
+  'lease.terms': 5,
+  'lease.vote': 5,
 };
 
 type Known = Pick<ReadonlyState, 'features' | 'members'>;

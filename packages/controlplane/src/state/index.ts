@@ -23,7 +23,7 @@ export { healFault, recentlyHealed } from './healing.ts';
 export { readConfigAt } from './history.ts';
 export { differences } from './inspect.ts';
 export { KINDS } from './kinds.ts';
-export { leaseFreeMs } from './leases.ts';
+export { isAddressLease, leaseEndMs, leaseFreeMs, withSlackMs } from './leases.ts';
 export { addressLease, foreignPlace, heldAddresses, planAddresses, standInOf } from './steering-plan.ts';
 export * from './limits.ts';
 

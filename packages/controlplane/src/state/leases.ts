@@ -1,21 +1,50 @@
 /**
  * Leases: the right to something that only one may have at a time, such as a virtual address. Time is log time, which never
  * runs ahead of what has passed: who renewed at a moment of its own clock keeps the lease for at least `ttlMs` from then on.
+ *
+ * The holder of an address also extends its lease with keep-alives, which the log does not see. Such a lease ends only when enough
+ * voters have promised to acknowledge no more of them: see docs/leases.md.
  */
 import type { BgpSession } from '@flotilla/shared';
-import type { LeaseRelease, LeaseRenew, LeaseTake, SteererLeave, SteererReport } from './commands.ts';
+import type {
+  LeaseRelease,
+  LeaseRenew,
+  LeaseTake,
+  LeaseTerms,
+  LeaseVote,
+  SteererLeave,
+  SteererReport,
+} from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
 import { LEASE_LEAP_MS, LEASE_SLACK_MS, LEASE_SLACK_RATIO, LEASES_MAX_COUNT } from './limits.ts';
 import { recordAudit } from './journal.ts';
 import { steeringOf } from './reads.ts';
 import type { CommandResult } from './result.ts';
 import type { FormerHolder, LeaseRow } from './rows.ts';
-import type { State } from './state.ts';
+import type { ReadonlyState, State } from './state.ts';
 import { addressLease, planAddresses, singleAddresses } from './steering-plan.ts';
 
-/** Log time from which on somebody else may have it. The slack covers what clocks differ by while it runs, and rounded stamps. */
+/** How long others wait for a holder that relies on `ms`. The slack covers clock drift and rounded stamps. */
+export function withSlackMs(ms: number): number {
+  return ms + Math.max(LEASE_SLACK_MS, Math.ceil(ms * LEASE_SLACK_RATIO));
+}
+
+/** Log time at which the last renewal in the log expires. */
 export function leaseFreeMs({ renewedMs, ttlMs }: Pick<LeaseRow, 'renewedMs' | 'ttlMs'>): number {
-  return renewedMs + ttlMs + Math.max(LEASE_SLACK_MS, Math.ceil(ttlMs * LEASE_SLACK_RATIO));
+  return renewedMs + withSlackMs(ttlMs);
+}
+
+/** Log time at which the lease ends, given the votes so far. Infinity while keep-alives may extend it without a limit. */
+export function leaseEndMs(state: Pick<ReadonlyState, 'members'>, row: LeaseRow): number {
+  const freeMs = leaseFreeMs(row);
+  if (row.keepAlive === undefined) return freeMs;
+  const { voters, votes, ackCount, limitMs } = row.keepAlive;
+  if (voters.length - votes.length < ackCount) return freeMs;
+  if (limitMs > 0) return Math.max(freeMs, row.renewedMs + withSlackMs(limitMs));
+  // Removed voters never vote. If they are a majority, as after `flotilla recover`, the operator has declared them gone.
+  for (const [, { replica }] of state.members.entries())
+    if (voters.includes(replica) && !votes.includes(replica)) return Infinity;
+  return freeMs;
 }
 
 /** Leases stand still while log time leaps: their holders may still be there. To be called before the time moves. */
@@ -29,7 +58,7 @@ export function holdLeases(state: State, nextMs: number): void {
 export function applyLeaseTake(context: Context, command: LeaseTake): CommandResult {
   const { state } = context;
   const { name, holder, session, ttlMs } = command;
-  if (isOfCluster(name)) return refuse(context, 'BAD_REQUEST', `the lease ${name} belongs to the cluster`);
+  if (isAddressLease(name)) return refuse(context, 'BAD_REQUEST', `the lease ${name} belongs to the cluster`);
   const present = state.leases.get(name);
   if (present !== undefined && !isFree(context, present)) {
     if (present.session === session) return ok(context, false);
@@ -41,25 +70,61 @@ export function applyLeaseTake(context: Context, command: LeaseTake): CommandRes
   return ok(context, true, true);
 }
 
-function isOfCluster(name: string): boolean {
+/** The names of users' leases have no slash. */
+export function isAddressLease(name: string): boolean {
   return name.includes('/');
 }
 
 /** Each by itself: what was lost is no reason to lose the others. `changed` is false where none was renewed. */
 export function applyLeaseRenew(context: Context, { items }: LeaseRenew): CommandResult {
-  const { state, timeMs } = context;
-  const { leaseMs } = steeringOf(state);
-  let renewed = false;
+  const { state } = context;
+  let changed = false;
   for (const { name, token } of items) {
     const row = state.leases.get(name);
     if (row?.token !== token) continue;
-    // A shorter time than before must not end it earlier than the holder was told.
-    const leftMs = row.renewedMs + row.ttlMs - timeMs;
-    const ttlMs = isOfCluster(name) ? Math.max(leaseMs, leftMs) : row.ttlMs;
-    state.leases.set(name, { ...row, ttlMs, renewedMs: timeMs });
-    renewed = true;
+    state.leases.set(name, renewed(context, name, row));
+    changed = true;
   }
-  return ok(context, renewed);
+  return ok(context, changed);
+}
+
+function renewed({ state, index, timeMs }: Context, name: string, row: LeaseRow): LeaseRow {
+  // A shorter time than before must not end it earlier than the holder was told.
+  const leftMs = row.renewedMs + row.ttlMs - timeMs;
+  const ttlMs = isAddressLease(name) ? Math.max(steeringOf(state).leaseMs, leftMs) : row.ttlMs;
+  const nextRound = row.keepAlive && { keepAlive: { ...row.keepAlive, round: index, votes: [] } };
+  return { ...row, ttlMs, renewedMs: timeMs, ...nextRound };
+}
+
+export function applyLeaseTerms(context: Context, { terms, items }: LeaseTerms): CommandResult {
+  const { state, index } = context;
+  const { voters, ackCount, ttlMs, limitMs } = terms;
+  const keepAlive = { voters, ackCount, ttlMs, limitMs, epoch: index, round: index, votes: [] };
+  let changed = false;
+  for (const { name, token, epoch } of items) {
+    const row = state.leases.get(name);
+    if (!isAddressLease(name) || row?.token !== token || (row.keepAlive?.epoch ?? 0) !== epoch) continue;
+    const next = renewed(context, name, row);
+    // The new voters know nothing of keep-alives under the previous terms, so log time has to cover those.
+    state.leases.set(name, { ...next, ttlMs: Math.max(next.ttlMs, row.keepAlive?.ttlMs ?? 0), keepAlive });
+    changed = true;
+  }
+  return ok(context, changed);
+}
+
+export function applyLeaseVote(context: Context, { voter, items }: LeaseVote): CommandResult {
+  const { state } = context;
+  let changed = false;
+  for (const { name, round } of items) {
+    const row = state.leases.get(name);
+    if (row?.keepAlive?.round !== round) continue;
+    const { voters, votes } = row.keepAlive;
+    if (!voters.includes(voter) || votes.includes(voter)) continue;
+    state.leases.set(name, { ...row, keepAlive: { ...row.keepAlive, votes: [...votes, voter] } });
+    changed = true;
+  }
+  if (changed) reviewAddresses(context);
+  return ok(context, changed);
 }
 
 export function applyLeaseRelease(context: Context, { name, token, link }: LeaseRelease): CommandResult {
@@ -165,6 +230,6 @@ function drop({ state, changes }: Context, name: string): void {
   changes.leases.add(name);
 }
 
-function isFree({ timeMs }: Context, row: LeaseRow): boolean {
-  return timeMs >= leaseFreeMs(row);
+function isFree({ state, timeMs }: Context, row: LeaseRow): boolean {
+  return timeMs >= leaseEndMs(state, row);
 }

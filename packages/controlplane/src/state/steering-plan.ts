@@ -120,8 +120,9 @@ function holderOf(state: ReadonlyState, { address }: VirtualAddress): string | n
   return lease === undefined || isOver(lease, state.meta.logTimeMs) ? null : lease.holder;
 }
 
-function isOver({ renewedMs, ttlMs }: LeaseRow, logTimeMs: number): boolean {
-  return logTimeMs - renewedMs >= ttlMs;
+/** Log time says nothing about a lease that keep-alives extend. */
+function isOver({ renewedMs, ttlMs, keepAlive }: LeaseRow, logTimeMs: number): boolean {
+  return keepAlive === undefined && logTimeMs - renewedMs >= ttlMs;
 }
 
 function loads(plan: Plan, nodes: readonly Candidate[]): Map<string, number> {

@@ -12,7 +12,7 @@ import { BACKEND_SLOTS_MAX, type SharedMemory } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';
 import { FatalError, freePorts, NodeLog, waitFor } from '@flotilla/shared/testing';
 import { startControl } from '../control.ts';
-import type { ApiRole, ApiToken, ControlHandle, ControlSettings } from '../ports.ts';
+import type { ApiRole, ApiToken, ControlHandle, ControlLinks, ControlSettings } from '../ports.ts';
 import { TestProxyThread } from './proxy-thread.ts';
 
 const CLOSE_DEADLINE_MS = 5_000;
@@ -37,6 +37,8 @@ export function testToken(role: ApiRole, token: string, label = ''): ApiToken {
   return { role, hash: createHash('sha256').update(token).digest('hex'), label };
 }
 
+type TestLinks = Pick<ControlLinks, 'steering'>;
+
 export class TestNode {
   readonly settings: ControlSettings;
   readonly thread: TestProxyThread;
@@ -44,9 +46,11 @@ export class TestNode {
   /** It asked for an end of all its threads. */
   ended: 'restart' | 'stop' | null = null;
   handle: ControlHandle | null = null;
+  readonly #links: TestLinks;
 
-  constructor(settings: ControlSettings) {
+  constructor(settings: ControlSettings, links: TestLinks = {}) {
     this.settings = settings;
+    this.#links = links;
     this.thread = new TestProxyThread(0);
   }
 
@@ -56,6 +60,7 @@ export class TestNode {
     this.handle = await startControl(
       this.settings,
       {
+        ...this.#links,
         memory: memory(),
         proxyPorts: [{ threadId: 0, port: this.thread.controlPort }],
         onFatal: (_code, message) => (this.fatal = message),
@@ -111,8 +116,10 @@ export class TestCluster {
   readonly directory: string;
   readonly nodes: TestNode[] = [];
   readonly #overrides: Partial<ControlSettings>;
+  readonly #links: TestLinks;
 
-  constructor(overrides: Partial<ControlSettings> = {}) {
+  constructor(overrides: Partial<ControlSettings> = {}, links: TestLinks = {}) {
+    this.#links = links;
     this.directory = mkdtempSync(join(tmpdir(), 'flotilla-control-'));
     this.#overrides = overrides;
   }
@@ -126,7 +133,7 @@ export class TestCluster {
       port: ports[count + at] ?? 0,
     }));
     const nodes = peers.map(
-      ({ id, port }, at) => new TestNode(this.#settings({ id, api: ports[at] ?? 0, raft: port, peers })),
+      ({ id, port }, at) => new TestNode(this.#settings({ id, api: ports[at] ?? 0, raft: port, peers }), this.#links),
     );
     this.nodes.push(...nodes);
     await Promise.all(nodes.map((node) => node.start()));
@@ -137,7 +144,7 @@ export class TestCluster {
   async join(id: string, member: TestNode): Promise<TestNode> {
     const [api = 0, raft = 0] = await freePorts(2);
     const settings = this.#settings({ id, api, raft, peers: [] });
-    const node = new TestNode({ ...settings, join: member.settings.apiListen });
+    const node = new TestNode({ ...settings, join: member.settings.apiListen }, this.#links);
     this.nodes.push(node);
     return node.start();
   }
@@ -145,7 +152,7 @@ export class TestCluster {
   /** The same node again, on its disk, perhaps with other settings. */
   async restart(node: TestNode, changes: Partial<ControlSettings> = {}): Promise<TestNode> {
     await node.stop();
-    const again = new TestNode({ ...node.settings, ...changes });
+    const again = new TestNode({ ...node.settings, ...changes }, this.#links);
     this.nodes[this.nodes.indexOf(node)] = again;
     return again.start();
   }

@@ -50,7 +50,7 @@ export const SteeringSchema = closed(
     takeWithoutQuorum: withDefault(
       Type.Boolean({
         description:
-          'true: if a majority of nodes is lost, a survivor takes addresses on which nobody answers. If the network is divided instead, both sides can then have an address.',
+          'true: if a majority of nodes is lost, holders keep their addresses, and a survivor takes addresses on which nobody answers. If the network is divided instead, both sides can then have an address.',
       }),
       false,
     ),
@@ -59,7 +59,7 @@ export const SteeringSchema = closed(
         minimum: LEASE_MIN_MS,
         maximum: 60_000,
         description:
-          'A node that fails without a sign keeps its addresses for this long. Increase it if commits can take more than 200 ms.',
+          'A node that fails without a sign keeps its addresses for this long. Increase it if the nodes or their network can stall for more than 300 ms.',
       }),
       LEASE_MIN_MS,
     ),

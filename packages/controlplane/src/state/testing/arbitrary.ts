@@ -53,6 +53,7 @@ const listenerValue = fc.record({
 
 const addressName = fc.constantFrom('web', 'mail', 'db');
 const leaseName = fc.constantFrom('address/10.0.0.100', 'address/fd00::1', 'cron');
+const voter = fc.constantFrom('n1#1', 'n2#1', 'n3#1');
 const virtualAddress = fc.record({
   name: addressName,
   address: fc.constantFrom('10.0.0.100/24', 'fd00::1/64', '10.0.0.101/24', '127.0.0.1/8'),
@@ -156,6 +157,21 @@ const arbitraries: readonly fc.Arbitrary<object>[] = [
   fc.record({
     type: fc.constant('lease.renew'),
     items: fc.array(fc.record({ name: leaseName, token: fc.nat(40) }), { maxLength: 3 }),
+  }),
+  fc.record({
+    type: fc.constant('lease.terms'),
+    terms: fc.record({
+      voters: fc.uniqueArray(voter, { maxLength: 3 }),
+      ackCount: fc.integer({ min: 1, max: 3 }),
+      ttlMs: fc.constantFrom(1_500, 3_000),
+      limitMs: fc.constantFrom(0, 5_000),
+    }),
+    items: fc.array(fc.record({ name: leaseName, token: fc.nat(40), epoch: fc.constant(0) }), { maxLength: 20 }),
+  }),
+  fc.record({
+    type: fc.constant('lease.vote'),
+    voter,
+    items: fc.array(fc.record({ name: leaseName, round: fc.nat(60) }), { maxLength: 20 }),
   }),
   fc.record({ type: fc.constant('lease.release'), name: leaseName, token: fc.nat(40), link: maybe(fc.string()) }),
   fc.record({

@@ -23,6 +23,8 @@ export class TestLog {
   readonly machine = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
   readonly entries: Entry[] = [];
   readonly applied: Applied[] = [];
+  /** Checking the invariants is most of the cost of an entry. */
+  isChecked = true;
   readonly #level: number;
   #stampMs = START_MS;
 
@@ -69,7 +71,7 @@ export class TestLog {
     const entry: Entry = { index, term: 1, kind, stampMs: this.#stampMs, origin: 'n1#test', seq: index, data };
     this.entries.push(entry);
     const result = this.machine.apply([entry])[0];
-    if (this.state.backends.size <= CHECKED_MAX_COUNT) {
+    if (this.isChecked && this.state.backends.size <= CHECKED_MAX_COUNT) {
       const faults = checkState(this.state);
       if (faults.length > 0) throw new Error(`entry ${index}: ${faults.join('; ')}`);
     }
