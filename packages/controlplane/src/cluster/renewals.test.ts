@@ -86,6 +86,7 @@ it('with takeWithoutQuorum, a holder that is left alone keeps its address', asyn
   const node = await holder();
   renewed.delete(ORPHAN_TOKEN);
   for (const other of running()) if (other !== node) await other.stop();
-  await waitFor('a renewal without a lease', () => renewed.has(ORPHAN_TOKEN));
+  // If this thread stalls at the wrong moment, the node takes the address only after its turn among the survivors.
+  await waitFor('a renewal without a lease', () => renewed.has(ORPHAN_TOKEN), { timeoutMs: 45_000 });
   expect(addressOf(node)).toMatchObject({ task: 'hold', isOrphan: true });
 });

@@ -121,13 +121,15 @@ export class Renewals {
 
   #reviewStandings(): void {
     const nowMs = monotonicMs();
+    const before = this.#standings;
     const standings = new Map<number, Standing>();
     for (const [token, { overdueMs, lostMs }] of this.#times) {
       if (overdueMs === null) continue;
+      const isInTime = before.get(token) === 'overdue' || nowMs < overdueMs + overdueLeadMs;
       if (nowMs < overdueMs) standings.set(token, 'valid');
-      else standings.set(token, nowMs - lostMs < leaseLostMs ? 'lost' : 'overdue');
+      else if (nowMs - lostMs < leaseLostMs) standings.set(token, 'lost');
+      else standings.set(token, isInTime ? 'overdue' : 'lapsed');
     }
-    const before = this.#standings;
     this.#standings = standings;
     if ([...standings].some(([token, standing]) => before.get(token) !== standing)) this.#options.onStandings();
   }

@@ -95,18 +95,21 @@ it('the new holder passes packets on until the previous one has no connections, 
   }
 });
 
-it.each<[takeWithoutQuorum: boolean, standing: Standing, takesOrphans: boolean, isOrphan: boolean]>([
-  [true, 'overdue', false, true],
-  [false, 'overdue', false, false],
-  [true, 'valid', true, false],
-  [true, 'lost', true, false],
-])('takeWithoutQuorum %s, lease %s, long without a quorum %s: continues without the lease: %s', (...row) => {
-  const [takeWithoutQuorum, standing, takesOrphans, isOrphan] = row;
+it.each<[takeWithoutQuorum: boolean, standing: Standing, takesOrphans: boolean, result: string]>([
+  [true, 'overdue', false, 'orphan'],
+  [false, 'overdue', false, 'hold'],
+  [true, 'valid', true, 'hold'],
+  [true, 'lapsed', false, 'none'],
+  [true, 'lapsed', true, 'orphan'],
+  [true, 'lost', true, 'none'],
+])('takeWithoutQuorum %s, lease %s, long without a quorum %s: %s', (...row) => {
+  const [takeWithoutQuorum, standing, takesOrphans, result] = row;
   const log = new TestLog();
   log.join('n1');
   log.run({ type: 'config.replace', document: { steering: { addresses: [ADDRESS], takeWithoutQuorum } } });
   log.run({ type: 'steerer.report', id: 'n1', session: 's', can: ['web'], reasons: [], secretHash: 'aa' });
   const standings = new Map([[log.state.leases.get(LEASE)?.token ?? 0, standing]]);
   const own = { nodeId: 'n1', session: 's', returned: new Set<number>(), ready: true, leaving: false };
-  expect(steeredAddresses(log.state, { ...own, takesOrphans, standings })).toMatchObject([{ task: 'hold', isOrphan }]);
+  const [address] = steeredAddresses(log.state, { ...own, takesOrphans, standings });
+  expect(address?.isOrphan === true ? 'orphan' : address?.task).toBe(result);
 });

@@ -10,8 +10,11 @@ import {
   steeringOf,
 } from '../state/index.ts';
 
-/** valid: renewed in time; overdue: the kernel is about to remove the address, or has; lost: also, a voter knows that it is over. */
-export type Standing = 'valid' | 'overdue' | 'lost';
+/**
+ * valid: renewed in time. overdue: not renewed, which was noticed while the address was still there. lapsed: noticed later, as after
+ * a pause. lost: not renewed, and a voter knows that the lease is over.
+ */
+export type Standing = 'valid' | 'overdue' | 'lapsed' | 'lost';
 
 export interface Steered {
   readonly nodeId: string;
@@ -51,8 +54,11 @@ export function steeredAddresses(state: ReadonlyState, steered: Steered): Steere
     const isServing = former !== undefined && hasConnections(state, former.node, name);
     const formerLink = isServing && former.link !== '' ? former.link : null;
     const task = next === nodeId && !returned.has(lease.token) ? 'hold' : 'yield';
-    // A holder cannot wait to find out whether the majority is gone: by then its clients have been without the address.
-    if (task === 'hold' && standing === 'overdue' && takeWithoutQuorum && !steered.leaving) return orphan;
+    if (task === 'hold' && takeWithoutQuorum && (standing ?? 'valid') !== 'valid') {
+      // A holder cannot wait to find out whether the majority is gone: by then its clients have been without the address.
+      // Once that ends, the address must go at once. It would otherwise stay for the time that it had as an orphan.
+      return standing === 'overdue' && !steered.leaving ? orphan : { ...common, task: 'none', token: 0 };
+    }
     return { ...common, formerLink, task, token: lease.token };
   });
 }
