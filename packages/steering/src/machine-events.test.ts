@@ -1,6 +1,7 @@
 /** The steering process on a machine that changes under it. It restores its own state, and never damages the machine's. */
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
+import { ANNOUNCE_AFTER_MS } from './addresses/limits.ts';
 import { isPossible, TestLan } from './testing/machine.ts';
 import { held, SteeringProcess } from './testing/steering-process.ts';
 
@@ -22,8 +23,10 @@ async function start() {
 describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
   it('are announced with a new MAC address, and return to an interface that is deleted and created again', async () => {
     const { lan, machine, neighbor, steering, served } = await start();
+    const counts = IPS.map((ip) => neighbor.countAnnouncements(ip));
     await steering.hold(...BOTH);
     await served();
+    await waitFor('the first announcements', () => counts.every((count) => count() >= ANNOUNCE_AFTER_MS.length));
     const isCached = (): boolean => IPS.every((ip) => neighbor.sh(`ip neighbor show ${ip}`).includes(machine.mac()));
     // Without traffic, only an announcement can change the neighbor's cache. The routine one comes after 30 s.
     machine.sh('ip link set eth0 address 02:00:00:00:00:77');
