@@ -216,8 +216,6 @@ export const keepAliveWarnAfterMs = 15_000;
 export const renewalReadersMaxCount = 8;
 /** With `takeWithoutQuorum`, a holder continues without its lease from this long before the kernel would remove the address. */
 export const overdueLeadMs = 400;
-/** An upper bound for the part of a lease that the steering process cannot pass on to the kernel. */
-export const kernelMarginMs = 200;
 /** It does not continue for this long after a voter has reported the lease as lost. */
 export const leaseLostMs = 10_000;
 export const steeringCheckMs = 250;

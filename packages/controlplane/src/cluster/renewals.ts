@@ -2,10 +2,10 @@
  * Renews everything that the steering process holds for a limited time. A lease is renewed in two independent ways, through the log
  * and by keep-alives; either is enough. It does not decide which addresses the node should have: steering-view.ts does.
  */
-import { errorText, type ToSteering } from '@flotilla/shared';
+import { addressLifetimeSeconds, errorText, type ToSteering } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../host/cluster-host.ts';
-import { anycastLifeMs, kernelMarginMs, leaseLostMs, overdueLeadMs, renewalsMax, renewEveryMs } from '../limits.ts';
+import { anycastLifeMs, leaseLostMs, overdueLeadMs, renewalsMax, renewEveryMs } from '../limits.ts';
 import { KeepAliveLink, type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
 import { type OwnLease, renewedUntil, type Standing } from './steering-view.ts';
 
@@ -104,8 +104,7 @@ export class Renewals {
 
   #noteRenewed(tokens: readonly number[], untilMs: number): void {
     const nowMs = monotonicMs();
-    // The kernel counts the lifetime of an address in whole seconds.
-    const lifeMs = Math.floor((untilMs - nowMs - kernelMarginMs) / 1_000) * 1_000;
+    const lifeMs = addressLifetimeSeconds(untilMs, nowMs) * 1_000;
     if (lifeMs <= 0) return;
     for (const times of this.#timesOf(tokens))
       times.overdueMs = Math.max(times.overdueMs ?? 0, nowMs + lifeMs - overdueLeadMs);

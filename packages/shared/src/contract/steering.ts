@@ -15,6 +15,14 @@ export const ORPHAN_TOKEN = -1;
 /** With so little left of a lease, its holder has missed two renewals or more, and another node may stand in. */
 export const LEASE_OVERDUE_LEFT_MS = 900;
 
+/** The kernel removes an address up to this much too late: it rounds its timer up by at most 250 ms, and the timer is coarse. */
+const ADDRESS_EXPIRY_SLACK_MS = 290;
+
+/** The kernel counts lifetimes in whole seconds. 0: too little of the lease is left to add or extend an address. */
+export function addressLifetimeSeconds(untilMs: number, nowMs: number): number {
+  return Math.max(0, Math.floor((untilMs - nowMs - ADDRESS_EXPIRY_SLACK_MS) / 1_000));
+}
+
 export interface SteeredAddress {
   readonly name: string;
   /** With the prefix length of its network. */

@@ -2,7 +2,7 @@
  * What one virtual address needs on this machine, derived from the cluster's view and the kernel's state. It does no I/O, and
  * remembers only what the kernel cannot show: deadlines, backoff, and that a handover is under way.
  */
-import type { AddressStatus, SteeredAddress } from '@flotilla/shared';
+import { type AddressStatus, addressLifetimeSeconds, type SteeredAddress } from '@flotilla/shared';
 import type { SystemError } from '@flotilla/shared/runtime';
 import { type Cidr, contains, hostCidr, isV6, networkOf, parseCidr } from '../system/ip.ts';
 import {
@@ -14,7 +14,6 @@ import {
   type Machine,
   type Route,
 } from '../system/machine.ts';
-import { lifetimeSeconds } from '../system/network.ts';
 import type { DesiredAddress } from '../system/plan.ts';
 import type { Adopted, Released } from './handover-rules.ts';
 import {
@@ -174,7 +173,7 @@ export class AddressState {
     const isThere = present?.linkIndex === link.index;
     if (!isThere && (awaitsRules || !this.#mayAdd)) return null;
     const untilMs = this.#validUntilMs ?? 0;
-    const isDue = lifetimeSeconds(untilMs, this.#nowMs) > 0 && (!isThere || untilMs > this.#extendedToMs);
+    const isDue = addressLifetimeSeconds(untilMs, this.#nowMs) > 0 && (!isThere || untilMs > this.#extendedToMs);
     return {
       ip: this.cidr.ip,
       linkIndex: link.index,

@@ -1,20 +1,13 @@
 /** The network of this machine: a snapshot that netlink events keep current, and the application of planned changes. */
 import { readFileSync } from 'node:fs';
 import { constants } from 'node:os';
+import { addressLifetimeSeconds } from '@flotilla/shared';
 import { isSystemError, type SystemError, systemError } from '@flotilla/shared/runtime';
 import { NETWORK_GRACE_MS, SNAPSHOT_MAX_AGE_MS } from './limits.ts';
 import { EMPTY_MACHINE, type Machine, type Network, NO_ROUTING, networksOf } from './machine.ts';
 import { NetlinkEvents } from './netlink.ts';
 import type { Change } from './plan.ts';
 import * as rtnetlink from './rtnetlink.ts';
-
-/** The kernel removes an address late: it rounds its timer up by at most 250 ms, and the timer itself is coarse. */
-const EXPIRY_SLACK_MS = 290;
-
-/** The kernel counts lifetimes in whole seconds. 0: too little time is left to add or extend an address. */
-export function lifetimeSeconds(untilMs: number, nowMs: number): number {
-  return Math.max(0, Math.floor((untilMs - nowMs - EXPIRY_SLACK_MS) / 1_000));
-}
 
 export function isForwardingEnabled(isV6: boolean): boolean {
   return readFileSync(`/proc/sys/net/${isV6 ? 'ipv6/conf/all/forwarding' : 'ipv4/ip_forward'}`, 'utf8').trim() !== '0';
@@ -89,7 +82,7 @@ export class MachineNetwork {
     if (change.kind === 'blackhole') return rtnetlink.changeBlackhole(change.action, change.blackhole, this.#tag);
     if (change.action === 'delete') return rtnetlink.deleteAddress(change.address);
     // The clock is read last, because the process may have been paused since the plan was made.
-    const lifetime = lifetimeSeconds(change.address.extendToMs ?? 0, this.#options.nowMs());
+    const lifetime = addressLifetimeSeconds(change.address.extendToMs ?? 0, this.#options.nowMs());
     if (lifetime === 0) throw systemError(constants.errno.ETIMEDOUT, 'netlink', 'the lease is about to end');
     rtnetlink.putAddress(
       { ...change.address, lifetimeSeconds: lifetime, replaces: change.action === 'extend' },

@@ -8,7 +8,7 @@ const FAULTS_MS = 30_000;
 const LEASE_MS = 1_500;
 const LONG_LEASE_MS = 6_000;
 /** The steering process can extend an address only with this much of the lease left. */
-const USABLE_MS = 1_130;
+const USABLE_MS = 1_290;
 
 class Schedule {
   readonly world: LeaseWorld<LeaseNode>;
