@@ -4,13 +4,22 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { ReadonlyState } from '../state/index.ts';
 import { reportUnserved, type Unserved, unservedAddresses, withoutUnserved } from '../views/unserved-addresses.ts';
 
+const RECHECK_MS = 1_000;
+
 export class UnservedAddresses {
   #reasons: Unserved = new Map();
+  #revision = -1;
+  #checkedMs = 0;
 
   update(
     state: ReadonlyState,
     node: { readonly listen: { readonly bindAddress: string }; readonly log: Logger },
   ): void {
+    // This is called for every change of the state. Only discovered backends of the kernel engine matter without a new revision.
+    const { revision, logTimeMs } = state.meta;
+    if (revision === this.#revision && logTimeMs - this.#checkedMs < RECHECK_MS) return;
+    this.#revision = revision;
+    this.#checkedMs = logTimeMs;
     const reasons = unservedAddresses(state, node.listen.bindAddress);
     for (const [name, reason] of reasons) if (this.#reasons.get(name) !== reason) node.log.warn(`steering: ${reason}`);
     this.#reasons = reasons;
