@@ -148,7 +148,9 @@ export async function commit(
   reply: FastifyReply,
   draft: Draft,
 ): Promise<string> {
-  const { wait = 'applied', timeoutMs = waitDefaultMs } = request.query as WriteParameters;
+  const { wait = 'applied', timeoutMs = waitDefaultMs, dryRun } = request.query as WriteParameters;
+  // Routes that support a dry run have returned before.
+  if (dryRun === true) throw new FlotillaError('BAD_REQUEST', 'this request has no dry run; nothing was changed');
   const host = context.host();
   const before = listenersBefore(host.state, draft);
   const outcome = await host.propose(draft);

@@ -67,6 +67,7 @@ describe('a parameter that cannot be meant', () => {
       fields: ['body.deadlineMs'],
       words: '<= 86400000',
     },
+    { path: '/v1/members/n1/drain?force=true&dryRun=true', method: 'PUT', body: {}, fields: [], words: 'no dry run' },
     { path: '/v1/explain?listener=web&header=x', method: 'GET', fields: ['querystring.header'], words: 'pattern' },
     { path: '/v1/explain?listener=web&clientIp=me', method: 'GET', fields: [], words: '"me" is not an IP address' },
   ];
