@@ -1,5 +1,7 @@
 /** The speaker over real sockets, towards a router that notes what it hears and says whatever a test wants it to. */
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import type { BgpConfig, SteeredAddress, SteeringView } from '@flotilla/shared';
 import { BgpSchema, complete } from '@flotilla/shared/schema';
 import { waitFor } from '@flotilla/shared/testing';
@@ -121,15 +123,23 @@ test('what must not get traffic is withdrawn at once', async () => {
   expect(router.routes).toEqual(['there', 'withdrawn', 'there']);
 });
 
-test('the session reads a full routing table to its end', async () => {
+test('the session reads a full routing table to its end, and retains none of it', async () => {
+  const before = retainedBytes();
   const table = Buffer.concat(Array.from({ length: 256 }, () => message('update', Buffer.alloc(4_000))));
   for (let sent = 0; sent < FLOOD_BYTES; sent += table.length)
     await new Promise((resolve) => router.socket?.write(table, resolve));
   // Asked for behind all of it.
   router.socket?.write(message('refresh', Buffer.from([0, 1, 0, 1])));
   await waitFor('the route again', () => router.routes.length === 2);
+  await waitFor('the memory to be freed', () => retainedBytes() - before < FLOOD_BYTES / 2);
   expect(anycast.neighbors).toMatchObject([{ state: 'established', announced: ['10.9.0.1'], reason: '' }]);
 });
+
+function retainedBytes(): number {
+  setFlagsFromString('--expose-gc');
+  (runInNewContext('gc') as () => void)();
+  return process.memoryUsage().arrayBuffers;
+}
 
 test('a session comes back after nonsense, and after the router was away', async () => {
   router.socket?.write('nonsense that is no message');
