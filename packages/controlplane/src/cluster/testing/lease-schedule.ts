@@ -1,4 +1,5 @@
 /** One random schedule of faults in a `LeaseWorld`, followed by the checks of liveness. */
+import { addressLifetimeSeconds } from '@flotilla/shared';
 import { renewEveryMs, storeAbsentMaxMs } from '../../limits.ts';
 import { clusterLevel, leaseEndMs, withSlackMs } from '../../state/index.ts';
 import { LeaseNode } from './lease-node.ts';
@@ -7,8 +8,6 @@ import { ADDRESS, Dice, LEASE, LeaseWorld } from './lease-world.ts';
 const FAULTS_MS = 30_000;
 const LEASE_MS = 1_500;
 const LONG_LEASE_MS = 6_000;
-/** The steering process can extend an address only with this much of the lease left. */
-const USABLE_MS = 1_290;
 
 class Schedule {
   readonly world: LeaseWorld<LeaseNode>;
@@ -234,7 +233,14 @@ export function playSchedule(seed: number, hasStore: boolean): number {
   if (world.log.state.members.size === 1) return holderCount;
 
   world.stalledUntilMs = world.nowMs + 5_000;
-  const isLapsing = (): boolean => holder.reliesUntilMs - world.nowMs < USABLE_MS;
+  // As in the kernel, the address gets the whole seconds that are left of the lease.
+  let addressEndMs = world.nowMs + 1_000;
+  const isLapsing = (): boolean => {
+    const lifetimeMs = addressLifetimeSeconds(holder.reliesUntilMs, world.nowMs) * 1_000;
+    if (world.nowMs > addressEndMs) return true;
+    if (lifetimeMs > 0) addressEndMs = world.nowMs + lifetimeMs;
+    return false;
+  };
   if (world.run(7_000, isLapsing)) throw new Error('the lease lapses while the log stalls');
 
   // With a database, the last node takes over from all the others.
