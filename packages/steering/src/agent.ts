@@ -45,6 +45,7 @@ export class SteeringAgent {
   #latest: SteeringView | null = null;
   /** DNS listens on each of them. */
   #machineAddresses: readonly Address[] = [];
+  #dnsListening: Promise<void> | undefined;
   #reported = '';
   #isStopping = false;
   readonly #pendingRequests = new Map<number, (response: KernelRecall) => void>();
@@ -143,15 +144,16 @@ export class SteeringAgent {
     this.#parts.addresses.follow({ ...this.#view, addresses: this.#parts.anycast.addresses() });
   }
 
-  #afterPass(): void {
+  async #afterPass(): Promise<void> {
     if (this.#parts === null || this.#isStopping) return;
     const { addresses, anycast, hook } = this.#parts;
     anycast.noteHeld(addresses.status());
     hook?.update(addresses.held());
     const current = addresses.machine().addresses;
-    if (current !== this.#machineAddresses) void this.#dns?.look();
+    if (current !== this.#machineAddresses) this.#dnsListening = this.#dns?.look();
     this.#machineAddresses = current;
     this.#report();
+    await this.#dnsListening;
   }
 
   #report(): void {

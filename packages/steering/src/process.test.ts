@@ -141,6 +141,19 @@ describe.skipIf(!isPossible)('the steering process', () => {
     await waitFor('the address', () => machine.has('10.0.0.100'));
   });
 
+  it('keeps its addresses when their leases are lost with the quorum, until another node announces them', async () => {
+    const { machine, neighbor, steering } = start();
+    await steering.hold(V4, V6);
+    steering.received.length = 0;
+    steering.want(...[V4, V6].map((one) => ({ ...one, name: 'orphan', token: ORPHAN_TOKEN, isOrphan: true })));
+    expect((await waitFor('the report', () => steering.status)).addresses).toMatchObject([
+      { held: true },
+      { held: true },
+    ]);
+    await new SteeringProcess(neighbor, { node: 'n2' }).hold(V4, V6);
+    await waitFor('the addresses to go', () => !machine.has('10.0.0.100') && !machine.has('fd00::101'));
+  });
+
   it('keeps the addresses of its previous process, and removes those that it must not have', async () => {
     const { machine, steering } = start();
     await steering.hold(V4, V6);

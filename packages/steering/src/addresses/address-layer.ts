@@ -26,7 +26,8 @@ export interface AddressLayerOptions {
   readonly beforePass: () => { readonly blackholes: readonly Blackhole[]; readonly areRulesLoading: boolean };
   readonly onReleased: (token: number, mac: string) => void;
   readonly onFirewallChange: () => void;
-  readonly onPass: () => void;
+  /** Resolves when the process is ready for clients of the addresses that are on the machine now. */
+  readonly onPass: () => Promise<void>;
 }
 
 export class AddressLayer {
@@ -47,6 +48,7 @@ export class AddressLayer {
   #nextNode: { readonly ip: string; readonly mac: string | null; readonly machine: Machine } | null = null;
   #timer: NodeJS.Timeout | undefined;
   #timerDueMs = Infinity;
+  #ready = Promise.resolve();
   #phase: 'running' | 'leaving' | 'closed' = 'running';
 
   constructor(options: AddressLayerOptions) {
@@ -180,7 +182,16 @@ export class AddressLayer {
     if (this.#access !== null) this.#guarded(() => this.#reconcile(view));
     const nextMs = this.#error === null ? this.#reconciler.nextPassMs - this.#options.nowMs() : Infinity;
     this.schedule(Math.max(EVENT_DELAY_MS, Math.min(PASS_EVERY_MS, nextMs)));
-    this.#options.onPass();
+    const ready = (this.#ready = this.#options.onPass());
+    if (this.#reconciler.areAnnouncementsHeld) void this.#announceWhen(ready);
+  }
+
+  async #announceWhen(ready: Promise<void>): Promise<void> {
+    await ready;
+    // A later pass may have added another address.
+    if (ready !== this.#ready) return;
+    this.#reconciler.areAnnouncementsHeld = false;
+    this.#pass();
   }
 
   #reconcile(view: SteeringView): void {

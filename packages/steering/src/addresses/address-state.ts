@@ -68,6 +68,8 @@ export class AddressState {
   /** This node has given the address back, and had connections through it at that time. */
   handover: { busyMs: number } | null = null;
   probe: ProbeResult = 'pending';
+  /** Another machine has announced the address or answered for it since the last pass. */
+  isClaimed = false;
   isLinkSilent = false;
   announceError: string | null = null;
   /** When this process last added it. */
@@ -77,6 +79,7 @@ export class AddressState {
   #isPreinstalled = false;
   /** The latest end of the leases under which it was held without a gap. */
   #validUntilMs: number | null = null;
+  #isBridging = false;
   #extendedToMs = 0;
   #rulesAwaitedMs: number | null = null;
   #refusal: {
@@ -94,6 +97,8 @@ export class AddressState {
 
   update(entry: SteeredAddress): void {
     if (entry.address !== this.entry.address) this.cidr = parseCidr(entry.address);
+    // The time of another token only bridges the change. It must not bring back an address that is gone.
+    if (entry.token !== this.entry.token) this.#isBridging = true;
     this.entry = entry;
   }
 
@@ -135,8 +140,10 @@ export class AddressState {
     this.#observeOtherPrograms(machine, instances);
     this.#wantsHold = task === 'hold' && !isReturned;
     const hasLease = mode === 'anycast' || (task !== 'none' && token !== 0 && !isReturned);
-    if (!this.#wantsHold && this.present === null) this.#validUntilMs = null;
-    else if (hasLease && leaseEndMs !== undefined) this.#validUntilMs = Math.max(this.#validUntilMs ?? 0, leaseEndMs);
+    if (this.present === null && (!this.#wantsHold || this.#isBridging))
+      [this.#validUntilMs, this.#isBridging] = [null, false];
+    if (hasLease && leaseEndMs !== undefined && (this.#wantsHold || this.present !== null))
+      this.#validUntilMs = Math.max(this.#validUntilMs ?? 0, leaseEndMs);
     if (this.#refusal?.linkIndex !== this.link?.index) this.#refusal = null;
     const isIdle = this.handover !== null && this.present === null && nowMs - this.handover.busyMs > handoverIdleMs;
     const isMovedOn = mode === 'single' && (task === 'none' || (this.present !== null && !hasLease));
@@ -232,6 +239,8 @@ export class AddressState {
   }
 
   get #mayStay(): boolean {
+    // The majority is alive after all, and has given the address to another node.
+    if (this.entry.isOrphan && this.isClaimed) return false;
     return this.#wantsHold && this.foreign === null && !this.#isRefused && !this.isOverdue;
   }
 

@@ -4,7 +4,7 @@ import { isV6 } from '../system/ip.ts';
 import { type Link, LOOPBACK_INDEX } from '../system/machine.ts';
 import { isForwardingEnabled } from '../system/network.ts';
 import { sendFrames } from '../system/packet-socket.ts';
-import { gratuitousArp, neighborAdvertisement } from './frames.ts';
+import { gratuitousArp, neighborAdvertisement, nodeFrame } from './frames.ts';
 import { ANNOUNCE_EVERY_MS } from './limits.ts';
 
 function describe(error: SystemError | null): string | null {
@@ -14,8 +14,11 @@ function describe(error: SystemError | null): string | null {
 /** The machine need not have the address. Returns the reason of a failure, or null. */
 export function announce(ip: string, { index, mac }: Pick<Link, 'index' | 'mac'>): string | null {
   if (mac === '') return null;
-  const frame = isV6(ip) ? neighborAdvertisement(ip, mac, isForwardingEnabled(true)) : gratuitousArp(ip, mac);
-  return describe(sendFrames(index, [frame]));
+  if (!isV6(ip)) return describe(sendFrames(index, [gratuitousArp(ip, mac)]));
+  // Nodes listen for ARP, but not for advertisements, which would mean reading all IPv6 traffic.
+  return describe(
+    sendFrames(index, [neighborAdvertisement(ip, mac, isForwardingEnabled(true)), nodeFrame('claim', ip, mac)]),
+  );
 }
 
 /** Lets an operator learn of a missing capability before the first failover. */

@@ -5,13 +5,12 @@ import { ipFromBytes, macBytes, macFromBytes } from '../system/ip.ts';
 
 export const ETHER_TYPE_ARP = 0x0806;
 /** IEEE 802 reserves this type for local use. */
-export const ETHER_TYPE_BEACON = 0x88b5;
+export const ETHER_TYPE_NODE = 0x88b5;
 
 const ALL_NODES = addressBytes('ff02::1');
 const BROADCAST = macBytes('ff:ff:ff:ff:ff:ff');
 const ETHERNET_HEADER_BYTES = 14;
 const ETHERNET_MIN_BYTES = 60;
-const BEACON_PREFIX = 'flotilla ';
 
 function hex(text: string): Buffer {
   return Buffer.from(text.replaceAll(' ', ''), 'hex');
@@ -57,12 +56,15 @@ export function neighborAdvertisement(ip: string, mac: string, isRouter: boolean
   return Buffer.concat([...ethernet, header, address, ALL_NODES, message]);
 }
 
-/** `ip` is a virtual address of the interface. It tells this network from the others of the cluster, and from other clusters. */
-export function beacon(ip: string, mac: string): Buffer {
-  return broadcast(mac, ETHER_TYPE_BEACON, Buffer.from(`${BEACON_PREFIX}${ip}\0`));
+/**
+ * A `beacon` names any virtual address of the interface, which tells this network from the others of the cluster, and from other
+ * clusters. A `claim` names an address that the sender holds.
+ */
+export function nodeFrame(kind: 'beacon' | 'claim', ip: string, mac: string): Buffer {
+  return broadcast(mac, ETHER_TYPE_NODE, Buffer.from(`${kind} ${ip}\0`));
 }
 
-export function beaconAddress(frame: Buffer): string | null {
-  const [text = ''] = frame.toString('latin1', ETHERNET_HEADER_BYTES).split('\0');
-  return text.startsWith(BEACON_PREFIX) ? text.slice(BEACON_PREFIX.length) : null;
+/** The kind and the address of a `nodeFrame`, separated by a space. */
+export function nodeFrameText(frame: Buffer): string {
+  return frame.toString('latin1', ETHERNET_HEADER_BYTES).split('\0')[0] ?? '';
 }

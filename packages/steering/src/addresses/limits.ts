@@ -32,6 +32,8 @@ export const HANDSHAKES_MAX_COUNT = 262_144;
 /** An address without a lease is taken after this many unanswered ARP probes (RFC 5227). */
 export const PROBES_COUNT = 3;
 export const PROBE_EVERY_MS = 1_000;
+/** While an address is held without a lease, another machine's claim to it is noticed within this time. */
+export const ORPHAN_CHECK_MS = 20;
 /** Nodes broadcast a beacon on the interfaces of their addresses. An interface that receives none for too long is suspect. */
 export const BEACON_EVERY_MS = 900;
 export const BEACON_TIMEOUT_MS = 5_000;

@@ -2,10 +2,11 @@
  * Watches one interface for two things that the kernel does not report: that its network is dead although the link is up, and
  * that another machine answers for an address.
  */
+import { randomInt } from 'node:crypto';
 import { type Cidr, contains } from '../system/ip.ts';
 import type { Link } from '../system/machine.ts';
 import { FrameReceiver, sendFrames } from '../system/packet-socket.ts';
-import { arpProbe, arpSender, beacon, beaconAddress, ETHER_TYPE_ARP, ETHER_TYPE_BEACON } from './frames.ts';
+import { arpProbe, arpSender, ETHER_TYPE_ARP, ETHER_TYPE_NODE, nodeFrame, nodeFrameText } from './frames.ts';
 import { BEACON_EVERY_MS, BEACON_TIMEOUT_MS, PROBE_EVERY_MS, PROBES_COUNT } from './limits.ts';
 
 export type ProbeResult = 'pending' | 'free' | 'taken';
@@ -25,6 +26,8 @@ export interface Watched {
 }
 
 export class LinkMonitor {
+  /** The addresses that another machine has used since the previous poll. */
+  claimed: ReadonlySet<string> = new Set();
   readonly #arp: FrameReceiver | null;
   readonly #beacons: FrameReceiver | null;
   #probes = new Map<string, Probe>();
@@ -34,7 +37,7 @@ export class LinkMonitor {
 
   constructor(linkIndex: number) {
     this.#arp = FrameReceiver.open(linkIndex, ETHER_TYPE_ARP);
-    this.#beacons = FrameReceiver.open(linkIndex, ETHER_TYPE_BEACON);
+    this.#beacons = FrameReceiver.open(linkIndex, ETHER_TYPE_NODE);
   }
 
   isSilent(nowMs: number): boolean {
@@ -50,8 +53,9 @@ export class LinkMonitor {
     const { link, addresses } = watched;
     const senders = (this.#arp?.receive() ?? []).flatMap((frame) => arpSender(frame) ?? []);
     const ips = new Set(senders.flatMap(({ ip, mac }) => (mac === link.mac ? [] : [ip])));
-    const named = new Set(this.#beacons?.receive().map(beaconAddress));
-    if (addresses.some(({ ip }) => named.has(ip))) this.#receivedMs = nowMs;
+    const texts = new Set(this.#beacons?.receive().map(nodeFrameText));
+    this.claimed = new Set(addresses.flatMap(({ ip }) => (ips.has(ip) || texts.has(`claim ${ip}`) ? [ip] : [])));
+    if (addresses.some(({ ip }) => texts.has(`beacon ${ip}`))) this.#receivedMs = nowMs;
     // With two nodes, both miss the other's beacons. ARP of other machines then shows which one is still connected.
     const isQuiet = this.#receivedMs !== null && nowMs - this.#receivedMs > 2 * BEACON_EVERY_MS;
     if (isQuiet && ips.values().some((ip) => addresses.some((network) => contains(network, ip))))
@@ -59,9 +63,9 @@ export class LinkMonitor {
     const [first] = addresses;
     if (first !== undefined && link.isUp && nowMs - this.#beaconSentMs >= BEACON_EVERY_MS) {
       this.#beaconSentMs = nowMs;
-      sendFrames(link.index, [beacon(first.ip, link.mac)]);
+      sendFrames(link.index, [nodeFrame('beacon', first.ip, link.mac)]);
     }
-    this.#probe(watched, ips, nowMs);
+    this.#probe(watched, nowMs);
   }
 
   close(): void {
@@ -69,11 +73,12 @@ export class LinkMonitor {
     this.#beacons?.close();
   }
 
-  #probe({ link, probed }: Watched, answered: ReadonlySet<string>, nowMs: number): void {
-    const fresh = (): Probe => ({ result: 'pending', unansweredCount: 0, sentMs: -Infinity });
+  #probe({ link, probed }: Watched, nowMs: number): void {
+    // The random head start keeps two nodes from taking the address at the same moment again and again.
+    const fresh = (): Probe => ({ result: 'pending', unansweredCount: -randomInt(PROBES_COUNT), sentMs: -Infinity });
     this.#probes = new Map(probed.map((ip) => [ip, this.#probes.get(ip) ?? fresh()]));
     for (const [ip, probe] of this.#probes) {
-      if (answered.has(ip)) [probe.result, probe.unansweredCount] = ['taken', 0];
+      if (this.claimed.has(ip)) [probe.result, probe.unansweredCount] = ['taken', 0];
       if (nowMs - probe.sentMs < PROBE_EVERY_MS) continue;
       if (probe.unansweredCount >= PROBES_COUNT) probe.result = 'free';
       probe.sentMs = nowMs;

@@ -19,6 +19,7 @@ import {
   ANNOUNCE_AFTER_MS,
   FOREIGN_ANNOUNCE_AFTER_MS,
   HANDOVER_CHECK_MS,
+  ORPHAN_CHECK_MS,
   PLAN_ROUNDS_COUNT,
   STAND_IN_MAX_MS,
 } from './limits.ts';
@@ -54,6 +55,8 @@ export class AddressReconciler {
   readonly rules: NftTable<Handovers>;
   /** The last error of a route, neighbor or routing rule, while it lasts. */
   routingError: string | null = null;
+  /** Set when an address is added. Its owner clears it when the process is ready for clients of that address. */
+  areAnnouncementsHeld = false;
   readonly #options: ReconcilerOptions;
   /** By IP address, in the order of the configuration. */
   #tracked = new Map<string, Tracked>();
@@ -82,7 +85,9 @@ export class AddressReconciler {
       schedule.nextMs,
       state.isHeld ? state.deadlineMs : Infinity,
     ]);
-    return Math.min(this.#standIn?.endMs ?? Infinity, ...times);
+    const hasOrphan = this.states.some(({ entry, isHeld }) => entry.isOrphan && isHeld);
+    const checkMs = hasOrphan ? this.#options.nowMs() + ORPHAN_CHECK_MS : Infinity;
+    return Math.min(this.#standIn?.endMs ?? Infinity, checkMs, ...times);
   }
 
   status(): AddressStatus[] {
@@ -148,7 +153,7 @@ export class AddressReconciler {
       if (changes.length > 0) machine = this.#observe();
       if (!hasChanged && !this.states.some((state) => state.present !== null && state.isOverdue)) break;
     }
-    this.#announce();
+    if (!this.areAnnouncementsHeld) this.#announce();
     this.#release();
     this.rules.reconcile(this.#handovers(machine));
   }
@@ -201,6 +206,7 @@ export class AddressReconciler {
         monitor.poll({ link, addresses: states.map(({ cidr }) => cidr), probed }, nowMs);
       }
       for (const state of states) {
+        state.isClaimed = monitor?.claimed.has(state.cidr.ip) ?? false;
         state.isLinkSilent = monitor?.isSilent(nowMs) ?? false;
         state.probe = monitor?.probeResult(state.cidr.ip) ?? 'pending';
       }
@@ -244,6 +250,7 @@ export class AddressReconciler {
     const error = this.#options.network.apply(change);
     if (change.kind === 'address' && change.action !== 'delete')
       this.#tracked.get(change.address.ip)?.state.applied(change.action, change.address, error);
+    if (change.kind === 'address' && change.action === 'add' && error === null) this.areAnnouncementsHeld = true;
     if (change.kind !== 'address' && change.action === 'add' && error !== null)
       this.routingError = `a ${change.kind} could not be added: ${error.message}`;
     return error === null && change.action !== 'extend';
