@@ -40,7 +40,10 @@ export const SETTINGS = {
     value: 'MS',
     help: 'with store: remove members that are away for longer, in ms; 0: never (default 3600000)',
   },
-  bindAddress: { value: 'ADDRESS', help: 'address on which listeners accept connections (default 0.0.0.0)' },
+  bindAddress: {
+    value: 'ADDRESS',
+    help: 'address on which listeners without addresses accept connections (default 0.0.0.0)',
+  },
   portOffset: {
     value: 'N',
     help: 'number added to all listener ports, to run several nodes on one machine (default 0)',
