@@ -2,23 +2,40 @@
 import type { SteeredAddress } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
-import { isPossible, TestLan, type TestMachine } from './testing/machine.ts';
+import { isPossible, TestLan } from './testing/machine.ts';
 import { held, SteeringProcess } from './testing/steering-process.ts';
 
 const BOTH = [held('10.0.0.100/24'), held('fd00::101/64')];
 const IPS = "['10.0.0.100', 'fd00::101']";
 
+interface Situation {
+  /** A script for the machines of both nodes. */
+  readonly setup?: string;
+  readonly more?: Partial<SteeredAddress>;
+  /** The second node held the addresses moments ago, and has sockets in TIME_WAIT for the ports that the client uses again. */
+  readonly reusesPorts?: boolean;
+}
+
 /** The client's connections `old` were made to the first node. Then the second one has taken over. */
-async function move(prepare: (machine: TestMachine) => void = () => undefined, more: Partial<SteeredAddress> = {}) {
+async function move({ setup = ':', more = {}, reusesPorts = false }: Situation = {}) {
   const lan = new TestLan();
   const [first, second, neighbor] = [lan.add(), lan.add(), lan.add()];
   const addresses = BOTH.map((one) => ({ ...one, ...more }));
-  for (const machine of [first, second]) prepare(machine);
+  for (const machine of [first, second]) machine.sh(setup);
   const [previous, next] = [new SteeringProcess(first), new SteeringProcess(second, { node: 'n2' })];
   const [client, onFirst] = [neighbor.python(), first.python()];
   await Promise.all([onFirst("serve('n1')"), second.python()("serve('n2')")]);
+  const dialBoth = `[dial(ip, source=${reusesPorts ? '20000 + len(ip)' : 0}) for ip in ${IPS}]`;
+  if (reusesPorts) {
+    await next.hold(...addresses);
+    await client(`list(map(quit, ${dialBoth}))`);
+    await waitFor('the closed sockets', () => second.sh('ss -Ht state time-wait').trim().split('\n').length === 2);
+    next.want(...addresses.map((one) => ({ ...one, task: 'none' as const, token: 0 })));
+    await waitFor('the addresses to go', () => next.status?.addresses.every((one) => !one.held));
+    neighbor.sh('ip neighbor flush all');
+  }
   await previous.hold(...addresses);
-  expect(await client(`list(map(ask, old := [dial(ip) for ip in ${IPS}]))`)).toBe("['n1', 'n1']");
+  expect(await client(`list(map(ask, old := ${dialBoth}))`)).toBe("['n1', 'n1']");
   previous.want(...addresses.map((one) => ({ ...one, task: 'yield' as const })));
   await waitFor('the releases', () => previous.released.size === addresses.length);
   previous.want(...addresses.map((one) => ({ ...one, task: 'yield' as const, token: 0 })));
@@ -34,7 +51,7 @@ const OPEN_NEW = `list(map(ask, new := [dial(ip) for ip in ${IPS}]))`;
 
 describe.skipIf(!isPossible)('a handover', () => {
   it('keeps old and new connections through a firewall reload, and ends with the last old connection', async () => {
-    const { first, second, previous, next, client, addresses, isMoved } = await move();
+    const { first, second, previous, next, client, addresses, isMoved } = await move({ reusesPorts: true });
     expect([await client(ASK_OLD), await client(OPEN_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
     const before = [first, second].map((machine) => machine.leftovers().sort());
     for (const machine of [first, second]) machine.sh('nft flush ruleset; ip route flush table all proto 117');
@@ -55,8 +72,9 @@ describe.skipIf(!isPossible)('a handover', () => {
   });
 
   it('works on interfaces without addresses, and resets the clients of a dead previous holder', async () => {
-    const { lan, next, client, addresses } = await move((machine) => machine.sh('ip addr flush dev eth0'), {
-      interface: 'eth0',
+    const { lan, next, client, addresses } = await move({
+      setup: 'ip addr flush dev eth0',
+      more: { interface: 'eth0' },
     });
     expect([await client(ASK_OLD), await client(OPEN_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
     lan.switch.sh('ip link set p1-0 down');
@@ -68,10 +86,10 @@ describe.skipIf(!isPossible)('a handover', () => {
   });
 
   it('accepts new connections with SYN cookies, also when its set of handshakes is full', async () => {
-    const { second, client } = await move((machine) => machine.sh('echo 2 > /proc/sys/net/ipv4/tcp_syncookies'));
+    const { second, client } = await move({ setup: 'echo 2 > /proc/sys/net/ipv4/tcp_syncookies' });
     expect([await client(OPEN_NEW), await client(ASK_OLD)]).toEqual(["['n2', 'n2']", "['n1', 'n1']"]);
     // The same rules with a set of one element. They keep their marker, so the process leaves them alone.
-    const smaller = `nft list table ip flotilla_n2 | sed -z 's/size [0-9]*/size 1/; s/elements = {[^}]*}//'`;
+    const smaller = `nft list table ip flotilla_n2 | sed -z 's/size [0-9]*/size 1/; s/elements = {[^}]*}//g'`;
     second.sh(`{ echo delete table ip flotilla_n2; ${smaller}; } | nft -f -`);
     expect(await client("{ask(dial('10.0.0.100', timeout=10)) for _ in range(20)}")).toBe("{'n2'}");
     expect(second.sh('nft list set ip flotilla_n2 handshakes')).toContain('size 1\n');

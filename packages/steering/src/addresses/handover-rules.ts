@@ -3,12 +3,12 @@
  *
  * The previous holder has a local route instead of the address, so it still serves what reaches it. It neither answers ARP for
  * the address nor uses it in its own requests. The new holder passes on the packets for which it has no socket. It keeps no
- * record of connections, so none is lost when the firewall is reloaded, and there is no table that could fill up.
+ * record of established connections, so none is lost when the firewall is reloaded or a set is full.
  */
 import { isV6 } from '../system/ip.ts';
 import type { Neighbor } from '../system/machine.ts';
 import type { NftRules } from '../system/nft-table.ts';
-import { HANDSHAKE_S, HANDSHAKES_MAX_COUNT, ICMP_MAX_PER_SECOND } from './limits.ts';
+import { CLOSING_S, HANDSHAKE_S, HANDSHAKES_MAX_COUNT, ICMP_MAX_PER_SECOND } from './limits.ts';
 
 /** An address that this node has given back, and whose connections it still serves. */
 export interface Released {
@@ -45,11 +45,6 @@ function forwardingChains(family: string, { ip, linkName, previous }: Adopted): 
   const flow = `${family} saddr . tcp sport`;
   const icmpErrors = isV6(ip) ? 'icmpv6 type packet-too-big' : 'icmp type destination-unreachable';
   return [
-    `chain ${chainOf(ip)}_unknown {`,
-    `${flow} @handshakes return`,
-    `${family} daddr @flooded return`,
-    `${copy} drop`,
-    '}',
     `chain ${chainOf(ip)} {`,
     `${icmpErrors} limit rate ${ICMP_MAX_PER_SECOND}/second burst ${ICMP_MAX_PER_SECOND} packets ${copy}`,
     'meta l4proto != tcp return',
@@ -57,10 +52,12 @@ function forwardingChains(family: string, { ip, linkName, previous }: Adopted): 
     // The set is full. New connections come first, so nothing is passed on until there is room again.
     `${SYN} update @flooded { ${family} daddr }`,
     `${SYN} return`,
-    // Only a listener matches: this machine has no such connection.
-    `socket wildcard 1 goto ${chainOf(ip)}_unknown`,
-    'socket transparent { 0, 1 } return',
-    `goto ${chainOf(ip)}_unknown`,
+    // This matches neither a listener nor a socket in TIME_WAIT, whose port a client may since have used with the previous holder.
+    'socket wildcard 0 return',
+    `${flow} @handshakes return`,
+    `${flow} @closing return`,
+    `${family} daddr @flooded return`,
+    `${copy} drop`,
     '}',
   ];
 }
@@ -73,12 +70,20 @@ function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
   const adopted = all.filter(({ ip }) => familyOf(ip) === family);
   if (adopted.length === 0) return [];
   const type = family === 'ip' ? 'ipv4_addr' : 'ipv6_addr';
-  const options = `flags dynamic, timeout; timeout ${HANDSHAKE_S}s; size ${HANDSHAKES_MAX_COUNT};`;
+  const options = (seconds: number): string =>
+    `flags dynamic, timeout; timeout ${seconds}s; size ${HANDSHAKES_MAX_COUNT};`;
+  const sent = `${family} saddr { ${adopted.map(({ ip }) => ip).join(', ')} } tcp flags`;
+  const client = `{ ${family} daddr . tcp dport }`;
   const targets = adopted.map(({ ip }) => `${ip} : goto ${chainOf(ip)}`).join(', ');
   return [
-    `set handshakes { type ${type} . inet_service; ${options} }`,
-    `set flooded { type ${type}; ${options} }`,
+    `set handshakes { type ${type} . inet_service; ${options(HANDSHAKE_S)} }`,
+    `set closing { type ${type} . inet_service; ${options(CLOSING_S)} }`,
+    `set flooded { type ${type}; ${options(HANDSHAKE_S)} }`,
     ...adopted.flatMap((one) => forwardingChains(family, one)),
+    ...baseChain('sent', 'output', [
+      `${sent} syn update @handshakes ${client}`,
+      `${sent} fin update @closing ${client}`,
+    ]),
     // After DNAT, which takes packets elsewhere, and before firewalls, which drop packets of unknown connections.
     ...baseChain('handover', 'input', [`iif != lo ${family} daddr vmap { ${targets} }`], -300),
   ];

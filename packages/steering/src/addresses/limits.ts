@@ -28,6 +28,8 @@ export const HANDOVER_IDLE_WITH_HOOK_MS = 90_000;
 export const HANDOVER_CHECK_MS = 900;
 /** During a handover, SYNs are remembered for this long, because a handshake with a SYN cookie has no socket yet. */
 export const HANDSHAKE_S = 3;
+/** The same for connections that this machine has closed, for as long as their sockets stay in FIN_WAIT2 or TIME_WAIT. */
+export const CLOSING_S = 60;
 export const HANDSHAKES_MAX_COUNT = 262_144;
 /** An address without a lease is taken after this many unanswered ARP probes (RFC 5227). */
 export const PROBES_COUNT = 3;

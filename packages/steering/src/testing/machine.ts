@@ -79,12 +79,12 @@ export class TestMachine {
   }
 }
 
-/** `serve(name, port)` replies to each byte with the name, or to `L` with 300,000 bytes. Errors are printed by their type. */
+/** `serve(name, port)` replies to each byte with the name, to `L` with 300,000 bytes, and closes at `Q`. Errors are printed by their type. */
 const INTERPRETER = `
 import socket, sys, _thread
 def reply(peer, name):
     try:
-        while request := peer.recv(1): peer.sendall(b'x' * 300000 if request == b'L' else name)
+        while (request := peer.recv(1)) not in b'Q': peer.sendall(b'x' * 300000 if request == b'L' else name)
     except OSError: pass
     peer.close()
 def serve(name, port=80):
@@ -92,7 +92,8 @@ def serve(name, port=80):
     def accept():
         while True: _thread.start_new_thread(reply, (server.accept()[0], name.encode()))
     _thread.start_new_thread(accept, ())
-def dial(host, port=80, timeout=30): return socket.create_connection((host, port), timeout)
+def dial(host, port=80, timeout=30, source=0): return socket.create_connection((host, port), timeout, ('', source))
+def quit(peer): peer.send(b'Q'); peer.recv(1); peer.close()
 def ask(peer): peer.send(b'?'); return peer.recv(99).decode()
 def download(peer): peer.send(b'L'); return len(peer.makefile('rb').read(300000))
 for line in sys.stdin:
