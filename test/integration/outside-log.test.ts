@@ -61,7 +61,8 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
   it('serve without it, say so, and go on by themselves when it is back', async () => {
     traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
     for (const member of etcd.members.keys()) await etcd.kill(member);
-    const refused = await setWeight(first(), 31);
+    // A write with an unknown outcome may take effect at any later time, so it has the value that is expected in the end.
+    const refused = await setWeight(first(), 40);
     expect(refused.status).toBe(refused.body.error.code === 'UNKNOWN_OUTCOME' ? 504 : 503);
     // By now nobody is in doubt.
     const { status, body } = await setWeight(first(), 32);
