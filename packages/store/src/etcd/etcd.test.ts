@@ -157,6 +157,8 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     const store = await open();
     const value = new Uint8Array(store.valueMaxBytes);
     const errors: StoreError[] = [];
+    // These writes can keep etcd too busy to respond in time.
+    const read = (key: string) => waitFor(`a response for ${key}`, async () => ({ stored: await store.get(key) }));
     /** Many at once: etcd looks at the space before and after it writes, and what it then complains about is written. */
     for (let round = 0; errors.length === 0; round++) {
       const keys = Array.from({ length: 16 }, (_, at) => `space/${round * 16 + at}`);
@@ -168,14 +170,14 @@ describe.skipIf(!hasEtcd)('etcd', () => {
         // A member of a busy machine did not answer in time: the write may or may not have happened.
         if (error?.fault === 'unreachable') return;
         if (error !== null) errors.push(error);
-        expect((await store.get(key)) === null, 'what is refused is not written').toBe(error !== null);
+        expect((await read(key)).stored === null, 'what is refused is not written').toBe(error !== null);
       };
       await Promise.all(keys.map(write));
     }
     for (const error of errors) expect(error).toMatchObject({ fault: 'full' });
     expect(errors[0]?.message).toContain('etcdctl alarm disarm');
-    expect((await store.get('space/0'))?.value.length).toBe(value.length);
-    await store.remove({ from: 'space/', to: 'space0' });
+    expect((await read('space/0')).stored?.value.length).toBe(value.length);
+    await waitFor('the removal', () => store.remove({ from: 'space/', to: 'space0' }).then(() => true));
     const { header } = (await cluster.control('kv/range', { key: base64('x') })) as { header: { revision: string } };
     await cluster.control('kv/compaction', { revision: header.revision, physical: true });
     for (const at of cluster.members.keys()) await cluster.control('maintenance/defragment', {}, { at });
