@@ -16,9 +16,11 @@ import { REPOSITORY } from '../harness/process.ts';
 const COMMAND_LIMIT_MS = 300_000;
 const OLDEST_NODE = '24.21.0';
 
-/** Of whoever has no clone: neither its programs nor what npm tells those that it runs. */
+/** The environment of a user without a clone. It keeps the machine's extra CAs, which a registry mirror may need. */
 const env = {
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_|FLOTILLA_|VITEST)/.test(name))),
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_(?!EXTRA_CA_CERTS)|FLOTILLA_|VITEST)/.test(name)),
+  ),
   PATH: (process.env['PATH'] ?? '')
     .split(delimiter)
     .filter((path) => !path.startsWith(REPOSITORY))
