@@ -203,10 +203,12 @@ describe('drain', () => {
     const [port = 0] = await freePorts(1);
     await threads.follow(webSnapshot(1, port, [await backend('one')]));
     // Leaves a pooled connection to the backend behind, which must not keep the thread.
-    expect((await httpGet(port)).body).toBe('one');
-    const idle = connect(port, '127.0.0.1');
-    await once(idle, 'connect');
-    idle.resume();
+    expect((await httpGet(port, { headers: { connection: 'close' } })).body).toBe('one');
+    const connectionsCount = () => new Int32Array(threads.memory.connections)[0];
+    await waitFor('the first connection to close', () => connectionsCount() === 0);
+    connect(port, '127.0.0.1').resume();
+    // The kernel resets a connection that is still in the accept queue when the listener closes.
+    await waitFor('the idle connection to be accepted', () => connectionsCount() === 1);
     const { worker } = threads.threads[0]!;
     worker.postMessage({ type: 'stop', deadlineMs: 400 });
     expect(await once(worker, 'exit')).toEqual([0]);
