@@ -97,50 +97,50 @@ async function flotillaSide(): Promise<Side> {
 
 interface Case {
   readonly name: string;
-  readonly strike: (side: Side, holder: string) => void | Promise<void>;
-  readonly mend: (side: Side, holder: string) => void | Promise<void>;
+  readonly inject: (side: Side, holder: string) => void | Promise<void>;
+  readonly recover: (side: Side, holder: string) => void | Promise<void>;
 }
 
 const CASES: readonly Case[] = [
   {
     name: 'killed',
-    strike: (side, holder) => side.signal(holder, 'SIGKILL'),
-    mend: restart,
+    inject: (side, holder) => side.signal(holder, 'SIGKILL'),
+    recover: restart,
   },
   {
     // As in a killed container: the steering process cannot remove the address or tell the other nodes.
     name: 'all processes killed',
-    strike: (side, holder) => side.lan.powerOff(holder),
-    mend: restart,
+    inject: (side, holder) => side.lan.powerOff(holder),
+    recover: restart,
   },
   {
     name: 'power lost',
-    strike(side, holder) {
+    inject(side, holder) {
       side.lan.plug(holder, false);
       side.lan.powerOff(holder);
       // A machine without power has no addresses.
       side.lan.forget(holder, ADDRESS);
     },
-    async mend(side, holder) {
+    async recover(side, holder) {
       side.lan.plug(holder, true);
       await restart(side, holder);
     },
   },
   {
     name: 'paused',
-    strike: (side, holder) => side.signal(holder, 'SIGSTOP'),
-    mend: (side, holder) => side.signal(holder, 'SIGCONT'),
+    inject: (side, holder) => side.signal(holder, 'SIGSTOP'),
+    recover: (side, holder) => side.signal(holder, 'SIGCONT'),
   },
   {
     name: 'cut off from the other nodes',
-    strike: (side, holder) => side.lan.separate(NAMES.filter((name) => name !== holder).map((name) => [holder, name])),
-    mend: (side) => side.lan.separate([]),
+    inject: (side, holder) => side.lan.separate(NAMES.filter((name) => name !== holder).map((name) => [holder, name])),
+    recover: (side) => side.lan.separate([]),
   },
-  { name: 'stopped in order', strike: (side, holder) => side.signal(holder, 'SIGTERM'), mend: restart },
+  { name: 'stopped in order', inject: (side, holder) => side.signal(holder, 'SIGTERM'), recover: restart },
   {
     name: 'drained',
-    strike: (side, holder) => side.drain(holder, true),
-    mend: (side, holder) => side.drain(holder, false),
+    inject: (side, holder) => side.drain(holder, true),
+    recover: (side, holder) => side.drain(holder, false),
   },
 ];
 
@@ -155,7 +155,7 @@ async function restart(side: Side, name: string): Promise<void> {
 for (const kind of (values.only ?? '').split(',')) {
   const side = await (kind === 'flotilla' ? flotillaSide() : keepalivedSide());
   try {
-    for (const { name, strike, mend } of CASES) {
+    for (const { name, inject, recover } of CASES) {
       if (values.cases !== '' && !(values.cases ?? '').split(',').includes(name)) continue;
       const rows: string[] = [];
       for (let round = 0; round < Number(values.rounds); round++) {
@@ -163,10 +163,10 @@ for (const kind of (values.only ?? '').split(',')) {
         const overlapsBefore = side.watch.overlaps.length;
         await side.client.startTraffic(`http://${ADDRESS}/`);
         await sleep(BEFORE_MS);
-        await strike(side, holder);
+        await inject(side, holder);
         await sleep(AFTER_MS);
         const { silenceMs, failed } = await side.client.stopTraffic();
-        await mend(side, holder);
+        await recover(side, holder);
         await side.settled();
         const twoMs = side.watch.overlaps.slice(overlapsBefore).reduce((sum, { ms }) => sum + ms, 0);
         const failures = Object.values(failed).reduce((sum, count) => sum + count, 0);

@@ -79,7 +79,7 @@ export class SteeringAgent {
     }
   }
 
-  /** Takes everything off the machine. `isNodeDead`: the other nodes are told, so that they need not wait for the leases. */
+  /** Removes this node's addresses, routes and rules. If the node is dead, notifies its peers, so that they need not wait for its leases. */
   async stop(isNodeDead: boolean): Promise<void> {
     this.#isStopping = true;
     const parts = this.#parts;
@@ -89,7 +89,7 @@ export class SteeringAgent {
     const notified = isNodeDead && this.#view !== null ? notifyLeave(this.#view, this.#secret) : null;
     parts?.hook?.close();
     await Promise.all([closed, notified]);
-    // Until they have heard of the new holder, clients send to this machine, whose kernel engine serves them.
+    // Until they receive the new holder's announcement, clients send to this machine, whose kernel engine serves them.
     await parts?.kernel.close(isNodeDead);
     await parts?.addresses.close();
   }
@@ -126,16 +126,16 @@ export class SteeringAgent {
     this.#latest = view;
     this.#renewals.follow(view.renewalSocket);
     const { kernel, anycast, addresses } = (this.#parts ??= this.#createParts(view.node));
-    const peers = view.fellows.map(({ id }) => id);
+    const peerIds = view.peers.map(({ id }) => id);
     const named = view.addresses.flatMap((one) => one.interface ?? []);
-    await kernel.follow(view.services, peers, named);
+    await kernel.follow(view.services, peerIds, named);
     if (view !== this.#latest || this.#isStopping) return;
     const previous = this.#view;
     this.#view = view;
     if (previous?.hasQuorum === false && view.hasQuorum) kernel.catchUp();
     anycast.follow(view);
-    // After a partition, neighbors may have heard another node last.
-    if (view.fellows.length > (previous?.fellows.length ?? 0)) addresses.announceAll();
+    // After a partition, the ARP caches of neighbors may point to another node.
+    if (view.peers.length > (previous?.peers.length ?? 0)) addresses.announceAll();
     this.#applyAddresses();
   }
 

@@ -20,7 +20,7 @@ const BACKEND = {
   keepsOpen: true,
 };
 const SERVICE = testService({ port: 80, idleMs: 60_000, backends: [BACKEND] });
-const peers = (...ids: string[]) => ids.map((id) => ({ id, url: 'http://10.0.0.9:7400' }));
+const peersNamed = (...ids: string[]) => ids.map((id) => ({ id, url: 'http://10.0.0.9:7400' }));
 
 function start(services: readonly KernelService[] = [SERVICE], prefix: readonly string[] = []) {
   const lan = new TestLan();
@@ -83,7 +83,7 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
       n4: 'silent',
       n5: 'none',
     };
-    steering.follow({ addresses: [WEB], fellows: peers(...Object.keys(responses)) });
+    steering.follow({ addresses: [WEB], peers: peersNamed(...Object.keys(responses)) });
     await waitFor('the requests', () => requests().length === 4);
     expect(machine.has('10.0.0.100')).toBe(false);
     for (const { id, node } of requests()) steering.send({ type: 'answer', id, memory: responses[node] ?? 'none' });
@@ -107,7 +107,7 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
       'echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore; echo 2 > /proc/sys/net/ipv4/conf/all/arp_announce; ip addr add 10.0.0.100/32 dev lo',
     );
     await backend.python()("serve('b1')");
-    steering.follow({ addresses: [WEB], fellows: peers('n2') });
+    steering.follow({ addresses: [WEB], peers: peersNamed('n2') });
     await waitFor('the request', () => requests().length === 1);
     steering.send({ type: 'answer', id: 1, memory: 'silent' });
     await waitFor('the address', () => machine.has('10.0.0.100'));
@@ -129,7 +129,7 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
 
   it('learns the flows again before an address comes if its interface was down', async () => {
     const { machine, steering, requests } = start();
-    steering.follow({ addresses: [{ ...WEB, task: 'none', token: 0 }], fellows: peers('n2') });
+    steering.follow({ addresses: [{ ...WEB, task: 'none', token: 0 }], peers: peersNamed('n2') });
     await waitFor('the request', () => requests().length === 1);
     steering.send({ type: 'answer', id: 1, memory: 'none' });
     for (const state of ['down', 'up']) {

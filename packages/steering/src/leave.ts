@@ -9,9 +9,9 @@ const TELL_MAX_MS = 4_000;
 
 /** Resolves when one of them has committed it, or none could within the time. */
 export async function notifyLeave(view: SteeringView, secret: string): Promise<boolean> {
-  const { node, session, fellows, ca } = view;
+  const { node, session, peers, ca } = view;
   const body = JSON.stringify({ node, session, secret });
-  const told = fellows.map(({ id, url }) => tell(`${url}/v1/steering/leave`, body, { id, ca }));
+  const told = peers.map(({ id, url }) => tell(`${url}/v1/steering/leave`, body, { id, ca }));
   return Promise.any(told).then(
     () => true,
     () => false,

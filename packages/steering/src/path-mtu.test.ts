@@ -50,7 +50,7 @@ describe.skipIf(!isPossible)('path MTU discovery', () => {
       machine.sh(VIA_ROUTER);
       await machine.python()(`serve('n${at + 1}')`);
       const steering = new SteeringProcess(machine, { node: `n${at + 1}` });
-      steering.follow({ fellows: [{ id: `n${2 - at}`, url: `http://10.0.0.${2 - at}:7400` }] });
+      steering.follow({ peers: [{ id: `n${2 - at}`, url: `http://10.0.0.${2 - at}:7400` }] });
       await steering.hold(...addresses);
       await waitFor('the rules of both families', () => machine.sh('nft list tables').match(/_strays/g)?.length === 2);
     }

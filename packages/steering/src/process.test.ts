@@ -111,7 +111,7 @@ describe.skipIf(!isPossible)('the steering process', () => {
     });
     await waitFor('the end of the lease', () => !machine.has('10.0.0.100'));
     const before = { lost: ofLost(), kept: ofKept() };
-    steering.follow({ fellows: [{ id: 'n2', url: 'http://10.0.0.2:7400' }] });
+    steering.follow({ peers: [{ id: 'n2', url: 'http://10.0.0.2:7400' }] });
     await waitFor('another announcement', () => ofKept() > before.kept, BEFORE_ROUTINE);
     expect(ofLost()).toBe(before.lost);
   });

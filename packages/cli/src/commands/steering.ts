@@ -65,7 +65,7 @@ const NAME_COLUMNS: readonly Column<Name>[] = [
   { title: 'without', of: (name) => withReasons(name.missing, name), isOptional: true },
 ];
 
-/** A pool can have thousands of backends, and a text thousands of characters. `--output json` shows everything. */
+/** The table shortens long lists of backends and long TXT records. `--output json` shows everything. */
 const LISTED_MAX_COUNT = 8;
 const TEXT_MAX_CHARS = 40;
 

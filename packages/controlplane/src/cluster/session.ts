@@ -247,7 +247,7 @@ export class Session {
       dns: new LocalDns({ host, settings, overlay: this.#overlay, peers: this.peers, ready: () => own.ready() }),
       ready: () => own.traffic().ready,
       isOpen: () => this.opened,
-      fellows: () => this.#others(),
+      peers: () => this.#others(),
       askMember: (id, call) => own.askMember(id, call),
       tls: () => own.nodeTls,
       keepAlive: {

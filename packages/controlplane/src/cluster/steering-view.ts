@@ -28,7 +28,7 @@ export interface Steered {
   readonly returned: ReadonlySet<number>;
   /** A majority has been lost for so long that this node may take what nobody holds. */
   readonly takesOrphans: boolean;
-  /** Of this node's leases, by token. */
+  /** Whether each lease of this node was renewed in time, by fencing token. */
   readonly standings?: ReadonlyMap<number, Standing>;
 }
 

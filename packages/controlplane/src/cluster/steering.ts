@@ -53,7 +53,7 @@ export interface SteeringOptions {
   readonly ready: () => boolean;
   /** The state is as new as this node can know by itself. */
   readonly isOpen: () => boolean;
-  readonly fellows: () => readonly { readonly id: string; readonly api: string }[];
+  readonly peers: () => readonly { readonly id: string; readonly api: string }[];
   readonly askMember: (id: string, call: MemberCall) => Promise<unknown>;
   readonly tls: () => NodeTls | null;
   readonly keepAlive: KeepAliveSetup;
@@ -248,7 +248,7 @@ export class Steering {
   }
 
   #view(): SteeringView {
-    const { host, fellows, tls } = this.#options;
+    const { host, peers, tls } = this.#options;
     const secure = tls();
     const scheme = secure === null ? 'http' : 'https';
     const { renewalSocket } = this.#renewals.keepAlives;
@@ -257,7 +257,7 @@ export class Steering {
       node: host.nodeId,
       session: this.session,
       addresses: this.#isBeside ? [] : this.#unserved.restrict(steeredAddresses(host.state, this.#own())),
-      fellows: fellows().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: `${scheme}://${api}` }] : [])),
+      peers: peers().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: `${scheme}://${api}` }] : [])),
       hasQuorum: host.status().quorum,
       ca: secure?.ca ?? [],
       bgp: steeredBgp(host.state, host.nodeId),

@@ -67,7 +67,7 @@ export class ListenerSet {
     await Promise.all([...keys].map((key) => this.#followPort(key, byPort.get(key) ?? [], table)));
   }
 
-  /** Whether some listener or socket could not be bound: worth another try, since whoever has the port may go. */
+  /** Whether a socket could not be bound. The caller retries, because the other process may release the port. */
   anyUnbound(): boolean {
     return this.states().some((state) => !state.bound) || [...this.#ports.values()].some((port) => port.hasErrors);
   }

@@ -13,7 +13,7 @@ export interface DnsEndpoint {
   readonly port: number;
   readonly priority: number;
   readonly weight: number;
-  /** Whether answers may have it; its priority decides whether they do. It keeps its own name in any case. */
+  /** Eligible for answers, which contain the eligible endpoints with the best priority. Its `ID.NAME` record exists either way. */
   readonly available: boolean;
   /** Why it should get no clients. It can be available nevertheless, if there is no better endpoint. */
   readonly reason?: string;

@@ -40,7 +40,7 @@ export interface SteeredAddress {
 }
 
 /** Where a node's death is told, so that others need not wait for its leases to end. */
-export interface FellowApi {
+export interface PeerApi {
   readonly id: string;
   /** `http://10.0.0.2:7400` */
   readonly url: string;
@@ -50,8 +50,8 @@ export interface SteeringView {
   readonly node: string;
   readonly session: string;
   readonly addresses: readonly SteeredAddress[];
-  readonly fellows: readonly FellowApi[];
-  /** Without it, the node may be cut off from its fellows. */
+  readonly peers: readonly PeerApi[];
+  /** Without it, the node may be cut off from its peers. */
   readonly hasQuorum: boolean;
   /** Authorities of the nodes' APIs, as PEM; none: the APIs speak http. */
   readonly ca: readonly string[];

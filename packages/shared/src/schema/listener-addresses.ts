@@ -5,7 +5,7 @@ import { type StoredListener, transportOf } from './listener.ts';
 /** A virtual address, as far as listeners depend on it. */
 export interface NamedAddress {
   readonly name: string;
-  /** With its prefix length. */
+  /** In CIDR notation, such as 10.0.0.100/24. */
   readonly address: string;
 }
 

@@ -216,7 +216,7 @@ export class AddressState {
     }
   }
 
-  /** Changes whenever neighbors have to be told where the address is; null if it must not be announced. */
+  /** Changes whenever the address must be announced again; null if it must not be announced. */
   get location(): string | null {
     const { link } = this;
     if (!this.isHeld || !this.#mayStay || link?.isUp !== true || this.present?.linkIndex !== link.index) return null;

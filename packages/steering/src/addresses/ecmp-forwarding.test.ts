@@ -14,14 +14,14 @@ const machine = {
 
 test('leads from each node to the next one, and from the last to the first', () => {
   const all = [peer('n1', '10.0.0.1'), peer('n2', '10.0.0.2'), peer('n3', '[fd00::3]')];
-  const nextOf = (node: string) => ringOf({ node, fellows: all.filter(({ id }) => id !== node) }, machine)?.next;
+  const nextOf = (node: string) => ringOf({ node, peers: all.filter(({ id }) => id !== node) }, machine)?.next;
   expect(['n1', 'n2', 'n3'].map(nextOf)).toEqual(['10.0.0.2', 'fd00::3', '10.0.0.1']);
 });
 
 test('leaves out nodes on other networks, and those whose address is a name', () => {
-  const fellows = [peer('n2', '10.9.0.2'), peer('n3', 'node-3.internal')];
-  expect(ringOf({ node: 'n1', fellows }, machine)).toBeNull();
-  expect(ringOf({ node: 'n1', fellows: [...fellows, peer('n4', '10.0.0.4')] }, machine)).toEqual({
+  const peers = [peer('n2', '10.9.0.2'), peer('n3', 'node-3.internal')];
+  expect(ringOf({ node: 'n1', peers }, machine)).toBeNull();
+  expect(ringOf({ node: 'n1', peers: [...peers, peer('n4', '10.0.0.4')] }, machine)).toEqual({
     size: 2,
     next: '10.0.0.4',
     link,

@@ -38,10 +38,10 @@ export interface EcmpForwarding {
 
 /** Ordered by node name. Null if no other node is on a network of this one. */
 export function ringOf(
-  { node, fellows }: Pick<SteeringView, 'node' | 'fellows'>,
+  { node, peers }: Pick<SteeringView, 'node' | 'peers'>,
   machine: Pick<Machine, 'links' | 'networks'>,
 ): Ring | null {
-  const near = fellows.flatMap(({ id, url }) => {
+  const near = peers.flatMap(({ id, url }) => {
     const next = canonicalIp(new URL(url).hostname.replace(/^\[|\]$/g, ''));
     const link = next === null ? null : linkFor(machine, hostCidr(next));
     return next === null || link?.isUp !== true ? [] : [{ id, next, link }];

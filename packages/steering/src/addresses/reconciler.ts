@@ -118,7 +118,7 @@ export class AddressReconciler {
   renewed(tokens: readonly number[], untilMs: number): void {
     const overdueMs = this.#options.nowMs() + LEASE_OVERDUE_LEFT_MS;
     const late = new Set(tokens.filter((token) => (this.#leaseEndsMs.get(token) ?? Infinity) <= overdueMs));
-    // Another node may have taken over early meanwhile.
+    // While the renewal was overdue, another node may have announced the address for its kernel engine. So announce it again.
     for (const tracked of this.#tracked.values()) if (late.has(tracked.state.entry.token)) tracked.announced = null;
     for (const token of tokens) this.#leaseEndsMs.set(token, Math.max(untilMs, this.#leaseEndsMs.get(token) ?? 0));
   }
@@ -127,7 +127,7 @@ export class AddressReconciler {
     for (const { schedule } of this.#tracked.values()) schedule.addOne(this.#options.nowMs());
   }
 
-  /** Announces addresses of another node without taking them, so that the kernel engine here gets their packets. */
+  /** Early takeover from an unresponsive holder: announces its addresses without adding them, so that the kernel engine here gets their packets. */
   standIn(addresses: readonly string[], announceByMs: number): void {
     const nowMs = this.#options.nowMs();
     if (nowMs >= announceByMs) return;

@@ -71,7 +71,7 @@ function viewWith(
     node: 'n1',
     session: '',
     addresses: [{ ...address, task, token: 0, isOrphan: false }],
-    fellows: [],
+    peers: [],
     hasQuorum: true,
     ca: [],
     bgp: {

@@ -18,7 +18,7 @@ import {
 
 export interface HeldAddress {
   readonly name: string;
-  /** With its prefix length. */
+  /** In CIDR notation, such as 10.0.0.100/24. */
   readonly address: string;
   readonly mode: string;
   readonly interface: string;

@@ -56,7 +56,7 @@ export class KernelEngine {
   readonly #exchange: Exchange;
   readonly #waker: Waker;
   /** Of the other nodes that are there. */
-  #fellows: readonly string[] = [];
+  #peers: readonly string[] = [];
   /** This node knows what the others remember, or they do not say. */
   #informed: Promise<void> = Promise.resolve();
   #fault = '';
@@ -74,13 +74,9 @@ export class KernelEngine {
     this.#looking = setInterval(() => void this.#look(), LOOK_EVERY_MS);
   }
 
-  /** Resolves when an address may come: the kernel serves all of them, or cannot, and this node has heard from `fellows`. */
-  async follow(
-    services: readonly KernelService[],
-    fellows: readonly string[],
-    named: readonly string[],
-  ): Promise<void> {
-    this.#fellows = fellows;
+  /** Resolves when an address may come: the kernel serves all of them, or cannot, and this node has heard from `peers`. */
+  async follow(services: readonly KernelService[], peers: readonly string[], named: readonly string[]): Promise<void> {
+    this.#peers = peers;
     this.#named = named;
     this.#compared = null;
     const former = this.#services;
@@ -259,7 +255,7 @@ export class KernelEngine {
   }
 
   async #learn(): Promise<void> {
-    if (this.#loaded !== null) await this.#exchange.learn(this.#remembered(), this.#fellows);
+    if (this.#loaded !== null) await this.#exchange.learn(this.#remembered(), this.#peers);
   }
 
   #remembered(): Remembered[] {

@@ -52,21 +52,21 @@ export class Exchange {
   }
 
   /** Asks for those whose turn it is; resolves when all have answered. */
-  async learn(all: readonly Remembered[], fellows: readonly string[]): Promise<void> {
+  async learn(all: readonly Remembered[], peers: readonly string[]): Promise<void> {
     for (const one of all) {
       const key = keyOf(one.service);
-      if (this.#options.nowMs() >= (this.#nextMs.get(key) ?? 0)) this.#asking.set(key, this.#ask(one, fellows));
+      if (this.#options.nowMs() >= (this.#nextMs.get(key) ?? 0)) this.#asking.set(key, this.#ask(one, peers));
       // Also where somebody else has just asked.
       await this.#asking.get(key);
     }
   }
 
-  async #ask(one: Remembered, fellows: readonly string[]): Promise<void> {
+  async #ask(one: Remembered, peers: readonly string[]): Promise<void> {
     const key = keyOf(one.service);
     const startMs = this.#options.nowMs();
     // Until there is an answer: whoever looks meanwhile does not ask, too.
     this.#nextMs.set(key, startMs + ASK_AGAIN_MS);
-    const answers = await Promise.all(fellows.map((node) => this.#learnFrom(node, one)));
+    const answers = await Promise.all(peers.map((node) => this.#learnFrom(node, one)));
     if (answers.includes('silent')) return;
     this.#nextMs.set(key, this.#nextAfter(startMs, one.service));
     if (!answers.includes('some')) await this.#stopLearning(one);

@@ -87,7 +87,7 @@ export function readAddresses(tag: number): Address[] {
   return dump('route', RTM.address + GET, Buffer.alloc(8)).flatMap((body) => parseAddress(body, tag) ?? []);
 }
 
-/** Ignores the extension of our own addresses, and routes of other programs, of which a router has a million. */
+/** Whether an event needs a reconciliation pass. This node's own lifetime extensions do not, nor do the routes of other programs. */
 export function isRelevantEvent({ type, body }: Message, tag: number): boolean {
   if (type === RTM.address + NEW) return parseAddress(body, tag)?.owner !== 'self';
   return (type !== RTM.route + NEW && type !== RTM.route + DELETE) || body[5] === PROTOCOL;

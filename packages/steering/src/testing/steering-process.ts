@@ -39,7 +39,7 @@ export class SteeringProcess {
 
   /** `prefix`: a command that runs the process, such as `env PATH=`. */
   constructor(machine: TestMachine, { node = 'n1', prefix = [] as readonly string[] } = {}) {
-    this.view = { node, session: 'aa', addresses: [], fellows: [], hasQuorum: true, ca: [], bgp: null, services: [] };
+    this.view = { node, session: 'aa', addresses: [], peers: [], hasQuorum: true, ca: [], bgp: null, services: [] };
     this.child = fork(ENTRY, [], { execPath: 'nsenter', execArgv: [...machine.enter, ...prefix, process.execPath] });
     this.child.on('message', (message: FromSteering) => {
       this.received.push(message);

@@ -1,4 +1,4 @@
-/** Keep-alive datagrams on real sockets: only members of the same cluster are heard. */
+/** Keep-alive datagrams on real sockets: only those of members of the same cluster are accepted. */
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
@@ -9,13 +9,13 @@ it('accepts a message only with the key of its sender and the ID of this cluster
   const api = { host: '127.0.0.1', port };
   const member = generateKeyPairSync('ed25519');
   const key = member.publicKey.export({ format: 'jwk' }).x ?? '';
-  const heard = new Set<number>();
+  const received = new Set<number>();
   const open = async (clusterId: string, privateKey: KeyObject, ownPort: number): Promise<Datagrams> => {
     const datagrams = new Datagrams({
       clusterId,
       privateKey,
       onMessage({ tokens }) {
-        for (const token of tokens) heard.add(token);
+        for (const token of tokens) received.add(token);
         return null;
       },
     });
@@ -33,7 +33,7 @@ it('accepts a message only with the key of its sender and the ID of this cluster
   await waitFor('the valid message', () => {
     for (const [token, sender] of senders.entries())
       sender.send(['n1#1'], { type: 'keep-alive', from: 'n1#1', sentMs: 1, tokens: [token] });
-    return heard.has(2);
+    return received.has(2);
   });
-  expect([...heard]).toEqual([2]);
+  expect([...received]).toEqual([2]);
 });

@@ -97,7 +97,7 @@ export class KeepAliveLink {
         return void this.#propose(message.proposal);
       case 'renewed':
         return onRenewed(message.tokens, message.untilMs);
-      case 'heard':
+      case 'acknowledged':
         for (const token of message.tokens) this.#heardMs.set(token, monotonicMs());
         return;
       case 'ack':

@@ -43,7 +43,7 @@ export type FromThread =
   | { readonly type: 'propose'; readonly proposal: Proposal }
   | Extract<ToSteering, { type: 'renewed' }>
   /** This node has acknowledged a keep-alive of another node. */
-  | { readonly type: 'heard'; readonly tokens: readonly number[] }
+  | { readonly type: 'acknowledged'; readonly tokens: readonly number[] }
   | Ack;
 
 const { replica, clusterId, privateKey, listen, startedMs } = workerData as ThreadData;
@@ -79,7 +79,7 @@ function receive(message: Message): Ack | null {
     return null;
   }
   const ack = voter.acknowledge(message, nowMs());
-  post({ type: 'heard', tokens: ack.tokens });
+  post({ type: 'acknowledged', tokens: ack.tokens });
   return ack;
 }
 
