@@ -1,8 +1,9 @@
 /** `flotilla lock`: one command at a time, also where its machine fails or the cluster is away. */
 import { existsSync, readFileSync } from 'node:fs';
+import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 
@@ -43,6 +44,56 @@ it('runs nowhere else until its holder is gone, and then with a larger token', a
   await waitFor('the second command', () => tokenIn('second') > 0);
   expect(tokenIn('second')).toBeGreaterThan(tokenIn('first'));
   await second.end('SIGTERM');
+});
+
+/** A second address of the node. Each connection goes to `intercept`, if that is set. */
+async function relay() {
+  const [port] = await freePorts(1);
+  const state = { api: `127.0.0.1:${port}`, intercept: null as ((socket: Socket) => void) | null };
+  const listener = createServer((socket) => {
+    socket.on('error', () => socket.destroy());
+    if (state.intercept !== null) return state.intercept(socket);
+    const upstream = connect(Number(server().FLOTILLA_SERVER.split(':').at(-1)), '127.0.0.1');
+    socket.pipe(upstream.on('error', () => socket.destroy())).pipe(socket);
+  }).listen(port, '127.0.0.1');
+  onTestFinished(() => void listener.close());
+  return state;
+}
+
+it('keeps waiting while its requests get no response', async () => {
+  const { body } = await cluster.nodes[0]!.call('POST', '/v1/leases/four', {
+    body: { holder: 'test', ttlMs: 600_000 },
+  });
+  const front = await relay();
+  const waiter = new FlotillaProcess(['lock', 'four', '--retry-for', '0', '--', 'echo', 'ran'], {
+    FLOTILLA_SERVER: front.api,
+  });
+  waiter.start();
+  await waiter.waitForOutput('waiting: four is held by');
+  front.intercept = (socket) => socket.once('data', () => socket.resetAndDestroy());
+  await waiter.waitForOutput(/no server responds|may have been made/);
+  front.intercept = null;
+  await cluster.nodes[0]!.call('DELETE', `/v1/leases/four?token=${body.token}`);
+  expect((await waiter.waitForEnd()).code, waiter.output).toBe(0);
+  expect(waiter.output).toMatch(/^ran$/m);
+});
+
+it('renews through another server when the first one hangs', async () => {
+  const front = await relay();
+  const holder = new FlotillaProcess(['lock', 'five', '--ttl', '12000', ...stay('five')], {
+    FLOTILLA_SERVER: `${front.api},${server().FLOTILLA_SERVER}`,
+  });
+  holder.start();
+  await waitFor('the command', () => tokenIn('five') > 0);
+  front.intercept = (socket) => socket.resume();
+  const renewedMs = async (): Promise<number> => {
+    const { body } = await cluster.nodes[0]!.call('GET', '/v1/leases');
+    return body.items.find(({ name }: { name: string }) => name === 'five').renewed;
+  };
+  const beforeMs = await renewedMs();
+  await waitFor('a renewal', async () => (await renewedMs()) > beforeMs);
+  await holder.end('SIGTERM');
+  expect(holder.output).not.toContain('could not be kept');
 });
 
 it('ends the command before somebody else can have the lock, where the cluster is away', async () => {

@@ -213,6 +213,7 @@ describe.skipIf(!isPossible).each(['the built-in log', 'etcd'])('an upgrade from
     expect(cluster.watch.overlaps, events).toEqual([]);
 
     expect(lockHolder.isRunning, lockHolder.output).toBe(true);
+    expect(contender.isRunning, contender.output).toBe(true);
     expect(existsSync(secondToken)).toBe(false);
     await lockHolder.end('SIGTERM');
     await waitFor('the contender to get the lock', () => tokenIn(secondToken) > tokenIn(firstToken), WAIT);

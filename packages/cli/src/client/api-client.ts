@@ -1,6 +1,6 @@
 /**
  * A client of the API with the rights of any other: several servers with failover between them, and patience while an
- * election is under way. A write is repeated only where it certainly changed nothing.
+ * election is under way. A write is repeated only if it certainly changed nothing, or if the caller says that this is safe.
  */
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -27,6 +27,8 @@ export interface ApiCall {
   readonly ifMatch?: string;
   /** Shorter patience than that of the client. */
   readonly retryForMs?: number;
+  /** For a write that is safe to repeat: without a definite response within this time, the next server is asked. */
+  readonly repeatAfterMs?: number;
 }
 
 export interface ApiAnswer<T> {
@@ -159,19 +161,20 @@ export class ApiClient {
   /** Asks one server after the other until one gives an answer that another could not better. */
   async #round(call: ApiCall): Promise<{ answer: ExchangeAnswer; server: URL } | { failure: Error }> {
     const faults: string[] = [];
+    const isRepeatable = call.repeatAfterMs !== undefined;
     let refusal: ApiError | null = null;
     for (const server of this.#servers) {
       try {
         await this.#introduce(server);
-        const answer = await exchange(server, this.#request(call));
-        if (!isPassing(answer)) {
+        const answer = await exchange(server, this.#request(call), call.repeatAfterMs);
+        if (!isPassing(answer) && !(isRepeatable && answer.status === 504)) {
           this.#servers = [server, ...this.#options.servers.filter((other) => other !== server)];
           return { answer, server };
         }
         refusal = new ApiError(answer.status, answer.text);
       } catch (error) {
         if (!(error instanceof ExchangeError)) throw error;
-        if (error.wasSent && (call.method ?? 'GET') !== 'GET') {
+        if (error.wasSent && (call.method ?? 'GET') !== 'GET' && !isRepeatable) {
           throw new UnknownOutcomeError(error.message);
         }
         faults.push(error.message);

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, ApiError } from '../client/api-client.ts';
+import { type ApiClient, ApiError, UnreachableError } from '../client/api-client.ts';
 import { LOCK_RETRY_MS } from '../limits.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
@@ -61,19 +61,29 @@ storage can reject writes of a former holder.
   );
 }
 
+/** A grant whose response was lost expires by itself, so a waiting caller can safely ask again. */
 async function take(client: ApiClient, path: string, { ttl, wait }: LockOptions): Promise<Lease> {
   const body = { holder: `${hostname()}/${process.pid}`, ttlMs: ttl };
-  for (let isFirst = true; ; isFirst = false) {
+  const call = { method: 'POST', path, body, ...(wait && { repeatAfterMs: ttl * END_AT }) };
+  let reason: 'held' | 'unavailable' | null = null;
+  for (;;) {
     const atMs = performance.now();
     try {
-      const { body: lease } = await client.call<{ token: number }>({ method: 'POST', path, body });
+      const { body: lease } = await client.call<{ token: number }>(call);
       return { token: lease.token, atMs };
     } catch (error) {
-      if (!isHeld(error) || !wait) throw error;
-      if (isFirst) remark(`waiting: ${errorText(error)}`);
+      // An outage ends only the first attempt, where it may be a wrong address.
+      if (!wait || !(isHeld(error) || (reason !== null && isOutage(error)))) throw error;
+      const next = isHeld(error) ? 'held' : 'unavailable';
+      if (next !== reason) remark(`waiting: ${errorText(error)}`);
+      reason = next;
       await sleep(LOCK_RETRY_MS);
     }
   }
+}
+
+function isOutage(error: unknown): boolean {
+  return error instanceof UnreachableError || (error instanceof ApiError && [503, 504].includes(error.status));
 }
 
 function isHeld(error: unknown): boolean {
@@ -90,6 +100,7 @@ interface Held {
 async function runWith(client: ApiClient, held: Held, args: readonly string[]): Promise<number> {
   const { path, lease, ttlMs, name } = held;
   const child = start(args, { FLOTILLA_LOCK: name, FLOTILLA_LOCK_TOKEN: String(lease.token) });
+  const repeatAfterMs = ttlMs * RENEW_AT;
   let heldMs = lease.atMs;
   let isLost = false;
   const guard = setInterval(() => {
@@ -100,7 +111,7 @@ async function runWith(client: ApiClient, held: Held, args: readonly string[]): 
   const renewing = setInterval(() => {
     const atMs = performance.now();
     client
-      .call({ method: 'PUT', path, body: { token: lease.token } })
+      .call({ method: 'PUT', path, body: { token: lease.token }, repeatAfterMs })
       .then(() => (heldMs = Math.max(heldMs, atMs)))
       .catch((error: unknown) => (isLost ||= isHeld(error)));
   }, ttlMs * RENEW_AT);
@@ -114,9 +125,11 @@ async function runWith(client: ApiClient, held: Held, args: readonly string[]): 
     remark(`flotilla: the lock ${name} could not be kept; the command was ended`);
     return EXIT.unavailable;
   }
-  await client.call({ method: 'DELETE', path: `${path}?token=${lease.token}` }).catch((error: unknown) => {
-    remark(`the lock is free in ${ttlMs} ms: it could not be released: ${errorText(error)}`);
-  });
+  await client
+    .call({ method: 'DELETE', path: `${path}?token=${lease.token}`, repeatAfterMs })
+    .catch((error: unknown) => {
+      remark(`the lock is free in ${ttlMs} ms: it could not be released: ${errorText(error)}`);
+    });
   return code;
 }
 
