@@ -93,6 +93,10 @@ export default defineConfig({
         include: ['test/containers/**/*.test.ts'],
         maxWorkers: 1,
       }),
+      project('packaging', CONTAINER_GROUP, PROCESS_TIMEOUT_MS, {
+        include: ['test/packaging/**/*.test.ts'],
+        maxWorkers: 1,
+      }),
     ],
   },
 });

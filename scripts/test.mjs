@@ -35,6 +35,7 @@ const STEPS = [
   { name: 'long', optIn: true },
   { name: 'exclusive', optIn: true },
   { name: 'containers', optIn: true, needsNetwork: true },
+  { name: 'packaging', optIn: true, needsNetwork: true },
 ];
 
 function usage(error) {
@@ -182,9 +183,13 @@ const results = [];
 for (const step of steps.filter(({ command }) => command !== undefined))
   results.push(await runTimed(step.name, () => runCheck(step)));
 const projects = steps.filter(({ command }) => command === undefined);
-for (const group of [projects.filter((step) => !step.needsNetwork), projects.filter((step) => step.needsNetwork)]) {
+const runGroup = (group) => {
   const name = group.map((step) => step.name).join(',');
-  if (group.length > 0) results.push(await runTimed(name, () => runProjects(name, group)));
-}
+  return runTimed(name, () => runProjects(name, group));
+};
+const offline = projects.filter((step) => !step.needsNetwork);
+if (offline.length > 0) results.push(await runGroup(offline));
+// Each of these runs one file at a time, and mostly uses one core.
+results.push(...(await Promise.all(projects.filter((step) => step.needsNetwork).map((step) => runGroup([step])))));
 printSummary(results, startMs);
 process.exitCode = results.some(({ failures }) => failures.length > 0) ? 1 : 0;

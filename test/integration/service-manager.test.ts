@@ -1,6 +1,6 @@
 /**
  * Story: systemd, in whose place a socket listens, starts three nodes, asks them to read their settings again, and stops them. It hears
- * what it needs to know, and nothing too early. With a real systemd: test/containers/debian-package.test.ts.
+ * what it needs to know, and nothing too early. With a real systemd: test/packaging/debian-package.test.ts.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
