@@ -23,6 +23,11 @@ export function addressLifetimeSeconds(untilMs: number, nowMs: number): number {
   return Math.max(0, Math.floor((untilMs - nowMs - ADDRESS_EXPIRY_SLACK_MS) / 1_000));
 }
 
+/** The last moment at which `addressLifetimeSeconds` still has its current value. */
+export function addressLifetimeStepMs(untilMs: number, nowMs: number): number {
+  return untilMs - ADDRESS_EXPIRY_SLACK_MS - addressLifetimeSeconds(untilMs, nowMs) * 1_000;
+}
+
 export interface SteeredAddress {
   readonly name: string;
   /** With the prefix length of its network. */

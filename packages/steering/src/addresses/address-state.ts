@@ -2,7 +2,12 @@
  * What one virtual address needs on this machine, derived from the cluster's view and the kernel's state. It does no I/O, and
  * remembers only what the kernel cannot show: deadlines, backoff, and that a handover is under way.
  */
-import { type AddressStatus, addressLifetimeSeconds, type SteeredAddress } from '@flotilla/shared';
+import {
+  type AddressStatus,
+  addressLifetimeSeconds,
+  addressLifetimeStepMs,
+  type SteeredAddress,
+} from '@flotilla/shared';
 import type { SystemError } from '@flotilla/shared/runtime';
 import { type Cidr, contains, hostCidr, isV6, networkOf, parseCidr } from '../system/ip.ts';
 import {
@@ -17,6 +22,8 @@ import {
 import type { DesiredAddress } from '../system/plan.ts';
 import type { Adopted, Released } from './handover-rules.ts';
 import {
+  EXTEND_AT_ONCE_GAIN_MS,
+  EXTEND_LEAD_MS,
   FOREIGN_GONE_MS,
   LEASE_MARGIN_MS,
   PROBE_EVERY_MS,
@@ -80,7 +87,8 @@ export class AddressState {
   /** The latest end of the leases under which it was held without a gap. */
   #validUntilMs: number | null = null;
   #isBridging = false;
-  #extendedToMs = 0;
+  /** When the lifetime that the kernel was last given ends. */
+  #expiresMs = -Infinity;
   #rulesAwaitedMs: number | null = null;
   #refusal: {
     readonly message: string;
@@ -114,6 +122,19 @@ export class AddressState {
   /** When this process must remove the address, unless the lease is renewed. */
   get deadlineMs(): number {
     return this.#validUntilMs === null ? Infinity : this.#validUntilMs - LEASE_MARGIN_MS;
+  }
+
+  /**
+   * When to extend the address next. The kernel counts whole seconds, so a lifetime reaches furthest if it is set just before it
+   * would have to be a second shorter. A holder that is cut off then serves until shortly before its successor does.
+   */
+  get extensionMs(): number {
+    const untilMs = this.#validUntilMs ?? 0;
+    const lifetimeMs = addressLifetimeSeconds(untilMs, this.#nowMs) * 1_000;
+    if (lifetimeMs === 0) return Infinity;
+    if (this.#nowMs + lifetimeMs - this.#expiresMs > EXTEND_AT_ONCE_GAIN_MS) return this.#nowMs;
+    const bestMs = addressLifetimeStepMs(untilMs, this.#nowMs) - EXTEND_LEAD_MS;
+    return bestMs + lifetimeMs > this.#expiresMs + EXTEND_LEAD_MS ? bestMs : Infinity;
   }
 
   get isOverdue(): boolean {
@@ -180,7 +201,7 @@ export class AddressState {
     const isThere = present?.linkIndex === link.index;
     if (!isThere && (awaitsRules || !this.#mayAdd)) return null;
     const untilMs = this.#validUntilMs ?? 0;
-    const isDue = addressLifetimeSeconds(untilMs, this.#nowMs) > 0 && (!isThere || untilMs > this.#extendedToMs);
+    const isDue = addressLifetimeSeconds(untilMs, this.#nowMs) > 0 && (!isThere || this.#nowMs >= this.extensionMs);
     return {
       ip: this.cidr.ip,
       linkIndex: link.index,
@@ -207,7 +228,7 @@ export class AddressState {
   /** Records the result of adding or extending the address. */
   applied(action: 'add' | 'extend', { extendToMs, linkIndex }: DesiredAddress, error: SystemError | null): void {
     if (error === null) {
-      this.#extendedToMs = extendToMs ?? 0;
+      this.#expiresMs = this.#nowMs + addressLifetimeSeconds(extendToMs ?? 0, this.#nowMs) * 1_000;
       if (action === 'add') this.addedMs = this.#nowMs;
       this.#refusal = null;
     } else if (!TRANSIENT_ERRORS.has(error.code)) {

@@ -5,6 +5,9 @@ export const PASS_EVERY_MS = 1_000;
 export const EVENT_DELAY_MS = 5;
 /** This process removes an address this long before its lease ends, unless the kernel already has. */
 export const LEASE_MARGIN_MS = 50;
+/** An extension waits for its best moment unless it gains more than this. It then comes this early, because timers can be late. */
+export const EXTEND_AT_ONCE_GAIN_MS = 200;
+export const EXTEND_LEAD_MS = 30;
 /** An address that the kernel refused is offered to it again after a minute, then after twice as long, and so on. */
 export const REFUSED_MIN_MS = 60_000;
 export const REFUSED_MAX_MS = 3_600_000;

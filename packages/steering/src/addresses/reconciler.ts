@@ -81,12 +81,15 @@ export class AddressReconciler {
 
   /** When the next pass is due at the latest. */
   get nextPassMs(): number {
+    const nowMs = this.#options.nowMs();
     const times = [...this.#tracked.values()].flatMap(({ state, schedule }) => [
       schedule.nextMs,
       state.isHeld ? state.deadlineMs : Infinity,
+      // One that is overdue has failed, and waits for the next renewal.
+      state.present !== null && state.extensionMs > nowMs ? state.extensionMs : Infinity,
     ]);
     const hasOrphan = this.states.some(({ entry, isHeld }) => entry.isOrphan && isHeld);
-    const checkMs = hasOrphan ? this.#options.nowMs() + ORPHAN_CHECK_MS : Infinity;
+    const checkMs = hasOrphan ? nowMs + ORPHAN_CHECK_MS : Infinity;
     return Math.min(this.#standIn?.endMs ?? Infinity, checkMs, ...times);
   }
 
