@@ -26,6 +26,7 @@ const TAGS = {
   'forward-conf': 10,
   'read-index': 11,
   'read-index-response': 12,
+  busy: 13,
 } as const satisfies Record<Message['type'], number>;
 
 const TYPES = new Map<number, Message['type']>(
@@ -120,6 +121,9 @@ export function writeMessage(writer: ByteWriter, message: Message): void {
       return;
     case 'timeout-now':
       return;
+    case 'busy':
+      writer.u32(message.forMs);
+      return;
     case 'forward':
       writer.u32(message.proposals.length);
       for (const proposal of message.proposals) {
@@ -203,6 +207,8 @@ function readBody(type: Message['type'], reader: ByteReader): Message {
       return { type, term, readSeq: reader.u53() };
     case 'timeout-now':
       return { type, term };
+    case 'busy':
+      return { type, term, forMs: reader.u32() };
     case 'forward':
       return {
         type,

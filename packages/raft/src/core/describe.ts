@@ -61,6 +61,8 @@ function describeMessage(message: Message): string {
       return `heartbeat term=${term} commit=${message.commit} read=${message.readSeq}`;
     case 'heartbeat-response':
       return `heartbeat-response term=${term} read=${message.readSeq}`;
+    case 'busy':
+      return `busy term=${term} for=${message.forMs}`;
     case 'timeout-now':
       return `timeout-now term=${term}`;
     case 'forward':

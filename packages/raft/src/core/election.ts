@@ -168,7 +168,7 @@ export function forgetLeader(s: RaftState): void {
 /** Newest time at which a quorum had answered. */
 export function quorumContactMs(s: RaftState, leading: Leadership): number {
   const contact = quorumValue(s.conf, (id) =>
-    id === s.self ? s.nowMs : (leading.progress.get(id)?.lastContactMs ?? -Infinity),
+    id === s.self ? s.nowMs : (leading.progress.get(id)?.aliveMs(s.nowMs) ?? -Infinity),
   );
   return Math.min(contact, s.nowMs);
 }

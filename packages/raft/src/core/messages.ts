@@ -65,6 +65,13 @@ export interface Heartbeat {
   readonly readSeq: number;
 }
 
+/** The sender may be silent for this long although it is alive; 0 ends that. Versions before 0.3.0 do not know it. */
+export interface Busy {
+  readonly type: 'busy';
+  readonly term: Term;
+  readonly forMs: number;
+}
+
 export interface HeartbeatResponse {
   readonly type: 'heartbeat-response';
   readonly term: Term;
@@ -139,6 +146,7 @@ export type Message =
   | Heartbeat
   | HeartbeatResponse
   | TimeoutNow
+  | Busy
   | ForwardedProposals
   | ForwardResponse
   | ForwardedConf

@@ -45,6 +45,38 @@ describe('a heavy entry', () => {
   });
 });
 
+describe('a peer that announces long work', () => {
+  const busy = (forMs: number) => ({ type: 'busy', term: 1, forMs }) as const;
+  const follower = () => new LoneCore({ hard: { term: 1 } }).receive('b', appendOf(1, [0, 0], []));
+
+  it('stays the leader for the announced time, and no longer', () => {
+    const lone = follower().receive('b', busy(5_000));
+    expect(pass(lone, 4_800).core.status()).toMatchObject({ role: 'follower', leader: 'b' });
+    expect(pass(lone, 400).core.status().role).toBe('pre-candidate');
+  });
+
+  it('gets the usual timeout again when the work is over', () => {
+    const lone = follower().receive('b', busy(20_000)).receive('b', busy(0));
+    expect(pass(lone, LONG_MS).core.status().role).toBe('pre-candidate');
+  });
+
+  it('is replaced at once if its connection is reset', () => {
+    const lone = follower().receive('b', busy(20_000));
+    lone.step({ type: 'link-down', nowMs: lone.nowMs, peer: 'b', reset: true });
+    expect(pass(lone, 100).core.status().role).toBe('pre-candidate');
+  });
+
+  it('does not delay an election if it is a follower', () => {
+    expect(pass(follower().receive('c', busy(20_000)), LONG_MS).core.status().role).toBe('pre-candidate');
+  });
+
+  it('counts for the quorum of the leader for the announced time', () => {
+    const lone = new LoneCore().elect().receive('b', busy(5_000));
+    expect(pass(lone, 4_800).core.status().role).toBe('leader');
+    expect(pass(lone, LONG_MS).core.status().role).not.toBe('leader');
+  });
+});
+
 describe('small appends', () => {
   const leader = () => {
     const lone = new LoneCore({ config: { maxPartialAppends: 1 } }).elect();

@@ -66,11 +66,18 @@ export class Progress {
   /** Highest read sequence that it confirmed; a counter, not a set, so a late or repeated answer can confirm nothing new. */
   readAck = 0;
   lastContactMs: number;
+  /** It has announced that it may be silent until then. */
+  busyUntilMs = 0;
   readonly inflights = new Inflights();
 
   constructor(next: Index, nowMs: number) {
     this.next = next;
     this.lastContactMs = nowMs;
+  }
+
+  /** The last time at which it is known, or has promised, to be alive. */
+  aliveMs(nowMs: number): number {
+    return Math.max(this.lastContactMs, Math.min(nowMs, this.busyUntilMs));
   }
 
   becomeProbe(): void {

@@ -23,7 +23,7 @@ import type { Event } from './events.ts';
 import { handleAppend, handleHeartbeat } from './following.ts';
 import { checkDeep, checkState, checkTransition, remember } from './invariants.ts';
 import { retireIfDue } from './membership.ts';
-import type { Message } from './messages.ts';
+import type { Busy, Message } from './messages.ts';
 import { send } from './outbox.ts';
 import type { CoreOptions, CoreStatus, RaftCore } from './port.ts';
 import { handleForward, handleForwardConf, handleForwardResponse, propose, proposeConf } from './proposals.ts';
@@ -37,6 +37,7 @@ import {
   requestRead,
 } from './reads.ts';
 import { broadcastCommit, handleAppendResponse, handleHeartbeatResponse, sendAppend } from './replication.ts';
+import { handleBusy } from './patience.ts';
 import { becomeFollower, resetElectionDeadline } from './roles.ts';
 import { handleSnapshotSaved, handleSnapshotSent, installSnapshot } from './snapshotting.ts';
 import { createState, type RaftState } from './state.ts';
@@ -232,6 +233,7 @@ function handleLinkDown(s: RaftState, peer: ReplicaId, reset: boolean): void {
   // Whatever was under way is lost. Its answer to a heartbeat, or the link's return, starts it again.
   if (progress !== undefined) {
     progress.pendingSnapshot = 0;
+    if (reset) progress.busyUntilMs = 0;
     // A probe keeps its place: begun anew behind `match`, which a new leader does not know yet, it would ask for a snapshot.
     if (progress.state !== 'probe') progress.becomeProbe();
   }
@@ -259,6 +261,7 @@ function handleDisk(s: RaftState, stalled: boolean, full: boolean): void {
 /** §5.1: a later term is adopted, an earlier one is told. */
 function receive(s: RaftState, from: ReplicaId, message: Message): void {
   if (from === s.self || !Number.isSafeInteger(message.term) || message.term < 1) return;
+  if (message.type === 'busy') return handleBusy(s, from, message.forMs);
   if (message.term > s.term && !meetLaterTerm(s, from, message)) return;
   if (message.term < s.term && !meetEarlierTerm(s, from, message)) return;
   const progress = s.leading?.progress.get(from);
@@ -281,7 +284,7 @@ function meetLaterTerm(s: RaftState, from: ReplicaId, message: Message): boolean
   return true;
 }
 
-function meetEarlierTerm(s: RaftState, from: ReplicaId, message: Message): boolean {
+function meetEarlierTerm(s: RaftState, from: ReplicaId, message: Exclude<Message, Busy>): boolean {
   switch (message.type) {
     case 'append':
     case 'heartbeat':
@@ -327,7 +330,7 @@ function hearLeader(s: RaftState, from: ReplicaId, term: Term): boolean {
   return true;
 }
 
-function dispatch(s: RaftState, from: ReplicaId, message: Message): void {
+function dispatch(s: RaftState, from: ReplicaId, message: Exclude<Message, Busy>): void {
   switch (message.type) {
     case 'vote':
       return handleVoteRequest(s, from, message);

@@ -185,6 +185,8 @@ export interface RaftState {
   electionDeadlineMs: number;
   /** No campaign before: the leader is busy with a heavy entry. Falls back to 0 with its office. Written by patience and roles. */
   patientUntilMs: number;
+  /** The same, because the leader has said so. */
+  leaderBusyUntilMs: number;
   /** When the leader was last heard; -Infinity where never. Written by raft. */
   leaderContactMs: number;
   /** Non-null exactly while role is leader. Written by roles. */
@@ -272,6 +274,7 @@ export function createState(options: CoreOptions): RaftState {
     campaignTransfer: false,
     electionDeadlineMs: Infinity,
     patientUntilMs: 0,
+    leaderBusyUntilMs: 0,
     leaderContactMs: -Infinity,
     leading: null,
     readSeq: 0,

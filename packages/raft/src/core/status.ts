@@ -18,7 +18,7 @@ function peersOf(s: RaftState, nowMs: number): PeerStatus[] {
     inflightMessages: progress.inflights.count,
     inflightBytes: progress.inflights.bytes,
     agreed: agreedIndex(s, leading, id),
-    silentMs: Math.max(0, nowMs - progress.lastContactMs),
+    silentMs: Math.max(0, nowMs - progress.aliveMs(nowMs)),
   }));
 }
 

@@ -64,3 +64,7 @@ export const TRANSFER_TIMEOUT_MS = 1_500;
 export const HAND_OVER_LOOK_MS = 5;
 /** A node that stops waits this long for the outcomes of what it accepted. */
 export const SETTLE_MS = 1_000;
+
+/** How long peers wait for a process that has announced long work, and how often the announcement is repeated. */
+export const BUSY_FOR_MS = 20_000;
+export const BUSY_REPEAT_MS = 500;

@@ -182,6 +182,7 @@ const MESSAGES: { readonly [K in Message['type']]: Extract<Message, { type: K }>
   },
   heartbeat: { type: 'heartbeat', term: TERM, commit: 6, readSeq: 0 },
   'heartbeat-response': { type: 'heartbeat-response', term: TERM, readSeq: 0 },
+  busy: { type: 'busy', term: TERM, forMs: 100 },
   'timeout-now': { type: 'timeout-now', term: TERM },
   forward: { type: 'forward', term: TERM, proposals: [{ seq: 1, data: Buffer.from('forwarded') }] },
   'forward-response': { type: 'forward-response', term: TERM, results: [] },

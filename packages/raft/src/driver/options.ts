@@ -77,5 +77,5 @@ export interface RaftStatus extends CoreStatus {
   /** Age of what this node knows: 0 at a leader with quorum, else time since the leader was heard. Infinity where never. */
   readonly staleMs: number;
   /** Where the log is in a database outside: which, and why it cannot be used now. Absent where the nodes keep it themselves. */
-  readonly store?: { readonly name: string; readonly fault: string | null };
+  readonly store?: { readonly name: string; readonly fault: string | null; readonly warning?: string | null };
 }

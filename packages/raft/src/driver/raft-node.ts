@@ -3,6 +3,7 @@
  * is the runtime's. Not a singleton, owns no process: `halt` tells the owner when it must end.
  */
 import type { ConfChange, Index, ReplicaId } from '../core/types.ts';
+import { BusyNotice } from './busy.ts';
 import { RaftError } from './errors.ts';
 import {
   HAND_OVER_LOOK_MS,
@@ -32,6 +33,7 @@ export class RaftNode {
   readonly clusterId: string;
   readonly #options: RaftNodeOptions;
   readonly #runtime: Runtime;
+  readonly #busy: BusyNotice;
   readonly #listeners: { [K in keyof RaftNodeEvents]: Set<(value: RaftNodeEvents[K]) => void> } = {
     role: new Set(),
     applied: new Set(),
@@ -54,6 +56,7 @@ export class RaftNode {
     this.clusterId = identity.clusterId;
     this.#options = options;
     this.#runtime = new Runtime(options, identity.replica, (name, value) => this.#emit(name, value));
+    this.#busy = new BusyNotice(this.#runtime, options.transport);
   }
 
   /** Subscribes; answers how to unsubscribe. Subscribe before `open` to miss nothing. */
@@ -122,6 +125,14 @@ export class RaftNode {
     return changed;
   }
 
+  /**
+   * Call this before work that blocks the event loop for longer than an election timeout, and the returned function after it. Peers
+   * then wait up to 20 s for this process, unless its connections are reset. All members must run version 0.3.0 or later.
+   */
+  announceBusy(): () => void {
+    return this.#busy.begin();
+  }
+
   /** Where to reach the other members. Connections to replicas that are no longer listed are closed. */
   setPeers(peers: readonly PeerAddress[]): void {
     const others = peers.filter((peer) => peer.replica !== this.replica);
@@ -172,6 +183,7 @@ export class RaftNode {
     }
     const sound = wasOpen && !runtime.stopped;
     runtime.stop();
+    this.#busy.stop();
     await runtime.snapshots.stop();
     // Told to whoever called `open`; here it only has to be over.
     await this.#opened?.catch(() => undefined);

@@ -94,6 +94,7 @@ const MESSAGES: readonly Message[] = [
   { type: 'heartbeat', term: 7, commit: 12, readSeq: 2 ** 50 },
   { type: 'heartbeat-response', term: 7, readSeq: 3 },
   { type: 'timeout-now', term: 7 },
+  { type: 'busy', term: 7, forMs: 20_000 },
   { type: 'forward', term: 7, proposals: [{ seq: 2 ** 47, data: Buffer.from('x') }] },
   {
     type: 'forward-response',

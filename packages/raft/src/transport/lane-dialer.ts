@@ -76,10 +76,10 @@ export class LaneDialer {
   }
 
   /** Called by the transport's watch: pings, and gives up a peer that does not answer. */
-  watch(nowMs: number): void {
+  watch(nowMs: number, isPeerBusy: boolean): void {
     const connection = this.#connection;
     if (connection === null) return;
-    if (nowMs - connection.heardMs > SILENCE_MAX_MS) {
+    if (!isPeerBusy && nowMs - connection.heardMs > SILENCE_MAX_MS) {
       connection.close('silent');
     } else if (nowMs - this.#pingedMs >= PING_EVERY_MS) {
       this.#pingedMs = nowMs;

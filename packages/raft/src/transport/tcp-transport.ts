@@ -55,6 +55,8 @@ export class TcpTransport implements Transport {
   readonly #guests = new Map<ReplicaId, { readonly address: PeerAddress; readonly confIndex: Index }>();
   #handlers: TransportHandlers | null = null;
   #formation: (() => FormationState) | null = null;
+  /** Peers that have announced long work. Their connections stay open although they are silent. */
+  readonly #busyUntilMs = new Map<ReplicaId, number>();
   #port = 0;
   #listening: Promise<void> | null = null;
   #watch: TimerHandle | null = null;
@@ -115,6 +117,8 @@ export class TcpTransport implements Transport {
       if (this.#local.reach.port === 0) this.#local.reach = { ...this.#local.reach, port };
       this.#watchLater();
     });
+    // A failed attempt can be repeated.
+    this.#listening.catch(() => (this.#listening = null));
     return this.#listening;
   }
 
@@ -182,6 +186,7 @@ export class TcpTransport implements Transport {
     const size = message.type === 'append' ? appendBytes(message) : 0;
     const sent = connection.send(messageTag(message), (writer) => writeMessage(writer, message), size);
     if (!sent) this.#metrics.messageDropped?.(lane, 'full');
+    else if (message.type === 'busy') connection.flush();
     return sent;
   }
 
@@ -345,11 +350,18 @@ export class TcpTransport implements Transport {
     connection.handlers = {
       onFrame: (type, payload) => {
         if (type === FrameType.ping) connection.send(FrameType.pong, () => undefined);
-        else if (type <= MESSAGE_TAG_MAX) this.#handlers?.onMessage(from, readMessage(type, payload));
+        else if (type <= MESSAGE_TAG_MAX) this.#deliver(from, readMessage(type, payload));
         else throw new FormatError(`frame ${type} on a message lane`);
       },
       onClosed: () => undefined,
     };
+  }
+
+  #deliver(from: ReplicaId, message: Message): void {
+    // Also after its end: the peer needs a moment to respond on its other connections.
+    if (message.type === 'busy')
+      this.#busyUntilMs.set(from, this.#local.clock.nowMs() + Math.max(message.forMs, limits.SILENCE_MAX_MS));
+    this.#handlers?.onMessage(from, message);
   }
 
   #watchLater(): void {
@@ -366,12 +378,13 @@ export class TcpTransport implements Transport {
   }
 
   #look(nowMs: number): void {
-    for (const { control, bulk } of this.#peers.values()) {
-      control.watch(nowMs);
-      bulk.watch(nowMs);
+    for (const [peer, untilMs] of this.#busyUntilMs) if (untilMs <= nowMs) this.#busyUntilMs.delete(peer);
+    for (const [peer, { control, bulk }] of this.#peers) {
+      control.watch(nowMs, this.#busyUntilMs.has(peer));
+      bulk.watch(nowMs, this.#busyUntilMs.has(peer));
     }
     for (const { connection, silenceMaxMs } of [...this.#accepted]) {
-      if (nowMs - connection.heardMs > silenceMaxMs) connection.close('silent');
+      if (nowMs - connection.heardMs > silenceMaxMs && this.#busyUntilMs.size === 0) connection.close('silent');
     }
   }
 }
