@@ -1,9 +1,10 @@
-/** Lines carry their priority where, and only where, standard output is the journal of systemd. */
-import { spawnSync } from 'node:child_process';
-import { closeSync, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+/** Log lines on standard output: their priority for the journal of systemd, and a reader that has stopped. */
+import { spawn, spawnSync, type StdioOptions } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, constants, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished } from 'vitest';
 
 const CODE = `import { createLogger } from ${JSON.stringify(new URL('./log.ts', import.meta.url).href)};
 const log = createLogger({ level: 'debug', nodeId: 'n1', thread: 'main' });
@@ -37,4 +38,18 @@ it('tells the journal', () => {
 
 it('writes plain JSON where output goes elsewhere, such as through a pipe', () => {
   expect(logged(() => '8:1').map((line) => (JSON.parse(line) as { level: string }).level)).toHaveLength(5);
+});
+
+it.each(['pipe', 'socket'])('lets the process end although nobody reads its %s', async (kind) => {
+  const path = join(directory, 'pipe');
+  spawnSync('mkfifo', [path]);
+  const pipe = openSync(path, constants.O_RDWR);
+  const flood = `${CODE} for (let count = 0; count < 20_000; count++) log.info('x'.repeat(1_000)); process.exit(7);`;
+  const stdio: StdioOptions = ['ignore', kind === 'pipe' ? pipe : 'pipe', 'inherit'];
+  const child = spawn(process.execPath, ['--input-type=module', '-e', flood], { stdio });
+  onTestFinished(() => {
+    child.kill('SIGKILL');
+    closeSync(pipe);
+  });
+  expect(await once(child, 'exit')).toEqual([7, null]);
 });

@@ -3,8 +3,9 @@
  */
 import { fstatSync } from 'node:fs';
 import { pino } from 'pino';
-import type { Logger } from 'pino';
+import type { Logger, LoggerOptions } from 'pino';
 import { escapedInQuotes } from '../hidden-text.ts';
+import { writeLogLines } from './log-output.ts';
 
 export type { Logger };
 
@@ -19,9 +20,6 @@ const SECRET_FIELDS = [
   'apiTokens',
   'joinToken',
 ];
-
-/** Bytes of lines that wait for standard output; more are dropped and counted. */
-const WAITING_MAX_BYTES = 8_388_608;
 
 /** As syslog numbers them. */
 const PRIORITIES: Readonly<Record<string, number>> = { fatal: 2, error: 3, warn: 4, info: 6, debug: 7, trace: 7 };
@@ -51,23 +49,13 @@ export function createLineLogger(
   );
 }
 
-/**
- * Writes lines to standard output without waiting for it. A reader that does not keep up costs lines, never the thread: `dropped`
- * is called for every text that is lost.
- */
-export function createLineWriter(dropped: () => void): (text: string) => void {
-  const output = pino.destination({ dest: 1, sync: false, maxLength: WAITING_MAX_BYTES });
-  output.on('drop', dropped);
-  return (text) => void output.write(text);
-}
-
 /** `level`: trace, debug, info, warn, error, fatal or silent. */
 export function createLogger(options: {
   readonly level: string;
   readonly nodeId: string;
   readonly thread: string;
 }): Logger {
-  return pino({
+  const settings: LoggerOptions = {
     level: options.level,
     base: { node: options.nodeId, thread: options.thread },
     redact: { paths: SECRET_FIELDS.flatMap((field) => [field, `*.${field}`]), censor: '[redacted]' },
@@ -75,5 +63,6 @@ export function createLogger(options: {
     timestamp: pino.stdTimeFunctions.isoTime,
     // Strangers' names and texts are in it, and people read it on terminals.
     hooks: { streamWrite: (line) => (isJournal ? withPriority(escapedInQuotes(line)) : escapedInQuotes(line)) },
-  });
+  };
+  return pino(settings, { write: writeLogLines });
 }

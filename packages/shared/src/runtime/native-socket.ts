@@ -13,6 +13,7 @@ import { libcFunctions } from './libc.ts';
 const FAMILIES = { unix: 1, ipv4: 2, ipv6: 10, netlink: 16, packet: 17 } as const;
 const TYPES = { stream: 1, datagram: 2, raw: 3 } as const;
 const SOCK_NONBLOCK_CLOEXEC = 0o2004000;
+const MSG_DONTWAIT = 0x40;
 const MSG_NOSIGNAL = 0x4000;
 const FIOASYNC = 0x5452n;
 const FIOSETOWN = 0x8901n;
@@ -57,6 +58,10 @@ function load() {
 
 let loaded: ReturnType<typeof load> | undefined;
 
+export function hasNativeSockets(): boolean {
+  return (loaded ??= load()) !== null;
+}
+
 function libc(): NonNullable<typeof loaded> {
   loaded ??= load();
   if (loaded === null) throw systemError(ENOSYS, 'socket', 'this needs Linux and a Node.js with node:ffi');
@@ -76,6 +81,11 @@ function int32(value: number): Buffer {
 export function setSocketOption(fd: number, level: number, option: number, value: number | Buffer): void {
   const bytes = typeof value === 'number' ? int32(value) : value;
   check(libc().setsockopt(fd, level, option, bytes, bytes.length), 'setsockopt');
+}
+
+/** For a socket that may be in blocking mode. Returns the number of bytes sent, or throws EAGAIN. */
+export function sendWithoutBlocking(fd: number, data: Buffer): number {
+  return check(libc().sendto(fd, data, BigInt(data.length), MSG_DONTWAIT | MSG_NOSIGNAL, null, 0), 'sendto');
 }
 
 /** `struct sockaddr` of any family: its number, followed by `rest`. */
