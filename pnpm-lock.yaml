@@ -57,6 +57,9 @@ catalogs:
     fastify:
       specifier: 5.12.8
       version: 5.12.8
+    js-yaml:
+      specifier: 5.6.1
+      version: 5.6.1
     knip:
       specifier: 6.44.2
       version: 6.44.2
@@ -137,6 +140,9 @@ importers:
       fastify:
         specifier: 5.12.8
         version: 5.12.8
+      js-yaml:
+        specifier: 5.6.1
+        version: 5.6.1
       level:
         specifier: 10.0.0
         version: 10.0.0
@@ -230,9 +236,6 @@ importers:
       typebox:
         specifier: 'catalog:'
         version: 1.4.3
-      yaml:
-        specifier: 'catalog:'
-        version: 2.9.1
 
   packages/dashboard:
     dependencies:
@@ -298,6 +301,9 @@ importers:
 
   packages/shared:
     dependencies:
+      js-yaml:
+        specifier: 'catalog:'
+        version: 5.6.1
       msgpackr:
         specifier: 'catalog:'
         version: 2.1.4
@@ -307,6 +313,9 @@ importers:
       typebox:
         specifier: 'catalog:'
         version: 1.4.3
+      yaml:
+        specifier: 'catalog:'
+        version: 2.9.1
 
   packages/simulator:
     dependencies:
@@ -1478,6 +1487,9 @@ packages:
     resolution: {integrity: sha512-zbB9rCJAT1rbjiVDb2hqKFHNYLxgtk8NURxZ3IZwD3F6NtxbXZQCnnSi1Lkx+IDohdPlFp222wVALIheZJQSEg==}
     engines: {node: '>=8'}
 
+  argparse@3.0.5:
+    resolution: {integrity: sha512-U1dXhyJkpza1NJXMyVfCTWtELao3TFxb8BW060AdsHFNCOtfRxPCCB9vQTthvAJJv7WdSX1wFBc6r4/y/zeiyw==}
+
   asn1js@3.1.0:
     resolution: {integrity: sha512-HWYi1THkOqguCiO+vwj09ZkQFD2kKEsejYHAYCtX0D80WVdoDnvRc9IukXX/jeb0T9NRWJnRtqwdbHltnFjwXA==}
     engines: {node: '>=12.0.0'}
@@ -1705,6 +1717,10 @@ packages:
 
   jiti@2.7.0:
     resolution: {integrity: sha512-AC/7JofJvZGrrneWNaEnJeOLUx+JlGt7tNa0wZiRPT4MY1wmfKjt2+6O2p2uz2+skll8OZZmJMNqeke7kKbNgQ==}
+    hasBin: true
+
+  js-yaml@5.6.1:
+    resolution: {integrity: sha512-4JvNA7WykflevZVCbqF7eXF6rlAf6MJnjaHtglP4ZL5IILblKtqDvlrQPoGZ9UayRXn+C8SRMCMj7YV7YJlPrw==}
     hasBin: true
 
   json-schema-ref-resolver@3.0.1:
@@ -3178,6 +3194,8 @@ snapshots:
     dependencies:
       color-convert: 2.0.1
 
+  argparse@3.0.5: {}
+
   asn1js@3.1.0:
     dependencies:
       pvtsutils: 1.3.6
@@ -3397,6 +3415,10 @@ snapshots:
   is-fullwidth-code-point@3.0.0: {}
 
   jiti@2.7.0: {}
+
+  js-yaml@5.6.1:
+    dependencies:
+      argparse: 3.0.5
 
   json-schema-ref-resolver@3.0.1:
     dependencies:

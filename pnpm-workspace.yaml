@@ -22,6 +22,7 @@ catalog:
   dynalite: 4.0.0
   fast-check: 4.10.2
   fastify: 5.12.8
+  js-yaml: 5.6.1
   knip: 6.44.2
   level: 10.0.0
   msgpackr: 2.1.4

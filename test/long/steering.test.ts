@@ -172,6 +172,17 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   });
 
+  it('return to a node that starts before its machine has an address', async () => {
+    await cluster.node('n3').end('SIGKILL');
+    const addresses = shell('n3', 'ip -4 -o addr show dev eth0');
+    expect(addresses).toContain('10.77.0.3/24');
+    shell('n3', 'ip addr flush dev eth0 scope global');
+    cluster.node('n3').start();
+    await cluster.node('n3').waitForOutput('waiting for this machine to get the address in apiListen');
+    cluster.lan.assignAddresses('n3', 'valid_lft 3600 preferred_lft 3600');
+    await cluster.settled();
+  });
+
   it('never stand on two interfaces, whatever happens to the nodes and their machines', async () => {
     const names = [...cluster.nodes.keys()];
     const kill = async (name: string, random: SeededRandom): Promise<void> => {

@@ -8,7 +8,7 @@
 import { hostname } from 'node:os';
 import type { MessagePort } from 'node:worker_threads';
 import { RaftError } from '@flotilla/raft';
-import { errorText, EXIT, type NodeCondition, PIN_PROPOSAL_WORDS, type RoutingSnapshot } from '@flotilla/shared';
+import { errorText, EXIT, type NodeCondition, PIN_PROPOSAL_WORDS } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { FastifyInstance } from 'fastify';
 import { Authenticator } from './api/auth.ts';
@@ -23,8 +23,8 @@ import { withdraw } from './cluster/withdrawal.ts';
 import { formatHostPort } from './calls/host-port.ts';
 import { NodeIdentity } from './calls/node-identity.ts';
 import { NodeContext } from './answers/node-context.ts';
+import { whenAddressExists } from './cluster/when-address-exists.ts';
 import { Prober } from './health/prober.ts';
-import { probeTargets } from './health/target.ts';
 import { apiCloseMs, expiryWarnEveryMs, threadsHeardMs } from './limits.ts';
 import { ControlMetrics } from './metrics/control-metrics.ts';
 import type { ControlHandle, ControlLinks, ControlSettings, Credentials, HostPort } from './ports.ts';
@@ -79,6 +79,7 @@ class Control implements ControlHandle {
         if (!report.bound) log.error({ threadId, ...report }, 'cannot open the port of a listener');
         this.#session?.duties.run();
       },
+      onFailure: (line) => this.#context.failures.add(line),
       onOutlier: (pool, backend) => this.#session?.outlier(pool, backend),
       onPins: (words, skipped) => this.#pinsOffered(words, skipped),
       onPropagated: (seconds) => this.#metrics.propagated(seconds),
@@ -134,10 +135,13 @@ class Control implements ControlHandle {
     const onNoted = (note: Noted): void => this.#log.warn(note, 'API');
     const onInternalError = (error: unknown, request: object): void =>
       this.#log.error({ err: error, ...request }, 'unexpected error in the API');
-    this.#server = await createServer({ authenticator, tls: apiTls, version, pages, onNoted, onInternalError }, (app) =>
-      routes(app, this.#context),
+    const host = () => this.#session?.host ?? null;
+    const options = { authenticator, tls: apiTls, version, pages, host, onNoted, onInternalError };
+    const server = (this.#server = await createServer(options, (app) => routes(app, this.#context)));
+    await whenAddressExists(
+      () => server.listen({ host: apiListen.host, port: apiListen.port }),
+      (reason) => this.#log.warn({ reason }, 'waiting for this machine to get the address in apiListen'),
     );
-    await this.#server.listen({ host: apiListen.host, port: apiListen.port });
     const bound = this.#server.addresses()[0];
     const address = { host: apiListen.host, port: typeof bound === 'object' ? bound.port : apiListen.port };
     this.#apiUrl = `${apiTls === null ? 'http' : 'https'}://${formatHostPort(address)}`;
@@ -195,8 +199,6 @@ class Control implements ControlHandle {
       identity: this.#identity,
       startSteering: this.#settings.witness === true ? undefined : this.#links.steering,
       onPinsSkipped: (count) => this.#metrics.pinsSkipped(count),
-      onSnapshot: (snapshot: RoutingSnapshot) =>
-        this.#prober.setTargets(this.#settings.witness === true ? [] : probeTargets(snapshot)),
       onHalt: (error: unknown) => this.#fatal(error),
       onRestart: () => this.#links.onEnd?.('restart'),
     });

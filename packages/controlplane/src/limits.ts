@@ -6,6 +6,8 @@
 export const proposalTimeoutMs = 4_000;
 /** On top of it for each MiB of a command: all nodes read, check and store it before there is an answer. */
 export const proposalTimeoutPerMibMs = 2_000;
+/** And for each item of the configuration, if the command works on all of it. */
+export const proposalTimeoutPerItemMs = 0.25;
 /** A body of this size is worked on in turns, between which heartbeats leave. */
 export const largeBodyBytes = 262_144;
 /** The longest `timeoutMs` that a caller may ask for. */
@@ -25,6 +27,9 @@ export const peerPollTimeoutMs = 1_000;
 
 export const bodyLimitBytes = 16 * 1024 * 1024;
 export const bodyDepthMax = 32;
+/** Entries of one list or map, and lists and maps in all. The largest valid document has half as many of each. */
+export const bodyItemsMaxCount = 100_000;
+export const bodyContainersMaxCount = 2_000_000;
 /** A request is to have arrived by then. */
 export const apiRequestTimeoutMs = 60_000;
 /** Further ones are closed at once: whoever opens and says nothing must not use up the descriptors of the node. */
@@ -46,8 +51,12 @@ export const loginAddressesMax = 10_000;
 
 export const idempotencyKeyMaxBytes = 200;
 
-/** Probes of this node that run at the same time; the rest wait their turn. */
-export const probesConcurrentMax = 256;
+/** Probes that start together, and the pause before more do. */
+export const probeBurstCount = 128;
+export const probeBurstEveryMs = 8;
+/** Probes that are under way. The second half is only for pools that have few of them. */
+export const probesOpenMaxCount = 16_384;
+export const probesOpenPerPoolCount = 8;
 export const probeJitterRatio = 0.1;
 export const probeBodyMaxBytes = 65_536;
 export const probeDetailMaxBytes = 120;
@@ -88,8 +97,11 @@ export const quorumMissedMs = 2_000;
 
 /** The longest wait between readiness down and closing connections. */
 export const drainPropagationMaxMs = 600_000;
-/** Parsing YAML is slow and holds the loop: larger documents are to be sent as JSON. */
-export const yamlLimitBytes = 1024 * 1024;
+/** Longer YAML is converted in a thread, whose heap may have a base size plus a multiple of the text. */
+export const yamlInlineMaxChars = 32_768;
+export const yamlHeapBaseMb = 256;
+export const yamlHeapRatio = 16;
+export const yamlJobsMaxCount = 8;
 /** A node that has nothing new to say of its probes says so this often; the state forgets observers after 15 s. */
 export const observeHeartbeatMs = 4_000;
 /** Replicated time goes on at least this often. */
@@ -157,6 +169,14 @@ export const nodeCallAgeMaxMs = 60_000;
 export const removalTimeoutMs = 2 * proposalTimeoutMs + 2_000;
 export const nodeAnswerMaxChars = 4 * 1024 * 1024;
 export const transferTimeoutMs = 3_000;
+/** What one command carries of a document that needs several. */
+export const documentStepBytes = 6 * 1024 * 1024;
+/** From this many pools, backends, certificates and routes on, work on the whole configuration is announced to the other nodes. */
+export const largeConfigCount = 1_000;
+/** After a long command, and again for each MiB of it: the time for publishing what it changed, and for the first health checks. */
+export const busyAfterApplyMs = 1_500;
+/** Checks of certificates give the event loop a turn this often. */
+export const certificateSliceMs = 10;
 /** Largest command that the log takes. */
 export const commandMaxBytes = 12 * 1024 * 1024;
 /**
@@ -259,6 +279,11 @@ export const tracesMaxCount = 5;
 export const traceLinesMaxCount = 1_000;
 /** Of a text in such a line: what a client sent may be long. */
 export const traceTextMaxChars = 1_024;
+/** Failed requests that a node keeps, the length of each text in them, and how many one response has. */
+export const failuresKeptCount = 10_000;
+export const failureTextMaxChars = 256;
+export const failuresShownCount = 100;
+export const failuresShownMaxCount = 1_000;
 /** A drain waits so much longer for virtual addresses to move. */
 export const addressesMoveMaxMs = 10_000;
 /** Without a majority for so long beyond the longest lease, a node takes addresses that nobody holds, where it is told to. */

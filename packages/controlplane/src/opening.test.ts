@@ -163,8 +163,7 @@ test.each([1, 3])('of %i nodes, one that starts again shows all that was acknowl
   expect(refused.get('/v1/status')).toBeGreaterThan(0);
   expect(refused.get('/v1/pools?consistency=local')).toBeGreaterThan(0);
 
-  const { messages } = third.thread;
-  const pictures = messages.flatMap((message) => (message.type === 'snapshot' ? [message.snapshot] : []));
+  const { messages, snapshots: pictures } = third.thread;
   const tables = messages.flatMap((message) => (message.type === 'pins' ? [message.memory] : []));
   expect(pictures[0]?.revision).toBeGreaterThanOrEqual(written.body.revision);
   expect(pictures.every(({ pools }) => pools[0]?.backends.length === BACKENDS)).toBe(true);

@@ -88,6 +88,7 @@ export type OpenOutsideLog = (
   options: Omit<RaftNodeOptions, 'transport' | 'core' | 'clock' | 'random'> & {
     readonly replica: string;
     readonly clusterName: string;
+    readonly clusterSecret: string;
     readonly logger: RaftLogger;
     readonly signal: AbortSignal;
     /** What it waits for, for people. */

@@ -30,6 +30,8 @@ export interface Applied {
   readonly restored: boolean;
 }
 
+const LONG_COMMAND_BYTES = 65_536;
+
 export interface MachineOptions {
   /** Awaited between slices of snapshot work: gives the event loop a turn. */
   readonly pause?: () => Promise<void>;
@@ -46,6 +48,8 @@ export class ClusterStateMachine implements StateMachine {
   readonly #pause: () => Promise<void>;
   readonly #inspections = new Map<string, readonly SectionDigest[]>();
   readonly #listeners = new Set<(applied: Applied) => void>();
+  /** Called before a command that is large, with its size, or that works on the whole configuration, with 0. */
+  beforeLongStep: (commandBytes: number) => void = () => undefined;
   readonly #leadership = new Leadership();
 
   constructor(options: MachineOptions = {}) {
@@ -68,10 +72,12 @@ export class ClusterStateMachine implements StateMachine {
 
   apply(entries: readonly Entry[]): readonly (CommandResult | undefined)[] {
     const changes = new ChangeSet();
+    changes.beforeLongStep = () => this.beforeLongStep(0);
     const results = entries.map((entry) => {
       this.#demandNext(entry.index);
       advance(this.#state, entry);
       if (entry.kind !== NORMAL) return undefined;
+      if (entry.data.length >= LONG_COMMAND_BYTES) this.beforeLongStep(entry.data.length);
       const before = changes.fenced.length;
       const result = applyCommandBytes(this.#state, entry.data, changes);
       if (changes.fenced.length > before) this.#inspect(changes.fenced.at(-1) ?? '');

@@ -43,7 +43,11 @@ export const LINGER_MAX_BYTES = 67_108_864;
 export const UPSTREAM_IDLE_MAX_COUNT = 1_024;
 /** A connection that was used within this time is not closed for being idle: servers wait for seconds. */
 export const UPSTREAM_RECENT_MS = 1_000;
-/** How often a pool looks for idle connections that are too old, and for slots given back by other threads. */
+/** How often a queue looks for slots that other threads have freed. */
+export const QUEUE_POLL_MS = 20;
+/** After this time without the end of its response, a client that sent FIN is probed: see `downstream/half-close.ts`. */
+export const HALF_CLOSE_PROBE_MS = 200;
+/** How often a pool looks for idle connections that are too old. */
 export const UPSTREAM_SWEEP_MS = 500;
 /** How often the name of a backend to which connections are kept is looked up, as HAProxy does … */
 export const NAME_REFRESH_MS = 10_000;
@@ -59,6 +63,10 @@ export const SUSPECT_MS = 2_000;
 export const HTTP10_REMEMBERED_MS = 60_000;
 /** Requests that we failed get a line of the access log where the listener logs none, so many a second. */
 export const FAULTS_LOGGED_PER_SECOND_COUNT = 10;
+/** Failed requests that one thread reports for `flotilla failures`. */
+export const FAILURES_REPORTED_PER_SECOND_COUNT = 100;
+/** Backends whose counters go into one message to the control thread. */
+export const STATS_PART_BACKENDS_COUNT = 256;
 /** Requests of one proxy thread that become spans, whatever their clients ask for. */
 export const SPANS_PER_SECOND_COUNT = 500;
 /** Interim (1xx) responses to one request. */

@@ -11,3 +11,4 @@ export type { SettingSources } from './settings/sources.ts';
 export { SETTINGS, SETTING_KEYS, environmentName, flagName, isSwitch } from './settings/definitions.ts';
 export type { SettingKey } from './settings/definitions.ts';
 export type { NodeSettings } from './settings/types.ts';
+export { configuredDataDir } from './settings/configured-data-dir.ts';

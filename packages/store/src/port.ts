@@ -36,6 +36,14 @@ export interface Replacement extends Pair {
   readonly first?: readonly Pair[];
 }
 
+export interface TidyRequest {
+  readonly isLeader: boolean;
+  /** Applies if the address of the store says nothing about compaction. */
+  readonly compactsByDefault: boolean;
+  /** On the monotonic clock. */
+  readonly nowMs: number;
+}
+
 export interface Store {
   /** For messages: `etcd` or `DynamoDB`. */
   readonly name: string;
@@ -59,8 +67,11 @@ export interface Store {
    * signal; throws a `StoreError` where the database can't be followed any longer.
    */
   follow(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored>;
-  /** Gives up what the database keeps beside the values. Called every `TIDY_EVERY_MS` by the node that leads. */
-  tidy?(): Promise<void>;
+  /**
+   * Looks after the history that the database keeps beside the values. Called every `TIDY_EVERY_MS`. Returns a warning for people if
+   * that history grows without a limit.
+   */
+  tidy?(request: TidyRequest): Promise<string | null>;
   close(): Promise<void>;
 }
 

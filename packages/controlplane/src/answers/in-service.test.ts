@@ -34,9 +34,12 @@ it('a node is not ready while there is nothing to serve, and yet fit to be drain
   expect(await answer()).toEqual([503, false, ['the cluster has no configuration yet']]);
   expect(await figures()).toBe('000');
   await waitFor('all to count as fit', async () => {
-    const { items } = (await first.ask('/v1/members')).body as { items: { alive: boolean; ready: boolean }[] };
-    return items.length === 3 && items.every(({ alive, ready }) => alive && ready);
+    const { items } = (await first.ask('/v1/members')).body as {
+      items: Record<'alive' | 'ready' | 'operational', boolean>[];
+    };
+    return items.length === 3 && items.every(({ alive, ready, operational }) => alive && operational && !ready);
   });
+  expect((await first.ask('/v1/status')).body).toMatchObject({ ready: false, operational: true });
   await waitFor('a drain', async () => (await first.ask('/v1/members/n2/drain', { method: 'PUT' })).status === 200);
   expect((await first.ask('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
 });

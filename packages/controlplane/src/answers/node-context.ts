@@ -16,6 +16,7 @@ import type { Sealing } from '../secrets/seal-draft.ts';
 import type { EventList } from '../views/events.ts';
 import type { ReadyView, TrafficView } from '../views/readiness.ts';
 import { explainHere } from './explain.ts';
+import { OwnFailures } from './failures.ts';
 import { OwnMemberChanges } from './member-changes.ts';
 import { Opening, type OpeningOptions } from './opening.ts';
 import { OwnViews, type OwnViewsOptions } from './own-views.ts';
@@ -41,6 +42,7 @@ export class NodeContext implements ApiContext, OwnView {
   readonly serving: Serving;
   readonly members: OwnMemberChanges;
   readonly traces: OwnTraces;
+  readonly failures: OwnFailures;
   readonly series: OwnSeries;
   readonly #options: NodeContextOptions;
   readonly #opening: Opening;
@@ -68,6 +70,7 @@ export class NodeContext implements ApiContext, OwnView {
     this.serving = new Serving({ settings, publisher, opening, fellows });
     this.members = new OwnMemberChanges({ settings, opening, views: this.views, tls, callAs });
     this.traces = new OwnTraces(settings.nodeId, publisher);
+    this.failures = new OwnFailures(settings.nodeId);
     const scrape = (this.#scrape = new Scrape(options));
     this.series = new OwnSeries({
       publisher,

@@ -10,11 +10,18 @@ import { discoveryWarnings } from '../names/discovery-views.ts';
 import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import { type CredentialStore, certificateWarnings, worthShowing } from '../secrets/credential-store.ts';
-import { isIsolated, readSettings, steeringOf } from '../state/index.ts';
+import { isIsolated, readSettings } from '../state/index.ts';
 import { conditionOf } from '../views/condition.ts';
 import { diskWarnings } from '../views/disk-warnings.ts';
 import { type DnsOverlay, NO_OVERLAY } from '../views/dns-endpoints.ts';
-import { Readiness, type ReadyView, trafficView, type TrafficView, unknownBackends } from '../views/readiness.ts';
+import {
+  Readiness,
+  type ReadyView,
+  servicesCount,
+  trafficView,
+  type TrafficView,
+  unknownBackends,
+} from '../views/readiness.ts';
 import { storeFaultText } from '../views/store-fault.ts';
 import { leaderView, memberViews, type MemberView, ownRole, type StatusView } from '../views/views.ts';
 import type { Opening } from './opening.ts';
@@ -89,15 +96,13 @@ export class OwnViews implements NodeViews {
       diskFull: disk.full || fullDisk !== '',
       activeRevision: Math.min(publisher.activeRevision, state.meta.revision),
       appliedIndex: state.meta.index,
+      ...(store && { store: { name: store.name, fault: store.fault } }),
       ...view,
     };
   }
 
   traffic(): TrafficView {
-    const state = this.#opening.session?.host.state;
-    // A node may be there for DNS alone.
-    const isDns = state !== undefined && steeringOf(state).dns !== null;
-    return trafficView(this.ready(), (state?.listeners.size ?? 0) + Number(isDns));
+    return trafficView(this.ready(), servicesCount(this.#opening.session?.host.state));
   }
 
   /** For the service manager of the machine. */
@@ -121,7 +126,7 @@ export class OwnViews implements NodeViews {
     if (!this.#opening.blank) this.#opening.refuseUnopened();
     const host = this.#opening.session?.host;
     const raft = host?.status();
-    const { ready, reasons } = this.ready();
+    const { ready, operational, reasons } = this.traffic();
     const certificates = this.#options.credentials.ages(Date.now()).filter(worthShowing);
     return {
       node: {
@@ -135,7 +140,7 @@ export class OwnViews implements NodeViews {
       term: raft?.term ?? 0,
       leader: leaderView(raft?.leader ?? null, this.apiOf(raft?.leader ?? null)),
       quorum: raft?.quorum ?? false,
-      store: raft?.store ?? null,
+      store: raft?.store === undefined ? null : { name: raft.store.name, fault: raft.store.fault },
       commitIndex: raft?.commit ?? 0,
       appliedIndex: host?.state.meta.index ?? 0,
       revision: host?.revision ?? 0,
@@ -143,12 +148,13 @@ export class OwnViews implements NodeViews {
       staleMs: host?.staleMs ?? null,
       draining: host?.state.drains.has(settings.nodeId) ?? false,
       ready,
+      operational,
       reasons,
       certificates,
       warnings: [
         ...certificates.flatMap(certificateWarnings),
         ...(this.#opening.fullDisk === '' ? diskWarnings(raft?.disk) : [this.#opening.fullDisk]),
-        ...[storeFaultText(raft?.store)].filter((text) => text !== null),
+        ...[storeFaultText(raft?.store), raft?.store?.warning ?? null].filter((text) => text !== null),
         ...(host === undefined ? [] : healedWarnings(host.state, settings.nodeId)),
         ...(this.#opening.session?.steering.status?.faults.map((fault) => `steering: ${fault}`) ?? []),
         ...(host === undefined ? [] : discoveryWarnings(host.state)),

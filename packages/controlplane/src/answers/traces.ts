@@ -95,8 +95,8 @@ function view(trace: Trace): TraceView {
 }
 
 /** Clients choose how long a target is. */
-function shortened(line: object): object {
+export function shortened(line: object, maxChars = traceTextMaxChars): object {
   const cut = (value: unknown): unknown =>
-    typeof value === 'string' && value.length > traceTextMaxChars ? `${value.slice(0, traceTextMaxChars)}…` : value;
+    typeof value === 'string' && value.length > maxChars ? `${value.slice(0, maxChars)}…` : value;
   return Object.fromEntries(Object.entries(line).map(([name, value]) => [name, cut(value)]));
 }

@@ -28,6 +28,7 @@ const OPERATORS = new Set([
   'get /v1/traces',
   'get /v1/traces/{id}',
   'post /v1/traces/{id}/end',
+  'get /v1/failures',
 ]);
 /** Reads that show more than a viewer should see. */
 const ADMIN_READS = new Set(['/v1/backup', '/v1/ports']);

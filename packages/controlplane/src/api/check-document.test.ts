@@ -44,6 +44,13 @@ describe('what is wrong', () => {
     ]);
   });
 
+  it('is found in files that were joined without a line break', () => {
+    const certificates = [{ name: 'corp', certPem: ONE.certPem.trim() + TWO.certPem }];
+    expect(faultsOf(stringify({ certificates }))).toEqual([
+      { path: 'certificates[0].certPem', message: 'needs a line break between two certificates' },
+    ]);
+  });
+
   it('is told of what is no document', () => {
     expect(faultsOf('pools: [')).toEqual([{ path: '', message: expect.stringContaining('invalid YAML') }]);
     expect(faultsOf('# nothing\n')).toEqual([{ path: '', message: 'is empty' }]);

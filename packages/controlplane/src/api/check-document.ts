@@ -5,11 +5,11 @@
 import { type CertificateConfig, type FaultDetail, FlotillaError } from '@flotilla/shared';
 import { checkCertificates } from '@flotilla/shared/runtime';
 import { findDnsErrors, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
+import { parseYaml } from '@flotilla/shared/yaml';
 import { findControlCharacters } from '../cluster/control-characters.ts';
 import { isSealed } from '../secrets/keyring.ts';
 import { findStrayKeys } from '../secrets/seal-draft.ts';
 import { RELEASED_LEVEL } from '../state/index.ts';
-import { parseYaml } from './body.ts';
 
 export interface DocumentCheck {
   /** Allowed, but worth a look. */

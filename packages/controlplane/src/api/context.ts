@@ -14,7 +14,7 @@ import type { ServedAnswer, ServedQuestion } from '../calls/served.ts';
 import type { BackendLoad } from '../metrics/backend-families.ts';
 import type { NodeSeries, SeriesQuestion, SeriesScope } from '../metrics/series-store.ts';
 import type { DnsOverlay } from '../views/dns-endpoints.ts';
-import type { TraceAnswers } from '../views/traces.ts';
+import type { FailureAnswers, TraceAnswers } from '../views/traces.ts';
 import type { ReadyView, TrafficView } from '../views/readiness.ts';
 import type { MemberView, StatusView } from '../views/views.ts';
 import type { StaticPage } from '../ports.ts';
@@ -85,6 +85,7 @@ export interface ApiContext {
   readonly serving: ServingAnswers;
   readonly members: MemberChanges;
   readonly traces: TraceAnswers;
+  readonly failures: FailureAnswers;
   readonly series: SeriesAnswers;
   /** Throws NO_LEADER with the reason while the store opens or the cluster forms. */
   host(): ClusterHost;

@@ -2,29 +2,44 @@
  * A change of the configuration before it is proposed: what it would do (`?dryRun=true`), and the checks that need more
  * than the replicated state may use, such as a crypto library and the time of day.
  */
-import { type FaultDetail, FlotillaError } from '@flotilla/shared';
-import { type CertificateFindings, checkCertificates } from '@flotilla/shared/runtime';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { type CertificateConfig, type FaultDetail, FlotillaError } from '@flotilla/shared';
+import { FAULTS_MAX_COUNT } from '@flotilla/shared/schema';
+import { type CertificateFindings, certificatesOf, checkCertificate } from '@flotilla/shared/runtime';
 import { refuseControlCharacters } from '../cluster/control-characters.ts';
 import { refuseDnsErrors } from '../cluster/dns-errors.ts';
 import type { ClusterHost, Draft } from '../host/cluster-host.ts';
-import { levelWaitMs } from '../limits.ts';
+import { certificateSliceMs, levelWaitMs } from '../limits.ts';
 import type { Keyring } from '../secrets/keyring.ts';
-import { clusterLevel, type ConfigCommand, findAhead, type Preview, previewConfigCommand } from '../state/index.ts';
+import {
+  clusterLevel,
+  type ConfigCommand,
+  type ConfigPlan,
+  findAhead,
+  planConfigCommand,
+  type Preview,
+  previewConfigCommand,
+  type ReadonlyState,
+} from '../state/index.ts';
 import { revisionMismatch } from './revision.ts';
 
 /** Answers the difference; nothing is proposed. */
-export function dryRun(
+export async function dryRun(
   host: ClusterHost,
   draft: Draft,
   { keyring, warned }: { readonly keyring: Keyring; readonly warned: readonly FaultDetail[] },
-): object {
+): Promise<object> {
   const { ifMatch } = draft as { readonly ifMatch?: number };
   const { revision } = host;
   if (ifMatch !== undefined && ifMatch !== revision) throw revisionMismatch(revision);
   refuseControlCharacters(host, draft);
   refuseDnsErrors(host.state, draft);
   const preview = previewed(host, draft);
-  const findings = certificateFindings(preview, keyring);
+  const { certificates } = preview.after;
+  // Warnings about unchanged certificates are useful too, as long as there are few.
+  const isWanted = (name: string): boolean => !host.hasLargeConfig || Object.hasOwn(preview.plan.certificates, name);
+  const checked = certificates.flatMap((one, at) => (isWanted(one.name) ? [[at, one] as const] : []));
+  const findings = await certificateFindings(checked, { keyring, all: certificates });
   const { changed, created, summary, diff } = preview;
   const warnings = [...preview.warnings, ...findings.warnings, ...warned];
   return { dryRun: true, revision, changed, created, summary, warnings, diff };
@@ -32,16 +47,38 @@ export function dryRun(
 
 /**
  * Throws INVALID_CONFIG where certificates cannot be used, CONFLICT where an older member would not understand the change.
- * Costs little for changes that bring no certificate, but during an upgrade.
+ * Costs little for changes that bring no certificate, but during an upgrade. Returns the plan of a change that brings some, or if
+ * `needsPlan` is set.
  */
-export async function checkBeforeProposal(host: ClusterHost, draft: Draft, keyring: Keyring): Promise<void> {
+export async function checkBeforeProposal(
+  host: ClusterHost,
+  draft: Draft,
+  keyring: Keyring,
+  needsPlan = false,
+): Promise<ConfigPlan | null> {
   refuseControlCharacters(host, draft);
   const ahead = findAhead(host.state, { v: 1, ...draft } as ConfigCommand);
   // A new cluster begins at the first level, and is raised as soon as its members have said what they speak.
   if (ahead?.isSoon === true && ahead.isAll) await whenLevel(host, ahead.level);
   refuseAhead(host, draft);
   refuseDnsErrors(host.state, draft);
-  if (bringsCertificates(draft)) certificateFindings(previewed(host, withoutConditions(draft)), keyring);
+  if (!needsPlan && !bringsCertificates(draft)) return null;
+  const planned = planConfigCommand(host.state, { v: 1, ...withoutConditions(draft) } as ConfigCommand);
+  if (!planned.ok) throw new FlotillaError(planned.code, planned.message, { details: planned.details });
+  await certificateFindings(changedCertificates(host.state, planned.plan), { keyring, all: [] });
+  return planned.plan;
+}
+
+/** With their positions in the document. */
+function changedCertificates(state: ReadonlyState, plan: ConfigPlan): Placed[] {
+  const order = plan.order['certificates'] ?? state.order.get('certificates') ?? [];
+  const changed = new Map(Object.entries(plan.certificates));
+  const placed: Placed[] = [];
+  order.forEach((name, at) => {
+    const row = changed.get(name);
+    if (row) placed.push([at, row]);
+  });
+  return placed;
 }
 
 /** Resolves when the cluster has the level, or after `levelWaitMs`. */
@@ -76,16 +113,27 @@ function previewed(host: ClusterHost, draft: Draft): Accepted {
   return preview;
 }
 
-function certificateFindings({ after }: Accepted, keyring: Keyring): CertificateFindings {
-  const opened = after.certificates.map((certificate) => {
+type Placed = readonly [position: number, certificate: CertificateConfig];
+
+async function certificateFindings(
+  certificates: readonly Placed[],
+  { keyring, all }: { readonly keyring: Keyring; readonly all: readonly CertificateConfig[] },
+): Promise<CertificateFindings> {
+  const authorities = all.flatMap(({ certPem, keyPem }) => (keyPem === '' ? certificatesOf(certPem) : []));
+  const found: CertificateFindings[] = [];
+  let sliceEndMs = performance.now() + certificateSliceMs;
+  for (const [at, certificate] of certificates) {
     const key = keyring.open(certificate.name, certificate.keyPem);
     // One that was there before and cannot be decrypted here is told by /ready, and is no fault of this change.
-    return { ...certificate, keyPem: key.ok ? key.text : '' };
-  });
-  const findings = checkCertificates(opened, Date.now());
-  if (findings.faults.length > 0)
-    throw new FlotillaError('INVALID_CONFIG', 'a certificate or key is invalid', { details: findings.faults });
-  return findings;
+    const opened = { ...certificate, keyPem: key.ok ? key.text : '' };
+    found.push(checkCertificate(opened, `certificates[${at}]`, { authorities, nowMs: Date.now() }));
+    if (performance.now() < sliceEndMs) continue;
+    await nextTurn();
+    sliceEndMs = performance.now() + certificateSliceMs;
+  }
+  const details = found.flatMap(({ faults }) => faults).slice(0, FAULTS_MAX_COUNT);
+  if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'a certificate or key is invalid', { details });
+  return { faults: [], warnings: found.flatMap(({ warnings }) => warnings).slice(0, FAULTS_MAX_COUNT) };
 }
 
 /** They are for the log to judge: a repeated request may have met them the first time. */

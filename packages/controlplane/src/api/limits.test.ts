@@ -82,7 +82,14 @@ describe('a parameter that cannot be meant', () => {
 describe('limits', () => {
   const nested = (levels: number) => `${'{"a":'.repeat(levels)}1${'}'.repeat(levels)}`;
   const cases: readonly (readonly [string, string, { body: unknown; headers?: Record<string, string> }, number])[] = [
-    ['a body of 17 MiB', '/v1/config', { body: `"${'a'.repeat(17 * 1024 * 1024)}"` }, 413],
+    ['a body of 17 MiB', '/v1/pools/api', { body: `"${'a'.repeat(17 * 1024 * 1024)}"` }, 413],
+    ['a list of a million objects', '/v1/config', { body: `{"pools":[${'{},'.repeat(1e6)}{}]}` }, 413],
+    [
+      'YAML with three million objects',
+      '/v1/config',
+      { body: `pools:\n${'- {}\n'.repeat(3e6)}`, headers: { 'content-type': 'application/yaml' } },
+      413,
+    ],
     ['a body of forty levels', '/v1/config', { body: nested(40) }, 400],
     ['a body of ten thousand levels', '/v1/config', { body: nested(10_000) }, 400],
     ['more listeners than fit', '/v1/config', { body: { listeners: Array.from({ length: 1_001 }, () => ({})) } }, 422],

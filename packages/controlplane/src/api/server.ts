@@ -9,12 +9,14 @@ import { type ErrorCode, FlotillaError } from '@flotilla/shared';
 import { Ajv, type AnySchema, type ErrorObject, type ValidateFunction } from 'ajv';
 import { fastify, type FastifyInstance, type FastifyRequest, type RouteOptions } from 'fastify';
 import { CALL_FIELD } from '../calls/node-identity.ts';
+import type { ClusterHost } from '../host/cluster-host.ts';
 import { apiConnectionsMax, bodyLimitBytes, urlParameterMaxBytes } from '../limits.ts';
 import type { ApiRole, StaticPage, TlsFiles } from '../ports.ts';
 import { type Authenticator, type Caller, type Credentials, requireRole, SAME_AGAIN } from './auth.ts';
 import { addBodyParsers } from './body.ts';
 import { errorBody, sendError, toFlotillaError } from './errors.ts';
 import { JUDGED_LATER } from './exchange.ts';
+import { announceLongWork } from './long-work.ts';
 import { addOpenApi } from './openapi.ts';
 import { RequestMessage } from './request-message.ts';
 import { limitTimes } from './timeouts.ts';
@@ -45,6 +47,8 @@ export interface ServerOptions {
   readonly version: string;
   /** What the page of the API takes its look from. */
   readonly pages?: readonly StaticPage[];
+  /** Null until the node is a member. */
+  readonly host?: () => ClusterHost | null;
   /** What the replicated audit trail does not hold: refused callers, and commands that change no state. */
   readonly onNoted: (note: Noted) => void;
   readonly onInternalError: (error: unknown, request: { readonly method: string; readonly url: string }) => void;
@@ -68,7 +72,7 @@ export async function createServer(options: ServerOptions, routes: Routes): Prom
   app.server.maxConnections = apiConnectionsMax;
   limitTimes(app.server);
   app.server.on('checkExpectation', refuseExpectation);
-  addBodyParsers(app);
+  addBodyParsers(app, announceLongWork(app, options.host ?? (() => null)));
   addValidation(app);
   addAuthentication(app, options.authenticator);
   addNotes(app, options.onNoted);

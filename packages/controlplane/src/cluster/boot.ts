@@ -32,6 +32,7 @@ import { formatHostPort, parseHostPort } from '../calls/host-port.ts';
 import { askToJoin } from '../calls/node-call.ts';
 import { nodeTlsOf } from '../calls/node-tls.ts';
 import { replicasOf } from './membership.ts';
+import { whenAddressExists } from './when-address-exists.ts';
 
 export interface Opened {
   readonly raft: ReplicatedLog;
@@ -127,7 +128,10 @@ export class Boot {
     if (this.#openLog !== undefined)
       return this.#openOutside(this.#openLog, { api, replica, storage, recovered, followed, successor });
     const transport = (this.#transport = this.#createTransport(replica));
-    await transport.listen();
+    await whenAddressExists(
+      () => transport.listen(),
+      (reason) => this.#log.warn({ reason }, 'waiting for this machine to get the address in raftListen'),
+    );
     this.#port = transport.port;
     const raftAddress = formatHostPort(settings.raftAdvertise ?? this.raftAddress);
     const told = new Map(successor === null ? [] : addressesOf(successor));
@@ -184,6 +188,7 @@ export class Boot {
       recovered: withCommitted(own.recovered, own.followed),
       replica,
       clusterName: this.#settings.clusterName,
+      clusterSecret: this.#settings.clusterSecret,
       signal: this.#abort.signal,
       onProgress: (text) => (this.progress = text),
     });

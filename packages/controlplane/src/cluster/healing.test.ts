@@ -50,7 +50,7 @@ async function voterAgain(asked: TestNode, id: string, former: string): Promise<
     `${id} to vote again`,
     async () => {
       const member = await memberOf(asked, id);
-      return member?.voter === true && member.ready && member.drain === null && member.incarnation !== former;
+      return member?.voter === true && member.operational && member.drain === null && member.incarnation !== former;
     },
     WITHIN,
   );

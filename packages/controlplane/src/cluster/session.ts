@@ -3,12 +3,13 @@
  * state machine to what follows them: publishing, probes, duties, watchers.
  */
 import type { Index } from '@flotilla/raft';
-import { errorText, type RoutingSnapshot, type StartSteering } from '@flotilla/shared';
+import { errorText, type RemovedNames, type RoutingSnapshot, type StartSteering } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { WatchHub } from '../host/watch-hub.ts';
 import { Observer } from '../health/observer.ts';
 import { Overlay } from '../health/overlay.ts';
 import type { Prober } from '../health/prober.ts';
+import { probeTargets } from '../health/target.ts';
 import { featureLevel, outlierRepeatMs } from '../limits.ts';
 import { PinBroker } from '../pins/pin-broker.ts';
 import type { ControlSettings, HostPort } from '../ports.ts';
@@ -33,6 +34,7 @@ import type { NodeIdentity } from '../calls/node-identity.ts';
 import type { NodeTls } from '../calls/node-tls.ts';
 import { Peers } from '../calls/peers.ts';
 import type { ReadyView, TrafficView } from '../views/readiness.ts';
+import { storeFaultText } from '../views/store-fault.ts';
 import { Removal } from './removal.ts';
 import { LeaseWatch } from './lease-watch.ts';
 import { Search } from './search.ts';
@@ -63,7 +65,6 @@ export interface SessionOptions extends Opened {
   readonly identity: NodeIdentity;
   readonly startSteering: StartSteering | undefined;
   readonly onPinsSkipped: (count: number) => void;
-  readonly onSnapshot: (snapshot: RoutingSnapshot) => void;
   readonly onHalt: (error: unknown) => void;
   /** Ends all threads of this node and starts them again. */
   readonly onRestart: () => void;
@@ -101,7 +102,11 @@ export class Session {
     this.#told = options.told;
     const host = (this.host = new ClusterHost(raft, machine, settings.nodeId));
     const opener = new CertificateOpener(options.sealing.keyring, (fault) => log.error(fault));
-    this.feed = new Feed({ state: () => machine.state, publisher, opener, onSnapshot: options.onSnapshot });
+    const onSnapshot = ({ pools }: RoutingSnapshot, removed?: RemovedNames): void => {
+      const replaced = removed && [...removed.pools, ...pools.map(({ name }) => name)];
+      if (settings.witness !== true) prober.setTargets(probeTargets(pools, opener), replaced);
+    };
+    this.feed = new Feed({ state: () => machine.state, publisher, opener, onSnapshot });
     this.peers = new Peers(
       () => this.#others(),
       () => own.nodeTls,
@@ -219,7 +224,8 @@ export class Session {
   /** What it still waits for, for people. */
   get progress(): string {
     if (!this.blank) return 'reading the state';
-    return this.healing.text || 'has not caught up with the cluster since it started';
+    const fault = storeFaultText(this.host.status().store);
+    return this.healing.text || `has not caught up with the cluster since it started${fault ? `; ${fault}` : ''}`;
   }
 
   async close(): Promise<void> {
@@ -313,7 +319,8 @@ export class Session {
     // A backend that came back into the configuration starts without observations, and so does a node that was cut off.
     // A pool may have got another name to look up.
     if (changes.revision && changes.config) this.#leaderDuties.run();
-    if (changes.config || changes.forgotten.includes(this.host.nodeId)) this.observer.repeatAll();
+    if (changes.forgotten.includes(this.host.nodeId)) this.observer.repeatAll();
+    else if (changes.config) this.observer.repeat(changes.backends);
   }
 
   /** What follows from there being a quorum, or none. */

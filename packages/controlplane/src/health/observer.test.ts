@@ -26,6 +26,7 @@ const HEALTH: HealthSpec = {
   expectStatus: [200],
   port: null,
   tls: true,
+  tlsOptions: null,
   proxyProtocol: true,
   timeoutMs: 500,
   intervalMs: 20,

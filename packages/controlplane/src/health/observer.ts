@@ -3,7 +3,7 @@
  * committed, with a heartbeat in between that says "all I said still holds". Local suspicion from traffic never gets here.
  */
 import { observeBatchMax, observeBatchMs, observeHeartbeatMs, observeRetryMs, observeSoonMs } from '../limits.ts';
-import type { ObservationInput } from '../state/index.ts';
+import type { BackendKey, ObservationInput } from '../state/index.ts';
 import type { Opinion, Prober } from './prober.ts';
 import { targetKey } from './target.ts';
 
@@ -46,6 +46,13 @@ export class Observer {
     this.#schedule(observeBatchMs);
   }
 
+  repeat(backends: readonly BackendKey[]): void {
+    for (const { pool, id } of backends) {
+      const opinion = this.#options.prober.opinion(pool, id);
+      if (opinion !== null) this.note(opinion);
+    }
+  }
+
   start(): void {
     this.#schedule(0);
   }
@@ -80,7 +87,7 @@ export class Observer {
   /** Answers after how long to look again. */
   async #send(): Promise<number> {
     if (this.#options.quiet()) return observeRetryMs;
-    const keys = [...this.#dirty].slice(0, observeBatchMax);
+    const keys = this.#dirty.values().take(observeBatchMax).toArray();
     const due = performance.now() - this.#lastSentMs >= observeHeartbeatMs;
     if (keys.length > 0 || due) {
       for (const key of keys) this.#dirty.delete(key);

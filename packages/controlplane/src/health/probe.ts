@@ -6,59 +6,94 @@
 import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { hostText, targetText } from '@flotilla/shared';
+import { exchangeOverTcp, hasKnownSocketHandles } from '@flotilla/shared/runtime';
 import { networkFault } from '../calls/network-fault.ts';
 import { probeBodyMaxBytes, probeDetailMaxBytes } from '../limits.ts';
 import { type Attempt, hostField } from './attempt.ts';
+import { Deadlines } from './deadlines.ts';
 import { probeGrpc, probeHttp2 } from './probe-h2.ts';
 import type { ProbeResult, ProbeTarget, ProbeTls } from './target.ts';
 
+const CLOSED = 'connection closed without a response';
 /** PROXY v2 header with the LOCAL command: "this connection is the balancer's own". */
 const PROXY_V2_LOCAL = Buffer.from('0d0a0d0a000d0a515549540a20000000', 'hex');
 
-/** Runs one probe. Resolves within the target's timeout; `signal` ends it early as a failure that nobody should count. */
-export function probe(target: ProbeTarget, signal: AbortSignal): Promise<ProbeResult> {
-  return new Promise((resolve) => {
-    const startedMs = performance.now();
-    const { timeoutMs } = target.health;
-    let socket: Socket | null = null;
-    const settle = (ok: boolean, detail: string): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', abort);
-      socket?.destroy();
-      resolve({ ok, latencyMs: round(performance.now() - startedMs), detail: detail.slice(0, probeDetailMaxBytes) });
-    };
-    const abort = (): void => settle(false, 'stopped');
-    // After a stall of our own the answer may be there, unread: sockets get their turn before the verdict.
-    const timer = setTimeout(() => setImmediate(settle, false, `no response within ${timeoutMs} ms`), timeoutMs);
-    signal.addEventListener('abort', abort);
-    const follow = (next: Socket): void => {
-      socket = next;
-      next.on('error', (error) => settle(false, networkFault(error)));
-      // A connection that TLS took over closes first, and does not know why.
-      next.on('close', () => {
-        if (socket === next) settle(false, 'connection closed without a response');
-      });
-    };
-    // A host or method that the protocol cannot say: thrown out of a socket's event it would end the thread, on every node.
-    const guarded = (step: () => void): void => {
-      try {
-        step();
-      } catch (error) {
-        settle(false, networkFault(error));
-      }
-    };
-    const ready = (opened: Socket): void => guarded(() => start(target, opened, { settle }));
-    guarded(() => {
-      const { host, port, tls, proxyProtocol } = target;
-      const tcp = connectTcp({ host, port, noDelay: true }, () => {
-        if (proxyProtocol !== 'none') tcp.write(proxyProtocol === 'v1' ? proxyV1(tcp) : PROXY_V2_LOCAL);
-        // Not before: while Node tries the addresses of a name it replaces the handle, and TLS over a replaced one ends the process.
-        if (tls === null) ready(tcp);
-        else guarded(() => follow(secure(target, tls, tcp, ready)));
-      });
-      follow(tcp);
-    });
+const hasHandles = hasKnownSocketHandles();
+// After a stall of our own the answer may be there, unread: sockets get their turn before the verdict.
+const timeouts = new Deadlines<() => void>((due) => void setImmediate(() => due.forEach((expire) => expire())));
+
+/** Runs one probe, and calls `done` once within the target's timeout. The returned function ends it early, without a call. */
+export function probe(target: ProbeTarget, done: (result: ProbeResult) => void): () => void {
+  const startedMs = performance.now();
+  const { timeoutMs } = target.health;
+  let isOver = false;
+  let close = (): void => undefined;
+  const cancel = (): void => {
+    if (isOver) return;
+    isOver = true;
+    timeouts.cancel(expire);
+    close();
+  };
+  const settle = (ok: boolean, detail: string): void => {
+    if (isOver) return;
+    cancel();
+    done({ ok, latencyMs: round(performance.now() - startedMs), detail: detail.slice(0, probeDetailMaxBytes) });
+  };
+  const expire = (): void => settle(false, `no response within ${timeoutMs} ms`);
+  timeouts.add(expire, timeoutMs);
+  try {
+    close = isPlain(target) ? probePlain(target, { settle }) : probeWithSocket(target, { settle });
+  } catch (error) {
+    queueMicrotask(() => settle(false, networkFault(error)));
+  }
+  return cancel;
+}
+
+function isPlain({ host, tls, proxyProtocol, http2, health: { protocol } }: ProbeTarget): boolean {
+  const isSimple = protocol === 'tcp' || (protocol === 'http' && !http2);
+  return hasHandles && isSimple && tls === null && proxyProtocol === 'none' && isIP(host) !== 0;
+}
+
+function probePlain(target: ProbeTarget, attempt: Attempt): () => void {
+  const request = target.health.protocol === 'tcp' ? null : http1Request(target);
+  return exchangeOverTcp(target.host, target.port, {
+    connected() {
+      if (request === null) attempt.settle(true, 'connected');
+      return request;
+    },
+    received: http1Reader(target, attempt),
+    ended: (error) => attempt.settle(false, error === null ? CLOSED : networkFault(error)),
   });
+}
+
+function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
+  let socket: Socket;
+  const follow = (next: Socket): void => {
+    socket = next;
+    next.on('error', (error) => attempt.settle(false, networkFault(error)));
+    // A connection that TLS took over closes first, and does not know why.
+    next.on('close', () => {
+      if (socket === next) attempt.settle(false, CLOSED);
+    });
+  };
+  // A host or method that the protocol cannot say: thrown out of a socket's event it would end the thread, on every node.
+  const guarded = (step: () => void): void => {
+    try {
+      step();
+    } catch (error) {
+      attempt.settle(false, networkFault(error));
+    }
+  };
+  const ready = (opened: Socket): void => guarded(() => start(target, opened, attempt));
+  const { host, port, tls, proxyProtocol } = target;
+  const tcp = connectTcp({ host, port, noDelay: true }, () => {
+    if (proxyProtocol !== 'none') tcp.write(proxyProtocol === 'v1' ? proxyV1(tcp) : PROXY_V2_LOCAL);
+    // Not before: while Node tries the addresses of a name it replaces the handle, and TLS over a replaced one ends the process.
+    if (tls === null) ready(tcp);
+    else guarded(() => follow(secure(target, tls, tcp, ready)));
+  });
+  follow(tcp);
+  return () => void socket.destroy();
 }
 
 /** Its own two ends, as LOCAL says in version 2. Some servers refuse UNKNOWN. */
@@ -74,9 +109,7 @@ function secure(target: ProbeTarget, tls: ProbeTls, tcp: Socket, ready: (socket:
     servername: tls.serverName ?? (isIP(target.host) === 0 ? target.host : ''),
     rejectUnauthorized: tls.verify,
     ALPNProtocols: target.http2 || target.health.protocol === 'grpc' ? ['h2'] : ['http/1.1'],
-    ...(tls.caPem === null ? {} : { ca: tls.caPem }),
-    ...(tls.certPem === null ? {} : { cert: tls.certPem }),
-    ...(tls.keyPem === null ? {} : { key: tls.keyPem }),
+    secureContext: tls.context(),
   });
   secured.once('secureConnect', () => ready(secured));
   return secured;
@@ -100,20 +133,32 @@ function start(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
 }
 
 function probeHttp1(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
-  const { health } = target;
-  const path = targetText(health.path.startsWith('/') ? health.path : `/${health.path}`);
-  const host = hostText(hostField(target));
+  socket.setEncoding('latin1').on('data', http1Reader(target, attempt));
+  socket.write(http1Request(target), 'latin1');
+}
+
+const requests = new WeakMap<ProbeTarget, string>();
+
+function http1Request(target: ProbeTarget): string {
+  let request = requests.get(target);
+  if (request === undefined) {
+    const { method, path } = target.health;
+    const line = `${method} ${targetText(path.startsWith('/') ? path : `/${path}`)} HTTP/1.1`;
+    const text = `${line}\r\nHost: ${hostText(hostField(target))}\r\nUser-Agent: flotilla-probe\r\nAccept: */*\r\nConnection: close\r\n\r\n`;
+    requests.set(target, (request = Buffer.from(text).toString('latin1')));
+  }
+  return request;
+}
+
+function http1Reader({ health }: ProbeTarget, attempt: Attempt): (latin1: string) => void {
   let head = '';
-  socket.on('data', (chunk: Buffer) => {
-    head += chunk.toString('latin1');
+  return (latin1) => {
+    head += latin1;
     const status = finalStatus(head);
     if (status === 'garbage') attempt.settle(false, 'not an HTTP response');
     else if (status !== null) attempt.settle(health.expectStatus.includes(status), `status ${status}`);
     else if (head.length > probeBodyMaxBytes) attempt.settle(false, 'response headers too large');
-  });
-  socket.write(
-    `${health.method} ${path} HTTP/1.1\r\nHost: ${host}\r\nUser-Agent: flotilla-probe\r\nAccept: */*\r\nConnection: close\r\n\r\n`,
-  );
+  };
 }
 
 /** Status of the first answer that is not interim (1xx); null while more bytes are needed. */

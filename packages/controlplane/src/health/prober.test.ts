@@ -1,4 +1,5 @@
 /** Probes against real sockets: every protocol, every way to fail, thresholds, changes of the targets. */
+import { createSecureContext } from 'node:tls';
 import { createServer as createHttp, type Server as HttpServer } from 'node:http';
 import { createServer as createHttps } from 'node:https';
 import { createServer as createHttp2, type ServerHttp2Stream } from 'node:http2';
@@ -8,7 +9,7 @@ import { CERTIFICATE_ONE, forgetNames, resolveName, waitFor } from '@flotilla/sh
 import { afterEach, describe, expect, it } from 'vitest';
 import { probe } from './probe.ts';
 import { type Opinion, Prober } from './prober.ts';
-import type { ProbeTarget } from './target.ts';
+import type { ProbeResult, ProbeTarget } from './target.ts';
 
 const closers: (() => void)[] = [];
 afterEach(() => {
@@ -23,6 +24,7 @@ const HEALTH: HealthSpec = {
   expectStatus: [200],
   port: null,
   tls: true,
+  tlsOptions: null,
   proxyProtocol: true,
   timeoutMs: 1_000,
   intervalMs: 50,
@@ -51,7 +53,7 @@ function target(port: number, health: Partial<HealthSpec> = {}, rest: Partial<Pr
   };
 }
 
-const once = (one: ProbeTarget) => probe(one, new AbortController().signal);
+const once = (one: ProbeTarget) => new Promise<ProbeResult>((resolve) => void probe(one, resolve));
 
 /** Answers every connection with these bytes. */
 function raw(bytes: string): Promise<number> {
@@ -131,7 +133,7 @@ describe('one probe', () => {
     const port = await listen(secure);
     resolveName('app.test', ['::1', '127.0.0.1']);
     closers.push(forgetNames);
-    const tls = { verify: false, serverName: null, caPem: null, certPem: null, keyPem: null };
+    const tls = { verify: false, serverName: null, context: createSecureContext };
     expect(await once(target(port, {}, { host: 'app.test', tls }))).toMatchObject({ ok: true, detail: 'status 200' });
     const strict = { ...tls, verify: true };
     const { ok, detail } = await once(target(port, {}, { host: 'app.test', tls: strict }));

@@ -4,12 +4,13 @@
  *
  * The first probe runs at once and its result is the first opinion, so that a new node or backend is known within one
  * probe; from then on the pool's thresholds hold. A result that contradicts the opinion is checked again after a fifth
- * of the interval (Nagios calls it a soft state): detection costs one interval, not several. Jitter keeps nodes apart;
- * a bound on concurrent probes keeps ten thousand backends from stalling the loop.
+ * of the interval (Nagios calls it a soft state): detection costs one interval, not several. Jitter keeps nodes apart.
  */
-import { probeJitterRatio, probesConcurrentMax } from '../limits.ts';
+import { probeJitterRatio } from '../limits.ts';
+import { Deadlines } from './deadlines.ts';
 import { probe } from './probe.ts';
-import { type ProbeResult, type ProbeTarget, targetKey } from './target.ts';
+import { ProbeQueue } from './probe-queue.ts';
+import type { ProbeResult, ProbeTarget } from './target.ts';
 
 export interface Opinion {
   readonly pool: string;
@@ -32,16 +33,13 @@ export interface ProberOptions {
 
 interface Watched {
   target: ProbeTarget;
-  /** JSON of the target: a change of anything restarts its schedule. */
-  facts: string;
   opinion: Opinion | null;
   /** Detail of the opinion that left last. */
   told: string;
   /** Results in a row that contradict the opinion. */
   streak: number;
-  timer: NodeJS.Timeout | null;
-  abort: AbortController | null;
-  removed: boolean;
+  /** Ends the probe that is under way, if there is one. */
+  cancel: (() => void) | null;
 }
 
 const softIntervalRatio = 0.2;
@@ -49,9 +47,13 @@ const softIntervalRatio = 0.2;
 export class Prober {
   readonly #options: ProberOptions;
   readonly #random: () => number;
-  readonly #watched = new Map<string, Watched>();
-  readonly #waiting: Watched[] = [];
-  #running = 0;
+  /** By pool, then by backend. */
+  readonly #pools = new Map<string, Map<string, Watched>>();
+  readonly #queue = new ProbeQueue<Watched>((watched) => this.#start(watched));
+  readonly #intervals = new Deadlines<Watched>((due) => {
+    for (const watched of due) this.#queue.add(watched.target.pool, watched);
+    this.#queue.run();
+  });
   #unsettled = 0;
 
   constructor(options: ProberOptions) {
@@ -59,15 +61,23 @@ export class Prober {
     this.#random = options.random ?? Math.random;
   }
 
-  /** Replaces the targets. Unchanged ones keep schedule and opinion; changed ones are probed at once, and keep the opinion if the address is the same. */
-  setTargets(targets: readonly ProbeTarget[]): void {
-    const wanted = new Set<string>();
-    for (const target of targets) {
-      const key = targetKey(target.pool, target.backend);
-      wanted.add(key);
-      this.#watch(key, target);
+  /**
+   * Replaces the targets of `pools`, or all targets. Unchanged ones keep their schedule and opinion. Changed ones are probed at once,
+   * and keep the opinion if the address is the same.
+   */
+  setTargets(targets: readonly ProbeTarget[], pools: readonly string[] = [...this.#pools.keys()]): void {
+    const wanted = new Set(targets.map((target) => this.#watch(target)));
+    for (const pool of pools) {
+      const backends = this.#pools.get(pool);
+      for (const [id, watched] of backends ?? []) {
+        if (wanted.has(watched)) continue;
+        backends?.delete(id);
+        this.#stop(watched);
+        if (watched.opinion === null) this.#unsettled -= 1;
+      }
+      if (backends?.size === 0) this.#pools.delete(pool);
     }
-    for (const [key, watched] of this.#watched) if (!wanted.has(key)) this.#forget(key, watched);
+    this.#queue.run();
   }
 
   /** Every target has been probed at least once. */
@@ -76,91 +86,57 @@ export class Prober {
   }
 
   opinion(pool: string, backend: string): Opinion | null {
-    return this.#watched.get(targetKey(pool, backend))?.opinion ?? null;
+    return this.#pools.get(pool)?.get(backend)?.opinion ?? null;
   }
 
   *opinions(): IterableIterator<Opinion> {
-    for (const { opinion } of this.#watched.values()) if (opinion !== null) yield opinion;
+    for (const backends of this.#pools.values())
+      for (const { opinion } of backends.values()) if (opinion !== null) yield opinion;
   }
 
   close(): void {
-    for (const [key, watched] of this.#watched) this.#forget(key, watched);
-    this.#waiting.length = 0;
+    this.setTargets([]);
   }
 
-  #watch(key: string, target: ProbeTarget): void {
-    const facts = JSON.stringify(target);
-    const known = this.#watched.get(key);
-    if (known === undefined) {
-      const fresh: Watched = {
-        target,
-        facts,
-        opinion: null,
-        told: '',
-        streak: 0,
-        timer: null,
-        abort: null,
-        removed: false,
-      };
-      this.#watched.set(key, fresh);
+  #watch(target: ProbeTarget): Watched {
+    const backends = this.#pools.get(target.pool) ?? new Map<string, Watched>();
+    this.#pools.set(target.pool, backends);
+    let watched = backends.get(target.backend);
+    if (watched === undefined) {
+      watched = { target, opinion: null, told: '', streak: 0, cancel: null };
+      backends.set(target.backend, watched);
       this.#unsettled += 1;
-      this.#enqueue(fresh);
-      return;
+    } else {
+      if (JSON.stringify(watched.target) === JSON.stringify(target)) return watched;
+      const hasMoved = watched.target.host !== target.host || watched.target.port !== target.port;
+      if (hasMoved && watched.opinion !== null) {
+        watched.opinion = null;
+        this.#unsettled += 1;
+      }
+      this.#stop(watched);
+      watched.target = target;
+      watched.streak = 0;
     }
-    if (known.facts === facts) return;
-    const moved = known.target.host !== target.host || known.target.port !== target.port;
-    if (moved && known.opinion !== null) {
-      known.opinion = null;
-      this.#unsettled += 1;
-    }
-    known.target = target;
-    known.facts = facts;
-    known.streak = 0;
-    // A probe that runs now asks the former address: its result is dropped and the new one is asked at once.
-    known.abort?.abort();
-    if (known.timer !== null) {
-      clearTimeout(known.timer);
-      known.timer = null;
-      this.#enqueue(known);
-    }
+    this.#queue.add(target.pool, watched);
+    return watched;
   }
 
-  #forget(key: string, watched: Watched): void {
-    this.#watched.delete(key);
-    watched.removed = true;
-    if (watched.opinion === null) this.#unsettled -= 1;
-    if (watched.timer !== null) clearTimeout(watched.timer);
-    watched.timer = null;
-    watched.abort?.abort();
+  #stop(watched: Watched): void {
+    const { pool } = watched.target;
+    this.#intervals.cancel(watched);
+    this.#queue.remove(pool, watched);
+    if (watched.cancel === null) return;
+    watched.cancel();
+    watched.cancel = null;
+    this.#queue.finished(pool);
   }
 
-  #enqueue(watched: Watched): void {
-    this.#waiting.push(watched);
-    this.#pump();
-  }
-
-  #pump(): void {
-    while (this.#running < probesConcurrentMax) {
-      const next = this.#waiting.shift();
-      if (next === undefined) return;
-      if (next.removed) continue;
-      this.#running += 1;
-      void this.#run(next);
-    }
-  }
-
-  async #run(watched: Watched): Promise<void> {
-    const abort = new AbortController();
-    const { target } = watched;
-    watched.abort = abort;
-    const result = await probe(target, abort.signal);
-    watched.abort = null;
-    this.#running -= 1;
-    if (!watched.removed) {
-      if (abort.signal.aborted) this.#enqueue(watched);
-      else this.#digest(watched, result);
-    }
-    this.#pump();
+  #start(watched: Watched): void {
+    watched.cancel = probe(watched.target, (result) => {
+      watched.cancel = null;
+      this.#queue.finished(watched.target.pool);
+      this.#digest(watched, result);
+    });
   }
 
   #digest(watched: Watched, result: ProbeResult): void {
@@ -168,7 +144,8 @@ export class Prober {
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
     const before = watched.opinion;
     const { intervalMs } = health;
-    const opinion: Opinion = { pool, backend, ...result, intervalMs, atMs: Date.now() };
+    const { ok, latencyMs, detail } = result;
+    const opinion: Opinion = { pool, backend, ok, latencyMs, detail, intervalMs, atMs: Date.now() };
     const contradicts = before !== null && before.ok !== result.ok;
     watched.streak = contradicts ? watched.streak + 1 : 0;
     const needed = result.ok ? health.healthyAfter : health.unhealthyAfter;
@@ -186,12 +163,6 @@ export class Prober {
 
   #schedule(watched: Watched, intervalMs: number): void {
     const jitter = 1 + (this.#random() * 2 - 1) * probeJitterRatio;
-    watched.timer = setTimeout(
-      () => {
-        watched.timer = null;
-        this.#enqueue(watched);
-      },
-      Math.max(10, Math.round(intervalMs * jitter)),
-    );
+    this.#intervals.add(watched, Math.max(10, intervalMs * jitter));
   }
 }

@@ -2,7 +2,9 @@
  * What is probed: one entry per backend of every pool, taken from the routing snapshot with everything that a probe
  * needs, so that the prober knows neither pools nor certificates.
  */
-import type { HealthSpec, PoolSpec, RoutingSnapshot, UpstreamSpec } from '@flotilla/shared';
+import type { SecureContext } from 'node:tls';
+import type { CertificateSpec, HealthSpec, PoolSpec, UpstreamSpec } from '@flotilla/shared';
+import { backendTlsContext } from '@flotilla/shared/runtime';
 
 export interface ProbeTarget {
   readonly pool: string;
@@ -18,9 +20,8 @@ export interface ProbeTarget {
 export interface ProbeTls {
   readonly verify: boolean;
   readonly serverName: string | null;
-  readonly caPem: string | null;
-  readonly certPem: string | null;
-  readonly keyPem: string | null;
+  /** With the certificates as they are at the time of the call. */
+  context(): SecureContext;
 }
 
 export interface ProbeResult {
@@ -35,18 +36,24 @@ export function targetKey(pool: string, backend: string): string {
   return `${pool}/${backend}`;
 }
 
-/** Everything in the snapshot that is to be probed. */
-export function probeTargets(snapshot: RoutingSnapshot): ProbeTarget[] {
-  return snapshot.pools
-    .filter((pool) => pool.health.protocol !== 'none')
-    .flatMap((pool) => poolTargets(pool, snapshot));
+export interface CertificateSource {
+  get(name: string | null): CertificateSpec | undefined;
 }
 
-function poolTargets(pool: PoolSpec, snapshot: RoutingSnapshot): ProbeTarget[] {
+export function probeTargets(pools: readonly PoolSpec[], certificates: CertificateSource): ProbeTarget[] {
+  return pools.flatMap((pool) => (pool.health.protocol === 'none' ? [] : poolTargets(pool, certificates)));
+}
+
+function poolTargets(pool: PoolSpec, certificates: CertificateSource): ProbeTarget[] {
   const { health, upstream } = pool;
-  const tls = health.tls ? probeTls(pool, snapshot) : null;
+  const options = health.tlsOptions ?? (health.tls ? upstream.tls : null);
+  const tls = options && {
+    ...options,
+    context: () =>
+      backendTlsContext({ ca: certificates.get(options.ca), client: certificates.get(options.clientCertificate) }),
+  };
   // Without TLS nobody can agree on h2: what answers there is taken for HTTP/1.1.
-  const http2 = upstream.protocol === 'h2c' || (upstream.protocol === 'h2' && tls !== null);
+  const http2 = upstream.protocol === (tls === null ? 'h2c' : 'h2');
   return pool.backends.map((backend) => ({
     pool: pool.name,
     backend: backend.id,
@@ -57,19 +64,4 @@ function poolTargets(pool: PoolSpec, snapshot: RoutingSnapshot): ProbeTarget[] {
     proxyProtocol: health.proxyProtocol ? upstream.proxyProtocol : 'none',
     tls,
   }));
-}
-
-function probeTls(pool: PoolSpec, snapshot: RoutingSnapshot): ProbeTls | null {
-  const { tls } = pool.upstream;
-  if (tls === null) return null;
-  const certificate = (name: string | null) =>
-    name === null ? undefined : snapshot.certificates.find((each) => each.name === name);
-  const client = certificate(tls.clientCertificate);
-  return {
-    verify: tls.verify,
-    serverName: tls.serverName,
-    caPem: certificate(tls.ca)?.certPem ?? null,
-    certPem: client?.certPem ?? null,
-    keyPem: client?.keyPem ?? null,
-  };
 }

@@ -6,10 +6,13 @@ import { setImmediate as immediate } from 'node:timers/promises';
 import type { RaftStatus, ReplicatedLog } from '@flotilla/raft';
 import { FlotillaError } from '@flotilla/shared';
 import {
+  busyAfterApplyMs,
   commandMaxBytes,
   digestsKeptCount,
   largeBodyBytes,
+  largeConfigCount,
   proposalTimeoutMs,
+  proposalTimeoutPerItemMs,
   proposalTimeoutPerMibMs,
   quorumLookMs,
 } from '../limits.ts';
@@ -19,9 +22,12 @@ import {
   type Command,
   type CommandOk,
   type CommandResult,
+  configItemsCount,
   encodeCommand,
   type ReadonlyState,
 } from '../state/index.ts';
+
+const BUSY_LEVEL = 5;
 
 export type Consistency = 'linearizable' | 'local';
 
@@ -55,6 +61,19 @@ export class ClusterHost {
     this.machine = machine;
     this.nodeId = nodeId;
     this.#nowMs = nowMs;
+    machine.beforeLongStep = (commandBytes) => {
+      const afterMs = busyAfterApplyMs * (1 + commandBytes / 1_048_576);
+      if (commandBytes > 0 || this.hasLargeConfig) setTimeout(this.announceBusy(), afterMs).unref();
+    };
+  }
+
+  get hasLargeConfig(): boolean {
+    return configItemsCount(this.state) >= largeConfigCount;
+  }
+
+  /** Keeps work that blocks this thread from causing an election. Returns the function to call after it. */
+  announceBusy(): () => void {
+    return clusterLevel(this.state) >= BUSY_LEVEL ? this.raft.announceBusy() : () => undefined;
   }
 
   /** The newest digest and those of recent checkpoints, which are at the same indexes on every node. */
@@ -103,7 +122,7 @@ export class ClusterHost {
     const data = encodeCommand({ v: 1, ...draft } as Command, clusterLevel(this.state));
     if (data.length > commandMaxBytes)
       throw new FlotillaError('TOO_LARGE', `the change has ${data.length} bytes; the maximum is ${commandMaxBytes}`);
-    const timeoutMs = givenMs ?? proposalTimeoutMs + (data.length / 1_048_576) * proposalTimeoutPerMibMs;
+    const timeoutMs = givenMs ?? this.#timeoutMs(draft, data.length);
     const deadlineMs = this.#nowMs() + timeoutMs;
     if (data.length >= largeBodyBytes) await immediate();
     if (!this.#hasQuorum()) await this.#whenQuorum(deadlineMs);
@@ -112,6 +131,11 @@ export class ClusterHost {
     const outcome = result as CommandResult;
     if (outcome.ok) return outcome;
     throw new FlotillaError(outcome.code, outcome.message, { details: outcome.details });
+  }
+
+  #timeoutMs(draft: Draft, bytes: number): number {
+    const itemsCount = draft.type.startsWith('config.') ? configItemsCount(this.state) : 0;
+    return proposalTimeoutMs + (bytes / 1_048_576) * proposalTimeoutPerMibMs + itemsCount * proposalTimeoutPerItemMs;
   }
 
   /** False on a leader that lost it. Looked at every now and then only: this is the path of every write. */

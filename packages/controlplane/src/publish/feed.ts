@@ -1,12 +1,19 @@
 /**
- * From changes of the replicated state to what the proxy threads get: the whole picture where its shape changed, one
- * small delta where only backends' numbers did. Everything that one slice of entries changed travels together; numbers for
+ * From changes of the replicated state to what the proxy threads get: the listeners, pools and certificates that
+ * changed, or one small delta if only backends' numbers did. Everything that one slice of entries changed travels together; numbers for
  * which nobody waits travel together for longer, since each message wakes every proxy thread.
  *
  * Nothing is published before the state has reached what this node knew to be committed when it started: replaying the
  * log must not serve yesterday's configurations one after the other.
  */
-import type { BackendDelta, RoutingSnapshot } from '@flotilla/shared';
+import {
+  type BackendDelta,
+  eachList,
+  LIST_NAMES,
+  type ListName,
+  type RemovedNames,
+  type RoutingSnapshot,
+} from '@flotilla/shared';
 import { backendDelta, type BackendKey, type Changes, compileRouting, type ReadonlyState } from '../state/index.ts';
 import { publishDelayMs, publishEveryMs } from '../limits.ts';
 import type { CertificateOpener } from '../secrets/certificate-opener.ts';
@@ -16,15 +23,15 @@ export interface FeedOptions {
   readonly state: () => ReadonlyState;
   readonly publisher: Publisher;
   readonly opener: CertificateOpener;
-  /** The shape changed (targets of probes, listeners …). */
-  readonly onSnapshot: (snapshot: RoutingSnapshot) => void;
+  /** Gets what the proxy threads get: see `RoutingUpdate`. */
+  readonly onSnapshot: (snapshot: RoutingSnapshot, removed?: RemovedNames) => void;
 }
 
 export class Feed {
   readonly #state: () => ReadonlyState;
   readonly #publisher: Publisher;
   readonly #opener: CertificateOpener;
-  readonly #onSnapshot: (snapshot: RoutingSnapshot) => void;
+  readonly #onSnapshot: FeedOptions['onSnapshot'];
   #opened = false;
   #scheduled = false;
   /** Numbers wait to be published. */
@@ -33,7 +40,8 @@ export class Feed {
   #timer: NodeJS.Timeout | null = null;
   /** When numbers were last published. */
   #publishedMs = -Infinity;
-  #whole = false;
+  /** What the next snapshot has to contain; null if none is due. */
+  #due: 'all' | Record<ListName, Set<string>> | null = null;
   readonly #backends = new Map<string, BackendKey>();
   #cached: RoutingSnapshot | null = null;
   #accepts = true;
@@ -58,7 +66,7 @@ export class Feed {
   open(): void {
     if (this.#opened) return;
     this.#opened = true;
-    this.#publishWhole();
+    this.#publishSnapshot('all');
   }
 
   /** The newest whole picture; null before there is one to serve. */
@@ -76,32 +84,36 @@ export class Feed {
   }
 
   /** The state holds private keys encrypted only: here they are decrypted, on the way to the threads that use them. */
-  #compile(): RoutingSnapshot {
-    const snapshot = compileRouting(this.#state());
-    const certificates = this.#opener.open(snapshot.certificates);
+  #compile(only?: Changes['items']): RoutingSnapshot {
+    const snapshot = compileRouting(this.#state(), only);
+    const certificates = this.#opener.open(snapshot.certificates, only?.certificates);
     return { ...snapshot, certificates, ...(this.#accepts ? {} : { listeners: [] }) };
   }
 
   /** The state was replaced by a snapshot of another node. */
   replaced(): void {
     this.#cached = null;
-    this.#whole = true;
+    this.#due = 'all';
     this.#schedule();
   }
 
   changed(changes: Changes): void {
     if (!changes.config && !changes.revision && changes.backends.length === 0) return;
     this.#cached = null;
-    if (changes.config) this.#whole = true;
+    if (changes.config && this.#opened && this.#due !== 'all') {
+      const due = this.#due ?? eachList<Record<ListName, Set<string>>>(() => new Set());
+      this.#due = due;
+      for (const list of LIST_NAMES) for (const name of changes.items[list]) due[list].add(name);
+    }
     for (const key of changes.backends) this.#backends.set(`${key.pool}/${key.id}`, key);
-    if (this.#whole) return this.#schedule();
+    if (this.#due !== null) return this.#schedule();
     this.#delay();
     if (this.#publisher.isAwaited) this.flush();
   }
 
   /** Somebody waits for what was changed so far: publishes it at once. */
   flush(): void {
-    if (!this.#delayed || this.#whole) return;
+    if (!this.#delayed || this.#due !== null) return;
     this.#delayed = false;
     this.#publishDelta();
   }
@@ -122,18 +134,20 @@ export class Feed {
     this.#scheduled = true;
     queueMicrotask(() => {
       this.#scheduled = false;
-      if (this.#whole) this.#publishWhole();
+      if (this.#due !== null) this.#publishSnapshot(this.#due);
     });
   }
 
-  #publishWhole(): void {
-    this.#whole = false;
+  #publishSnapshot(due: 'all' | Record<ListName, Set<string>>): void {
+    this.#due = null;
     this.#delayed = false;
+    // A delta with the same index would be ignored.
+    if (due !== 'all') for (const { pool } of this.#backends.values()) due.pools.add(pool);
     this.#backends.clear();
-    const snapshot = this.current();
-    if (snapshot === null) return;
-    this.#publisher.publishSnapshot(snapshot);
-    this.#onSnapshot(snapshot);
+    const snapshot = this.#compile(due === 'all' ? undefined : due);
+    const removed = due === 'all' ? undefined : missingFrom(snapshot, due);
+    this.#publisher.publishSnapshot(snapshot, removed);
+    this.#onSnapshot(snapshot, removed);
   }
 
   #publishDelta(): void {
@@ -148,4 +162,11 @@ export class Feed {
     const { index, revision, logTimeMs } = state.meta;
     this.#publisher.publishDelta({ index, revision, logTimeMs, backends });
   }
+}
+
+function missingFrom(snapshot: RoutingSnapshot, names: Changes['items']): RemovedNames {
+  return eachList<RemovedNames>((list) => {
+    const present = new Set(snapshot[list].map(({ name }) => name));
+    return [...names[list]].filter((name) => !present.has(name));
+  });
 }

@@ -27,7 +27,7 @@ function snapshot(revision: number): RoutingSnapshot {
     index: revision,
     revision,
     logTimeMs: 1,
-    listeners: [{ name: 'web', port: 8080 } as RoutingSnapshot['listeners'][number]],
+    listeners: [{ name: 'web', port: 8080, routes: [] } as unknown as RoutingSnapshot['listeners'][number]],
     virtualAddresses: [],
     pools: [],
     certificates: [],

@@ -1,16 +1,18 @@
 /**
  * Gives the proxy threads what the cluster decided and knows what each of them serves.
  *
- * It carries whole snapshots and small deltas; what they are made of is publish/feed.ts. A thread that appears late gets
+ * It carries snapshots of what changed, and small deltas; what they are made of is publish/feed.ts. A thread that appears late gets
  * the newest whole snapshot first, then deltas in order, so a gap cannot happen on one port.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
+import { joinStats, routingUpdate } from '@flotilla/shared';
 import type {
   BackendDelta,
   ControlToProxy,
   ProxyStats,
   ProxyToControl,
+  RemovedNames,
   RoutingSnapshot,
   TraceSpec,
 } from '@flotilla/shared';
@@ -31,6 +33,8 @@ export interface DeltaBatch {
 export interface PublisherEvents {
   /** A proxy thread saw a backend fail again and again. */
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
+  /** A request ended with a status of 500 or more. */
+  readonly onFailure?: (line: object) => void;
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
   /** Sessions that a thread wants pinned, and how many it did not even propose. */
   readonly onPins?: (words: Int32Array, skipped: number) => void;
@@ -86,7 +90,7 @@ export class Publisher {
     this.#links.set(threadId, link);
     if (this.#pins !== undefined) link.post({ type: 'pins', memory: this.#pins });
     const snapshot = this.#current();
-    if (snapshot !== null) link.postSnapshot(snapshot);
+    if (snapshot !== null) link.postSnapshot(routingUpdate(snapshot));
     if (this.#overlay.length > 0) link.post({ type: 'overlay', down: this.#overlay });
     if (this.#drain !== null) link.post(drainMessage(this.#drain.deadlineAtMs));
     const traces = this.#traces?.specs() ?? [];
@@ -101,9 +105,12 @@ export class Publisher {
     if (this.#traces !== null) this.#post({ type: 'traces', traces: this.#traces.specs() });
   }
 
-  publishSnapshot(snapshot: RoutingSnapshot): void {
+  /** See `RoutingUpdate` for `removed`. */
+  publishSnapshot(snapshot: RoutingSnapshot, removed?: RemovedNames): void {
     this.#note(snapshot.revision);
-    for (const link of this.#links.values()) link.postSnapshot(snapshot);
+    if (this.#links.size === 0) return;
+    const update = routingUpdate(snapshot, removed);
+    for (const link of this.#links.values()) link.postSnapshot(update);
   }
 
   publishDelta(batch: DeltaBatch): void {
@@ -286,7 +293,9 @@ export class Publisher {
         this.#events.onListener?.(link.threadId, message);
         break;
       case 'stats':
-        link.lastStats = message.stats;
+        link.statsParts.push(message.stats);
+        if (message.hasMore === true) break;
+        link.lastStats = joinStats(link.statsParts.splice(0));
         this.#onStats(message.id);
         break;
       case 'outlier':
@@ -297,6 +306,9 @@ export class Publisher {
         break;
       case 'traced':
         this.#traces?.onTraced(message);
+        break;
+      case 'failed':
+        this.#events.onFailure?.(message.line);
         break;
       case 'drained':
         link.drained = message.connections;

@@ -2,7 +2,7 @@
  * One proxy thread as the control thread sees it: its port, what it serves, what it could not bind, its last counters.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { ControlToProxy, ProxyStats, ProxyToControl, RoutingSnapshot } from '@flotilla/shared';
+import type { ControlToProxy, ProxyStats, ProxyToControl, RoutingUpdate } from '@flotilla/shared';
 
 export interface ListenerReport {
   readonly name: string;
@@ -36,6 +36,8 @@ export class ThreadLink {
   /** By listener name and port: what the thread last said of it. */
   readonly listeners = new Map<string, ListenerReport>();
   lastStats: ProxyStats | null = null;
+  /** Of the next counters, until their last part has arrived. */
+  readonly statsParts: ProxyStats[] = [];
   /** What it said when its drain ended: connections that had to be cut; null while not drained. */
   drained: number | null = null;
   /** Resolves when it has said what it follows, or is gone. */
@@ -69,10 +71,10 @@ export class ThreadLink {
   }
 
   /** The thread says when it follows it: listeners are to be bound first. */
-  postSnapshot(snapshot: RoutingSnapshot): void {
-    const { index, revision } = snapshot;
+  postSnapshot(update: RoutingUpdate): void {
+    const { index, revision } = update.snapshot;
     this.#snapshot = this.#newest = { index, revision };
-    this.post({ type: 'snapshot', snapshot });
+    this.post({ type: 'snapshot', ...update });
   }
 
   /** Followed as soon as it is posted, by every request that begins after it, where the newest snapshot is. */

@@ -8,42 +8,49 @@ import { type Keyring, isSealed } from './keyring.ts';
 export class CertificateOpener {
   readonly #keyring: Keyring;
   readonly #onFault: (fault: string) => void;
-  /** By what is decrypted: pictures are compiled often, keys change seldom. */
-  #opened = new Map<string, string>();
-  #faults: readonly string[] = [];
+  #opened = new Map<string, { readonly stored: CertificateSpec; readonly opened: CertificateSpec }>();
+  #faults = new Map<string, string>();
 
   constructor(keyring: Keyring, onFault: (fault: string) => void) {
     this.#keyring = keyring;
     this.#onFault = onFault;
   }
 
-  /** For people: what could not be decrypted the last time. */
+  /** For people: what cannot be decrypted. */
   get faults(): readonly string[] {
-    return this.#faults;
+    return [...this.#faults.values()];
   }
 
-  open(certificates: readonly CertificateSpec[]): readonly CertificateSpec[] {
-    if (!certificates.some(({ keyPem }) => isSealed(keyPem))) {
-      this.#faults = [];
-      return certificates;
+  /** The same object until the certificate changes. */
+  get(name: string | null): CertificateSpec | undefined {
+    return this.#opened.get(name ?? '')?.opened;
+  }
+
+  /** `changed`: the names that `certificates` replace. If it is absent, they replace all. */
+  open(certificates: readonly CertificateSpec[], changed?: Iterable<string>): readonly CertificateSpec[] {
+    const present = new Set(certificates.map(({ name }) => name));
+    for (const name of changed ?? [...this.#opened.keys(), ...this.#faults.keys()]) {
+      if (present.has(name)) continue;
+      this.#opened.delete(name);
+      this.#faults.delete(name);
     }
-    const opened = new Map<string, string>();
-    const faults: string[] = [];
-    const usable = certificates.flatMap((certificate) => {
-      const { name, keyPem } = certificate;
-      if (!isSealed(keyPem)) return [certificate];
-      const known = this.#opened.get(`${name} ${keyPem}`);
-      const result = known === undefined ? this.#keyring.open(name, keyPem) : ({ ok: true, text: known } as const);
-      if (!result.ok) {
-        faults.push(`cannot use certificate ${name}: its private key ${result.reason}`);
-        return [];
-      }
-      opened.set(`${name} ${keyPem}`, result.text);
-      return [{ ...certificate, keyPem: result.text }];
-    });
-    for (const fault of faults) if (!this.#faults.includes(fault)) this.#onFault(fault);
-    this.#opened = opened;
-    this.#faults = faults;
-    return usable;
+    return certificates.flatMap((stored) => this.#openOne(stored) ?? []);
+  }
+
+  #openOne(stored: CertificateSpec): CertificateSpec | undefined {
+    const { name, certPem, keyPem } = stored;
+    const known = this.#opened.get(name);
+    if (known?.stored.certPem === certPem && known.stored.keyPem === keyPem) return known.opened;
+    const result = isSealed(keyPem) ? this.#keyring.open(name, keyPem) : ({ ok: true, text: keyPem } as const);
+    if (result.ok) {
+      this.#faults.delete(name);
+      this.#opened.set(name, { stored, opened: { ...stored, keyPem: result.text } });
+    } else {
+      const fault = `cannot use certificate ${name}: its private key ${result.reason}`;
+      if (this.#faults.get(name) !== fault) this.#onFault(fault);
+      this.#faults.set(name, fault);
+      this.#opened.delete(name);
+    }
+    return this.get(name);
   }
 }

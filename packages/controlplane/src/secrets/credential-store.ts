@@ -3,7 +3,7 @@
  * certificates are good, those of the configuration included. Who may use them is decided elsewhere.
  */
 import type { X509Certificate } from 'node:crypto';
-import { CERTIFICATE_WARN_MS, certificatesOf, chainAdvice, missingIssuer } from '@flotilla/shared/runtime';
+import { CERTIFICATE_WARN_MS, certificatesOf, chainAdvice, chainEndMs, missingIssuer } from '@flotilla/shared/runtime';
 import type { Credentials } from '../ports.ts';
 
 export interface CertificateAge {
@@ -22,7 +22,6 @@ export interface CertificateAge {
 interface Span {
   readonly subject: string;
   readonly endMs: number;
-  readonly certificate: X509Certificate;
 }
 
 interface Configured {
@@ -33,14 +32,18 @@ interface Configured {
 }
 
 const DAY_MS = 86_400_000;
+const CHAIN_CHECKS_PER_CALL_COUNT = 32;
 
 export class CredentialStore {
   #current: Credentials;
   readonly #configured: () => Iterable<Configured>;
   /** By PEM text: status is asked for often, certificates change seldom. */
   #spans = new Map<string, readonly Span[]>();
-  /** By chain: signatures take time to verify. `among`: the authorities that were configured then. */
-  readonly #missing = new WeakMap<readonly Span[], { readonly among: string; readonly issuer: string | null }>();
+  /** By row of the configuration. `among`: the authorities that were configured when `missingIssuer` was checked. */
+  readonly #facts = new WeakMap<
+    Configured,
+    { readonly endMs: number; readonly validTo: string; missingIssuer: string | null; among: string | null }
+  >();
 
   /** `configured`: the certificates of the replicated configuration. */
   constructor(credentials: Credentials, configured: () => Iterable<Configured>) {
@@ -66,41 +69,47 @@ export class CredentialStore {
       return known;
     };
     const ages: CertificateAge[] = [];
-    const add = (use: CertificateAge['use'], name: string, { endMs }: Span, more: object = {}): void => {
+    const add = (use: CertificateAge['use'], name: string, { endMs }: Span): void => {
       const daysLeft = Math.floor((endMs - nowMs) / DAY_MS);
-      ages.push({ use, name, validTo: new Date(endMs).toISOString(), daysLeft, ...more });
+      ages.push({ use, name, validTo: new Date(endMs).toISOString(), daysLeft });
     };
-    const addChain = (use: CertificateAge['use'], name: string | null, pem: string, more: object = {}): void => {
+    const addChain = (use: CertificateAge['use'], pem: string): void => {
       const chain = read(pem);
       const first = chain.toSorted((a, b) => a.endMs - b.endMs)[0];
-      if (first !== undefined) add(use, name ?? chain[0]?.subject ?? '', first, more);
+      if (first !== undefined) add(use, chain[0]?.subject ?? '', first);
     };
-    if (raftTls !== null) addChain('node', null, raftTls.certPem);
-    if (apiTls !== null) addChain('api', null, apiTls.certPem);
+    if (raftTls !== null) addChain('node', raftTls.certPem);
+    if (apiTls !== null) addChain('api', apiTls.certPem);
     for (const one of raftTls === null ? [] : read(raftTls.caPem)) add('authority', one.subject, one);
-    const configured = [...this.#configured()];
-    const authorities = configured.flatMap(({ certPem, keyPem }) => (keyPem === '' ? [certPem] : []));
-    for (const { name, certPem, keyPem } of configured) {
-      const isShown = keyPem !== '';
-      addChain(
-        'listener',
-        name,
-        certPem,
-        isShown ? { missingIssuer: this.#missingIn(read(certPem), authorities) } : {},
-      );
-    }
     this.#spans = spans;
-    return ages;
+    return [...ages, ...this.#configuredAges(nowMs)];
   }
 
-  #missingIn(chain: readonly Span[], authorities: readonly string[]): string | null {
-    const among = authorities.join('');
-    const known = this.#missing.get(chain);
-    if (known?.among === among) return known.issuer;
-    const certificates = chain.map(({ certificate }) => certificate);
-    const issuer = missingIssuer(certificates, certificatesOf(among));
-    this.#missing.set(chain, { among, issuer });
-    return issuer;
+  /** Chains take a millisecond each to verify. Of thousands, each call verifies a few more. */
+  #configuredAges(nowMs: number): CertificateAge[] {
+    const configured = [...this.#configured()];
+    const among = configured.reduce((all, { certPem, keyPem }) => (keyPem === '' ? all + certPem : all), '');
+    let authorities: X509Certificate[] | undefined;
+    let checksLeft = CHAIN_CHECKS_PER_CALL_COUNT;
+    return configured.flatMap((row) => {
+      let facts = this.#facts.get(row);
+      if (facts === undefined) {
+        const endMs = chainEndMs(row.certPem);
+        if (!Number.isFinite(endMs)) return [];
+        this.#facts.set(
+          row,
+          (facts = { endMs, validTo: new Date(endMs).toISOString(), missingIssuer: null, among: null }),
+        );
+      }
+      const daysLeft = Math.floor((facts.endMs - nowMs) / DAY_MS);
+      const age = { use: 'listener', name: row.name, validTo: facts.validTo, daysLeft } as const;
+      if (row.keyPem === '') return age;
+      if (facts.among !== among && checksLeft-- > 0) {
+        facts.missingIssuer = missingIssuer(certificatesOf(row.certPem), (authorities ??= certificatesOf(among)));
+        facts.among = among;
+      }
+      return Object.assign(age, { missingIssuer: facts.missingIssuer });
+    });
   }
 }
 
@@ -133,5 +142,5 @@ function expiryWarning({ use, name, validTo, daysLeft }: CertificateAge): string
 }
 
 function spanOf(certificate: X509Certificate): Span {
-  return { subject: certificate.subject.replaceAll('\n', ', '), endMs: Date.parse(certificate.validTo), certificate };
+  return { subject: certificate.subject.replaceAll('\n', ', '), endMs: Date.parse(certificate.validTo) };
 }

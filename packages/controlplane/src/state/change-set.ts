@@ -32,6 +32,10 @@ export class ChangeSet {
   readonly members = this.#notedSet();
   readonly drains = this.#notedSet();
   readonly isolated = this.#notedSet();
+  /** Names of items that were added, changed or removed. */
+  readonly items = { listeners: new Set<string>(), pools: new Set<string>(), certificates: new Set<string>() };
+  /** Called before work whose time grows with the whole configuration. It must not touch the state. */
+  beforeLongStep: () => void = () => undefined;
   readonly forgotten = new Set<string>();
   /** Names; '' where it changed who can hold addresses. */
   readonly leases = this.#notedSet();
@@ -92,6 +96,7 @@ export class ChangeSet {
     return {
       revision: this.revision,
       config: this.config,
+      items: this.items,
       backends: [...this.#backends.values()],
       verdicts: this.#verdicts,
       members: [...this.members],

@@ -67,7 +67,7 @@ const resource = {
 
 /** All but `pins.put`, which is not JSON text. */
 export const COMMAND_SCHEMAS: Readonly<Record<Exclude<CommandType, 'pins.put'>, TSchema>> = {
-  'config.replace': command({ document: anything, ifMatch }),
+  'config.replace': command({ document: anything, ifMatch, isPartial: since(5, Type.Optional(Type.Boolean())) }),
   'config.rollback': command({
     revision: count,
     ifMatch,

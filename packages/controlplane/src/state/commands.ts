@@ -37,6 +37,8 @@ export interface ResourceRef {
 export interface ConfigReplace extends Envelope, Conditional {
   readonly type: 'config.replace';
   readonly document: unknown;
+  /** See `partial-document.ts`. */
+  readonly isPartial?: boolean;
 }
 
 /** What a rollback can leave as it is now: certificates of the same name, and whether backends are drained or in maintenance. */

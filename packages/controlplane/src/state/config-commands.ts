@@ -10,6 +10,7 @@ import { type Context, ok, refuse } from './context.ts';
 import { clusterLevel } from './features.ts';
 import { privateKeys } from './kinds.ts';
 import { NumbersPlan } from './numbers-plan.ts';
+import { type Unchanged, validatePartial } from './partial-document.ts';
 import type { ConfigCommand, Planned } from './planned.ts';
 import { planResource } from './resource-commands.ts';
 import type { CommandResult } from './result.ts';
@@ -40,6 +41,7 @@ export function planConfigCommand(state: ReadonlyState, command: ConfigCommand, 
 }
 
 export function applyConfigCommand(context: Context, command: ConfigCommand): CommandResult {
+  if (mayTakeLong(command)) context.changes.beforeLongStep();
   const planned = planConfigCommand(context.state, command);
   if (!planned.ok) return refuse(context, planned.code, planned.message, planned.details);
   if (planned instanceof NumbersPlan) {
@@ -54,7 +56,16 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
   return ok(context, changed, planned.created);
 }
 
+function mayTakeLong(command: ConfigCommand): boolean {
+  if (command.type === 'backend.set') return false;
+  return !('kind' in command) || command.kind === 'listener' || command.type === 'resource.delete';
+}
+
 function planReplace(state: ReadonlyState, command: ConfigReplace, level: number): Planned {
+  if (command.isPartial === true) {
+    const whole = validatePartial(state, command.document, level);
+    return whole.ok ? planTarget(state, whole.config, whole.warnings, whole.unchanged) : invalid(whole.faults);
+  }
   const validated = validateConfig(command.document, privateKeys(state), level);
   return validated.ok ? planTarget(state, validated.config, validated.warnings) : invalid(validated.faults);
 }
@@ -71,8 +82,8 @@ function planRollback(state: ReadonlyState, command: ConfigRollback, level: numb
   return { ...planned, summary: `back to revision ${command.revision}: ${planned.summary}` };
 }
 
-function planTarget(state: ReadonlyState, config: Config, warnings: readonly FaultDetail[]) {
-  const plan = planDocument(state, config);
+function planTarget(state: ReadonlyState, config: Config, warnings: readonly FaultDetail[], unchanged?: Unchanged) {
+  const plan = planDocument(state, config, unchanged);
   return { ok: true, plan, target: 'config', summary: planSummary(state, plan), warnings } as const;
 }
 

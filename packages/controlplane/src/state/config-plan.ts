@@ -8,6 +8,7 @@ import {
   eachList,
   LIST_NAMES,
   type ListName,
+  type PoolConfig,
   type StoredBackend,
   type StoredSettings,
   type StoredSteering,
@@ -17,6 +18,7 @@ import type { Context } from './context.ts';
 import { followPool } from './discovery.ts';
 import { recordRevision } from './journal.ts';
 import { KINDS, rowsOf } from './kinds.ts';
+import type { Unchanged } from './partial-document.ts';
 import { DEFAULT_SETTINGS, STEERING_ROW, steeringOf } from './reads.ts';
 import type { ListRows, UndoRow } from './rows.ts';
 import { backendIds, backendKey, type ReadonlyState, type State } from './state.ts';
@@ -51,9 +53,9 @@ function isEmpty(part: object): boolean {
 }
 
 /** What turns the present document into `target`. */
-export function planDocument(state: ReadonlyState, target: Config): ConfigPlan {
+export function planDocument(state: ReadonlyState, target: Config, unchanged?: Unchanged): ConfigPlan {
   const plan = emptyPlan();
-  for (const list of LIST_NAMES) planList(state, target, { list, plan });
+  for (const list of LIST_NAMES) planList(state, target, { list, plan, unchanged: unchanged?.[list] });
   const backends = target.pools.flatMap((pool) =>
     pool.backends.map((backend) => [backendKey(pool.name, backend.id), backendConfigRow(backend)] as const),
   );
@@ -65,13 +67,35 @@ export function planDocument(state: ReadonlyState, target: Config): ConfigPlan {
   return plan;
 }
 
+/** For a change of one item; null removes it. It may order the rows differently from `planDocument`, so it needs feature level 5. */
+export function planItem<L extends ListName>(
+  state: ReadonlyState,
+  list: L,
+  { name, item }: { readonly name: string; readonly item: Config[L][number] | null },
+): ConfigPlan {
+  const plan = emptyPlan();
+  const present = rowsOf(state, list).get(name);
+  const row = item === null ? null : KINDS[list].row(item);
+  if (!same(present, row)) (plan[list] as Record<string, unknown>)[name] = row;
+  const order = state.order.get(list) ?? [];
+  if (item === null) plan.order[list] = order.filter((other) => other !== name);
+  else if (present === undefined) plan.order[list] = [...order, name];
+  if (list !== 'pools') return plan;
+  const backends = (item as PoolConfig | null)?.backends ?? [];
+  const rows = new Map(backends.map((backend) => [backendKey(name, backend.id), backendConfigRow(backend)]));
+  const before = (state.pools.get(name)?.backends ?? []).map((id) => backendKey(name, id));
+  compare({ keys: () => before, get: (key) => state.backends.get(key)?.config }, rows, plan.backends);
+  return plan;
+}
+
 function planList<L extends ListName>(
   state: ReadonlyState,
   target: Config,
-  { list, plan }: { readonly list: L; readonly plan: ConfigPlan },
+  { list, plan, unchanged }: { list: L; plan: ConfigPlan; unchanged: ReadonlySet<string> | undefined },
 ): void {
   const items: readonly Config[L][number][] = target[list];
-  const rows = new Map(items.map((item) => [item.name, KINDS[list].row(item)]));
+  const stored = (name: string) => (unchanged?.has(name) === true ? rowsOf(state, list).get(name) : undefined);
+  const rows = new Map(items.map((item) => [item.name, stored(item.name) ?? KINDS[list].row(item)]));
   compare<ListRows[L]>(rowsOf(state, list), rows, plan[list] as Record<string, ListRows[L] | null>);
   const order = items.map(({ name }) => name);
   if (!same(state.order.get(list) ?? [], order)) plan.order[list] = order;
@@ -121,7 +145,13 @@ function commitShape(context: Context, plan: ConfigPlan): Iterable<string> {
     }
   }
   for (const list of LIST_NAMES)
-    for (const [name, row] of Object.entries(plan[list])) put<unknown>(state[list], name, row);
+    for (const [name, row] of Object.entries(plan[list])) {
+      put<unknown>(state[list], name, row);
+      changes.items[list].add(name);
+    }
+  for (const key in plan.backends) changes.items.pools.add(key.slice(0, key.indexOf('/')));
+  // They may refer to virtual addresses by name.
+  if (plan.steering !== null) for (const name of state.listeners.keys()) changes.items.listeners.add(name);
   // Those that go make room first.
   for (const [key, config] of Object.entries(plan.backends)) if (config === null) removeBackend(context, key);
   for (const [key, config] of Object.entries(plan.backends)) {

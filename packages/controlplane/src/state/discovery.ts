@@ -108,7 +108,7 @@ function replaceBackends(context: Context, pool: PoolRow, { row, next, found }: 
     isChanged = true;
     if (present === undefined) added.push(key);
     // Weights travel alone; what else there is needs a new picture of the whole.
-    if (present?.config.priority !== state.backends.get(key)?.config.priority) changes.config = true;
+    if (present?.config.priority !== state.backends.get(key)?.config.priority) markPool(context, pool.name);
   }
   const isSame = !isChanged && row.source === next.source && row.fault === next.fault;
   if (isSame && state.discoveries.has(pool.name)) return ok(context, false);
@@ -116,7 +116,7 @@ function replaceBackends(context: Context, pool: PoolRow, { row, next, found }: 
   for (const key of added) reviewBackend(context, key);
   if (removed.length + added.length > 0) {
     const names = { added: added.map(idOf), removed };
-    changes.config = true;
+    markPool(context, pool.name);
     changes.discovered.push({ pool: pool.name, ...names });
     recordAudit(context, `pool ${pool.name}`, `${changedNames('backend', names)} by DNS`);
   }
@@ -210,4 +210,9 @@ export function followPool(context: Context, name: string): void {
 /** The backend is not in the document, so only its numbers can be changed. */
 export function isDiscovered(state: ReadonlyState, key: string): boolean {
   return state.backends.get(key)?.discovered !== undefined;
+}
+
+function markPool({ changes }: Context, name: string): void {
+  changes.config = true;
+  changes.items.pools.add(name);
 }

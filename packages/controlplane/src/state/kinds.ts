@@ -59,8 +59,8 @@ function plain<L extends ListName>(schema: TSchema): Kind<L> {
 }
 
 /** Private keys by certificate, for those that are written back unread. */
-export function privateKeys(state: ReadonlyState): Map<string, string> {
-  return new Map([...state.certificates.entries()].map(([name, one]) => [name, one.keyPem]));
+export function privateKeys(state: ReadonlyState): Pick<ReadonlyMap<string, string>, 'get'> {
+  return { get: (name) => state.certificates.get(name)?.keyPem };
 }
 
 export function rowsOf<L extends ListName>(state: ReadonlyState, list: L): ReadonlyTable<ListRows[L]> {

@@ -1,7 +1,7 @@
 /** What a configuration command would do, without doing it: dry runs, and the checks that are made before proposing. */
 import type { Config, ErrorCode, FaultDetail } from '@flotilla/shared';
 import { planConfigCommand } from './config-commands.ts';
-import { isEmptyPlan } from './config-plan.ts';
+import { type ConfigPlan, isEmptyPlan } from './config-plan.ts';
 import { type ConfigDiff, diffConfig } from './diff.ts';
 import { readConfigAt, readDocument } from './history.ts';
 import type { ConfigCommand } from './planned.ts';
@@ -16,6 +16,7 @@ export type Preview =
       readonly summary: string;
       readonly warnings: readonly FaultDetail[];
       readonly diff: ConfigDiff;
+      readonly plan: ConfigPlan;
       /** The document after it, with its private keys: to check certificates, not to show. */
       readonly after: Config;
     }
@@ -32,7 +33,16 @@ export function previewConfigCommand(state: ReadonlyState, command: ConfigComman
   const { plan, summary, warnings, created = false } = planned;
   const before = readConfig(state);
   const after = readDocument(state, [plan]);
-  return { ok: true, changed: !isEmptyPlan(plan), created, summary, warnings, diff: diffConfig(before, after), after };
+  return {
+    ok: true,
+    changed: !isEmptyPlan(plan),
+    created,
+    summary,
+    warnings,
+    plan,
+    diff: diffConfig(before, after),
+    after,
+  };
 }
 
 /** What the change that made `revision` changed; undefined where that is no longer known. */

@@ -79,6 +79,13 @@ export function readConfig(state: ReadonlyState, level = NEWEST_LEVEL): Config {
   };
 }
 
+/** Pools, backends, certificates and routes together. */
+export function configItemsCount({ pools, backends, certificates, listeners }: ReadonlyState): number {
+  let count = pools.size + backends.size + certificates.size;
+  for (const [, { routes }] of listeners.entries()) count += routes.length;
+  return count;
+}
+
 /** The document as it may be shown: private keys replaced by a mark that keeps them when written back. */
 export function redactConfig(config: Config): Config {
   return { ...config, certificates: config.certificates.map(redactCertificate) };

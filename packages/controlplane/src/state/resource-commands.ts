@@ -9,11 +9,12 @@ import {
   validateSettings,
 } from '@flotilla/shared/schema';
 import type { ResourceRef } from './commands.ts';
-import { emptyPlan, planDocument } from './config-plan.ts';
+import { emptyPlan, planDocument, planItem } from './config-plan.ts';
 import { isDiscovered } from './discovery.ts';
 import { KINDS } from './kinds.ts';
 import type { Planned, ResourceCommand } from './planned.ts';
 import { DEFAULT_SETTINGS, readBackend, readConfig, readItem, readSettings } from './reads.ts';
+import { isUnused, validateAlone } from './relations-alone.ts';
 import { backendKey, type ReadonlyState } from './state.ts';
 import { backendConfigRow, settingsRow } from './stored.ts';
 import { planSummary } from './summary.ts';
@@ -67,6 +68,14 @@ function planNamed(
   const validated = KINDS[list].validate(wanted(command, present, 'name'), level, state);
   if (!validated.ok) return invalid(what, validated.faults);
   if (validated.value.name !== name) return invalid(what, [renamed('name', name)]);
+  const item = validated.value;
+  const created = present === undefined;
+  const alone = validateAlone(state, { list, item, level });
+  if (alone !== null) {
+    if (alone.faults.length > 0) return invalid(what, alone.faults);
+    const plan = planItem(state, list, { name, item });
+    return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: alone.warnings, created };
+  }
   const config = readConfig(state);
   const items: readonly { readonly name: string }[] = config[list];
   const found = items.findIndex((item) => item.name === name);
@@ -77,9 +86,9 @@ function planNamed(
   const local = (faults: readonly FaultDetail[]) =>
     faults.map((one) => (one.path.startsWith(here) ? { ...one, path: one.path.slice(here.length) } : one));
   if (!related.ok) return invalid(what, local(related.faults));
-  const plan = planDocument(state, next);
+  const plan = level >= 5 ? planItem(state, list, { name, item }) : planDocument(state, next);
   const warnings = local(related.warnings.filter((one) => one.path.startsWith(here)));
-  return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings, created: present === undefined };
+  return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings, created };
 }
 
 function renamed(field: string, name: string): FaultDetail {
@@ -94,6 +103,10 @@ function planDelete(
   const what = `${kind} ${name}`;
   const list = listOf(kind);
   if (readItem(state, list, name, level) === undefined) return refused('NOT_FOUND', `there is no ${what}`);
+  if (isUnused(state, list, name, level)) {
+    const plan = planItem(state, list, { name, item: null });
+    return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: [] };
+  }
   const config = readConfig(state);
   const items: readonly { readonly name: string }[] = config[list];
   const next: Config = { ...config, [list]: items.filter((item) => item.name !== name) };

@@ -84,6 +84,8 @@ export interface Changes {
   revision: boolean;
   /** Take a new routing snapshot: more changed than backends' numbers. */
   config: boolean;
+  /** With `config`: the names of what was added, changed or removed. A pool changes with its backends. */
+  items: Readonly<Record<'listeners' | 'pools' | 'certificates', ReadonlySet<string>>>;
   /** Backends whose weight, state or verdict changed: a delta is enough, unless `config`. No duplicates. */
   backends: BackendKey[];
   verdicts: VerdictChange[];

@@ -6,6 +6,7 @@ import {
   type HashSource,
   type ListenerConfig,
   type ListenerSpec,
+  type ListName,
   type PoolConfig,
   type PoolSpec,
   type RouteConfig,
@@ -14,6 +15,7 @@ import {
 } from '@flotilla/shared';
 import { listenerIps, type NamedAddress, parseAddress, virtualIp } from '@flotilla/shared/schema';
 import { readItem, readSettings, steeringOf } from './reads.ts';
+import type { Changes } from './result.ts';
 import type { BackendRow, PoolRow, VerdictRow } from './rows.ts';
 import { backendIds, backendKey, type ReadonlyState } from './state.ts';
 import { completeBackend, completePool } from './stored.ts';
@@ -22,10 +24,11 @@ import { byCodeUnit } from './table.ts';
 const WHOLE_PERCENT = 100;
 const AFFINITY_COOKIE = 'FLOTILLA';
 
-export function compileRouting(state: ReadonlyState): RoutingSnapshot {
+/** `only`: the items to include, as far as they exist; all if it is absent. */
+export function compileRouting(state: ReadonlyState, only?: Changes['items']): RoutingSnapshot {
   const { index, revision, logTimeMs, affinityKey } = state.meta;
-  const inOrder = <V>(kind: string, get: (name: string) => V | undefined) =>
-    (state.order.get(kind) ?? []).flatMap((name) => get(name) ?? []);
+  const inOrder = <V>(list: ListName, get: (name: string) => V | undefined) =>
+    (only === undefined ? (state.order.get(list) ?? []) : [...only[list]]).flatMap((name) => get(name) ?? []);
   const { addresses } = steeringOf(state);
   return {
     index,

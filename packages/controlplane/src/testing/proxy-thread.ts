@@ -3,12 +3,15 @@
  * them as a proxy thread does, carries no traffic.
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { decodeRoutingPart, eachList } from '@flotilla/shared';
 import type {
   BackendDelta,
   ControlToProxy,
   ProxyStats,
   ProxyToControl,
+  ListName,
   RoutingSnapshot,
+  RoutingUpdate,
   TraceSpec,
 } from '@flotilla/shared';
 
@@ -29,6 +32,8 @@ export class TestProxyThread {
   readonly controlPort: MessagePort;
   readonly #port: MessagePort;
   snapshot: RoutingSnapshot | null = null;
+  /** Each state of the routing that this thread has followed. */
+  readonly snapshots: RoutingSnapshot[] = [];
   readonly deltas: BackendDelta[] = [];
   readonly messages: ControlToProxy[] = [];
   overlay: readonly { readonly pool: string; readonly id: string }[] = [];
@@ -63,7 +68,7 @@ export class TestProxyThread {
 
   #on(message: ControlToProxy): void {
     this.messages.push(message);
-    if (message.type === 'snapshot') this.#follow(message.snapshot);
+    if (message.type === 'snapshot') this.#follow(updated(this.snapshot, message));
     else if (message.type === 'delta') {
       this.deltas.push(...message.backends);
       this.#active(message.index, message.revision);
@@ -79,6 +84,7 @@ export class TestProxyThread {
 
   #follow(snapshot: RoutingSnapshot): void {
     this.snapshot = snapshot;
+    this.snapshots.push(snapshot);
     for (const { name, port } of snapshot.listeners) {
       const error = this.bindErrors.get(port);
       this.say({ type: 'listener', name, port, bound: error === undefined, error: error ?? '' });
@@ -89,4 +95,24 @@ export class TestProxyThread {
   #active(index: number, revision: number): void {
     if (this.acknowledge) this.say({ type: 'active', index, revision });
   }
+}
+
+function updated(before: RoutingSnapshot | null, { snapshot, removed, parts = [] }: RoutingUpdate): RoutingSnapshot {
+  const decoded = parts.map(decodeRoutingPart);
+  const lists = eachList<Pick<RoutingSnapshot, ListName>>((list) => {
+    const inParts = decoded.flatMap((part) => (part.type === list ? (part.items as readonly { name: string }[]) : []));
+    const all = [...((removed && before?.[list]) ?? []), ...inParts, ...snapshot[list]];
+    const byName = new Map(all.map((item) => [item.name, item]));
+    for (const name of removed?.[list] ?? []) byName.delete(name);
+    return [...byName.values()] as never;
+  });
+  const backendsOf = (name: string) =>
+    decoded.flatMap((part) => (part.type === 'backends' && part.pool === name ? part.items : []));
+  const routesOf = (name: string) =>
+    decoded.flatMap((part) => (part.type === 'routes' && part.listener === name ? part.items : []));
+  const pools = lists.pools.map((one) => (one.backends.length > 0 ? one : { ...one, backends: backendsOf(one.name) }));
+  const listeners = lists.listeners.map((one) =>
+    one.routes.length > 0 ? one : { ...one, routes: routesOf(one.name) },
+  );
+  return { ...snapshot, ...lists, pools, listeners };
 }

@@ -2,7 +2,7 @@
  * Whether this node should get traffic, and if not why not, in words. A pure question over what the parts say; the only
  * memory is what must have happened once since the start.
  */
-import type { ReadonlyState } from '../state/index.ts';
+import { type ReadonlyState, steeringOf } from '../state/index.ts';
 import type { PeerView } from '../calls/peers.ts';
 
 export const REMOVED =
@@ -46,6 +46,8 @@ export interface ReadyView extends Pick<PeerView, 'activeRevision' | 'appliedInd
   readonly configured: boolean;
   /** Its disk is full, or nearly: it should not lead. */
   readonly diskFull: boolean;
+  /** Only with the log in a database: its name, and why it cannot be used, or null. */
+  readonly store?: { readonly name: string; readonly fault: string | null };
 }
 
 /** What `GET /ready` answers. */
@@ -58,8 +60,16 @@ export interface TrafficView extends ReadyView {
 export function trafficView(view: ReadyView, listenerCount: number): TrafficView {
   const { ready: operational, configured } = view;
   if (!operational || listenerCount > 0) return { ...view, operational };
-  const reason = configured ? 'the configuration has no listeners' : 'the cluster has no configuration yet';
-  return { ...view, operational, ready: false, reasons: [reason] };
+  return { ...view, operational, ready: false, reasons: [nothingToServe(configured)] };
+}
+
+export function nothingToServe(isConfigured: boolean): string {
+  return isConfigured ? 'the configuration has no listeners' : 'the cluster has no configuration yet';
+}
+
+/** A node may be there for DNS alone. */
+export function servicesCount(state: ReadonlyState | undefined): number {
+  return state === undefined ? 0 : state.listeners.size + Number(steeringOf(state).dns !== null);
 }
 
 export class Readiness {

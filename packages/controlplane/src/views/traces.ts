@@ -1,5 +1,5 @@
 /**
- * Requests that somebody follows, as the API shows them: types only.
+ * Requests that somebody follows, and those that failed, as the API shows them: types only.
  */
 
 export interface TraceTerms {
@@ -32,4 +32,21 @@ export interface TraceAnswers {
   list(): readonly TraceView[];
   /** Throws NOT_FOUND. `after`: number of the last line that is known. */
   read(id: string, after: number): TraceView & { readonly items: readonly TraceLine[] };
+}
+
+export type FailureLine = Omit<TraceLine, 'number'>;
+
+export interface FailureFilter {
+  readonly requestId?: string;
+  readonly client?: string;
+  readonly host?: string;
+  readonly path?: string;
+  readonly pool?: string;
+  readonly backend?: string;
+  readonly status?: number;
+}
+
+export interface FailureAnswers {
+  /** Newest first. */
+  find(filter: FailureFilter, limit: number): readonly FailureLine[];
 }

@@ -13,7 +13,7 @@ import {
 import { finite, incarnationOf, nameOf } from '../host/cluster-host.ts';
 import type { CertificateAge } from '../secrets/credential-store.ts';
 import type { PeerView } from '../calls/peers.ts';
-import { WITNESS_REASON } from './readiness.ts';
+import { nothingToServe, servicesCount, WITNESS_REASON } from './readiness.ts';
 
 export interface ThreadView {
   readonly id: number;
@@ -41,7 +41,10 @@ export interface StatusView {
   readonly digest: string;
   readonly staleMs: number | null;
   readonly draining: boolean;
+  /** As at `/ready`. */
   readonly ready: boolean;
+  /** Nothing is wrong with the node, even if it has nothing to serve. */
+  readonly operational: boolean;
   readonly reasons: readonly string[];
   /** The node's own, and those of the configuration that end soon. */
   readonly certificates: readonly CertificateAge[];
@@ -60,7 +63,9 @@ export interface MemberView {
   readonly role: 'leader' | 'follower' | 'learner' | 'none';
   readonly voter: boolean;
   readonly alive: boolean;
+  /** These two as in {@link StatusView}. */
   readonly ready: boolean;
+  readonly operational: boolean;
   readonly reasons: readonly string[];
   readonly matchIndex: number | null;
   /** Age of what is known of it; null where it never answered. */
@@ -149,6 +154,9 @@ export function memberViews({ state, status, peer, self, nowMs }: MembersFacts):
     const view = peer(id);
     const voter = status.conf.voters.includes(row.replica);
     const drain = state.drains.get(id);
+    const operational = own ? self.ready : alive && seen.ready;
+    const reasons = own ? self.reasons : seen.reasons;
+    const isIdle = operational && servicesCount(state) === 0;
     return [
       {
         id,
@@ -158,13 +166,14 @@ export function memberViews({ state, status, peer, self, nowMs }: MembersFacts):
         role: memberRole(row.replica, status),
         voter,
         alive,
-        ready: own ? self.ready : alive && seen.ready,
-        reasons: own ? self.reasons : seen.reasons,
+        ready: operational && !isIdle,
+        operational,
+        reasons: isIdle ? [nothingToServe(state.meta.revision > 0)] : reasons,
         matchIndex: own ? status.lastIndex : (progress?.match ?? (view.reachable ? view.appliedIndex : null)),
         lagMs: own ? 0 : finite(progress?.silentMs ?? (view.reachable ? nowMs - view.atMs : undefined)),
         version: row.version,
         featureLevel: row.featureLevel,
-        witness: (own ? self.reasons : seen.reasons).includes(WITNESS_REASON),
+        witness: reasons.includes(WITNESS_REASON),
         drain: drain === undefined ? null : drainView(drain, state),
         healed: healedView(row),
       },

@@ -43,6 +43,8 @@ export interface DataplaneContext {
   readonly log: Logger;
   /** One line of the access log. */
   accessLog(access: object): void;
+  /** The same line for a request with a status of 500 or more, which the node keeps for a while. */
+  reportFailure(access: object): void;
   readonly traces: Traces;
   /** Absent: nobody wants any. */
   readonly spans?: Spans;

@@ -4,10 +4,10 @@
  */
 import type { TraceSpec } from '@flotilla/shared';
 import { CidrSet } from '../routing/cidr.ts';
+import { PerSecond } from './per-second.ts';
 
 /** Of one trace, by this thread. */
 const LINES_PER_SECOND_COUNT = 50;
-const SECOND_MS = 1_000;
 
 export interface TracedRequest {
   readonly client: string;
@@ -20,8 +20,7 @@ interface Trace {
   readonly spec: TraceSpec;
   readonly clients: CidrSet | null;
   readonly untilMs: number;
-  secondEndsMs: number;
-  left: number;
+  readonly lines: PerSecond;
   skipped: number;
 }
 
@@ -45,8 +44,7 @@ export class Traces {
       spec,
       clients: spec.client === null ? null : new CidrSet([spec.client]),
       untilMs: nowMs + spec.leftMs,
-      secondEndsMs: 0,
-      left: 0,
+      lines: new PerSecond(LINES_PER_SECOND_COUNT, this.#nowMs),
       skipped: 0,
     }));
     this.isActive = this.#traces.length > 0;
@@ -59,15 +57,10 @@ export class Traces {
     let reported = false;
     for (const trace of this.#traces) {
       if (!matches(trace, request)) continue;
-      if (nowMs >= trace.secondEndsMs) {
-        trace.secondEndsMs = nowMs + SECOND_MS;
-        trace.left = LINES_PER_SECOND_COUNT;
-      }
-      if (trace.left === 0) {
+      if (!trace.lines.take()) {
         trace.skipped++;
         continue;
       }
-      trace.left--;
       this.#send(trace.spec.id, line(), trace.skipped);
       trace.skipped = 0;
       reported = true;

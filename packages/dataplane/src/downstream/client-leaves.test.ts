@@ -1,8 +1,13 @@
-/** A client that leaves before its answer: its backend need not work for nobody. */
-import { waitFor } from '@flotilla/shared/testing';
-import { expect, test } from 'vitest';
-import { bed } from '../testing/http-bed.ts';
+/** Clients that close their connection, or only its sending side, before the response is complete. */
+import { once } from 'node:events';
+import { connect } from 'node:tls';
+import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
+import { describe, expect, test } from 'vitest';
+import { bed, get } from '../testing/http-bed.ts';
+import type { HttpBedOptions } from '../testing/http-bed.ts';
 import { getFields, headers, RawHttp2 } from '../testing/raw-http2.ts';
+import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
+import type { RawPeer } from '../testing/raw-tcp.ts';
 
 test('the requests of an HTTP/2 connection end with it', async () => {
   const { backend, port } = await bed(() => null);
@@ -13,4 +18,92 @@ test('the requests of an HTTP/2 connection end with it', async () => {
   client.peer.socket.end();
   await waitFor('the end at the backend', () => peer.ended || peer.closed);
   expect(backend.peers).toHaveLength(1);
+});
+
+describe('HTTP/1.1', () => {
+  const NEVER_MS = 3_600_000;
+  const POST = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nhi';
+  const EVENTS =
+    'HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nevent\r\n';
+
+  /** The short one makes the proxy look at the connection often. */
+  const timeouts = { headerMs: NEVER_MS, idleMs: NEVER_MS, requestMs: NEVER_MS, tunnelMs: 20, udpIdleMs: NEVER_MS };
+
+  /** Returns when the backend has the request. */
+  async function request(text: string, listener: HttpBedOptions['listener'] = {}) {
+    const { backend, port } = await bed(() => null, { listener: { timeouts, ...listener } });
+    const client = await rawClient(port);
+    client.send(text);
+    const peer = await backend.peer();
+    await peer.contains('\r\n\r\n');
+    return { client, peer, backend, port };
+  }
+
+  const cancelled = (peer: RawPeer) => waitFor('the end at the backend', () => peer.ended || peer.closed);
+
+  test('a GET without a response is cancelled when its client closes', async () => {
+    const { client, peer, backend } = await request(get());
+    client.socket.destroy();
+    await cancelled(peer);
+    expect(backend.peers).toHaveLength(1);
+  });
+
+  test.each([get(), POST])('a silent event stream is cancelled when its client closes: %j', async (text) => {
+    const { client, peer, backend } = await request(text);
+    peer.send(EVENTS);
+    await client.contains('event\r\n');
+    client.socket.destroy();
+    await cancelled(peer);
+    expect(backend.peers).toHaveLength(1);
+  });
+
+  test.each(['', EVENTS])('a request over TLS is cancelled too, after the response %j', async (response) => {
+    const tls = { cert: CERTIFICATE_ONE.certPem, key: CERTIFICATE_ONE.keyPem };
+    const { backend, port } = await bed(() => null, { listener: { timeouts }, tls });
+    const client = connect({ port, host: '127.0.0.1', rejectUnauthorized: false });
+    client.write(get());
+    const peer = await backend.peer();
+    peer.send(response);
+    if (response !== '') await once(client, 'data');
+    client.destroy();
+    await cancelled(peer);
+    expect(backend.peers).toHaveLength(1);
+  });
+
+  test('a client that closes only its sending side gets the whole response', async () => {
+    const { client, peer } = await request(get());
+    client.socket.end();
+    await client.contains('HTTP');
+    peer.send(OK_RESPONSE);
+    expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 200 OK\r\n[^]*\r\n\r\nok$/);
+  });
+
+  test('a client that closes only its sending side gets the rest of a stream', async () => {
+    const { client, peer } = await request(get());
+    peer.send(EVENTS);
+    await client.contains('event\r\n');
+    client.socket.end();
+    await client.contains('event\r\n0');
+    peer.send('4\r\nlast\r\n0\r\n\r\n');
+    expect(await client.toEnd()).toMatch(/\r\n5\r\nevent\r\n0+4\r\nlast\r\n0\r\n\r\n$/);
+  });
+
+  test('a POST is carried out although its client has closed', async () => {
+    const { client, peer, backend, port } = await request(POST);
+    client.socket.destroy();
+    // A GET that is cancelled later shows that the proxy has had the time to cancel the POST too.
+    const later = await rawClient(port);
+    later.send(get());
+    const laterPeer = await backend.peer(1);
+    later.socket.destroy();
+    await cancelled(laterPeer);
+    expect(peer.ended || peer.closed).toBe(false);
+  });
+
+  test('abortOnClose cancels a POST as soon as the client closes its sending side', async () => {
+    const { client, peer } = await request(POST, { abortOnClose: true });
+    client.socket.end();
+    await cancelled(peer);
+    expect(client.received).toBe('');
+  });
 });

@@ -17,7 +17,7 @@ import type { RequestHead } from '../http1/head.ts';
 import { DONE, MORE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
-import { HEAD_MAX_BYTES, PIPELINE_BUFFER_MAX_BYTES } from '../limits.ts';
+import { HALF_CLOSE_PROBE_MS, HEAD_MAX_BYTES, PIPELINE_BUFFER_MAX_BYTES } from '../limits.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import type { ClientSide } from '../request/client.ts';
 import { engineOf } from '../request/engine.ts';
@@ -28,6 +28,7 @@ import { receive } from '../wire/wire.ts';
 import type { Wire } from '../wire/wire.ts';
 import { clientCertificateField } from './client-certificate-field.ts';
 import { exchangeTimeout, WATCH_MAX_MS, watchMs } from './exchange-timeout.ts';
+import { probeClient } from './half-close.ts';
 import { Linger } from './linger.ts';
 
 const STATE = { head: 0, body: 1, response: 2, tunnel: 3, closing: 4, closed: 5 } as const;
@@ -73,7 +74,10 @@ export class Http1Connection implements ClientSide, ClientConnection {
     this.#sinceMs = context.timers.nowMs;
     this.#watch = context.timers.after(watchMs(this.listener().spec.timeouts), () => this.#check());
     receive(socket, this);
-    socket.on('end', () => this.#onEnd());
+    socket.on('end', () => {
+      this.#clientEnded = true;
+      this.#cutOff();
+    });
     socket.on('drain', () => this.#onDrain());
     // Always followed by `close`.
     socket.on('error', () => {});
@@ -269,11 +273,8 @@ export class Http1Connection implements ClientSide, ClientConnection {
   }
 
   #requestEnd(trailers: string): void {
-    if (!this.#pipeline.requestEnd(trailers)) {
-      this.#failBody(FAULT.badTrailer);
-      return;
-    }
-    if (this.#state === STATE.body) this.#state = STATE.response;
+    if (!this.#pipeline.requestEnd(trailers)) this.#failBody(FAULT.badTrailer);
+    else if (this.#state === STATE.body) this.#state = STATE.response;
   }
 
   #failBody(fault: Fault): void {
@@ -281,15 +282,12 @@ export class Http1Connection implements ClientSide, ClientConnection {
     this.#startClosing();
   }
 
-  #onEnd(): void {
-    this.#clientEnded = true;
-    this.#cutOff();
-  }
-
   /** No more will come: whatever is only half there never will be whole. */
   #cutOff(): void {
     if (this.#rest !== null) return;
-    if (this.#state === STATE.body) this.#failBody(FAULT.incomplete);
+    if (this.#state === STATE.response && this.listener().spec.abortOnClose) this.destroy();
+    else if (this.#state === STATE.response) this.#context.timers.restart(this.#watch, HALF_CLOSE_PROBE_MS);
+    else if (this.#state === STATE.body) this.#failBody(FAULT.incomplete);
     else if (this.#state === STATE.tunnel) this.#pipeline.clientTunnelEnd();
     else if (this.#state === STATE.closing) this.#socket.destroySoon();
     else if (this.#head !== null && this.#state === STATE.head) this.#reject(FAULT.incomplete);
@@ -392,8 +390,9 @@ export class Http1Connection implements ClientSide, ClientConnection {
     const readsBody = this.#state === STATE.body && !this.#paused;
     const wait = { nowMs, clientSinceMs: this.#sinceMs, backendSinceMs: lastByteMs, readsBody };
     const fault = exchangeTimeout(exchange, wait);
-    if (fault === null) return;
-    if (this.#state === STATE.body) this.#failBody(fault);
+    if (fault === null) {
+      if (this.#clientEnded && exchange.requestDone) probeClient(exchange, this.out, !this.#pipeline.isInsideChunk);
+    } else if (this.#state === STATE.body) this.#failBody(fault);
     else this.#pipeline.fail(fault);
   }
 }

@@ -63,6 +63,10 @@ export class ChunkedDecoder {
     return this.#state === STATE.done;
   }
 
+  get isBetweenChunks(): boolean {
+    return this.#state === STATE.sizeFirst;
+  }
+
   reset(raw: boolean): void {
     this.#state = STATE.sizeFirst;
     this.#raw = raw;

@@ -34,6 +34,8 @@ export class SocketWriter implements MessageWriter, TurnWriter {
   #transfers: Buffer[] | null = null;
   /** Bytes handed over since {@link takeBytes}. */
   #bytes = 0;
+  /** The next write begins with this many bytes that were already sent. */
+  #aheadBytes = 0;
 
   constructor(wire: Wire) {
     this.#wire = wire;
@@ -145,7 +147,8 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     const text = this.#text;
     this.#flushedLength = 0;
     this.#text = length === text.length ? '' : text.slice(length);
-    this.#write(length === text.length ? text : text.slice(0, length));
+    const flushed = length === text.length ? text : text.slice(0, length);
+    this.#write(this.#aheadBytes === 0 ? flushed : this.#withoutAhead(flushed));
   }
 
   turnEnded(): void {
@@ -158,6 +161,24 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     this.flush();
     this.handOver();
     this.#wire.end();
+  }
+
+  /** Sends the beginning of the next text now. The writer must be empty. */
+  sendAhead(latin1: string): void {
+    this.handOver();
+    this.#write(latin1);
+    this.#aheadBytes += latin1.length;
+  }
+
+  /** Sends no byte, but closes the connection if the peer has reset it. */
+  writeNothing(): void {
+    if (this.isDelivered) this.#write('');
+  }
+
+  #withoutAhead(latin1: string): string {
+    const rest = latin1.slice(this.#aheadBytes);
+    this.#aheadBytes = 0;
+    return rest;
   }
 
   /** What was not flushed yet is forgotten. */
@@ -183,6 +204,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     if (wire.destroyed || wire.writableEnded) return;
     const done = transfers === null ? null : () => free(transfers);
     const [first] = parts;
+    if (this.#aheadBytes !== 0 && typeof first === 'string') parts[0] = this.#withoutAhead(first);
     if (writes === null) this.#writeToStream(parts, done);
     else if (parts.length === 1 && typeof first === 'object') writes.bytes(first, done);
     else writes.parts(parts, done);

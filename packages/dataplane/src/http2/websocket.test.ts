@@ -1,10 +1,14 @@
 /** WebSockets over HTTP/2 (RFC 8441), to and from upgrades of HTTP/1.1. */
 import { createHash } from 'node:crypto';
+import { createSecureServer } from 'node:http2';
+import type { AddressInfo, Socket } from 'node:net';
+import { once } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed, startProxy } from '../testing/http-bed.ts';
+import { TestAuthority } from '../testing/certificates.ts';
+import { bed, get, startProxy } from '../testing/http-bed.ts';
 import { answerOf, Http2Backend, http2Client } from '../testing/http2-peers.ts';
-import { rawClient } from '../testing/raw-tcp.ts';
+import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const closers: (() => unknown)[] = [];
 
@@ -108,4 +112,29 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     peer.send('echo');
     await peer.contains('\r\n\r\necho');
   });
+});
+
+it('a WebSocket uses HTTP/1.1 if the HTTP/2 backend does not support RFC 8441', async () => {
+  const { certPem, keyPem } = await (await TestAuthority.create()).issue('localhost');
+  const server = createSecureServer({ cert: certPem, key: keyPem, allowHTTP1: true }, (request, response) =>
+    response.end(`HTTP/${request.httpVersion}`),
+  );
+  server.on('upgrade', (_request, socket: Socket) => {
+    socket.write('HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n');
+    socket.on('error', () => {}).pipe(socket);
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  closers.push(() => server.close());
+  const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };
+  const { port } = await startProxy([(server.address() as AddressInfo).port], { upstream: { protocol: 'h2', tls } });
+  for (const message of ['first', 'second']) {
+    const client = await rawClient(port);
+    client.send(
+      'GET / HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n',
+    );
+    expect(await client.contains('\r\n\r\n')).toMatch(/^HTTP\/1\.1 101 /);
+    client.send(message);
+    await client.contains(message);
+  }
+  expect(await rawRequest(port, get())).toContain('HTTP/2.0');
 });

@@ -1,50 +1,93 @@
 /**
- * The certificates of one listener, found by server name: exact names first, then one-label wildcards, else the first one.
+ * Chooses the certificates of one listener by server name, and creates their TLS contexts on first use.
  *
- * Names come from the subject alternative names of each certificate itself; nothing needs to be configured twice.
+ * Candidates are those with the exact name, then one-label wildcards, each in the order of the configuration. Valid ones come before
+ * all others. The best one of each key algorithm is offered to OpenSSL, which selects one that the client supports.
  */
-import { X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import type { SecureContext, SecureContextOptions } from 'node:tls';
-import type { CertificateSpec } from '@flotilla/shared';
+import type { SecureContext, SecureContextOptions, Server } from 'node:tls';
+import type { Certificate, Certificates } from '../routing/certificate-store.ts';
+import { TLS_CONTEXTS_MAX_COUNT } from './limits.ts';
 
-export interface CertificateSet {
-  /** For a client that names no server, or one that nobody has. */
-  readonly fallback: SecureContextOptions;
-  choose(serverName: string): SecureContext;
+type Material = Pick<SecureContextOptions, 'cert' | 'key'>;
+
+/** What is created from certificates, by the name of the first one. The least recently used entry comes first. */
+class Cache<T> {
+  readonly #entries = new Map<string, { readonly certificates: readonly Certificate[]; readonly value: T }>();
+
+  get(certificates: readonly Certificate[], create: (material: Material) => T): T {
+    const key = certificates[0]?.name ?? '';
+    let entry = this.#entries.get(key);
+    if (
+      entry?.certificates.length !== certificates.length ||
+      entry.certificates.some((one, at) => one !== certificates[at])
+    ) {
+      const material = {
+        cert: certificates.map(({ certPem }) => certPem),
+        key: certificates.map(({ keyPem }) => keyPem),
+      };
+      entry = { certificates, value: create(material) };
+    }
+    this.#entries.delete(key);
+    this.#entries.set(key, entry);
+    if (this.#entries.size > TLS_CONTEXTS_MAX_COUNT) this.#entries.delete(this.#entries.keys().next().value ?? '');
+    return entry.value;
+  }
 }
 
-export function buildCertificateSet(
-  names: readonly string[],
-  certificates: readonly CertificateSpec[],
-  options: SecureContextOptions,
-): CertificateSet {
-  const byName = new Map<string, SecureContext>();
-  const found = names.map((name) => {
-    const certificate = certificates.find((candidate) => candidate.name === name);
-    if (certificate === undefined) throw new Error(`no certificate named ${name}`);
-    return certificate;
-  });
-  const [first] = found;
-  if (first === undefined) throw new Error('no certificates');
-  const contexts = found.map(({ certPem, keyPem }) => createSecureContext({ ...options, cert: certPem, key: keyPem }));
-  found.forEach(({ certPem }, index) => {
-    for (const name of subjectNames(certPem)) if (!byName.has(name)) byName.set(name, contexts[index] as SecureContext);
-  });
-  return {
-    fallback: { ...options, cert: first.certPem, key: first.keyPem },
-    choose(serverName) {
-      const name = serverName.toLowerCase();
-      const dot = name.indexOf('.');
-      return byName.get(name) ?? byName.get(`*${name.slice(Math.max(dot, 0))}`) ?? (contexts[0] as SecureContext);
-    },
-  };
-}
+export class CertificateSet {
+  readonly #options: SecureContextOptions;
+  readonly #contexts = new Cache<SecureContext>();
+  readonly #servers = new Cache<Server>();
+  #names: readonly string[] = [];
+  #positions: ReadonlyMap<string, number> = new Map();
+  #store: Certificates | null = null;
 
-function subjectNames(certPem: string): string[] {
-  const { subjectAltName } = new X509Certificate(certPem);
-  return (subjectAltName ?? '')
-    .split(', ')
-    .filter((entry) => entry.startsWith('DNS:'))
-    .map((entry) => entry.slice('DNS:'.length).toLowerCase());
+  constructor(options: SecureContextOptions) {
+    this.#options = options;
+  }
+
+  update(names: readonly string[], store: Certificates): void {
+    this.#store = store;
+    if (names === this.#names) return;
+    this.#names = names;
+    const positions = new Map<string, number>();
+    for (let at = names.length - 1; at >= 0; at--) positions.set(names[at] as string, at);
+    this.#positions = positions;
+  }
+
+  get hasAlternatives(): boolean {
+    return this.#store?.hasAlternatives === true;
+  }
+
+  /** Null if no certificate has this name. Throws if the chosen one cannot be used. */
+  contextFor(serverName: string): SecureContext | null {
+    const [best] = this.#choose(serverName.toLowerCase(), Date.now());
+    if (best === undefined) return null;
+    return this.#contexts.get([best], (material) => createSecureContext({ ...this.#options, ...material }));
+  }
+
+  /**
+   * Null unless this name has certificates with different key algorithms. These need a server of their own: Node.js takes only one
+   * certificate from a context that is selected during the handshake.
+   */
+  serverFor(serverName: string, create: (options: SecureContextOptions) => Server): Server | null {
+    const chosen = this.#choose(serverName, Date.now());
+    if (chosen.length <= 1) return null;
+    return this.#servers.get(chosen, (material) => create({ ...this.#options, ...material }));
+  }
+
+  #choose(name: string, nowMs: number): Certificate[] {
+    const candidates = [...this.#listed(name), ...this.#listed(`*${name.slice(Math.max(name.indexOf('.'), 0))}`)];
+    if (candidates.length <= 1) return candidates;
+    const valid = candidates.filter(({ facts }) => facts && facts.notBeforeMs <= nowMs && nowMs <= facts.notAfterMs);
+    const byAlgorithm = Map.groupBy(valid.length > 0 ? valid : candidates, ({ facts }) => facts?.keyAlgorithm);
+    return Array.from(byAlgorithm.values(), ([best]) => best as Certificate);
+  }
+
+  #listed(host: string): Certificate[] {
+    const positionOf = ({ name }: Certificate): number => this.#positions.get(name) ?? -1;
+    const all = this.#store?.forHost(host) ?? [];
+    return all.filter((one) => positionOf(one) >= 0).sort((a, b) => positionOf(a) - positionOf(b));
+  }
 }

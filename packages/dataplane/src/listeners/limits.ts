@@ -32,3 +32,5 @@ export const TEXT_BATCH_FLUSH_MS = 100;
 export const REBIND_MS = 2_000;
 /** At most one outlier proposal per backend and thread in this time. */
 export const OUTLIER_REPORT_MS = 1_000;
+/** TLS contexts that a listener keeps in each thread. One takes about a millisecond to create, and 50 KiB. */
+export const TLS_CONTEXTS_MAX_COUNT = 2_000;

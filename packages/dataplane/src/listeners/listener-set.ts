@@ -99,7 +99,7 @@ export class ListenerSet {
     return [...this.#active.values(), ...this.#leaving];
   }
 
-  async #followPort(key: string, tables: readonly ListenerTable[], { snapshot }: RoutingTable): Promise<void> {
+  async #followPort(key: string, tables: readonly ListenerTable[], { virtualAddresses }: RoutingTable): Promise<void> {
     const [name, number] = key.split('/');
     const transport = name === 'udp' ? 'udp' : 'tcp';
     const { bindAddress, portOffset } = this.#binding;
@@ -107,7 +107,7 @@ export class ListenerSet {
     const updates = tables.map((table) => ({ spec: table.spec, error: this.#update(table) }));
     const plan = new PortPlan({
       listeners: tables.map(({ spec }) => ({ ...spec, isProxied: this.#active.has(spec.name) })),
-      virtualAddresses: snapshot.virtualAddresses,
+      virtualAddresses,
       bindAddress,
       transport,
       seesLocalAddress: transport === 'tcp' || hasPktinfo(bindAddress),

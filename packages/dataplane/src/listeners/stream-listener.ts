@@ -98,8 +98,8 @@ export class StreamListener implements ListenerHandle {
   #configureTls(): string {
     const { spec } = this.#table;
     if (spec.protocol !== 'https') return '';
-    const { snapshot } = this.#environment.context.table();
-    return this.#tls.configure(spec, snapshot.certificates, snapshot.settings.affinityKey);
+    const { certificates, settings } = this.#environment.context.table();
+    return this.#tls.configure(spec, certificates, settings.affinityKey);
   }
 
   accept(socket: Wire): void {

@@ -4,7 +4,6 @@
  */
 import { isIP } from 'node:net';
 import type { Socket } from 'node:net';
-import type { SecureContext } from 'node:tls';
 import type { PoolSpec } from '@flotilla/shared';
 import { proxiedAddresses } from '../base/connection.ts';
 import type { Accepted } from '../base/connection.ts';
@@ -72,9 +71,6 @@ export function connectUpstream(accepted: Accepted, pool: Pool, done: (upstream:
 
 type UpstreamTls = NonNullable<PoolSpec['upstream']['tls']>;
 
-/** One per pool of a snapshot: reading certificates is not for every connection. */
-const secureContexts = new WeakMap<PoolSpec, SecureContext>();
-
 function dial(accepted: Accepted, backend: Backend, spec: PoolSpec): Upstream {
   const received = (buffer: Buffer, length: number): void => upstream.receiver(buffer, length);
   const { tls } = spec.upstream;
@@ -86,11 +82,7 @@ function dial(accepted: Accepted, backend: Backend, spec: PoolSpec): Upstream {
 
 /** Unlike an HTTP upstream it names no protocol (ALPN is the two ends' own business) and keeps half-open streams. */
 function dialSecure({ context, endpoints }: Accepted, backend: Backend, spec: PoolSpec, tls: UpstreamTls): Socket {
-  let secure = secureContexts.get(spec);
-  if (secure === undefined) {
-    secure = secureContext(tls, context.table().snapshot.certificates);
-    secureContexts.set(spec, secure);
-  }
+  const secure = secureContext(tls, context.table().certificates);
   const servername = tls.serverName ?? (isIP(backend.host) === 0 ? backend.host : '');
   const options = { allowHalfOpen: true, secureContext: secure, servername, rejectUnauthorized: tls.verify };
   const { proxyProtocol } = spec.upstream;

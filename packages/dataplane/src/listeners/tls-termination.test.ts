@@ -15,12 +15,18 @@ import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '.
 
 let authority: TestAuthority;
 let certificates: CertificateSpec[];
+/** Further certificates for two.example.com. */
+let alternatives: CertificateSpec[];
 beforeAll(async () => {
   authority = await TestAuthority.create();
   certificates = [
     { name: 'one', ...(await authority.issue('one.example.com')) },
     { name: 'two', ...(await authority.issue('two.example.com', ['two.example.com', '*.two.example.com'])) },
     { name: 'corp', certPem: authority.certPem, keyPem: '' },
+  ];
+  alternatives = [
+    { name: 'two-rsa', ...(await authority.issue('RSA', ['*.example.com'], undefined, 'rsa')) },
+    { name: 'two-expired', ...(await authority.issue('expired', ['two.example.com'], new Date('2021-01-01'))) },
   ];
 });
 
@@ -52,7 +58,7 @@ async function start(tls: Partial<ListenerTls> = {}, count = 1, listener: Partia
     ...tls,
   };
   const snapshot = routingSnapshot({
-    certificates,
+    certificates: [...certificates, ...alternatives.filter(({ name }) => settings.certificates.includes(name))],
     listeners: [
       listenerSpec('secure', { port, protocol: 'https', tls: settings, routes: [routeTo('app')], ...listener }),
     ],
@@ -101,6 +107,26 @@ describe('certificates', () => {
     const { port } = await start();
     const socket = await dial(port, { servername: 'other.example.org', checkServerIdentity: () => undefined });
     expect(subject(socket)).toBe('CN=one.example.com');
+  });
+
+  test.each([
+    [{ maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-GCM-SHA256' }, 'CN=two.example.com'],
+    [{ maxVersion: 'TLSv1.2', ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }, 'CN=RSA'],
+    [{ sigalgs: 'ecdsa_secp256r1_sha256' }, 'CN=two.example.com'],
+    [{ sigalgs: 'rsa_pss_rsae_sha256' }, 'CN=RSA'],
+  ] as const)('a client with %j gets a valid certificate that it can use', async (options, expected) => {
+    const { port } = await start({ certificates: ['one', 'two-expired', 'two-rsa', 'two'] });
+    const socket = await dial(port, { servername: 'two.example.com', ALPNProtocols: ['http/1.1'], ...options });
+    expect([subject(socket), socket.alpnProtocol]).toEqual([expected, 'http/1.1']);
+    expect(await get(socket)).toContain('"x-forwarded-proto":"https"');
+  });
+
+  test('ALPN is negotiated after a HelloRetryRequest', async () => {
+    const { port } = await start();
+    // The client sends a key share for its first group only, which the server does not support.
+    const options = { servername: 'two.example.com', ALPNProtocols: ['h2'], ecdhCurve: 'ffdhe8192:X25519' };
+    const socket = await dial(port, options);
+    expect([subject(socket), socket.alpnProtocol]).toEqual(['CN=two.example.com', 'h2']);
   });
 
   test('are replaced without closing what is open', async () => {
@@ -162,6 +188,20 @@ describe('client certificates', () => {
     expect(answer).toContain(`"x-forwarded-client-cert":"Hash=${fingerprint};Subject=\\"CN=alice\\""`);
     await expect(dial(port, options(stranger))).rejects.toThrow();
     await expect(dial(port, { maxVersion: 'TLSv1.2' })).rejects.toThrow();
+  });
+
+  test('may be signed by an intermediate CA that is trusted without its root', async () => {
+    const [team, other] = [await authority.issueAuthority('Team'), await authority.issueAuthority('Other team')];
+    const { threads, port, snapshot } = await start({ clientCa: 'corp' });
+    const withTeam = certificates.map((one) => (one.name === 'corp' ? { ...one, certPem: team.certPem } : one));
+    await threads.follow({ ...snapshot, index: 2, certificates: withTeam });
+    const dialAs = async (issuer: TestAuthority): Promise<TLSSocket> => {
+      const { certPem, keyPem } = await issuer.issue('client');
+      return dial(port, { servername: 'two.example.com', cert: `${certPem}\n${issuer.certPem}`, key: keyPem });
+    };
+    expect(await get(await dialAs(team))).toMatch(/^HTTP\/1\.1 200/);
+    const refused = (await dialAs(other)).on('error', () => {}).resume();
+    await waitFor('the end of the connection', () => refused.destroyed);
   });
 
   test('may be optional', async () => {

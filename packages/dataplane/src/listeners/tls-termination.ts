@@ -8,14 +8,15 @@
 import { createHash, hkdfSync } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer } from 'node:tls';
-import type { Server, TLSSocket, TlsOptions } from 'node:tls';
-import type { CertificateSpec, ListenerSpec, ListenerTls } from '@flotilla/shared';
+import type { SecureContextOptions, Server, TLSSocket } from 'node:tls';
+import type { ListenerSpec, ListenerTls } from '@flotilla/shared';
 import { errorText } from '@flotilla/shared';
 import type { TlsIdentity } from '../base/connection.ts';
+import type { Certificate, Certificates } from '../routing/certificate-store.ts';
 import { wireOf } from '../wire/tls-wire.ts';
 import type { Wire } from '../wire/wire.ts';
-import { buildCertificateSet } from './certificate-set.ts';
-import type { CertificateSet } from './certificate-set.ts';
+import { CertificateSet } from './certificate-set.ts';
+import { peekServerName } from './peek-server-name.ts';
 
 export type HandshakeOutcome =
   | { readonly type: 'error'; readonly reason: string }
@@ -36,6 +37,15 @@ const CIPHERS = [
 /** 16 bytes name, 16 bytes HMAC key, 16 bytes AES key. */
 const TICKET_KEY_BYTES = 48;
 
+interface Current {
+  readonly spec: ListenerSpec;
+  readonly server: Server;
+  readonly set: CertificateSet;
+  /** What the server and the set were created from. */
+  readonly setKey: string;
+  readonly fallback: Certificate;
+}
+
 /** A handshake under way. */
 interface Pending {
   /** Null once it was called: a former table of the map may refer to this long after (`base/roster.ts`), but not to a connection. */
@@ -46,31 +56,36 @@ export class TlsTermination {
   readonly #listener: string;
   /** By the peer's address: TLS sockets do not expose the socket beneath. */
   readonly #pending = new Map<string, Pending>();
-  #server: Server | null = null;
-  #fingerprint = '';
+  #current: Current | null = null;
 
   constructor(listener: string) {
     this.#listener = listener;
   }
 
   /** Follows new settings from the next handshake on; answers '' or why it goes on with the old ones. */
-  configure(spec: ListenerSpec, certificates: readonly CertificateSpec[], ticketSecret: string): string {
-    if (spec.tls === null) return 'a https listener needs tls settings';
-    const used = [...spec.tls.certificates, ...(spec.tls.clientCa === null ? [] : [spec.tls.clientCa])];
-    const material = used.map((name) => certificates.find((certificate) => certificate.name === name));
-    const fingerprint = JSON.stringify([spec.tls, material, spec.timeouts.headerMs, ticketSecret]);
-    if (fingerprint === this.#fingerprint) return '';
+  configure(spec: ListenerSpec, certificates: Certificates, ticketSecret: string): string {
+    const { tls } = spec;
+    if (tls === null) return 'a https listener needs tls settings';
     try {
-      this.#server = this.#createServer(spec, certificates, ticketSecret);
+      const clientCa = tls.clientCa === null ? '' : required(certificates, tls.clientCa).certPem;
+      const fallback = required(certificates, tls.certificates[0] ?? '');
+      const setKey = JSON.stringify([{ ...tls, certificates: [] }, clientCa, spec.timeouts.headerMs, ticketSecret]);
+      const before = this.#current;
+      if (setKey !== before?.setKey || fallback !== before.fallback) {
+        const options = contextOptions(tls, { listener: this.#listener, ticketSecret, clientCa });
+        const set = setKey === before?.setKey ? before.set : new CertificateSet(options);
+        const server = this.#createServer(spec, set, { ...options, cert: fallback.certPem, key: fallback.keyPem });
+        this.#current = { spec, server, set, setKey, fallback };
+      }
     } catch (error) {
       return `cannot use its TLS settings: ${errorText(error)}`;
     }
-    this.#fingerprint = fingerprint;
+    this.#current?.set.update(tls.certificates, certificates);
     return '';
   }
 
   handshake(socket: Socket, done: (outcome: HandshakeOutcome) => void): void {
-    if (this.#server === null) {
+    if (this.#current === null) {
       done({ type: 'error', reason: 'tls-not-configured' });
       return;
     }
@@ -80,7 +95,19 @@ export class TlsTermination {
     socket.once('close', () => {
       if (this.#pending.get(key) === pending) this.#settle(key, { type: 'error', reason: 'tls-handshake' });
     });
-    this.#server.emit('connection', socket);
+    const { spec, server, set } = this.#current;
+    if (!set.hasAlternatives) return void server.emit('connection', socket);
+    peekServerName(socket, spec.timeouts.headerMs, (name) => {
+      try {
+        (set.serverFor(name, (options) => this.#createServer(spec, null, options)) ?? server).emit(
+          'connection',
+          socket,
+        );
+      } catch {
+        // OpenSSL refuses one of the certificates.
+        server.emit('connection', socket);
+      }
+    });
   }
 
   #settle(key: string, outcome: HandshakeOutcome): void {
@@ -92,19 +119,20 @@ export class TlsTermination {
     done?.(outcome);
   }
 
-  #createServer(spec: ListenerSpec, certificates: readonly CertificateSpec[], ticketSecret: string): Server {
+  #createServer(spec: ListenerSpec, set: CertificateSet | null, options: SecureContextOptions): Server {
     const tls = spec.tls as ListenerTls;
-    const clientCa = certificates.find((certificate) => certificate.name === tls.clientCa);
-    if (tls.clientCa !== null && clientCa === undefined) throw new Error(`no certificate named ${tls.clientCa}`);
-    const set = buildCertificateSet(tls.certificates, certificates, {
-      minVersion: `TLSv${tls.minVersion}`,
-      ciphers: CIPHERS,
-      ...(clientCa === undefined ? {} : { ca: clientCa.certPem }),
-    });
     const server = createServer({
-      ...set.fallback,
-      ...serverOptions(tls, set, { listener: this.#listener, ticketSecret, clientCa: clientCa?.certPem ?? '' }),
+      ...options,
+      allowHalfOpen: true,
       handshakeTimeout: spec.timeouts.headerMs,
+      SNICallback(this: TLSSocket, name, done) {
+        const context = set?.contextFor(name) ?? null;
+        // If the context is passed to `done`, Node.js loses ALPN after a HelloRetryRequest.
+        if (context !== null) this.setKeyCert(context);
+        done(null);
+      },
+      ...(tls.alpn.length > 0 ? { ALPNProtocols: [...tls.alpn] } : {}),
+      ...(tls.clientCa === null ? {} : { requestCert: true, rejectUnauthorized: tls.clientAuth === 'require' }),
     });
     server.on('secureConnection', (socket) => {
       if (isOutdated(socket)) {
@@ -124,17 +152,22 @@ export class TlsTermination {
   }
 }
 
-function serverOptions(
+function required(certificates: Certificates, name: string): Certificate {
+  const certificate = certificates.get(name);
+  if (certificate === undefined) throw new Error(`no certificate named ${name}`);
+  return certificate;
+}
+
+/** What all contexts of a listener have in common. */
+function contextOptions(
   tls: ListenerTls,
-  set: CertificateSet,
   around: { readonly listener: string; readonly ticketSecret: string; readonly clientCa: string },
-): TlsOptions {
+): SecureContextOptions {
   const ticketKeys = hkdfSync('sha256', around.ticketSecret, around.listener, 'session tickets', TICKET_KEY_BYTES);
   return {
+    minVersion: `TLSv${tls.minVersion}`,
+    ciphers: CIPHERS,
     honorCipherOrder: true,
-    allowHalfOpen: true,
-    SNICallback: (name, answer) => answer(null, set.choose(name)),
-    ...(tls.alpn.length > 0 ? { ALPNProtocols: [...tls.alpn] } : {}),
     ticketKeys: Buffer.from(ticketKeys),
     // Equal on every node, or sessions would not resume on another one. A session carries the verdict on its client's certificate:
     // it must not outlive whom we ask to give one.
@@ -142,7 +175,8 @@ function serverOptions(
       .update(`${around.listener}\0${tls.clientAuth}\0${around.clientCa}`)
       .digest('hex')
       .slice(0, 32),
-    ...(tls.clientCa === null ? {} : { requestCert: true, rejectUnauthorized: tls.clientAuth === 'require' }),
+    // The CA may be an intermediate one, or the self-signed certificate of a client.
+    ...(around.clientCa === '' ? {} : { ca: around.clientCa, allowPartialTrustChain: true }),
   };
 }
 

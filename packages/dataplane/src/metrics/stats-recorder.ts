@@ -4,8 +4,9 @@
  * Names are turned into objects once (a connection keeps its {@link ListenerStats}); nothing is formatted before `snapshot`.
  * Prometheus is the control thread's business. Counters of removed listeners and pools stay: counters never go back.
  */
-import { DURATION_BUCKETS_SECONDS } from '@flotilla/shared';
+import { DURATION_BUCKETS_SECONDS, joinStats } from '@flotilla/shared';
 import type { ProxyStats } from '@flotilla/shared';
+import { STATS_PART_BACKENDS_COUNT } from '../limits.ts';
 
 const CODE_CLASSES = ['none', '1xx', '2xx', '3xx', '4xx', '5xx'] as const;
 const BUCKETS_MS = DURATION_BUCKETS_SECONDS.map((seconds) => seconds * 1000);
@@ -85,35 +86,51 @@ export class StatsRecorder {
     this.#gauges.add(read);
   }
 
-  snapshot(): ProxyStats {
-    const connections: [string, number][] = [];
-    const requests: [string, string, string, string, number][] = [];
-    const durations: [string, string, number[], number][] = [];
-    const latencies: [string, string, number[]][] = [];
-    const errors: [string, string, number][] = [];
-    const bytes: [string, 'in' | 'out', number][] = [];
+  /** All counters, in parts that each take about a millisecond to copy to another thread. */
+  *parts(): Generator<{ readonly stats: ProxyStats; readonly hasMore: boolean }> {
+    let part = new StatsPart();
     for (const [name, listener] of this.#listeners) {
-      connections.push([name, listener.open]);
-      bytes.push([name, 'in', listener.bytesIn], [name, 'out', listener.bytesOut]);
-      for (const [reason, count] of listener.errors) errors.push([name, reason, count]);
+      part.connections.push([name, listener.open]);
+      part.bytes.push([name, 'in', listener.bytesIn], [name, 'out', listener.bytesOut]);
+      for (const [reason, count] of listener.errors) part.errors.push([name, reason, count]);
       for (const [pool, stats] of listener.pools) {
         const all = stats.streams.slice(FIRST_BUCKET);
-        durations.push([name, pool, all, stats.sumMs / 1000]);
         for (const [backend, counts] of stats.backends) {
+          if (part.requests.length >= STATS_PART_BACKENDS_COUNT) {
+            yield { stats: part, hasMore: true };
+            part = new StatsPart();
+          }
           for (const [at, codeClass] of CODE_CLASSES.entries()) {
             const count = counts[at] as number;
-            if (count > 0) requests.push([name, pool, backend, codeClass, count]);
+            if (count > 0) part.requests.push([name, pool, backend, codeClass, count]);
           }
           const buckets = counts.slice(FIRST_BUCKET);
           for (let at = 0; at < buckets.length; at++) all[at] = (all[at] as number) + (buckets[at] as number);
-          if (backend !== '' && buckets.some((count) => count > 0)) latencies.push([pool, backend, buckets]);
+          if (backend !== '' && buckets.some((count) => count > 0)) part.latencies.push([pool, backend, buckets]);
         }
+        part.durations.push([name, pool, all, stats.sumMs / 1000]);
       }
     }
-    const retries = [...this.#retries].flatMap(([pool, reasons]) =>
-      [...reasons].map(([reason, count]): [string, string, number] => [pool, reason, count]),
-    );
-    const gauges = [...this.#gauges].flatMap((read) => [...read()]);
-    return { connections, requests, durations, latencies, retries, errors, bytes, gauges };
+    for (const [pool, reasons] of this.#retries)
+      for (const [reason, count] of reasons) part.retries.push([pool, reason, count]);
+    for (const read of this.#gauges) part.gauges.push(...read());
+    yield { stats: part, hasMore: false };
   }
+
+  snapshot(): ProxyStats {
+    return joinStats(Array.from(this.parts(), ({ stats }) => stats));
+  }
+}
+
+type Rows<K extends keyof ProxyStats> = ProxyStats[K][number][];
+
+class StatsPart implements ProxyStats {
+  readonly connections: Rows<'connections'> = [];
+  readonly requests: Rows<'requests'> = [];
+  readonly durations: Rows<'durations'> = [];
+  readonly latencies: Rows<'latencies'> = [];
+  readonly retries: Rows<'retries'> = [];
+  readonly errors: Rows<'errors'> = [];
+  readonly bytes: Rows<'bytes'> = [];
+  readonly gauges: Rows<'gauges'> = [];
 }

@@ -12,6 +12,9 @@ export function chooseBackend(exchange: Exchange): Reply | null {
   const { pool } = exchange;
   if (pool === null) return faultReply(FAULT.noBackend);
   const { affinity } = pool.spec;
+  // A slot that another thread has freed goes to the requests that are already waiting.
+  pool.waiting.queue?.serve();
+  exchange.waitsForPool = false;
   const ofLogin = exchange.own === null ? null : backendOfLogin(exchange, pool);
   if (ofLogin !== null) exchange.backend = ofLogin;
   else if (affinity === null) exchange.backend = pool.pick(exchange);
@@ -25,6 +28,23 @@ export function chooseBackend(exchange: Exchange): Reply | null {
   // No other can: it may be back in a moment, and its queue waits for it.
   if (exchange.backend === null && pool.spec.upstream.reconnectMs > 0) exchange.backend = exchange.tried.pop() ?? null;
   return exchange.backend === null ? faultReply(FAULT.noBackend) : null;
+}
+
+/** For a request in the queue of its pool, whose backends may have changed since. False if they are all still full. */
+export function chooseAgain(exchange: Exchange): boolean {
+  const { pool, engine } = exchange;
+  exchange.pool = engine.context.table().pools.get(pool?.spec.name ?? '') ?? pool;
+  chooseBackend(exchange);
+  return !exchange.waitsForPool;
+}
+
+/** Chooses another backend after a try that failed. If none can take the request, the previous one stays, for the log. */
+export function chooseAnotherBackend(exchange: Exchange, needsRoom = false): boolean {
+  const { backend: previous, pool } = exchange;
+  const backend = chooseBackend(exchange) === null ? exchange.backend : null;
+  if (backend !== null && !(needsRoom && (backend === previous || pool?.isFull(backend) === true))) return true;
+  exchange.backend = previous;
+  return false;
 }
 
 /** Whether the client itself speaks TLS, be it with a proxy that we trust. */

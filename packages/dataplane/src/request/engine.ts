@@ -4,7 +4,8 @@
 import { randomBytes } from 'node:crypto';
 import { Affinity } from '../affinity/affinity.ts';
 import type { DataplaneContext } from '../base/context.ts';
-import { FAULTS_LOGGED_PER_SECOND_COUNT } from '../limits.ts';
+import { PerSecond } from '../base/per-second.ts';
+import { FAILURES_REPORTED_PER_SECOND_COUNT, FAULTS_LOGGED_PER_SECOND_COUNT } from '../limits.ts';
 import type { Pool } from '../routing/table.ts';
 import { RetryBudget } from '../upstream/retry-budget.ts';
 
@@ -29,13 +30,16 @@ export class HttpEngine {
   readonly #budgets = new Map<string, RetryBudget>();
   #dateLine = '';
   #dateUntilMs = 0;
-  #faultsUntilMs = 0;
-  #faultsLeft = 0;
+  /** For requests that we failed, although they were not sampled: of an outage, the first of each second say enough. */
+  readonly faultLines: PerSecond;
+  readonly failureReports: PerSecond;
 
   constructor(context: DataplaneContext) {
     this.context = context;
     const clock = { nowMs: () => context.timers.nowMs, logNowMs: () => context.table().logNowMs() };
     this.affinity = new Affinity(clock, context.pins);
+    this.faultLines = new PerSecond(FAULTS_LOGGED_PER_SECOND_COUNT, clock.nowMs);
+    this.failureReports = new PerSecond(FAILURES_REPORTED_PER_SECOND_COUNT, clock.nowMs);
   }
 
   get viaName(): string {
@@ -67,16 +71,6 @@ export class HttpEngine {
       this.#dateLine = `Date: ${new Date(wall).toUTCString()}\r\n`;
     }
     return this.#dateLine;
-  }
-
-  /** Whether a request that we failed gets its line although it was not chosen: of an outage, the first of each second say enough. */
-  mayLogFault(): boolean {
-    const { nowMs } = this.context.timers;
-    if (nowMs >= this.#faultsUntilMs) {
-      this.#faultsUntilMs = nowMs + SECOND_MS;
-      this.#faultsLeft = FAULTS_LOGGED_PER_SECOND_COUNT;
-    }
-    return this.#faultsLeft-- > 0;
   }
 
   budget(pool: Pool): RetryBudget {

@@ -75,6 +75,8 @@ export class Exchange implements PickContext {
   reason = '';
   attempts = 0;
   staleRetried = false;
+  /** See `downstream/half-close.ts`. */
+  clientProbesCount = 0;
   /** Of this client connection, this one included. */
   requestCount = 0;
   bytesIn = 0;
@@ -86,6 +88,7 @@ export class Exchange implements PickContext {
   path = '';
   query = '';
   tried: Backend[] = [];
+  waitsForPool = false;
 
   /** The host of the request before, and its name for the routes: nearly always that of the next one. */
   #host = '';
@@ -141,6 +144,7 @@ export class Exchange implements PickContext {
     this.reason = '';
     this.attempts = 0;
     this.staleRetried = false;
+    this.clientProbesCount = 0;
     this.requestCount++;
     this.bytesIn = head.end;
     this.responseBytes = 0;

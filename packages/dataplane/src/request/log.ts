@@ -17,8 +17,7 @@ export function log(exchange: Exchange, bytesOut: number): void {
   stats.bytesIn += exchange.bytesIn;
   stats.bytesOut += bytesOut;
   if (reason !== '') stats.error(reason);
-  const isFault = status >= 500 && reason !== '';
-  if (exchange.isLogged || isFault || context.traces.isActive) writeLine(exchange, durationMs, bytesOut);
+  if (exchange.isLogged || status >= 500 || context.traces.isActive) writeLine(exchange, durationMs, bytesOut);
   if (exchange.span !== null) context.spans?.add(spanOf(exchange, exchange.span, durationMs));
 }
 
@@ -30,7 +29,8 @@ function writeLine(exchange: Exchange, durationMs: number, bytesOut: number): vo
   const line = (): object => accessLine(exchange, durationMs, bytesOut);
   const isTraced = context.traces.isActive && context.traces.report({ client: clientOf(exchange), path, ids }, line);
   const isFault = status >= 500 && reason !== '';
-  if (isLogged || isTraced || (isFault && engine.mayLogFault())) context.accessLog(line());
+  if (isLogged || isTraced || (isFault && engine.faultLines.take())) context.accessLog(line());
+  if (status >= 500 && engine.failureReports.take()) context.reportFailure(line());
 }
 
 /** What was no request, by the same rules: sampled, or somebody follows the client. */

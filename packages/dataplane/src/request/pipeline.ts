@@ -8,10 +8,11 @@ import type { ProxiedAddresses } from '../base/connection.ts';
 import { FAULT } from '../http1/faults.ts';
 import type { Fault } from '../http1/faults.ts';
 import type { RequestHead, ResponseHead } from '../http1/head.ts';
-import { upstreamPoolOf } from '../upstream/pool-of.ts';
+import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-of.ts';
+import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { BodyFraming, Proof, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import { AnswerTimer } from './answer-timer.ts';
-import { chooseBackend } from './choose-backend.ts';
+import { chooseAgain, chooseBackend } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import { Exchange } from './exchange.ts';
@@ -24,9 +25,9 @@ import { ReplayBuffer } from './replay-buffer.ts';
 import { answerText, faultReply } from './reply.ts';
 import type { Reply } from './reply.ts';
 import { interimHeadText, mayPersist, responseHeadText, switchingHeadText, writeContent, writeEnd } from './respond.ts';
-import { afterConnectFailure, afterFailure, afterRefusal, afterStale, proofFor, retriesOnStatus } from './retry.ts';
+import { afterConnectFailure, afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
 
-export class RequestPipeline implements UpstreamUser {
+export class RequestPipeline implements UpstreamUser, QueuedRequest {
   readonly exchange: Exchange;
   readonly #client: ClientSide;
   readonly #engine: HttpEngine;
@@ -34,8 +35,8 @@ export class RequestPipeline implements UpstreamUser {
   #active = false;
   #tunneled = false;
   #upstream: UpstreamHandle | null = null;
-  /** The pool in whose queue this request waits. */
-  #queuedAt: Upstreams | null = null;
+  /** The backend or the pool in whose queue this request waits. */
+  #queuedAt: Pick<Upstreams, 'cancelWaiting'> | null = null;
   /** Coarse time of the backend's last byte, for the idle timeouts. */
   lastByteMs = 0;
   readonly #answerTimer: AnswerTimer;
@@ -58,6 +59,10 @@ export class RequestPipeline implements UpstreamUser {
 
   get upgradeOffer(): string {
     return this.exchange.upgradeOffer;
+  }
+
+  get isInsideChunk(): boolean {
+    return this.#upstream?.isInsideChunk === true;
   }
 
   get proof(): Proof {
@@ -87,13 +92,7 @@ export class RequestPipeline implements UpstreamUser {
   requestBytes(buffer: Buffer, start: number, end: number): void {
     if (!this.#active) return;
     this.exchange.bytesIn += end - start;
-    if (this.#upstream === null || this.#upstream.isConnecting) {
-      this.#replay.hold(Buffer.from(buffer.subarray(start, end)));
-      this.#client.pauseReading();
-      return;
-    }
-    this.#upstream.out.copy(buffer, start, end);
-    if (!this.#replay.keep(buffer, start, end, this.#upstream)) this.#client.pauseReading();
+    if (!this.#replay.forward(buffer, start, end, this.#upstream)) this.#client.pauseReading();
   }
 
   /** False: malformed trailers, nothing was done. */
@@ -102,15 +101,11 @@ export class RequestPipeline implements UpstreamUser {
     if (exchange.head.chunked) {
       const text = requestTrailers(exchange, trailers);
       if (text === null) return false;
-      if (this.#active) {
-        if (this.#upstream === null || this.#upstream.isConnecting) this.#replay.hold(text);
-        else {
-          this.#upstream.out.text(text);
-          this.#replay.keepText(text);
-        }
-      }
+      if (this.#active) this.#replay.forwardText(text, this.#upstream);
     }
     exchange.requestDone = true;
+    // No more has to be held, and a paused socket would not report that the client has closed.
+    this.#client.resumeReading();
     exchange.requestDoneMs = this.#engine.context.timers.nowMs;
     if (this.#upstream?.isConnecting === false && !exchange.responded) this.#answerTimer.start();
     return true;
@@ -160,6 +155,16 @@ export class RequestPipeline implements UpstreamUser {
 
   // ---- the backend's side ----
 
+  findBackend(): boolean {
+    return chooseAgain(this.exchange);
+  }
+
+  leaveQueue(): void {
+    this.#queuedAt = null;
+    if (this.exchange.backend === null) this.#reply(faultReply(FAULT.noBackend));
+    else this.#again(false);
+  }
+
   assigned(connection: UpstreamHandle): void {
     this.#queuedAt = null;
     this.exchange.noteAssigned();
@@ -177,10 +182,8 @@ export class RequestPipeline implements UpstreamUser {
     this.#queuedAt = null;
     const { exchange } = this;
     if (fault !== FAULT.queueFull && fault !== FAULT.queueTimeout) recordOutcome(exchange, true);
-    const failedAt = exchange.backend;
-    if (afterConnectFailure(exchange, fault) && chooseBackend(exchange) === null) return this.#again(false);
-    exchange.backend = failedAt;
-    this.#reply(faultReply(fault));
+    if (afterConnectFailure(exchange, fault)) this.#again(false);
+    else this.#reply(faultReply(fault));
   }
 
   requestRefused(fault: Fault, goingAway: boolean): void {
@@ -228,7 +231,11 @@ export class RequestPipeline implements UpstreamUser {
     if (missedBody(exchange.head, head)) return this.#refuseResponse(FAULT.lengthRequired);
     const failed = head.status >= 500;
     recordOutcome(exchange, failed);
-    if (failed && retriesOnStatus(head.status) && this.#retryStatus(head.status)) return true;
+    if (failed && afterStatus(exchange, head.status, this.#replay)) {
+      this.#dropUpstream();
+      this.#again(false);
+      return true;
+    }
     if (framing === 'length' && exchange.isTooLong(head.contentLength))
       return this.#refuseResponse(FAULT.responseTooLarge);
     observeLatency(exchange);
@@ -308,6 +315,10 @@ export class RequestPipeline implements UpstreamUser {
     const { exchange } = this;
     const { backend, pool } = exchange;
     if (backend === null || pool === null) return;
+    if (exchange.waitsForPool) {
+      const queue = (this.#queuedAt = poolQueueOf(pool, this.#engine.context));
+      return queue.add(this, pool.spec.upstream, pool.backends.length);
+    }
     const upstreams = upstreamPoolOf(backend, pool, this.#engine.context);
     const fault = upstreams.speaksHttp10 ? adaptToHttp10(exchange) : null;
     if (fault !== null) return this.#reply(faultReply(fault));
@@ -346,20 +357,6 @@ export class RequestPipeline implements UpstreamUser {
     recordOutcome(exchange, true);
     if (afterFailure(exchange, on, this.#replay) && chooseBackend(exchange) === null) this.#again(false);
     else this.#reply(faultReply(fault));
-  }
-
-  #retryStatus(status: 502 | 503 | 504): boolean {
-    const { exchange } = this;
-    const { backend } = exchange;
-    if (!afterFailure(exchange, status, this.#replay)) return false;
-    if (chooseBackend(exchange) !== null) {
-      // Nobody else is there: this answer is better than one of our own.
-      exchange.backend = backend;
-      return false;
-    }
-    this.#dropUpstream();
-    this.#again(false);
-    return true;
   }
 
   #reply(reply: Reply): void {

@@ -21,26 +21,27 @@ export class ReplayBuffer {
     this.#overflowed = false;
   }
 
-  /** Before anything was sent: kept whatever its size, as the client is paused meanwhile. */
-  hold(part: string | Buffer): void {
-    this.#parts.push(part);
-    this.#bytes += part.length;
-  }
-
   /**
-   * Beside being sent: copied, and forgotten once it is too much. False: it is too much, but the connection may have ended before any of it
-   * arrived, so the client should wait until that is settled.
+   * Sends body bytes and keeps a copy, until the copy is too large. Returns false if the client must pause: there is no connection yet,
+   * or the copy is too large while the connection may still turn out to be closed.
    */
-  keep(buffer: Buffer, start: number, end: number, connection: UpstreamHandle): boolean {
+  forward(buffer: Buffer, start: number, end: number, connection: UpstreamHandle | null): boolean {
+    if (connection === null || connection.isConnecting) {
+      this.#hold(Buffer.from(buffer.subarray(start, end)));
+      return false;
+    }
+    connection.out.copy(buffer, start, end);
     if (this.#overflowed) return true;
     const fits = this.#bytes + end - start <= REPLAY_MAX_BYTES;
-    if (fits || connection.awaitsArrival()) this.hold(Buffer.from(buffer.subarray(start, end)));
+    if (fits || connection.awaitsArrival()) this.#hold(Buffer.from(buffer.subarray(start, end)));
     else this.#overflow();
     return fits || this.#overflowed;
   }
 
-  keepText(text: string): void {
-    if (!this.#overflowed) this.hold(text);
+  forwardText(text: string, connection: UpstreamHandle | null): void {
+    if (connection === null || connection.isConnecting) return this.#hold(text);
+    connection.out.text(text);
+    if (!this.#overflowed) this.#hold(text);
   }
 
   writeTo(out: MessageWriter): void {
@@ -49,6 +50,11 @@ export class ReplayBuffer {
       else out.bytes(part, 0, part.length);
     }
     if (this.#bytes > REPLAY_MAX_BYTES) this.#overflow();
+  }
+
+  #hold(part: string | Buffer): void {
+    this.#parts.push(part);
+    this.#bytes += part.length;
   }
 
   #overflow(): void {

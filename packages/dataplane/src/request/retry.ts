@@ -16,6 +16,7 @@ import { FAULT } from '../http1/faults.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { PROOF } from '../upstream/user.ts';
 import type { Proof, UpstreamHandle } from '../upstream/user.ts';
+import { chooseAnotherBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
 
@@ -23,15 +24,17 @@ const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'])
 
 type RetryOn = RetrySpec['on'][number];
 
-/** Marks the backend and says whether to choose another. Faults of the queue blame nobody. */
+/** Marks the backend, and chooses another one if that is allowed. Faults of the queue blame nobody. */
 export function afterConnectFailure(exchange: Exchange, fault: Fault): boolean {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null) return false;
   exchange.tried.push(backend);
   const queued = fault === FAULT.queueFull || fault === FAULT.queueTimeout;
   if (!queued) backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
-  if (fault === FAULT.queueTimeout) return false;
-  return tryAgain(exchange, 'connect-failure');
+  // A request that has waited for its whole time does not wait again.
+  if (fault === FAULT.queueTimeout)
+    return chooseAnotherBackend(exchange, true) && tryAgain(exchange, 'connect-failure');
+  return tryAgain(exchange, 'connect-failure') && chooseAnotherBackend(exchange);
 }
 
 /**
@@ -90,8 +93,10 @@ export function afterFailure(exchange: Exchange, on: RetryOn, replay: ReplayBuff
   return tryAgain(exchange, on);
 }
 
-export function retriesOnStatus(status: number): status is 502 | 503 | 504 {
-  return status === 502 || status === 503 || status === 504;
+/** Chooses another backend if this status is retried. If there is none, the response is better than one of our own. */
+export function afterStatus(exchange: Exchange, status: number, replay: ReplayBuffer): boolean {
+  if (status !== 502 && status !== 503 && status !== 504) return false;
+  return afterFailure(exchange, status, replay) && chooseAnotherBackend(exchange);
 }
 
 /** A broken connection is our own 502 and a late answer our own 504: whoever retries those statuses means these too. */

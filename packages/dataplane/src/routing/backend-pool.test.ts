@@ -148,12 +148,12 @@ describe('a delta', () => {
   const head = { index: 7, revision: 3, logTimeMs: 9_000 };
   const numbers = { weight: 100, state: 'enabled', verdict: 'up', upSinceMs: 0 } as const;
 
-  test('changes one backend, the index, and the snapshot that explain reads', () => {
+  test('changes one backend and the index', () => {
     const before = tableOf([backendSpec('a'), backendSpec('b')]);
     expect(reachable(before)).toEqual(['a', 'b']);
     const after = applyDelta(before, head, [{ pool: 'app', id: 'b', ...numbers, verdict: 'down' }]);
-    expect(after).toMatchObject({ index: 7, revision: 3, snapshot: { index: 7, logTimeMs: 9_000 } });
-    expect(after.snapshot.pools[0]?.backends.map((backend) => backend.verdict)).toEqual(['up', 'down']);
+    expect(after).toMatchObject({ index: 7, revision: 3 });
+    expect(after.pools.get('app')?.backends.map(({ spec }) => spec.verdict)).toEqual(['up', 'down']);
     expect(reachable(after)).toEqual(['a']);
     expect(after.listeners).toBe(before.listeners);
   });

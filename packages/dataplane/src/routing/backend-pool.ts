@@ -12,7 +12,7 @@ import type { AlgorithmKind } from './algorithms.ts';
 import { buildPlan } from './pick-plan.ts';
 import type { PickInputs, PickPlan, Tier } from './pick-plan.ts';
 import type { PoolMark } from './runtime-registry.ts';
-import type { Backend, PickContext, Pool } from './table.ts';
+import type { Backend, PickContext, Pool, PoolWaiting } from './table.ts';
 
 const KEY_SEED = 0x464c4f54;
 
@@ -38,13 +38,12 @@ export class BackendPool implements Pool {
     return this.#byId.get(id) ?? null;
   }
 
-  /** Gives one backend new numbers; false where the pool does not have it. */
-  update(id: string, change: (spec: BackendSpec) => BackendSpec): boolean {
+  /** Gives one backend new numbers, if the pool has it. */
+  update(id: string, change: (spec: BackendSpec) => BackendSpec): void {
     const backend = this.#byId.get(id);
-    if (backend === undefined) return false;
+    if (backend === undefined) return;
     backend.spec = change(backend.spec);
     this.#plan = null;
-    return true;
   }
 
   plan(): PickPlan {
@@ -59,7 +58,27 @@ export class BackendPool implements Pool {
 
   pick(request: PickContext): Backend | null {
     const keyHash = this.kind.hashes ? hash32(hashKey(this.spec.hash, request), KEY_SEED) : 0;
-    return this.#pickFrom(this.plan().tiers, keyHash, request);
+    const backend = this.#pickFrom(this.plan().tiers, keyHash, request);
+    if (backend === null || this.kind.hashes || !this.isFull(backend)) return backend;
+    const other = this.#pickWithRoom(backend, request);
+    if (other === null) request.waitsForPool = true;
+    return other ?? backend;
+  }
+
+  get waiting(): PoolWaiting {
+    return this.#mark;
+  }
+
+  isFull({ runtime }: Backend): boolean {
+    const { maxConnections } = this.spec.upstream;
+    return maxConnections !== 0 && runtime.inFlight() >= maxConnections;
+  }
+
+  /** Only among backends of the same priority: a backup is for failures, not for load. */
+  #pickWithRoom(full: Backend, { tried }: PickContext): Backend | null {
+    const nowMs = this.#inputs.nowMs();
+    const tiers = this.plan().tiers.filter(({ priority }) => priority === full.spec.priority);
+    return pickFrom(tiers, 0, (one) => this.isFull(one) || isSuspect(one, nowMs) || hasBackend(tried, one));
   }
 
   pickByKey(key: string, request: PickContext): Backend | null {

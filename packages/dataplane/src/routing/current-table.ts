@@ -1,15 +1,18 @@
 /**
  * The current table of a proxy thread and what makes the next one: snapshots, deltas, and this node's own overlay.
  */
-import type { BackendDelta, PoolSpec, RoutingSnapshot } from '@flotilla/shared';
+import { decodeRoutingPart } from '@flotilla/shared';
+import type { BackendDelta, PoolSpec, RoutingSnapshot, RoutingUpdate } from '@flotilla/shared';
 import { applyDelta } from './apply-delta.ts';
 import type { DeltaHead } from './apply-delta.ts';
-import { buildTable, runtimesOf } from './build-table.ts';
+import { buildTable, TableBuilder } from './build-table.ts';
 import type { LiveTable } from './build-table.ts';
 import type { LogClock } from './log-clock.ts';
 import type { PickInputs } from './pick-plan.ts';
 import type { RuntimeRegistry } from './runtime-registry.ts';
-import type { Backend } from './table.ts';
+import type { Backend, BackendRuntime, Pool } from './table.ts';
+
+const RETIRED_POOLS_PER_STEP_COUNT = 256;
 
 const NOTHING: RoutingSnapshot = {
   index: 0,
@@ -27,6 +30,7 @@ export class CurrentTable {
   readonly #inputs: PickInputs;
   readonly #clock: LogClock;
   #table: LiveTable;
+  #locallyDown: readonly BackendRuntime[] = [];
   #unreachable: readonly { readonly pool: string; readonly id: string }[] = [];
 
   constructor(registry: RuntimeRegistry, inputs: PickInputs, clock: LogClock) {
@@ -40,12 +44,27 @@ export class CurrentTable {
     return this.#table;
   }
 
-  replace(snapshot: RoutingSnapshot): void {
-    this.#clock.set(snapshot.logTimeMs);
-    const table = buildTable(snapshot, this.#registry, this.#inputs);
-    this.#table = table;
-    this.#registry.sweep(runtimesOf(table));
+  /** Yields after a few milliseconds of work. Nothing else may change the table until the generator is done. */
+  *update(update: RoutingUpdate): Generator<void> {
+    const builder = new TableBuilder(this.#table, update, { registry: this.#registry, inputs: this.#inputs });
+    for (const part of update.parts ?? []) {
+      yield;
+      builder.add(decodeRoutingPart(part));
+    }
+    this.#clock.set(update.snapshot.logTimeMs);
+    this.#table = builder.finish();
     this.#applyOverlay();
+    for (const [at, pool] of builder.replaced.entries()) {
+      if ((at + 1) % RETIRED_POOLS_PER_STEP_COUNT === 0) yield;
+      this.#retireBackends(pool);
+    }
+  }
+
+  #retireBackends({ spec, backends }: Pool): void {
+    const successor = this.#table.pools.get(spec.name);
+    for (const { id, runtime } of backends)
+      if (successor?.backend(id)?.runtime !== runtime) this.#registry.remove(runtime);
+    if (successor === undefined) this.#registry.removeMark(spec.name);
   }
 
   /** Deltas of an index that the table already has are ignored. */
@@ -66,8 +85,10 @@ export class CurrentTable {
   }
 
   #applyOverlay(): void {
-    const down = new Set(this.#unreachable.map(({ pool, id }) => this.#table.pools.get(pool)?.backend(id)?.runtime));
-    for (const runtime of this.#registry.values()) runtime.locallyDown = down.has(runtime);
+    const { pools } = this.#table;
+    for (const runtime of this.#locallyDown) runtime.locallyDown = false;
+    this.#locallyDown = this.#unreachable.flatMap(({ pool, id }) => pools.get(pool)?.backend(id)?.runtime ?? []);
+    for (const runtime of this.#locallyDown) runtime.locallyDown = true;
   }
 }
 

@@ -4,7 +4,6 @@
  *
  * `*.example.com` matches any depth below example.com but not example.com itself, as in Envoy and nginx.
  */
-import type { RouteSpec } from '@flotilla/shared';
 
 /** Positions in the listener's list of routes, ascending. */
 type Positions = readonly number[];
@@ -16,14 +15,11 @@ export class RouteIndex {
   /** Merged lists per configured host or suffix: bounded by the configuration, never by what clients ask for. */
   readonly #merged = new Map<string, Positions>();
 
-  /** `nameOf` gives the host pattern of a route: `match.host` or `match.sni`. */
-  constructor(routes: readonly RouteSpec[], nameOf: (route: RouteSpec) => string | null) {
-    routes.forEach((route, position) => {
-      const name = nameOf(route);
-      if (name === null) this.#any.push(position);
-      else if (name.startsWith('*.')) file(this.#suffixes, name.slice(1), position);
-      else file(this.#exact, name, position);
-    });
+  /** `name`: the route's `match.host` or `match.sni`. All routes are added, in order, before the first search. */
+  add(name: string | null, position: number): void {
+    if (name === null) this.#any.push(position);
+    else if (name.startsWith('*.')) file(this.#suffixes, name.slice(1), position);
+    else file(this.#exact, name, position);
   }
 
   /** Position of the first route for this host that `matches` accepts, or -1. */

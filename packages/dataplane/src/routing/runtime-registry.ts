@@ -6,13 +6,13 @@
  */
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
 import type { BackendSpec, SharedMemory } from '@flotilla/shared';
-import type { BackendRuntime } from './table.ts';
+import type { BackendRuntime, PoolWaiting } from './table.ts';
 
 /** Time constant of the latency average: what is older weighs less than 1/e. */
 const LATENCY_DECAY_MS = 10_000;
 
 /** Whether any backend of a pool needs to be passed over at all: lets the choosers skip the question for the whole pool. */
-export interface PoolMark {
+export interface PoolMark extends PoolWaiting {
   /** The latest end of a suspicion in this pool. */
   suspectUntilMs: number;
   locallyDownCount: number;
@@ -73,7 +73,7 @@ export class RuntimeRegistry {
   mark(pool: string): PoolMark {
     let mark = this.#marks.get(pool);
     if (mark === undefined) {
-      mark = { suspectUntilMs: 0, locallyDownCount: 0 };
+      mark = { suspectUntilMs: 0, locallyDownCount: 0, queue: null };
       this.#marks.set(pool, mark);
     }
     return mark;
@@ -82,16 +82,17 @@ export class RuntimeRegistry {
   /** Lets go of all that `keep` does not name. Work in flight on them goes on: its connections hold the runtime. */
   sweep(keep: ReadonlySet<BackendRuntime>): void {
     if (keep.size === this.#runtimes.size) return;
-    for (const [key, runtime] of this.#runtimes) {
-      if (keep.has(runtime)) continue;
-      runtime.locallyDown = false;
-      this.#runtimes.delete(key);
-      this.#retire(runtime);
-    }
+    for (const runtime of this.#runtimes.values()) if (!keep.has(runtime)) this.remove(runtime);
   }
 
-  values(): Iterable<BackendRuntime> {
-    return this.#runtimes.values();
+  remove(runtime: BackendRuntime): void {
+    if (!this.#runtimes.delete(runtime.key)) return;
+    runtime.locallyDown = false;
+    this.#retire(runtime);
+  }
+
+  removeMark(pool: string): void {
+    this.#marks.delete(pool);
   }
 }
 
@@ -121,6 +122,10 @@ class SharedRuntime implements BackendRuntime {
     this.#own = place.own;
     this.#slot = place.slot;
     this.#mark = place.mark;
+  }
+
+  get waiting(): PoolWaiting {
+    return this.#mark;
   }
 
   get suspectUntilMs(): number {

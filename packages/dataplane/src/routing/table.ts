@@ -1,17 +1,20 @@
 /**
- * The routing table as the request path sees it: one immutable picture per snapshot, compiled by `build-table.ts`.
+ * The routing table as the request path sees it: compiled by `build-table.ts`, one for each update.
  *
- * A request takes the table once and keeps it to its end, so that a change never moves it between two truths. What must
+ * A request finds its route and its pool once and keeps them to its end, so that a change never affects half of it. What must
  * survive a change (work in flight, pooled upstream connections, suspicion) hangs on {@link BackendRuntime} instead.
  */
 import type { BackendSpec, ListenerSpec, PoolSpec, RouteSpec, RoutingSnapshot } from '@flotilla/shared';
 import type { AlgorithmKind } from './algorithms.ts';
+import type { Certificates } from './certificate-store.ts';
 import type { Asked } from './route-match.ts';
 
 export interface RoutingTable {
   readonly index: number;
   readonly revision: number;
-  readonly snapshot: RoutingSnapshot;
+  readonly settings: RoutingSnapshot['settings'];
+  readonly virtualAddresses: readonly string[];
+  readonly certificates: Certificates;
   readonly listeners: ReadonlyMap<string, ListenerTable>;
   readonly pools: ReadonlyMap<string, Pool>;
   /** Replicated time, carried on since the last message: what sessions expire by. */
@@ -20,6 +23,8 @@ export interface RoutingTable {
 
 export interface ListenerTable {
   readonly spec: ListenerSpec;
+  /** Use these, not those of `spec`, which a large update leaves empty. The same holds for the backends of a pool. */
+  readonly routes: readonly RouteTable[];
   /** Some route depends on the path: those that {@link isOddPath} finds odd are for {@link locate}. */
   readonly readsPaths: boolean;
   /** First match wins. `host` is lower case and without port; `path` without the query. */
@@ -60,8 +65,17 @@ export interface Pool {
   pick(request: PickContext): Backend | null;
   /** The deterministic choice for a session, whatever the pool's algorithm: nodes that are asked at once agree. */
   pickByKey(key: string, request: PickContext): Backend | null;
+  /** Whether it has as many requests as `upstream.maxConnections` allows. */
+  isFull(backend: Backend): boolean;
+  /** The requests that wait for any of its backends. Survives table swaps. */
+  readonly waiting: PoolWaiting;
   /** Whether a session that is already pinned to this backend may go on with it: also while it drains. */
   servesPinned(backend: Backend): boolean;
+}
+
+export interface PoolWaiting {
+  /** Null until a request has had to wait. */
+  queue: { serve(): void } | null;
 }
 
 export interface PickContext {
@@ -71,6 +85,8 @@ export interface PickContext {
   header(lowerName: string): string | undefined;
   /** Backends already tried for this request. */
   tried: Backend[];
+  /** Set by a pick that found all backends full, if any of them would do. */
+  waitsForPool?: boolean;
 }
 
 export interface Backend {
@@ -87,6 +103,7 @@ export interface Backend {
 /** Survives table swaps: keyed by pool, id and address. */
 export interface BackendRuntime {
   readonly key: string;
+  readonly waiting: PoolWaiting;
   /** Over all proxy threads of this node. */
   inFlight(): number;
   begin(): void;

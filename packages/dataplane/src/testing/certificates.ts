@@ -11,6 +11,7 @@ import {
 import type { X509Certificate } from '@peculiar/x509';
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+const RSA = { name: 'RSASSA-PKCS1-v1_5', modulusLength: 2048, publicExponent: Uint8Array.of(1, 0, 1), hash: 'SHA-256' };
 const VALID = { notBefore: new Date('2020-01-01'), notAfter: new Date('2120-01-01') };
 
 export interface TestCertificate {
@@ -44,12 +45,28 @@ export class TestAuthority {
     return new TestAuthority(certificate, keys);
   }
 
+  /** An intermediate CA. */
+  async issueAuthority(name: string): Promise<TestAuthority> {
+    const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+    const certificate = await X509CertificateGenerator.create({
+      ...VALID,
+      subject: `CN=${name}`,
+      issuer: this.#certificate.subject,
+      publicKey: keys.publicKey,
+      signingKey: this.#keys.privateKey,
+      signingAlgorithm: ALGORITHM,
+      extensions: [new BasicConstraintsExtension(true, 0, true)],
+    });
+    return new TestAuthority(certificate, keys);
+  }
+
   async issue(
     commonName: string,
     dnsNames: readonly string[] = [commonName],
     notAfter: Date = VALID.notAfter,
+    keyType: 'ec' | 'rsa' = 'ec',
   ): Promise<TestCertificate> {
-    const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
+    const keys = await webcrypto.subtle.generateKey(keyType === 'ec' ? ALGORITHM : RSA, true, ['sign', 'verify']);
     const certificate = await X509CertificateGenerator.create({
       ...VALID,
       notAfter,

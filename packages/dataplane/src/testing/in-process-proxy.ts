@@ -17,7 +17,7 @@ import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { buildTable, runtimesOf } from '../routing/build-table.ts';
 import type { LiveTable } from '../routing/build-table.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
-import type { Backend, ListenerTable } from '../routing/table.ts';
+import type { Backend, ListenerTable, Pool } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-of.ts';
 import { wireOf } from '../wire/tls-wire.ts';
 import { createWireServer } from '../wire/wire-server.ts';
@@ -55,9 +55,15 @@ export class InProcessProxy {
     return (this.#server.address() as AddressInfo).port;
   }
 
+  pool(name: string): Pool {
+    const pool = this.#table.pools.get(name);
+    if (pool === undefined) throw new Error(`no pool ${name}`);
+    return pool;
+  }
+
   backend(pool: string, id: string): Backend {
-    const backend = this.#table.pools.get(pool)?.backend(id);
-    if (backend === null || backend === undefined) throw new Error(`no backend ${pool}/${id}`);
+    const backend = this.pool(pool).backend(id);
+    if (backend === null) throw new Error(`no backend ${pool}/${id}`);
     return backend;
   }
 
@@ -122,13 +128,14 @@ export class InProcessProxy {
       random: Math.random,
       nowMs: () => performance.now(),
       timers: this.timers,
-      viaName: () => this.#table.snapshot.settings.viaName,
-      affinityKey: () => this.#table.snapshot.settings.affinityKey,
+      viaName: () => this.#table.settings.viaName,
+      affinityKey: () => this.#table.settings.affinityKey,
       log: createLogger({ level: 'silent', nodeId: 'test', thread: 'proxy-0' }),
       shedRatio: () => this.shedRatio,
       traces: this.traces,
       ...(this.spans === null ? {} : { spans: { mayBegin: () => true, add: (span) => this.spans?.push({ ...span }) } }),
       accessLog: (access) => this.accessLines.push({ ...access }),
+      reportFailure: () => undefined,
       reportOutlier: (backend) => this.outliers.push(backend),
     };
   }

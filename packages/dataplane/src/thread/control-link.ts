@@ -8,8 +8,11 @@ import { receiveMessageOnPort } from 'node:worker_threads';
 import type { ControlToProxy, ProxyToControl } from '@flotilla/shared';
 import type { MessagePort } from 'node:worker_threads';
 
+/** Returns a promise if the message takes several turns of the event loop. Later messages then wait for it. */
+type Receive = (message: ControlToProxy) => Promise<void> | undefined;
+
 export class ControlLink {
-  readonly #receive: (message: ControlToProxy) => void;
+  readonly #receive: Receive;
   #port: MessagePort | null = null;
   /** Raised by the control thread after each delta. */
   readonly #posted = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
@@ -17,8 +20,9 @@ export class ControlLink {
   #seen = 0;
   /** Taken from the port, waiting for the event loop; whatever comes after waits behind. */
   #waiting: ControlToProxy[] = [];
+  #isBusy = false;
 
-  constructor(receive: (message: ControlToProxy) => void) {
+  constructor(receive: Receive) {
     this.#receive = receive;
   }
 
@@ -29,7 +33,7 @@ export class ControlLink {
     port.on('message', (message: ControlToProxy) => {
       // A message of a replaced port that was still under way is of an older truth.
       if (this.#port !== port) return;
-      if (this.#waiting.length === 0) this.#receive(message);
+      if (this.#isIdle) this.#deliver(message);
       else this.#waiting.push(message);
     });
     port.once('close', () => {
@@ -58,16 +62,28 @@ export class ControlLink {
     const wasWaiting = this.#waiting.length > 0;
     for (let next = receiveMessageOnPort(port); next !== undefined; next = receiveMessageOnPort(port)) {
       const message = next.message as ControlToProxy;
-      if (this.#waiting.length === 0 && message.type === 'delta') this.#receive(message);
+      if (this.#isIdle && message.type === 'delta') this.#deliver(message);
       else this.#waiting.push(message);
     }
     if (this.#waiting.length > 0 && !wasWaiting) setImmediate(() => this.#receiveWaiting());
   }
 
+  get #isIdle(): boolean {
+    return this.#waiting.length === 0 && !this.#isBusy;
+  }
+
+  #deliver(message: ControlToProxy): void {
+    const pending = this.#receive(message);
+    if (pending === undefined) return;
+    this.#isBusy = true;
+    void pending.finally(() => {
+      this.#isBusy = false;
+      this.#receiveWaiting();
+    });
+  }
+
   #receiveWaiting(): void {
-    const messages = this.#waiting;
-    this.#waiting = [];
-    for (const message of messages) this.#receive(message);
+    while (!this.#isBusy && this.#waiting.length > 0) this.#deliver(this.#waiting.shift() as ControlToProxy);
   }
 
   send(message: ProxyToControl): void {

@@ -8,7 +8,7 @@ import type {
   ControlToProxy,
   ProxyThreadData,
   ProxyToSupervisor,
-  RoutingSnapshot,
+  RoutingUpdate,
   SupervisorToProxy,
 } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
@@ -23,7 +23,7 @@ import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { CurrentTable, isOutlier } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
-import type { Backend } from '../routing/table.ts';
+import type { Backend, RoutingTable } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-of.ts';
 import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
@@ -31,6 +31,7 @@ import { Drain } from './drain.ts';
 import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
+import { runInSteps } from './steps.ts';
 import { warmUp } from './warm-up.ts';
 
 export function runProxyThread(data: ProxyThreadData, supervisorPort: MessagePort, shed?: ShedThresholds): void {
@@ -105,7 +106,10 @@ class ProxyThread {
     // A fault of ours costs the connection it happened on, not every connection of the thread.
     process.on('uncaughtException', (error) => this.#log.error({ err: error }, 'fault in the request path'));
     this.#timers.start();
-    this.#supervisor.on('message', (message: SupervisorToProxy) => this.#guarded(() => this.#fromSupervisor(message)));
+    this.#supervisor.on(
+      'message',
+      (message: SupervisorToProxy) => void this.#guarded(() => this.#fromSupervisor(message)),
+    );
     const retry = this.#timers.after(REBIND_MS, () => {
       if (this.#listeners.anyUnbound()) this.#follow();
       this.#timers.restart(retry, REBIND_MS);
@@ -125,22 +129,25 @@ class ProxyThread {
       nowMs: () => performance.now(),
       timers: this.#timers,
       pins: this.#pins,
-      viaName: () => this.#routing.table().snapshot.settings.viaName,
-      affinityKey: () => this.#routing.table().snapshot.settings.affinityKey,
+      viaName: () => this.#routing.table().settings.viaName,
+      affinityKey: () => this.#routing.table().settings.affinityKey,
       log: this.#log,
       traces: this.#traces,
       ...(this.#spans === null ? {} : { spans: this.#spans }),
       accessLog: (access) => this.#accessLog.write(access),
+      reportFailure: (line) => this.#link.send({ type: 'failed', line }),
       reportOutlier: (backend) => this.#reportOutlier(backend),
     };
   }
 
   /** Nothing that another thread says may end this one. */
-  #guarded(handle: () => void): void {
+  #guarded(handle: () => Promise<void> | void): Promise<void> | undefined {
+    const report = (error: unknown): void => this.#log.error({ err: error }, 'ignored an invalid message');
     try {
-      handle();
+      return handle()?.catch(report);
     } catch (error) {
-      this.#log.error({ err: error }, 'ignored an invalid message');
+      report(error);
+      return undefined;
     }
   }
 
@@ -169,12 +176,10 @@ class ProxyThread {
     if (index > 0 && !this.#following) this.#link.send({ type: 'active', index, revision });
   }
 
-  #fromControl(message: ControlToProxy): void {
+  #fromControl(message: ControlToProxy): Promise<void> | void {
     switch (message.type) {
       case 'snapshot':
-        this.#routing.replace(message.snapshot);
-        this.#follow();
-        return;
+        return runInSteps(this.#update(message));
       case 'delta':
         this.#routing.change(message, message.backends);
         return;
@@ -192,10 +197,25 @@ class ProxyThread {
         this.#traces.replace(message.traces);
         return;
       case 'collect':
-        this.#link.send({ type: 'stats', id: message.id, stats: this.#stats.snapshot() });
-        return;
+        return runInSteps(this.#sendStats(message.id));
       default:
         this.#log.warn({ message }, 'unknown message from the control thread');
+    }
+  }
+
+  *#update(update: RoutingUpdate): Generator<void> {
+    for (const steps = this.#routing.update(update); ; yield) {
+      const { listeners } = this.#routing.table();
+      const { done } = steps.next();
+      if (this.#routing.table().listeners !== listeners) this.#follow();
+      if (done === true) return;
+    }
+  }
+
+  *#sendStats(id: number): Generator<void> {
+    for (const part of this.#stats.parts()) {
+      this.#link.send({ type: 'stats', id, ...part });
+      if (part.hasMore) yield;
     }
   }
 
@@ -203,7 +223,7 @@ class ProxyThread {
     if (this.#following || this.#drain.stopping) return;
     this.#following = true;
     const table = this.#routing.table();
-    const warm = this.#isWarm ? Promise.resolve() : this.#warmUp(table.snapshot);
+    const warm = this.#isWarm ? Promise.resolve() : this.#warmUp(table);
     warm
       .then(() => (this.#drain.stopping ? undefined : this.#listeners.follow(table)))
       .then(
@@ -216,12 +236,12 @@ class ProxyThread {
   }
 
   /** Before anything listens: on a port that is shared, other threads serve meanwhile. */
-  async #warmUp(snapshot: RoutingSnapshot): Promise<void> {
+  async #warmUp(table: RoutingTable): Promise<void> {
     // The first table of a new cluster is empty.
-    if (snapshot.listeners.length === 0) return;
+    if (table.listeners.size === 0) return;
     this.#isWarm = true;
     try {
-      await warmUp(snapshot, this.#data.warmUpMaxMs ?? 0);
+      await warmUp(table, this.#data.warmUpMaxMs ?? 0);
     } catch (error) {
       this.#log.debug({ err: error }, 'no warm-up');
     }

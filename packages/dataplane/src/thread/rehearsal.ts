@@ -16,7 +16,7 @@ import { UdpListener } from '../listeners/udp-listener.ts';
 import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { buildTable } from '../routing/build-table.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
-import type { ListenerTable } from '../routing/table.ts';
+import type { ListenerTable, RoutingTable } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-of.ts';
 import { type InnerProtocol, LOOPBACK } from './inner-backend.ts';
 import { protocols } from './protocol-table.ts';
@@ -28,10 +28,10 @@ export interface Rehearsal {
   close(): void;
 }
 
-export async function openRehearsal(snapshot: RoutingSnapshot, ports: InnerPorts): Promise<Rehearsal> {
+export async function openRehearsal(real: RoutingTable, ports: InnerPorts): Promise<Rehearsal> {
   const registry = new RuntimeRegistry(privateCounts(BACKEND_SLOTS_MAX), retireUpstream);
-  const inputs = { nowMs: () => performance.now(), logNowMs: () => snapshot.logTimeMs, random: Math.random };
-  const table = buildTable(rehearsed(snapshot, ports), registry, inputs);
+  const inputs = { nowMs: () => performance.now(), logNowMs: () => real.logNowMs(), random: Math.random };
+  const table = buildTable(rehearsed(real, ports), registry, inputs);
   const timers = new Timers();
   timers.start();
   const context: DataplaneContext = {
@@ -42,10 +42,11 @@ export async function openRehearsal(snapshot: RoutingSnapshot, ports: InnerPorts
     shedRatio: () => 0,
     nowMs: () => performance.now(),
     timers,
-    viaName: () => snapshot.settings.viaName,
-    affinityKey: () => snapshot.settings.affinityKey,
+    viaName: () => real.settings.viaName,
+    affinityKey: () => real.settings.affinityKey,
     log: createLogger({ level: 'silent', nodeId: '', thread: '' }),
     accessLog: () => {},
+    reportFailure: () => {},
     traces: new Traces(
       () => timers.nowMs,
       () => {},
@@ -84,13 +85,12 @@ function onLoopback(table: ListenerTable, environment: ListenerEnvironment) {
   return { listener, endpoint: new TcpEndpoint(address, listener, log) };
 }
 
-function rehearsed(snapshot: RoutingSnapshot, ports: InnerPorts): RoutingSnapshot {
+function rehearsed(real: RoutingTable, ports: InnerPorts): RoutingSnapshot {
   const listeners: ListenerSpec[] = [];
   const pools: PoolSpec[] = [];
-  const byName = new Map(snapshot.pools.map((pool) => [pool.name, pool]));
-  for (const spec of snapshot.listeners.filter(({ engine }) => engine !== 'kernel'))
-    for (const route of spec.routes) {
-      const pool = byName.get(firstPool(route) ?? '');
+  for (const { spec, routes } of real.listeners.values())
+    for (const { spec: route } of spec.engine === 'kernel' ? [] : routes) {
+      const pool = real.pools.get(firstPool(route) ?? '')?.spec;
       if (pool === undefined) continue;
       // Once it has read the server name, a tls listener is a tcp one.
       const protocol = spec.protocol === 'tls' ? 'tcp' : spec.protocol;
@@ -111,7 +111,9 @@ function rehearsed(snapshot: RoutingSnapshot, ports: InnerPorts): RoutingSnapsho
         routes: [everything(route, name)],
       });
     }
-  return { ...snapshot, listeners, pools };
+  const { index, revision, settings, virtualAddresses } = real;
+  const certificates = listeners.flatMap(({ tls }) => real.certificates.get(tls?.certificates[0] ?? null) ?? []);
+  return { index, revision, logTimeMs: real.logNowMs(), settings, virtualAddresses, listeners, pools, certificates };
 }
 
 function innerProtocol(protocol: ListenerSpec['protocol'], { upstream }: PoolSpec): InnerProtocol {

@@ -2,9 +2,11 @@
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
-import type { CertificateSpec, ListenerTls } from '@flotilla/shared';
+import type { CertificateSpec, ListenerTls, RoutingSnapshot } from '@flotilla/shared';
 import { freePorts } from '@flotilla/shared/testing';
 import { beforeAll, expect, test } from 'vitest';
+import { buildTable } from '../routing/build-table.ts';
+import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import { TestAuthority } from '../testing/certificates.ts';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { affinitySpec, backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
@@ -24,6 +26,13 @@ beforeAll(async () => {
     { name: 'corp', certPem: authority.certPem, keyPem: '' },
   ];
 });
+
+const tableOf = (snapshot: RoutingSnapshot) =>
+  buildTable(snapshot, new RuntimeRegistry(privateCounts(16)), {
+    nowMs: () => 0,
+    logNowMs: () => 0,
+    random: Math.random,
+  });
 
 const tls = (alpn: ListenerTls['alpn']): ListenerTls => ({
   certificates: ['one'],
@@ -47,7 +56,7 @@ test.each([
     pools: [poolSpec('app', { backends: [backendSpec('b1', { port: 1 })] })],
     certificates,
   });
-  expect((await warmUp(snapshot, AMPLE_MS)).http1).toBeGreaterThanOrEqual(REQUESTS_COUNT);
+  expect((await warmUp(tableOf(snapshot), AMPLE_MS)).http1).toBeGreaterThanOrEqual(REQUESTS_COUNT);
 });
 
 test.each([
@@ -61,13 +70,13 @@ test.each([
     listeners: [listenerSpec('one', { protocol, maxConnectionsPerClient: 1 })],
     pools: [{ ...pool, upstream: { ...pool.upstream, protocol: towards } }],
   });
-  expect(await warmUp(snapshot, AMPLE_MS)).toEqual({ ...NONE, [inner]: REQUESTS_COUNT });
-  expect((await warmUp(snapshot, 5))[inner]).toBeLessThan(REQUESTS_COUNT);
+  expect(await warmUp(tableOf(snapshot), AMPLE_MS)).toEqual({ ...NONE, [inner]: REQUESTS_COUNT });
+  expect((await warmUp(tableOf(snapshot), 5))[inner]).toBeLessThan(REQUESTS_COUNT);
 });
 
 test('ends at once where there is nothing to exercise', async () => {
   const listeners = [listenerSpec('db', { protocol: 'tcp', engine: 'kernel' })];
-  expect(await warmUp(routingSnapshot({ listeners, pools: [poolSpec('app')] }), AMPLE_MS)).toEqual(NONE);
+  expect(await warmUp(tableOf(routingSnapshot({ listeners, pools: [poolSpec('app')] })), AMPLE_MS)).toEqual(NONE);
 });
 
 test('leaves nothing in metrics, sessions, shared memory or backends', async () => {

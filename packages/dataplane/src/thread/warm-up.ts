@@ -5,7 +5,8 @@
 import { createSocket } from 'node:dgram';
 import type { Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import type { ListenerSpec, RoutingSnapshot } from '@flotilla/shared';
+import type { ListenerSpec } from '@flotilla/shared';
+import type { RoutingTable } from '../routing/table.ts';
 import { Http2Session } from '../http2/session.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { IDLE_OWNER, IDLE_USER, InnerBackend, type InnerProtocol, LOOPBACK } from './inner-backend.ts';
@@ -27,12 +28,12 @@ const LAST = `GET / HTTP/1.1\r\n${FIELDS}Connection: close\r\n\r\n`;
 const HTTP2_FIELDS = [':method', 'GET', ':scheme', 'https', ':path', '/', ':authority', 'localhost', 'accept', '*/*'];
 
 /** Resolves after `maxMs` at the latest, with the numbers of requests that reached the inner backend. */
-export async function warmUp(snapshot: RoutingSnapshot, maxMs: number): Promise<Record<InnerProtocol, number>> {
+export async function warmUp(table: RoutingTable, maxMs: number): Promise<Record<InnerProtocol, number>> {
   const endMs = performance.now() + maxMs;
   const backend = new InnerBackend();
   let rehearsal: Rehearsal | null = null;
   try {
-    rehearsal = await openRehearsal(snapshot, await backend.start());
+    rehearsal = await openRehearsal(table, await backend.start());
     const clients = rehearsal.listeners.flatMap((listener) => Array.from({ length: CLIENTS_COUNT }, () => listener));
     await Promise.all(clients.map(({ port, spec }, at) => visit(port, spec, { endMs, isOdd: at % 2 === 1 })));
   } finally {

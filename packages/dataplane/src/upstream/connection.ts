@@ -78,6 +78,10 @@ export class UpstreamConnection implements UpstreamHandle {
     socket.on('drain', () => this.#user?.upstreamDrain());
   }
 
+  get isInsideChunk(): boolean {
+    return this.#framing === 'chunked' && this.#chunked?.isBetweenChunks === false;
+  }
+
   get isConnecting(): boolean {
     return this.#state === STATE.connecting;
   }

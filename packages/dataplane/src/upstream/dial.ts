@@ -3,12 +3,13 @@
  */
 import { isIP } from 'node:net';
 import type { Socket } from 'node:net';
-import { createSecureContext } from 'node:tls';
 import type { SecureContext } from 'node:tls';
-import type { CertificateSpec, UpstreamSpec } from '@flotilla/shared';
+import type { BackendTls, UpstreamSpec } from '@flotilla/shared';
+import { backendTlsContext } from '@flotilla/shared/runtime';
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { FAULT } from '../http1/faults.ts';
 import type { Fault } from '../http1/faults.ts';
+import type { Certificates } from '../routing/certificate-store.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
 import { proxyHeader } from './proxy-header-out.ts';
@@ -25,23 +26,23 @@ export interface DialEvents {
 /** What it takes to reach backends of one pool; made once per configuration, not per connection. */
 export class Dialer {
   readonly spec: UpstreamSpec;
-  readonly #context: SecureContext | null;
+  readonly context: SecureContext | null;
   /** The last TLS session with the backend, so that later handshakes are short. */
   #session: Buffer | undefined;
 
-  constructor(spec: UpstreamSpec, certificates: readonly CertificateSpec[]) {
+  constructor(spec: UpstreamSpec, context: SecureContext | null) {
     this.spec = spec;
-    this.#context = spec.tls === null ? null : secureContext(spec.tls, certificates);
+    this.context = context;
   }
 
   dial(host: string, port: number, events: DialEvents): Socket {
     const { tls } = this.spec;
-    if (tls === null || this.#context === null) {
+    if (tls === null || this.context === null) {
       const socket = dialPlain({ host, port }, (buffer, length) => events.received(buffer, length));
       socket.once('connect', () => events.connected());
       return socket;
     }
-    return this.#dialSecure(tls, this.#context, { host, port, events });
+    return this.#dialSecure(tls, this.context, { host, port, events });
   }
 
   #dialSecure(
@@ -83,18 +84,9 @@ function alpnOf(protocol: UpstreamSpec['protocol']): string {
   }
 }
 
-/** What a pool's certificates make of a handshake. */
-export function secureContext(
-  tls: NonNullable<UpstreamSpec['tls']>,
-  certificates: readonly CertificateSpec[],
-): SecureContext {
-  const find = (name: string | null) => certificates.find((certificate) => certificate.name === name);
-  const ca = find(tls.ca);
-  const client = find(tls.clientCertificate);
-  return createSecureContext({
-    ...(ca === undefined ? {} : { ca: ca.certPem }),
-    ...(client === undefined ? {} : { cert: client.certPem, key: client.keyPem }),
-  });
+/** The same object as long as the certificates that `tls` names are unchanged. */
+export function secureContext(tls: BackendTls, certificates: Certificates): SecureContext {
+  return backendTlsContext({ ca: certificates.get(tls.ca), client: certificates.get(tls.clientCertificate) });
 }
 
 /** What an error before the connection was usable means. */

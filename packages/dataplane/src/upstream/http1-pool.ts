@@ -5,7 +5,8 @@
  * It hangs on the backend's runtime and so outlives configuration changes; what is in flight when its backend is removed
  * finishes, then its connection closes.
  */
-import type { CertificateSpec, UpstreamSpec } from '@flotilla/shared';
+import type { SecureContext } from 'node:tls';
+import type { UpstreamSpec } from '@flotilla/shared';
 import { FAULT } from '../http1/faults.ts';
 import { HTTP10_REMEMBERED_MS, UPSTREAM_IDLE_MAX_COUNT, UPSTREAM_RECENT_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { UpstreamConnection } from './connection.ts';
@@ -32,9 +33,9 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   readonly #queue: WaitingQueue;
   readonly #names: NameWatch;
 
-  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, certificates: readonly CertificateSpec[]) {
+  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: SecureContext | null) {
     this.#options = options;
-    this.#settings = new PoolSettings(spec, certificates);
+    this.#settings = new PoolSettings(spec, context);
     const { host, port, runtime, timers } = options;
     this.#names = new NameWatch(host, timers, () => this.#closeOutdated());
     this.#sweeper = new Sweeper(timers, () => this.#sweep());
@@ -55,13 +56,9 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     return this.#idle.length;
   }
 
-  get waitingCount(): number {
-    return this.#queue.length;
-  }
-
   /** Called for every request. */
-  configure(spec: UpstreamSpec, certificates: readonly CertificateSpec[]): void {
-    if (!this.#settings.follow(spec, certificates)) return;
+  configure(spec: UpstreamSpec, context: SecureContext | null): void {
+    if (!this.#settings.follow(spec, context)) return;
     this.#closeIdle();
     this.#closePersonal();
   }

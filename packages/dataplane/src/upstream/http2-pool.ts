@@ -2,18 +2,20 @@
  * The HTTP/2 connections of one proxy thread to one backend: few, each shared by many requests. What counts as in flight, and waits
  * where the backend takes no more, is requests, as for HTTP/1.1.
  */
-import type { CertificateSpec, UpstreamSpec } from '@flotilla/shared';
+import type { SecureContext } from 'node:tls';
+import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
 import { UPSTREAM_SWEEP_MS } from '../limits.ts';
+import { Http1Pool } from './http1-pool.ts';
 import { NameWatch } from './name-watch.ts';
 import { PoolSettings } from './pool-settings.ts';
 import type { UpstreamPoolOptions } from './pool-settings.ts';
 import { UpstreamSession } from './session.ts';
 import type { SessionPool } from './session.ts';
-import { UpstreamStream } from './stream.ts';
+import { isWebSocket, UpstreamStream } from './stream.ts';
 import type { StreamHome } from './stream.ts';
 import { Sweeper } from './sweeper.ts';
-import type { Upstreams, UpstreamUser } from './user.ts';
+import type { UpstreamHandle, Upstreams, UpstreamUser } from './user.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
 export class Http2Pool implements Upstreams, SessionPool, StreamHome {
@@ -24,10 +26,12 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
   readonly #sweeper: Sweeper;
   readonly #names: NameWatch;
   #sessions: UpstreamSession[] = [];
+  /** For WebSockets, once the backend has shown that it does not support them over HTTP/2 (RFC 8441). */
+  #http1: Http1Pool | null = null;
 
-  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, certificates: readonly CertificateSpec[]) {
+  constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: SecureContext | null) {
     this.#options = options;
-    this.#settings = new PoolSettings(spec, certificates);
+    this.#settings = new PoolSettings(spec, context);
     const { host, port, runtime, timers } = options;
     this.#names = new NameWatch(host, timers, () => this.#retireMoved());
     this.#sweeper = new Sweeper(timers, () => this.#sweep());
@@ -49,20 +53,29 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
   }
 
   /** Called for every request. */
-  configure(spec: UpstreamSpec, certificates: readonly CertificateSpec[]): void {
-    if (this.#settings.follow(spec, certificates)) this.retire();
+  configure(spec: UpstreamSpec, context: SecureContext | null): void {
+    if (this.#settings.follow(spec, context)) this.retire();
   }
 
-  acquire(user: UpstreamUser): UpstreamStream | null {
+  acquire(user: UpstreamUser, fresh: boolean): UpstreamHandle | null {
+    if (this.#http1 !== null && isWebSocket(user)) return this.#http1.acquire(user, fresh);
     return this.#queue.admits(user) ? this.#take(user) : null;
   }
 
   cancelWaiting(user: UpstreamUser): void {
     this.#queue.cancel(user);
+    this.#http1?.cancelWaiting(user);
+  }
+
+  lacksWebSockets(): void {
+    const { spec, dialer } = this.#settings;
+    this.#http1 ??= new Http1Pool(this.#options, { ...spec, protocol: 'http1' }, dialer.context);
   }
 
   /** What is open finishes. */
   retire(): void {
+    this.#http1?.retire();
+    this.#http1 = null;
     const sessions = this.#sessions;
     this.#sessions = [];
     for (const session of sessions) if (session.isReady || session.isIdle) session.retire();

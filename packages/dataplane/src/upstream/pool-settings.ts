@@ -3,7 +3,8 @@
  * connections that were made by the former ones are not used with them.
  */
 import { isDeepStrictEqual } from 'node:util';
-import type { CertificateSpec, UpstreamSpec } from '@flotilla/shared';
+import type { SecureContext } from 'node:tls';
+import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
 import type { BackendRuntime } from '../routing/table.ts';
 import { Dialer } from './dial.ts';
@@ -18,23 +19,17 @@ export interface UpstreamPoolOptions {
 export class PoolSettings {
   spec: UpstreamSpec;
   dialer: Dialer;
-  #certificates: readonly CertificateSpec[];
 
-  constructor(spec: UpstreamSpec, certificates: readonly CertificateSpec[]) {
+  constructor(spec: UpstreamSpec, context: SecureContext | null) {
     this.spec = spec;
-    this.#certificates = certificates;
-    this.dialer = new Dialer(spec, certificates);
+    this.dialer = new Dialer(spec, context);
   }
 
   /** Called for every request. True: they are others than before. */
-  follow(spec: UpstreamSpec, certificates: readonly CertificateSpec[]): boolean {
-    if (spec === this.spec && certificates === this.#certificates) return false;
-    const same =
-      isDeepStrictEqual(spec, this.spec) && (spec.tls === null || isDeepStrictEqual(certificates, this.#certificates));
+  follow(spec: UpstreamSpec, context: SecureContext | null): boolean {
+    const isSame = context === this.dialer.context && (spec === this.spec || isDeepStrictEqual(spec, this.spec));
     this.spec = spec;
-    this.#certificates = certificates;
-    if (same) return false;
-    this.dialer = new Dialer(spec, certificates);
-    return true;
+    if (!isSame) this.dialer = new Dialer(spec, context);
+    return !isSame;
   }
 }

@@ -9,7 +9,7 @@ import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { bed, bedSnapshot, startBackend, startProxy } from '../testing/http-bed.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
-import { Http1Pool } from './http1-pool.ts';
+import { PoolQueue } from './pool-queue.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 import { RetryBudget } from './retry-budget.ts';
 
@@ -114,8 +114,8 @@ describe('limits', () => {
     const { backend, port, proxy } = await bed(() => null, { upstream: { maxConnections: 1, queueTimeoutMs: 10_000 } });
     const waiting = (count: number) =>
       waitFor(`${count} in the queue`, () => {
-        const { upstream } = proxy.backend('app', 'b1').runtime;
-        return upstream instanceof Http1Pool && upstream.waitingCount === count;
+        const queue = proxy.pool('app').waiting.queue;
+        return queue instanceof PoolQueue && queue.waitingCount === count;
       });
     const first = await rawClient(port);
     first.send(GET);

@@ -39,6 +39,12 @@ export interface StreamPlace {
 export interface StreamHome {
   /** It is over, or its user gave it up. */
   left(stream: UpstreamStream): void;
+  /** The backend does not support extended CONNECT. */
+  lacksWebSockets(): void;
+}
+
+export function isWebSocket({ upgradeOffer }: UpstreamUser): boolean {
+  return upgradeOffer !== '' && upgradeOffer.toLowerCase() === 'websocket';
 }
 
 export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener, Placed {
@@ -95,6 +101,9 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
 
   // ---- the pipeline's wishes ----
 
+  /** HTTP/2 has no chunks that are passed on as they are. */
+  readonly isInsideChunk = false;
+
   awaitsArrival(): boolean {
     return false;
   }
@@ -134,12 +143,14 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   open(head: RequestHead, endStream: boolean): { stream: Http2Stream; isTunnel: boolean } | null {
     const carrier = this.#carrier;
     if (this.#user === null || carrier === null) return null;
-    if (!carrier.takesStreams) {
+    const needsHttp1 = isWebSocket(this.#user) && !carrier.allowsTunnels;
+    if (needsHttp1) this.#home.lacksWebSockets();
+    if (needsHttp1 || !carrier.takesStreams) {
       this.#take()?.requestRefused(FAULT.upstreamReset, true);
       return null;
     }
     const fields = requestFields(head, carrier.scheme);
-    const isTunnel = this.#user.upgradeOffer !== '' && carrier.allowsTunnels && this.#asConnect(head, fields);
+    const isTunnel = isWebSocket(this.#user) && this.#asConnect(fields);
     const stream = carrier.open(this);
     this.#stream = stream;
     stream.keepsWhole = true;
@@ -152,8 +163,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   /** RFC 8441: a WebSocket's upgrade as an extended CONNECT. */
-  #asConnect(head: RequestHead, fields: string[]): boolean {
-    if (head.field('upgrade')?.toLowerCase() !== 'websocket') return false;
+  #asConnect(fields: string[]): boolean {
     const at = fields.indexOf('sec-websocket-key');
     if (at < 0) return false;
     this.#tunnelKey = fields[at + 1] as string;

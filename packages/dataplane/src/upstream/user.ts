@@ -16,6 +16,8 @@ export interface UpstreamHandle {
   readonly isConnecting: boolean;
   /** Carried a request before this one: it may have been closed by the backend meanwhile. */
   readonly isReused: boolean;
+  /** It has passed on a part of a chunk, but not its end. */
+  readonly isInsideChunk: boolean;
   /** Some byte of a response came. */
   readonly isAnswered: boolean;
   /** The backend cannot have read any of the request: nothing had left, or had arrived, when the connection ended. */

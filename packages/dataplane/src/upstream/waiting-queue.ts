@@ -1,9 +1,10 @@
 /**
- * Requests that wait because their backend takes no more, or is not there for a moment: bounded in number and in time, first come, first served.
+ * Requests that are tied to one backend, and wait because it is full or is not there for a moment: bounded in number and in time, first
+ * come, first served. They go before those in the queue of the pool, which have a choice.
  */
 import type { Timers } from '../base/timers.ts';
 import { FAULT } from '../http1/faults.ts';
-import { PENDING_DEFAULT_MAX_COUNT, UPSTREAM_SWEEP_MS } from '../limits.ts';
+import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
 import type { BackendRuntime } from '../routing/table.ts';
 import { Comeback } from './comeback.ts';
 import type { PoolSettings } from './pool-settings.ts';
@@ -64,6 +65,7 @@ export class WaitingQueue {
   /** Something was given back. */
   serve(): void {
     while (this.#waiting.length > 0 && this.#hasRoom()) this.#around.serve((this.#waiting.shift() as Waiting).user);
+    this.#around.runtime.waiting.queue?.serve();
   }
 
   /** By a connection that could not be made, before its user is told. */
@@ -82,7 +84,7 @@ export class WaitingQueue {
   }
 
   #sweepSoon(): void {
-    this.#sweeper.after(Math.min(UPSTREAM_SWEEP_MS, this.#settings.spec.queueTimeoutMs));
+    this.#sweeper.after(QUEUE_POLL_MS);
   }
 
   #sweep(): void {

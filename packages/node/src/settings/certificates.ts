@@ -45,7 +45,11 @@ function checkAuthority(key: SettingKey, ca: string, report: Report): void {
 }
 
 /** Null, or why other nodes would not take the new certificate for this node: asked before a running node changes to it. */
-export function renewalFault({ nodeId, tls }: NodeSettings): string | null {
+export function renewalFault({ nodeId, tls, store }: NodeSettings): string | null {
+  const { certPem = null, keyPem = null } = (store?.kind === 'etcd' && store.tls) || {};
+  const [storeFault] =
+    certPem === null ? [] : checkCertificates([{ name: '', certPem, keyPem: keyPem ?? '' }], 0).faults;
+  if (storeFault !== undefined) return `storeTlsCert or storeTlsKey ${storeFault.message}`;
   if (tls === null) return null;
   const certificate = new X509Certificate(tls.cert);
   const names = (certificate.subjectAltName ?? '').split(', ');

@@ -6,8 +6,8 @@ import { existsSync } from 'node:fs';
 import { availableParallelism, hostname } from 'node:os';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
-import { parseDocument } from 'yaml';
-import { errorText } from '@flotilla/shared';
+import { parseYaml } from '@flotilla/shared/yaml';
+import { errorText, parseDurationMs } from '@flotilla/shared';
 import type { FaultDetail } from '@flotilla/shared';
 import { readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
 import {
@@ -205,8 +205,8 @@ class Reader {
   integer(key: SettingKey, standard: number, range: { readonly min: number; readonly max: number }): number {
     const text = this.text(key);
     if (text === null) return standard;
-    const value = Number(text);
-    if (/^-?\d+$/.test(text) && value >= range.min && value <= range.max) return value;
+    const value = /^-?\d+$/.test(text) ? Number(text) : key.endsWith('Ms') ? parseDurationMs(text) : null;
+    if (value !== null && value >= range.min && value <= range.max) return value;
     this.fault(key, `"${text}" is not an integer from ${range.min} to ${range.max}`);
     return standard;
   }
@@ -256,11 +256,14 @@ class Reader {
   document(key: SettingKey, { isNeeded }: { readonly isNeeded: boolean }): unknown {
     const file = this.#read(key);
     if (file === null) return null;
-    const document = parseDocument(file.text);
-    const isBroken = document.errors.length > 0;
-    if (file.fault !== null && (isBroken || isNeeded)) this.fault(key, file.fault);
-    else for (const error of document.errors) this.fault(key, error.message);
-    return isBroken ? null : document.toJS();
+    try {
+      const document = parseYaml(file.text);
+      if (file.fault !== null && isNeeded) this.fault(key, file.fault);
+      return document;
+    } catch (error) {
+      this.fault(key, file.fault ?? errorText(error));
+      return null;
+    }
   }
 
   /** Files that are only of use together: one without the others is a fault. */

@@ -31,7 +31,6 @@ it('reads the members, the place and the login of etcd', () => {
     prefix: '/some/place/',
     tls: null,
     user: null,
-    keepsHistory: false,
   });
   const login = { FLOTILLA_STORE_USER: 'web', FLOTILLA_STORE_PASSWORD: 'secret', FLOTILLA_CLUSTER_NAME: 'shop' };
   expect(storeOf('etcds://a?compact=off', login)).toMatchObject({

@@ -42,8 +42,9 @@ function readEtcd(
 ): StoreSettings {
   const { clusterName, password, isSecure } = given;
   const [rest = '', query = ''] = given.rest.split('?', 2);
-  const { compact = 'on', ...others } = Object.fromEntries(new URLSearchParams(query)) as Record<string, string>;
-  if (!['on', 'off'].includes(compact)) reader.fault('store', `compact=${compact} must be compact=on or compact=off`);
+  const { compact, ...others } = Object.fromEntries(new URLSearchParams(query)) as Record<string, string>;
+  if (compact !== undefined && !['on', 'off'].includes(compact))
+    reader.fault('store', `compact=${compact} must be compact=on or compact=off`);
   for (const name of Object.keys(others)) reader.fault('store', `has no parameter ${name}, only compact`);
   const slash = rest.indexOf('/');
   const hosts = (slash < 0 ? rest : rest.slice(0, slash)).split(',');
@@ -67,7 +68,7 @@ function readEtcd(
     prefix: `${path === '' ? `/flotilla/${clusterName}` : path}/`,
     tls: hasTls ? { caPem, certPem, keyPem } : null,
     user: name === null ? null : { name, password: password ?? '' },
-    keepsHistory: compact === 'off',
+    ...(compact === undefined ? {} : { keepsHistory: compact === 'off' }),
   };
 }
 

@@ -35,7 +35,7 @@ export type StoreSettings =
         readonly keyPem: string | null;
       } | null;
       readonly user: { readonly name: string; readonly password: string } | null;
-      readonly keepsHistory: boolean;
+      readonly keepsHistory?: boolean;
     }
   | {
       readonly kind: 'dynamodb';
@@ -102,4 +102,4 @@ export interface NodeSettings {
 }
 
 /** What a running node takes anew on SIGHUP; the rest of its settings waits for its next start. */
-export type RenewableSettings = Pick<NodeSettings, 'apiTokens' | 'tls' | 'apiTls' | 'apiTlsCa'>;
+export type RenewableSettings = Pick<NodeSettings, 'apiTokens' | 'tls' | 'apiTls' | 'apiTlsCa' | 'store'>;

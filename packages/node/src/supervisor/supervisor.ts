@@ -12,7 +12,7 @@ import type {
   ProxyToSupervisor,
   SharedMemory,
 } from '@flotilla/shared';
-import { createLineWriter } from '@flotilla/shared/runtime';
+import { writeLogLines } from '@flotilla/shared/runtime';
 import type { Logger } from '@flotilla/shared/runtime';
 import {
   ACCESS_DROPS_TOLD_MS,
@@ -52,7 +52,6 @@ export class Supervisor {
   readonly #code = new Code();
   readonly #proxies: KeptThread[];
   readonly #control: KeptThread;
-  readonly #writeAccess: (text: string) => void;
   readonly #spans: SpanExport | null;
   /** Texts of the access log that standard output did not take, since they were last told of. */
   #droppedAccess = 0;
@@ -69,7 +68,6 @@ export class Supervisor {
     this.#log = log;
     this.#events = events;
     this.#memory = allocateMemory(settings.proxyThreads);
-    this.#writeAccess = createLineWriter(() => this.#accessDropped());
     const { otlpEndpoint, clusterName, nodeId } = settings;
     this.#spans = otlpEndpoint === null ? null : new SpanExport({ url: otlpEndpoint, clusterName, nodeId, log });
     this.#proxies = Array.from({ length: settings.proxyThreads }, (_, threadId) => this.#proxyThread(threadId));
@@ -119,8 +117,12 @@ export class Supervisor {
 
   /** Also for control threads that are started later. */
   renew(settings: RenewableSettings): void {
-    const { apiTokens, tls, apiTls, apiTlsCa } = settings;
-    this.#settings = { ...this.#settings, apiTokens, tls, apiTls, apiTlsCa };
+    const { apiTokens, tls, apiTls, apiTlsCa, store: next } = settings;
+    const { store: current } = this.#settings;
+    // Only the credentials: another address needs a restart.
+    const store =
+      current?.kind === 'etcd' && next?.kind === 'etcd' ? { ...current, tls: next.tls, user: next.user } : current;
+    this.#settings = { ...this.#settings, apiTokens, tls, apiTls, apiTlsCa, store };
     const message: ToControlThread = { type: 'renew', settings: this.#settings };
     this.#control.worker?.postMessage(message);
   }
@@ -194,7 +196,7 @@ export class Supervisor {
     worker.on('message', (message: ProxyToSupervisor) => {
       if (message.type === 'alive') this.#proxies[threadId]?.answered();
       else if (message.type === 'spans') this.#spans?.add(message.text);
-      else this.#writeAccess(message.text);
+      else if (!writeLogLines(message.text)) this.#accessDropped();
     });
     const control = this.#control?.worker;
     if (control) {

@@ -16,13 +16,13 @@ import { CONTROL_NICENESS } from '../limits.ts';
 import type { ControlThreadData, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
 import { exitCodeOf } from './exit-code.ts';
-import { outsideLog } from './outside-log.ts';
+import { OutsideLog } from './outside-log.ts';
 import { preferThisThread } from './thread-priority.ts';
 
 if (parentPort === null) throw new Error('control-thread.ts is started by the supervisor, as a worker thread');
 const supervisor = parentPort;
 const { settings, memory, proxyPorts } = workerData as ControlThreadData;
-const { store = null } = settings;
+const outsideLog = settings.store ? new OutsideLog(settings.store) : null;
 const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'control' });
 const tell = (message: ControlToSupervisor): void => supervisor.postMessage(message);
 const onEnd = (how: 'restart' | 'stop'): void => tell({ type: how });
@@ -43,7 +43,7 @@ try {
       kernelChoice,
       pages: dashboardFiles(),
       steering: (onMessage) => startSteering({ hook: settings.addressHook ?? null, log }, onMessage),
-      ...(store === null ? {} : { openLog: outsideLog(store) }),
+      ...(outsideLog === null ? {} : { openLog: outsideLog.open }),
     },
     log,
   );
@@ -53,6 +53,7 @@ try {
       case 'proxy-port':
         return control.addProxyPort(message.threadId, message.port);
       case 'renew':
+        if (message.settings.store) outsideLog?.renew(message.settings.store);
         return control.renew(toControlSettings(message.settings));
       case 'ping':
         return tell({ type: 'alive', condition: control.condition });

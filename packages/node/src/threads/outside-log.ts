@@ -3,15 +3,29 @@ import type { OpenOutsideLog } from '@flotilla/controlplane';
 import { openDynamo, openEtcd, openStoreLog, type Store } from '@flotilla/store';
 import type { StoreSettings } from '../settings/types.ts';
 
-export function outsideLog(settings: StoreSettings): OpenOutsideLog {
-  return async (options) => openStoreLog({ ...options, store: await openStore(settings) });
-}
+export class OutsideLog {
+  #settings: StoreSettings;
+  #etcd: Awaited<ReturnType<typeof openEtcd>> | null = null;
 
-function openStore(settings: StoreSettings): Promise<Store> {
-  switch (settings.kind) {
-    case 'etcd':
-      return openEtcd(settings);
-    case 'dynamodb':
-      return openDynamo(settings);
+  constructor(settings: StoreSettings) {
+    this.#settings = settings;
+  }
+
+  readonly open: OpenOutsideLog = async (options) => openStoreLog({ ...options, store: await this.#openStore() });
+
+  /** Throws if the new certificate cannot be used. */
+  renew(settings: StoreSettings): void {
+    if (settings.kind !== 'etcd' || JSON.stringify(settings) === JSON.stringify(this.#settings)) return;
+    this.#etcd?.renew(settings);
+    this.#settings = settings;
+  }
+
+  async #openStore(): Promise<Store> {
+    switch (this.#settings.kind) {
+      case 'etcd':
+        return (this.#etcd = await openEtcd(this.#settings));
+      case 'dynamodb':
+        return openDynamo(this.#settings);
+    }
   }
 }

@@ -42,7 +42,8 @@ export class Incoming {
   /** Resolves with the port that is listened on. */
   listen(host: string, port: number): Promise<number> {
     return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
+      // Those of an attempt that failed.
+      this.#server.removeAllListeners('listening').once('error', reject);
       this.#server.listen({ host, port }, () => {
         this.#server.off('error', reject);
         // Errors of a listening server (too many open files) must not end the process; the next accept may work.

@@ -49,6 +49,8 @@ export interface ListenerSpec {
   readonly maxConnectionsPerClient: number;
   /** 0: no limit. */
   readonly maxConnectionAgeMs: number;
+  /** A FIN of an HTTP/1 client cancels its request, even if the client might still read the response. */
+  readonly abortOnClose: boolean;
   readonly maxRequestBodyBytes: number;
   /** 0: no limit. */
   readonly maxResponseBodyBytes: number;
@@ -155,6 +157,8 @@ export interface HealthSpec {
   readonly port: number | null;
   /** With the pool's `upstream.tls`, where it has one. */
   readonly tls: boolean;
+  /** Used instead of `upstream.tls`. */
+  readonly tlsOptions: BackendTls | null;
   /** With the pool's `upstream.proxyProtocol`. */
   readonly proxyProtocol: boolean;
   readonly timeoutMs: number;
@@ -178,14 +182,16 @@ export interface RetrySpec {
   readonly budgetMinCount: number;
 }
 
+export interface BackendTls {
+  readonly verify: boolean;
+  readonly ca: string | null;
+  readonly serverName: string | null;
+  readonly clientCertificate: string | null;
+}
+
 export interface UpstreamSpec {
   readonly protocol: 'http1' | 'h2c' | 'h2';
-  readonly tls: {
-    readonly verify: boolean;
-    readonly ca: string | null;
-    readonly serverName: string | null;
-    readonly clientCertificate: string | null;
-  } | null;
+  readonly tls: BackendTls | null;
   readonly proxyProtocol: 'none' | 'v1' | 'v2';
   readonly connectTimeoutMs: number;
   /** Wait for the response head; 0: bounded by the listener's requestMs only. */

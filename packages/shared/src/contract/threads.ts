@@ -5,7 +5,8 @@
  * control and proxy threads talk over one MessagePort each. A proxy thread that loses its control port goes on serving.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { BackendDelta, RoutingSnapshot } from './snapshot.ts';
+import type { RoutingUpdate } from './routing-update.ts';
+import type { BackendDelta } from './snapshot.ts';
 
 /** Backends that can have a slot at the same time on one node. */
 export const BACKEND_SLOTS_MAX = 65_536;
@@ -72,7 +73,7 @@ export interface TraceSpec {
 
 /** Control → proxy thread. */
 export type ControlToProxy =
-  | { readonly type: 'snapshot'; readonly snapshot: RoutingSnapshot }
+  | ({ readonly type: 'snapshot' } & RoutingUpdate)
   | {
       readonly type: 'delta';
       readonly index: number;
@@ -112,12 +113,15 @@ export type ProxyToControl =
       readonly bound: boolean;
       readonly error: string;
     }
-  | { readonly type: 'stats'; readonly id: number; readonly stats: ProxyStats }
+  /** The counters of many pools come in several messages. All but the last have `hasMore`. */
+  | { readonly type: 'stats'; readonly id: number; readonly stats: ProxyStats; readonly hasMore?: boolean }
   | { readonly type: 'outlier'; readonly pool: string; readonly backend: string; readonly consecutiveErrors: number }
   /** Sessions to be pinned, {@link PIN_PROPOSAL_WORDS} words each; `skipped`: those that were too many even to propose. */
   | { readonly type: 'pin-proposals'; readonly words: Int32Array; readonly skipped: number }
   /** A request of a trace, as the access log has it; `skipped`: those before it that were too many. */
   | { readonly type: 'traced'; readonly trace: string; readonly line: object; readonly skipped: number }
+  /** A request that ended with a status of 500 or more, as the access log has it. */
+  | { readonly type: 'failed'; readonly line: object }
   | { readonly type: 'drained'; readonly connections: number };
 
 /** Proxy thread → supervisor. */
@@ -156,6 +160,19 @@ export interface ProxyStats {
   readonly bytes: readonly (readonly [listener: string, direction: 'in' | 'out', count: number])[];
   /** Sessions, idle connections and whatever else is a plain number: name of the metric without prefix, labels, value. */
   readonly gauges: readonly (readonly [name: string, labels: Readonly<Record<string, string>>, value: number])[];
+}
+
+export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
+  return {
+    connections: parts.flatMap((part) => part.connections),
+    requests: parts.flatMap((part) => part.requests),
+    durations: parts.flatMap((part) => part.durations),
+    latencies: parts.flatMap((part) => part.latencies),
+    retries: parts.flatMap((part) => part.retries),
+    errors: parts.flatMap((part) => part.errors),
+    bytes: parts.flatMap((part) => part.bytes),
+    gauges: parts.flatMap((part) => part.gauges),
+  };
 }
 
 export const DURATION_BUCKETS_SECONDS = [

@@ -1,11 +1,15 @@
 /** What needs a library or the time of day, apart from the pure vocabulary: the logger, the look into certificates. */
 export * from './address-bytes.ts';
+export * from './backend-tls.ts';
+export * from './certificate-facts.ts';
 export * from './libc.ts';
 export * from './listening-socket.ts';
 export * from './log.ts';
+export * from './log-output.ts';
 export * from './native-socket.ts';
 export * from './nodejs.ts';
 export * from './ports.ts';
+export * from './tcp-exchange.ts';
 export * from './text-file.ts';
 export * from '../schema/certificate-chain.ts';
 export * from '../schema/certificates.ts';

@@ -57,6 +57,12 @@ export function widened<T extends TSchema>(level: number, schema: T, before: TSc
   return { ...schema, [BEFORE]: { level, schema: before } };
 }
 
+/** A list that may be longer since feature level 5. */
+export function longerList<T extends TSchema>(items: T, maxItems: number, before: number, description?: string) {
+  const options = description === undefined ? {} : { description };
+  return widened(5, Type.Array(items, { maxItems, ...options }), Type.Array(items, { maxItems: before, ...options }));
+}
+
 /** A map of strings; keys match `keyPattern`. */
 export function stringMap(keyPattern: string, valueMaxLength: number, maxProperties: number) {
   return Type.Unsafe<Record<string, string>>({

@@ -3,6 +3,7 @@
  * by whoever proposes a configuration, before it is proposed, and never by the replicated state.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
 import { errorText, type FaultDetail } from '../errors.ts';
 import { chainAdvice, missingIssuer } from './certificate-chain.ts';
 import type { CertificateConfig } from './config.ts';
@@ -20,23 +21,50 @@ export interface CertificateFindings {
 
 /** Paths are those of the whole document: `certificates[2].keyPem`. */
 export function checkCertificates(certificates: readonly CertificateConfig[], nowMs: number): CertificateFindings {
-  const faults: FaultDetail[] = [];
-  const warnings: FaultDetail[] = [];
   const authorities = certificates
     .filter(({ keyPem }) => keyPem === '')
     .flatMap(({ certPem }) => certificatesOf(certPem));
-  for (const [at, certificate] of certificates.entries()) {
-    const path = `certificates[${at}]`;
-    const chain = parseChain(certificate.certPem, `${path}.certPem`, faults);
-    for (const one of chain) warnOfAge(one, `${path}.certPem`, nowMs, warnings);
-    const leaf = chain[0];
-    if (certificate.keyPem === '') continue;
-    checkKey(certificate.keyPem, leaf, `${path}.keyPem`, faults);
-    const missing = missingIssuer(chain, authorities);
-    if (missing !== null)
-      warnings.push({ path: `${path}.certPem`, message: `"${nameOf(leaf)}" ${chainAdvice(missing)}` });
-  }
+  const all = certificates.map((one, at) => checkCertificate(one, `certificates[${at}]`, { authorities, nowMs }));
+  return { faults: all.flatMap(({ faults }) => faults), warnings: all.flatMap(({ warnings }) => warnings) };
+}
+
+/** `authorities`: private CAs that clients are assumed to know. Takes about a millisecond. */
+export function checkCertificate(
+  certificate: CertificateConfig,
+  path: string,
+  { authorities, nowMs }: { readonly authorities: readonly X509Certificate[]; readonly nowMs: number },
+): CertificateFindings {
+  const faults: FaultDetail[] = [];
+  const warnings: FaultDetail[] = [];
+  const chain = parseChain(certificate.certPem, `${path}.certPem`, faults);
+  // OpenSSL stops reading there without an error.
+  if (/CERTIFICATE-----[ \t]*-----BEGIN/.test(certificate.certPem))
+    faults.push({ path: `${path}.certPem`, message: 'needs a line break between two certificates' });
+  for (const one of chain) warnOfAge(one, `${path}.certPem`, nowMs, warnings);
+  if (certificate.keyPem === '') return { faults, warnings };
+  checkKey(certificate.keyPem, chain[0], `${path}.keyPem`, faults);
+  if (faults.length === 0 && mayBeRefused(chain)) checkUsable(certificate, path, faults);
+  const missing = missingIssuer(chain, authorities);
+  if (missing !== null)
+    warnings.push({ path: `${path}.certPem`, message: `"${nameOf(chain[0])}" ${chainAdvice(missing)}` });
   return { faults, warnings };
+}
+
+/** Creating a TLS context takes as long as all other checks, so it is left out for the usual kinds of certificates. */
+function mayBeRefused(chain: readonly X509Certificate[]): boolean {
+  return chain.some(({ publicKey, signatureAlgorithm = '' }) => {
+    const { modulusLength = 0, namedCurve = '' } = publicKey.asymmetricKeyDetails ?? {};
+    const isUsualKey = modulusLength >= 2_048 || ['prime256v1', 'secp384r1'].includes(namedCurve);
+    return !isUsualKey || !/sha(256|384|512)/i.test(signatureAlgorithm);
+  });
+}
+
+function checkUsable({ certPem, keyPem }: CertificateConfig, path: string, faults: FaultDetail[]): void {
+  try {
+    createSecureContext({ cert: certPem, key: keyPem });
+  } catch (error) {
+    faults.push({ path: `${path}.certPem`, message: `cannot be used for TLS: ${errorText(error)}` });
+  }
 }
 
 /** Every certificate of a PEM text, in its order; what cannot be read is left out. */

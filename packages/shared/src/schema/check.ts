@@ -9,7 +9,7 @@ import type { TSchema } from 'typebox';
 import type { FaultDetail } from '../errors.ts';
 import { ID_PATTERN } from './build.ts';
 import type { SchemaNode } from './keywords.ts';
-import { FAULTS_MAX_COUNT, VALUES_MAX_COUNT } from './limits.ts';
+import { FAULTS_MAX_COUNT, LEVEL_4_MAX_COUNT } from './limits.ts';
 import { closestName, showValue } from './words.ts';
 
 /** Collects faults up to a bound, and says how many more there were. */
@@ -32,6 +32,11 @@ export class Faults {
     if (this.#settled.size > 0 && this.#concernsSettled(path)) return;
     if (this.list.length < FAULTS_MAX_COUNT) this.list.push({ path, message });
     else this.#more++;
+  }
+
+  /** Further faults are only counted. */
+  get isFull(): boolean {
+    return this.list.length >= FAULTS_MAX_COUNT;
   }
 
   get any(): boolean {
@@ -59,8 +64,13 @@ export class Faults {
  * Checks `value` and answers it normalised. Where there were faults, something of the right type stands in for what was
  * wrong, so that relations can still be checked.
  */
-export function checkShape(schema: TSchema, value: unknown, faults: Faults, path = ''): unknown {
-  return new Walk(faults).check(schema as SchemaNode, value, path);
+export function checkShape(
+  schema: TSchema,
+  value: unknown,
+  faults: Faults,
+  maxValues = LEVEL_4_MAX_COUNT.values,
+): unknown {
+  return new Walk(faults, maxValues).check(schema as SchemaNode, value, '');
 }
 
 /** The path of a property; the root has none. */
@@ -85,15 +95,17 @@ function matches(pattern: string, text: string): boolean {
 
 class Walk {
   readonly #faults: Faults;
+  readonly #maxValues: number;
   #values = 0;
 
-  constructor(faults: Faults) {
+  constructor(faults: Faults, maxValues: number) {
+    this.#maxValues = maxValues;
     this.#faults = faults;
   }
 
   check(node: SchemaNode, value: unknown, path: string): unknown {
-    if (++this.#values > VALUES_MAX_COUNT) {
-      if (this.#values === VALUES_MAX_COUNT + 1) this.#fault('', `has more than ${VALUES_MAX_COUNT} values`);
+    if (++this.#values > this.#maxValues) {
+      if (this.#values === this.#maxValues + 1) this.#fault('', `has more than ${this.#maxValues} values`);
       return blank(node);
     }
     if (node.anyOf !== undefined) return this.#checkNullable(node.anyOf, value, path);
@@ -131,7 +143,7 @@ class Walk {
   #checkEnum(values: readonly unknown[], value: unknown, path: string): unknown {
     if (values.includes(value)) return value;
     const close =
-      typeof value === 'string'
+      typeof value === 'string' && !this.#faults.isFull
         ? closestName(
             value,
             values.filter((one) => typeof one === 'string'),
@@ -183,7 +195,7 @@ class Walk {
     const known = Object.keys(properties);
     for (const key of keys) {
       if (Object.hasOwn(properties, key)) continue;
-      const close = closestName(key, known);
+      const close = this.#faults.isFull ? null : closestName(key, known);
       const shown = key.length > 64 ? `${key.slice(0, 64)}…` : key;
       this.#fault(
         fieldPath(path, shown),

@@ -8,12 +8,19 @@ import {
   type CompleteStatic,
   type GivenStatic,
   id,
+  longerList,
   since,
   token,
   type StoredStatic,
   withDefault,
 } from './build.ts';
-import { CERTIFICATES_MAX_COUNT, LISTENERS_MAX_COUNT, PEM_MAX_CHARS, POOLS_MAX_COUNT } from './limits.ts';
+import {
+  CERTIFICATES_MAX_COUNT,
+  LEVEL_4_MAX_COUNT,
+  LISTENERS_MAX_COUNT,
+  PEM_MAX_CHARS,
+  POOLS_MAX_COUNT,
+} from './limits.ts';
 import { ListenerSchema } from './listener.ts';
 import { PoolSchema } from './pool.ts';
 import { SteeringSchema } from './steering.ts';
@@ -53,8 +60,11 @@ export const SettingsSchema = closed({
 export const ConfigSchema = closed(
   {
     listeners: withDefault(Type.Array(ListenerSchema, { maxItems: LISTENERS_MAX_COUNT }), []),
-    pools: withDefault(Type.Array(PoolSchema, { maxItems: POOLS_MAX_COUNT }), []),
-    certificates: withDefault(Type.Array(CertificateSchema, { maxItems: CERTIFICATES_MAX_COUNT }), []),
+    pools: withDefault(longerList(PoolSchema, POOLS_MAX_COUNT, LEVEL_4_MAX_COUNT.pools), []),
+    certificates: withDefault(
+      longerList(CertificateSchema, CERTIFICATES_MAX_COUNT, LEVEL_4_MAX_COUNT.certificates),
+      [],
+    ),
     settings: withDefault(SettingsSchema, {}),
     steering: since(4, withDefault(SteeringSchema, {})),
   },

@@ -6,6 +6,7 @@ import {
   type GivenStatic,
   headerMap,
   id,
+  longerList,
   oneOf,
   orNull,
   since,
@@ -20,6 +21,7 @@ import {
   DURATION_MAX_MS,
   HEADER_EDITS_MAX_COUNT,
   HEADER_VALUE_MAX_CHARS,
+  LEVEL_4_MAX_COUNT,
   LISTENER_ADDRESSES_MAX_COUNT,
   ROUTES_MAX_COUNT,
   SPLITS_MAX_COUNT,
@@ -93,7 +95,7 @@ export const RouteSchema = closed(
 
 export const ListenerTlsSchema = closed({
   certificates: withDefault(
-    Type.Array(id('Certificate name.'), { maxItems: ROUTES_MAX_COUNT, description: 'The first is the default.' }),
+    longerList(id('Certificate name.'), ROUTES_MAX_COUNT, LEVEL_4_MAX_COUNT.routes, 'The first is the default.'),
     [],
   ),
   clientCa: orNull(id('Certificate with the CA that signs client certificates.')),
@@ -165,6 +167,16 @@ export const ListenerSchema = closed(
       0,
     ),
     maxConnectionAgeMs: withDefault(durationMs(0, '0: no limit.'), 0),
+    abortOnClose: since(
+      5,
+      withDefault(
+        Type.Boolean({
+          description:
+            'true: cancel a request as soon as its HTTP/1 client closes its sending side. Clients that half-close get no response.',
+        }),
+        false,
+      ),
+    ),
     maxRequestBodyBytes: withDefault(
       Type.Integer({ minimum: 0, maximum: BODY_MAX_BYTES, description: '0: no limit.' }),
       0,
@@ -193,7 +205,7 @@ export const ListenerSchema = closed(
       }),
       {},
     ),
-    routes: withDefault(Type.Array(RouteSchema, { maxItems: ROUTES_MAX_COUNT }), []),
+    routes: withDefault(longerList(RouteSchema, ROUTES_MAX_COUNT, LEVEL_4_MAX_COUNT.routes), []),
   },
   'A port for clients.',
 );

@@ -53,6 +53,13 @@ export const BackendSchema = closed({
   tags: withDefault(stringMap('^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$', TEXT_MAX_CHARS, TAGS_MAX_COUNT), {}),
 });
 
+const BackendTlsSchema = closed({
+  verify: withDefault(Type.Boolean(), true),
+  ca: orNull(id("Certificate whose PEM is the CA; the system's where not given.")),
+  serverName: orNull(text('Expected name in the certificate.')),
+  clientCertificate: orNull(id('Client certificate for the backends.')),
+});
+
 export const HealthSchema = closed({
   protocol: withDefault(oneOf(['http', 'tcp', 'grpc', 'none']), 'http'),
   path: withDefault(Type.String({ pattern: '^/[^\\s#]*$', maxLength: TEXT_MAX_CHARS }), '/ready'),
@@ -68,6 +75,10 @@ export const HealthSchema = closed({
   tls: since(
     4,
     withDefault(Type.Boolean({ description: 'false: check without TLS, even if the pool has upstream.tls.' }), true),
+  ),
+  tlsOptions: since(
+    5,
+    orNull({ ...BackendTlsSchema, description: 'Check with TLS and these options instead of upstream.tls.' }),
   ),
   proxyProtocol: since(
     4,
@@ -237,14 +248,7 @@ export const PoolSchema = closed(
     upstream: withDefault(
       closed({
         protocol: withDefault(oneOf(['http1', 'h2c', 'h2']), 'http1'),
-        tls: orNull(
-          closed({
-            verify: withDefault(Type.Boolean(), true),
-            ca: orNull(id("Certificate whose PEM is the CA; the system's where not given.")),
-            serverName: orNull(text('Expected name in the certificate.')),
-            clientCertificate: orNull(id('Client certificate for the backends.')),
-          }),
-        ),
+        tls: orNull(BackendTlsSchema),
         proxyProtocol: withDefault(oneOf(['none', 'v1', 'v2']), 'none'),
         connectTimeoutMs: withDefault(durationMs(10), 2_000),
         responseTimeoutMs: withDefault(

@@ -1,4 +1,5 @@
 /** Relations inside one pool: backends, affinity, health, the way to the backends. */
+import type { BackendTls } from '../contract/snapshot.ts';
 import { parseAddress } from './address.ts';
 import { type Faults, fieldPath } from './check.ts';
 import { checkDiscover } from './discover.ts';
@@ -15,6 +16,11 @@ export function checkPool(pool: PoolConfig, path: string, context: RelationConte
   if (pool.health.timeoutMs > pool.health.intervalMs && !faults.has(`${path}.health.intervalMs`)) {
     const { timeoutMs, intervalMs } = pool.health;
     faults.add(`${path}.health.timeoutMs`, `is ${timeoutMs}; must not be more than intervalMs, which is ${intervalMs}`);
+  }
+  const { tls, tlsOptions } = pool.health;
+  if (tlsOptions !== null) {
+    if (!tls) faults.add(`${path}.health.tlsOptions`, 'must not be set if health.tls is false');
+    checkCertificateNames(tlsOptions, `${path}.health.tlsOptions`, context);
   }
   checkUpstream(pool, `${path}.upstream`, context);
 }
@@ -80,8 +86,11 @@ function checkUpstream({ upstream, discover }: PoolConfig, path: string, context
   if (tls === null) return;
   if (discover?.type === 'srv' && tls.verify && tls.serverName === null)
     warnings.add(`${path}.tls.serverName`, 'is not set: certificates must name the IP addresses of the backends');
-  if (tls.ca !== null) checkCertificateName(tls.ca, `${path}.tls.ca`, context, { key: false });
-  if (tls.clientCertificate !== null) {
-    checkCertificateName(tls.clientCertificate, `${path}.tls.clientCertificate`, context, { key: true });
-  }
+  checkCertificateNames(tls, `${path}.tls`, context);
+}
+
+function checkCertificateNames({ ca, clientCertificate }: BackendTls, path: string, context: RelationContext): void {
+  if (ca !== null) checkCertificateName(ca, `${path}.ca`, context, { key: false });
+  if (clientCertificate !== null)
+    checkCertificateName(clientCertificate, `${path}.clientCertificate`, context, { key: true });
 }

@@ -7,7 +7,13 @@ import { LIST_NAMES } from '../kinds.ts';
 import { isCidr } from './address.ts';
 import type { Faults } from './check.ts';
 import type { CertificateConfig, Config } from './config.ts';
-import { BACKENDS_MAX_COUNT, ROUTES_TOTAL_MAX_COUNT } from './limits.ts';
+import {
+  BACKENDS_MAX_COUNT,
+  CERTIFICATES_MAX_COUNT,
+  LEVEL_4_MAX_COUNT,
+  POOLS_MAX_COUNT,
+  ROUTES_TOTAL_MAX_COUNT,
+} from './limits.ts';
 import type { ListenerConfig } from './listener.ts';
 import { checkCertificateName, type RelationContext } from './relation-context.ts';
 import { checkDns } from './relations-dns.ts';
@@ -30,7 +36,7 @@ export function checkRelations(
   };
   for (const list of LIST_NAMES) unique(config[list], list, faults);
   checkListenerPorts(config, context);
-  checkTotals(config, faults);
+  checkTotals(config, context);
   for (const [at, listener] of config.listeners.entries()) checkListener(listener, `listeners[${at}]`, context);
   for (const [at, pool] of config.pools.entries()) checkPool(pool, `pools[${at}]`, context);
   if (!faults.has('steering')) checkSteering(config.steering, 'steering', faults);
@@ -39,14 +45,21 @@ export function checkRelations(
   for (const [at, one] of config.certificates.entries()) checkPem(one, `certificates[${at}]`, context);
 }
 
-function checkTotals(config: Config, faults: Faults): void {
+function checkTotals(config: Config, { faults, level }: RelationContext): void {
   const backends = config.pools.reduce((sum, pool) => sum + pool.backends.length, 0);
   if (backends > BACKENDS_MAX_COUNT) {
     faults.add('pools', `have ${backends} backends together; at most ${BACKENDS_MAX_COUNT}`);
   }
   const routes = config.listeners.reduce((sum, listener) => sum + listener.routes.length, 0);
-  if (routes > ROUTES_TOTAL_MAX_COUNT) {
-    faults.add('listeners', `have ${routes} routes together; at most ${ROUTES_TOTAL_MAX_COUNT}`);
+  const routesMax = level >= 5 ? ROUTES_TOTAL_MAX_COUNT : LEVEL_4_MAX_COUNT.routesTotal;
+  if (routes > routesMax) faults.add('listeners', `have ${routes} routes together; at most ${routesMax}`);
+  // The schema limits these lists too, but it does not see them when one item is added.
+  for (const [list, max] of [
+    ['pools', POOLS_MAX_COUNT],
+    ['certificates', CERTIFICATES_MAX_COUNT],
+  ] as const) {
+    const { length } = config[list];
+    if (level >= 5 && length > max) faults.add(list, `must have at most ${max} items, has ${length}`);
   }
 }
 

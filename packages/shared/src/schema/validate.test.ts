@@ -379,9 +379,9 @@ describe('what a hostile document cannot do', () => {
   });
 
   it('ends early where there is too much', () => {
-    const routes = Array.from({ length: 1_000 }, () => ({}));
-    const listeners = Array.from({ length: 1_000 }, () => ({ routes }));
-    expect(faultsOf({ listeners })).toContain(': has more than 1500000 values');
+    const routes = Array.from({ length: 20_000 }, () => ({}));
+    const listeners = Array.from({ length: 1_000 }, () => ({ name: 'web', port: 80, protocol: 'http', routes }));
+    expect(faultsOf({ listeners })).toContain(': has more than 4000000 values');
   });
 
   it('takes nesting of any depth', () => {

@@ -16,6 +16,7 @@ import {
   SettingsSchema,
 } from './config.ts';
 import { complete, NEWEST_LEVEL, schemaAt } from './levels.ts';
+import { LEVEL_4_MAX_COUNT, VALUES_MAX_COUNT } from './limits.ts';
 import { type BackendConfig, BackendSchema, type PoolConfig, PoolSchema } from './pool.ts';
 import { checkRelations } from './relations.ts';
 import { checkBackend } from './relations-pool.ts';
@@ -29,25 +30,30 @@ export type ValidatedConfig =
   | { readonly ok: false; readonly faults: readonly FaultDetail[] };
 
 /** Private keys by certificate name, which `(kept)` stands for. */
-type Keys = ReadonlyMap<string, string>;
+type Keys = Pick<ReadonlyMap<string, string>, 'get'>;
 const NO_KEYS: Keys = new Map();
 
 /** `level`: the feature level whose rules hold; what came later is not known then. */
-export function validateConfig(document: unknown, keys = NO_KEYS, level = NEWEST_LEVEL): ValidatedConfig {
+export function validateConfig(
+  document: unknown,
+  keys = NO_KEYS,
+  level = NEWEST_LEVEL,
+  { checksRelations = true } = {},
+): ValidatedConfig {
   const faults = new Faults();
   const shaped = shapeAt(level, ConfigSchema, document ?? {}, faults);
   const wellShaped = !faults.any;
   faults.settle();
   const config = keepKeys(fitTimeouts(shaped as Config, document), keys, faults);
   const warnings = new Faults();
-  if (wellShaped || !faults.has('')) checkRelations(config, { faults, warnings, level });
+  if (checksRelations && (wellShaped || !faults.has(''))) checkRelations(config, { faults, warnings, level });
   return faults.any ? { ok: false, faults: faults.all() } : { ok: true, config, warnings: warnings.all() };
 }
 
 /** With all that this version knows, at its defaults, where the level does not know it. */
 function shapeAt(level: number, schema: TSchema, value: unknown, faults: Faults): unknown {
   const spoken = schemaAt(schema, level);
-  const shaped = checkShape(spoken, value, faults);
+  const shaped = checkShape(spoken, value, faults, level >= 5 ? VALUES_MAX_COUNT : LEVEL_4_MAX_COUNT.values);
   return spoken === schema ? shaped : complete<TSchema>(schema, shaped);
 }
 

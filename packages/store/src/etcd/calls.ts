@@ -27,14 +27,22 @@ export interface Conversation {
 export const newDeadline = (): number => performance.now() + REQUEST_TIMEOUT_MS;
 
 export class Calls {
-  readonly members: Members;
+  members: Members;
   readonly #options: EtcdOptions;
-  readonly #login: Login;
+  #login: Login;
 
   constructor(options: EtcdOptions) {
     this.#options = options;
     this.members = new Members(options);
     this.#login = new Login(options.user);
+  }
+
+  renew({ tls, user }: EtcdOptions): void {
+    const before = this.members;
+    this.members = new Members({ ...this.#options, tls });
+    this.#login = new Login(user);
+    // Calls that are under way can finish.
+    setTimeout(() => before.close(), REQUEST_TIMEOUT_MS).unref();
   }
 
   async call(method: string, request: Buffer, { until = newDeadline(), signal }: CallLimits = {}): Promise<Message> {

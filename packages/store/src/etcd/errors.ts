@@ -68,6 +68,7 @@ export function failureOf(error: ServiceError, { prefix, user }: EtcdOptions): F
     case 'etcdserver: no leader':
       return { fault: 'unreachable', words: details, next: 'another member' };
     default:
+      if (error.code === OUT_OF_RANGE) return { fault: 'refused', words: details, next: 'give up' };
       if (error.code === RESOURCE_EXHAUSTED) return { fault: 'throttled', words: details, next: 'give up' };
       return { fault: 'unreachable', words: plain(error), next: 'another member', isOpen: !UNSENT.test(details) };
   }

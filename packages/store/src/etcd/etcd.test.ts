@@ -138,6 +138,22 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     }
   });
 
+  it.each([
+    { keepsHistory: undefined, compactsByDefault: false, compacts: false },
+    { keepsHistory: undefined, compactsByDefault: true, compacts: true },
+    { keepsHistory: false, compactsByDefault: false, compacts: true },
+    { keepsHistory: true, compactsByDefault: true, compacts: false },
+  ])('compacts the history or warns that it grows: %o', async ({ keepsHistory, compactsByDefault, compacts }) => {
+    const store = await open(keepsHistory === undefined ? {} : { keepsHistory });
+    const warnings = [];
+    for (const hours of [0, 24, 24.5]) {
+      await store.put({ key: 'history', value: bytes(`${hours}`) });
+      warnings.push(await store.tidy?.({ isLeader: true, compactsByDefault, nowMs: hours * 3_600_000 }));
+    }
+    expect(warnings[0]).toBeNull();
+    expect(warnings.at(-1) ?? 'none').toContain(compacts ? 'none' : '--auto-compaction-retention');
+  });
+
   it('follows over a compaction', async () => {
     const store = await open();
     await store.put({ key: 'compact', value: bytes('0') });
@@ -240,6 +256,14 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     const byCertificate = await open({ tls: cluster.certify('web') });
     await byCertificate.put({ key: 'auth', value: bytes('3') });
     expect(text(await early.get('auth'))).toBe('3');
+
+    const endpoints = cluster.members.map(({ tlsPort }) => ({ host: '127.0.0.1', port: tlsPort }));
+    const withCertificate = (name: string) => ({ endpoints, prefix: PREFIX, tls: cluster.certify(name), user: null });
+    const renewed = await openEtcd(withCertificate('guest'));
+    opened.push(renewed);
+    expect(await failure(renewed.get('auth'))).toMatchObject({ fault: 'refused' });
+    renewed.renew(withCertificate('web'));
+    expect(text(await renewed.get('auth')), 'with the renewed certificate').toBe('3');
 
     const errors = [
       await failure((await open({ user: guest })).get('auth')),

@@ -31,3 +31,5 @@ export const LIST_COUNT = { least: 4, most: 100 } as const;
 export const BEAT_MS = 500;
 /** Values that were replaced so long ago are forgotten. */
 export const HISTORY_MS = 600_000;
+/** A history that reaches back this far is reported. */
+export const HISTORY_WARN_MS = 86_400_000;

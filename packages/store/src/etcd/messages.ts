@@ -22,6 +22,13 @@ export interface KeyValue extends Pair {
 
 export const oneKey = (key: string): Buffer => encode([[1, key]]);
 
+/** Fails if that revision has been compacted. */
+export const oneKeyAt = (key: string, revision: number): Buffer =>
+  encode([
+    [1, key],
+    [4, revision],
+  ]);
+
 /** What there is to know of it but its value. */
 export const oneKeyWithoutValue = (key: string): Buffer =>
   encode([

@@ -3,7 +3,7 @@ import type { Store } from '../port.ts';
 import type { EtcdOptions } from './options.ts';
 
 /** Connects with the first call, so that a node starts without the database too. */
-export async function openEtcd(options: EtcdOptions): Promise<Store> {
+export async function openEtcd(options: EtcdOptions): Promise<Store & { renew(options: EtcdOptions): void }> {
   const { EtcdStore } = await import('./store.ts');
   return new EtcdStore(options);
 }

@@ -15,7 +15,7 @@ export interface EtcdOptions {
   readonly prefix: string;
   /** Null: without encryption. */
   readonly tls: EtcdTls | null;
-  /** The history of the database is somebody else's business. */
+  /** Whether to compact the history of the whole database. Absent: only if the cluster always has. */
   readonly keepsHistory?: boolean;
   readonly user: { readonly name: string; readonly password: string } | null;
 }

@@ -1,26 +1,16 @@
 /** etcd as the store of the log: each operation is one call of its API. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServiceError } from '@grpc/grpc-js';
-import type { KeySpan, Pair, Replacement, Store, StoreError, Stored } from '../port.ts';
+import type { KeySpan, Pair, Replacement, Store, StoreError, Stored, TidyRequest } from '../port.ts';
 import { Calls, newDeadline } from './calls.ts';
 import type { CallLimits } from './calls.ts';
-import { OUT_OF_RANGE, RESOURCE_EXHAUSTED } from './errors.ts';
-import {
-  BEAT_MS,
-  HISTORY_MS,
-  LIST_BYTES,
-  LIST_COUNT,
-  RETRY_PAUSE_MS,
-  TRANSACTION_MAX_BYTES,
-  VALUE_MAX_BYTES,
-} from './limits.ts';
+import { RESOURCE_EXHAUSTED } from './errors.ts';
+import { History } from './history.ts';
+import { BEAT_MS, LIST_BYTES, LIST_COUNT, RETRY_PAUSE_MS, TRANSACTION_MAX_BYTES, VALUE_MAX_BYTES } from './limits.ts';
 import * as messages from './messages.ts';
 import { METHODS } from './messages.ts';
 import type { EtcdOptions } from './options.ts';
 import { watch } from './watch.ts';
-
-/** Any: only the revision of the answer counts. */
-const TIDY_KEY = 'tail';
 
 export class EtcdStore implements Store {
   readonly name = 'etcd';
@@ -30,14 +20,17 @@ export class EtcdStore implements Store {
   readonly #calls: Calls;
   /** How many pairs the next list asks for: etcd counts them, while what is limited are their bytes. */
   #listCount: number = LIST_COUNT.least;
-  readonly #keepsHistory: boolean;
-  /** Of the whole database, oldest first. */
-  #revisions: { readonly revision: number; readonly atMs: number }[] = [];
+  readonly #history: History;
 
   constructor(options: EtcdOptions) {
     this.#prefix = options.prefix;
-    this.#keepsHistory = options.keepsHistory ?? false;
     this.#calls = new Calls(options);
+    this.#history = new History(this.#calls, options);
+  }
+
+  /** New connections use this certificate and password. Throws if they cannot be used; nothing changes then. */
+  renew(options: EtcdOptions): void {
+    this.#calls.renew(options);
   }
 
   async get(key: string): Promise<Stored | null> {
@@ -113,21 +106,8 @@ export class EtcdStore implements Store {
     }
   }
 
-  /** etcd keeps every value that ever was until it is told to forget them, or its quota is used up and it takes no writes. */
-  async tidy(): Promise<void> {
-    if (this.#keepsHistory) return;
-    const nowMs = performance.now();
-    const old = this.#revisions.findLast(({ atMs }) => nowMs - atMs >= HISTORY_MS);
-    if (old !== undefined) {
-      await this.#calls.call(METHODS.compact, messages.upTo(old.revision)).catch((error: unknown) => {
-        // Somebody else was quicker, as a server that does it by itself.
-        const cause = (error as StoreError).cause as ServiceError | undefined;
-        if (cause?.code !== OUT_OF_RANGE) throw error;
-      });
-      this.#revisions = this.#revisions.filter(({ atMs }) => atMs > old.atMs);
-    }
-    const { revision } = await this.#read(TIDY_KEY);
-    this.#revisions.push({ revision, atMs: nowMs });
+  tidy(request: TidyRequest): Promise<string | null> {
+    return this.#history.tidy(request);
   }
 
   close(): Promise<void> {

@@ -35,13 +35,15 @@ export class Delivery {
 
   /** Answers the entries that the node did not have. `entries`: those of the batch, with all their data. */
   give({ head, prevTerm }: Batch, entries: readonly Entry[]): readonly Entry[] {
-    if (head.last <= this.index) return [];
+    if (head.last < this.index) return [];
     const known = this.index + 1 - head.first;
     if (known < 0) throw new WrongStore('GAP');
     const before = entries[known - 1];
     const [term, mark] = before === undefined ? [prevTerm, head.after] : [before.term, markOf(before)];
     if (term !== this.term || (this.#mark !== null && mark !== undefined && mark !== this.#mark))
       throw new WrongStore('OTHER_HISTORY');
+    // Another history may have exactly the length of this one, so that was checked too.
+    if (head.last === this.index) return [];
     const fresh = known === 0 ? entries : entries.slice(known);
     this.#send({ prevIndex: this.index, prevTerm: this.term, entries: fresh, commit: head.last }, head.term);
     this.index = head.last;

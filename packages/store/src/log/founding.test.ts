@@ -78,6 +78,28 @@ it('refuses a second node of the same name while the first one lives', async () 
   expect(closed).toBe(1);
 });
 
+it('writes nothing to the log of a cluster that has another secret', async () => {
+  const database = new MemoryDatabase();
+  const open = () => Promise.resolve(database.client());
+  cluster = await StoreCluster.start({ open, names: ['n1'], secretOf: () => 'ours' });
+  const reasons: string[] = [];
+  const abort = new AbortController();
+  const outcome = StoreCluster.start({
+    open,
+    names: ['stranger'],
+    secretOf: () => 'theirs',
+    signal: abort.signal,
+    onProgress: (text) => reasons.push(text),
+  }).catch((error: unknown) => String(error));
+  await waitFor('the reason', () => reasons.some((text) => text.includes('a cluster with another secret')));
+  abort.abort();
+  expect(await outcome).toContain('stopped');
+  const stored = [...database.values].map(([key, { value }]) => `${key} ${Buffer.from(value).toString()}`).join();
+  expect(stored).not.toMatch(/stranger|ours/);
+  await cluster.restart('n2');
+  await cluster.member('n2').log.propose(Buffer.from('with the same secret'));
+});
+
 it('continues in a store with what a backup of another cluster held, and never again without it', async () => {
   const database = new MemoryDatabase();
   const open = () => Promise.resolve(database.client());

@@ -18,6 +18,7 @@ import { applyChange, encodeConfEntry } from '@flotilla/raft/internals';
 import { errorText } from '@flotilla/shared';
 import type { Store, Stored } from '../port.ts';
 import { NAMESAKE_BEATS, RETRY_MAX_MS } from './limits.ts';
+import { Ownership } from './ownership.ts';
 import { read } from './reader.ts';
 import { beatKey, encodeBatch, logKey, markOf, membershipOf, TAIL } from './records.ts';
 import { beginLog } from './snapshots.ts';
@@ -27,7 +28,9 @@ import { WrongStore } from './wrong-store.ts';
 const CLUSTER_ID_BYTES = 16;
 const STORE_FORMAT = 1;
 
-export interface OpenStoreLogOptions extends Omit<StoreNodeOptions, 'seed' | 'isFormer'> {
+export interface OpenStoreLogOptions extends Omit<StoreNodeOptions, 'seed' | 'isFormer' | 'ownership'> {
+  /** '' if the cluster has none. */
+  readonly clusterSecret: string;
   readonly replica: ReplicaId;
   readonly signal: AbortSignal;
   /** What it waits for, for people. */
@@ -37,9 +40,10 @@ export interface OpenStoreLogOptions extends Omit<StoreNodeOptions, 'seed' | 'is
 /** Resolves when this node belongs to a cluster; rejects with STOPPED when `signal` aborts. */
 export async function openStoreLog(options: OpenStoreLogOptions): Promise<{ log: StoreNode; recovered: Recovered }> {
   const { storage, replica, store, clusterName } = options;
+  const ownership = new Ownership(store, options.clusterSecret);
   let { recovered } = options;
   if (recovered.identity === null) {
-    const clusterId = await enter(options).catch(async (error: unknown) => {
+    const clusterId = await enter(options, ownership).catch(async (error: unknown) => {
       await store.close();
       throw error;
     });
@@ -52,17 +56,18 @@ export async function openStoreLog(options: OpenStoreLogOptions): Promise<{ log:
   const conf = snapshot?.conf ?? recovered.initialConf;
   // One that was restored or recovered holds all there is: its state may begin the log of an empty store.
   const isWhole = snapshot !== null && entries.length === 0 && isAlone(conf, replica);
-  const seed = (): Promise<Stored | null> =>
+  const seed = async (): Promise<Stored | null> =>
     beginLog(store, {
       cluster: identity?.clusterId ?? '',
       name: clusterName,
       replica,
       snapshot,
       chunks: (meta) => storage.readSnapshot(meta),
+      first: [await ownership.founding(identity?.clusterId ?? '')],
     });
   const isFormer = !conf.voters.includes(STORE_REPLICA);
   recovered = underStore(recovered, isFormer);
-  return { log: new StoreNode({ ...options, recovered, seed: isWhole ? seed : null, isFormer }), recovered };
+  return { log: new StoreNode({ ...options, recovered, ownership, seed: isWhole ? seed : null, isFormer }), recovered };
 }
 
 function isAlone({ voters, votersOutgoing }: ConfState, replica: ReplicaId): boolean {
@@ -84,14 +89,10 @@ function underStore(recovered: Recovered, isFormer: boolean): Recovered {
 }
 
 /** Answers the cluster, of which this replica is a member then. */
-async function enter({
-  store,
-  replica,
-  clusterName,
-  logger,
-  signal,
-  onProgress,
-}: OpenStoreLogOptions): Promise<string> {
+async function enter(
+  { store, replica, clusterName, logger, signal, onProgress }: OpenStoreLogOptions,
+  ownership: Ownership,
+): Promise<string> {
   let reason = '';
   const silent = new Set<ReplicaId>();
   for (;;) {
@@ -101,8 +102,15 @@ async function enter({
       const cluster = randomBytes(CLUSTER_ID_BYTES).toString('hex');
       const found =
         stored === null
-          ? await beginLog(store, { cluster, name: clusterName, replica, snapshot: null, chunks: () => none() })
-          : await join(store, stored, { replica, clusterName, silent });
+          ? await beginLog(store, {
+              cluster,
+              name: clusterName,
+              replica,
+              snapshot: null,
+              chunks: () => none(),
+              first: [await ownership.founding(cluster)],
+            })
+          : await join(store, stored, { replica, clusterName, silent, ownership });
       if (found !== null) return read(found.value).head.cluster;
     } catch (error) {
       if (errorText(error) !== reason)
@@ -122,12 +130,18 @@ async function* none(): AsyncGenerator<Uint8Array> {}
 async function join(
   store: Store,
   stored: Stored,
-  own: { readonly replica: ReplicaId; readonly clusterName: string; readonly silent: Set<ReplicaId> },
+  own: {
+    readonly replica: ReplicaId;
+    readonly clusterName: string;
+    readonly silent: Set<ReplicaId>;
+    readonly ownership: Ownership;
+  },
 ): Promise<Stored | null> {
   const { head, entries } = read(stored.value);
   const { replica, clusterName, silent } = own;
   if (head.name !== clusterName) throw new WrongStore('OTHER_NAME', head.name);
   if (head.members.includes(replica)) return stored;
+  await own.ownership.check(head.cluster);
   const former = head.members.filter((member) => replicaName(member) === replicaName(replica));
   const doubtful = former.filter((member) => !silent.has(member));
   if (doubtful.length > 0) {

@@ -10,6 +10,11 @@ export const WAITING_MAX_BYTES = 64 * 1024 * 1024;
 export const HEAD_MAX_BYTES = 8 * 1024;
 /** Entries that the store keeps behind its snapshot, so that a node that was away for a while needs none. */
 export const TRAILING_ENTRIES_COUNT = 10_000;
+/** And at most so many bytes of them. */
+export const TRAILING_MAX_BYTES = 32 * 1024 * 1024;
+/** The sizes of batches are remembered in segments. */
+export const RETENTION_SEGMENT_BYTES = 64 * 1024;
+export const RETENTION_SEGMENTS_MAX_COUNT = 4_096;
 /** What was given to this node and is not on its disk yet. More is not read before. */
 export const UNACKNOWLEDGED_MAX_BYTES = 16 * 1024 * 1024;
 
@@ -40,6 +45,8 @@ export const TAKEOVER_BEATS = 5.2;
 export const NAMESAKE_BEATS = 3;
 /** The last sign of life of a node that is no member any more stays for so long. */
 export const GONE_MS = 60_000;
+/** A peer's digests count for this long after it has applied an entry. The leader writes one every second. */
+export const FOLLOWING_MS = 10_000;
 /** Digests that a beat tells. */
 export const CHECKPOINTS_TOLD_COUNT = 6;
 /** Own digests that are remembered for comparison. */

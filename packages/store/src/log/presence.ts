@@ -3,8 +3,8 @@
  * never what a clock elsewhere says.
  */
 import type { Index, ReplicaId } from '@flotilla/raft';
-import type { Store } from '../port.ts';
-import { GONE_MS } from './limits.ts';
+import { type Store, StoreError } from '../port.ts';
+import { FOLLOWING_MS, GONE_MS } from './limits.ts';
 import { beatKey, BEATS, parse } from './records.ts';
 
 export interface Beat {
@@ -20,6 +20,8 @@ export interface Beat {
 export interface Peer extends Beat {
   /** When it changed, on the monotonic clock; -Infinity where it never did since this node looks. */
   readonly heardMs: number;
+  /** When it was last seen to have applied more of the log. */
+  readonly advancedMs: number;
 }
 
 export interface PresenceOptions {
@@ -28,6 +30,10 @@ export interface PresenceOptions {
   readonly tell: () => Omit<Beat, 'count'>;
   /** The store answered a request that was sent at this time. */
   readonly onAnswer: (sentMs: number) => void;
+  /** False while the log in the store is not known to be this node's. */
+  readonly mayWrite: () => boolean;
+  /** With the reason if the store has refused a heartbeat, else with null. */
+  readonly onWrite: (refusal: StoreError | null) => void;
   readonly onFault: () => void;
   readonly onLook: () => void;
 }
@@ -53,6 +59,16 @@ export class Presence {
   start(): void {
     this.#timer = setInterval(() => void this.#round(), this.beatMs);
     void this.#round();
+  }
+
+  /** The first heartbeat need not wait for the timer. */
+  beatIfDue(): void {
+    if (this.#timer !== undefined && !this.#closed && this.saidMs === -Infinity) void this.#round();
+  }
+
+  /** The peers that apply this log. One that stands still may be left over from a history that a restore has replaced. */
+  followers(): Map<ReplicaId, Peer> {
+    return new Map([...this.#peers].filter(([, { advancedMs }]) => performance.now() - advancedMs < FOLLOWING_MS));
   }
 
   get beatMs(): number {
@@ -97,15 +113,18 @@ export class Presence {
   }
 
   async #round(): Promise<void> {
-    if (this.#busy) return;
+    if (this.#busy || !this.#options.mayWrite()) return;
     this.#busy = true;
-    const { store, replica, tell, onAnswer, onFault, onLook } = this.#options;
+    const { store, replica, tell, onAnswer, onWrite, onFault, onLook } = this.#options;
     try {
       const sentMs = performance.now();
       const beat: Beat = { count: ++this.#count, ...tell() };
-      await store.put({ key: beatKey(replica), value: Buffer.from(JSON.stringify(beat)) });
+      const refusal = await store
+        .put({ key: beatKey(replica), value: Buffer.from(JSON.stringify(beat)) })
+        .then(() => null, fullOrThrow);
       if (this.#closed) return;
-      this.saidMs = sentMs;
+      onWrite(refusal);
+      if (refusal === null) this.saidMs = sentMs;
       await this.#look();
       onAnswer(sentMs);
     } catch {
@@ -143,6 +162,14 @@ export class Presence {
     const before = this.#peers.get(id);
     // One that was not there at the last look has just come.
     const isNew = before === undefined ? this.#looks > 0 : before.count !== beat.count;
-    return { ...beat, heardMs: isNew ? performance.now() : (before?.heardMs ?? -Infinity) };
+    const hasAdvanced = before !== undefined && beat.appliedIndex > before.appliedIndex;
+    const advancedMs = hasAdvanced ? performance.now() : (before?.advancedMs ?? -Infinity);
+    return { ...beat, advancedMs, heardMs: isNew ? performance.now() : (before?.heardMs ?? -Infinity) };
   }
+}
+
+/** A full store still answers reads. */
+function fullOrThrow(error: unknown): StoreError {
+  if (error instanceof StoreError && error.fault === 'full') return error;
+  throw error;
 }

@@ -6,6 +6,7 @@
  *   large/<index>-<id>/<n>        pieces of a command that does not fit into a batch
  *   snapshot/<cluster>            the newest snapshot: its description and where its pieces are
  *   snapshots/<index>-<id>/<n>    those
+ *   owner/<cluster>               proof of the cluster secret; since 0.3.0, and ignored by earlier versions
  *   nodes/<replica>               sign of life of a node
  *
  * A batch is one line of JSON, for people who look, and then its entries as a block of the embedded log.
@@ -74,6 +75,10 @@ export function logKey(first: Index): string {
 /** A restored node writes its snapshot before it knows whether its cluster will be the one in the store. */
 export function manifestKey(cluster: string): string {
   return `snapshot/${cluster}`;
+}
+
+export function ownerKey(cluster: string): string {
+  return `owner/${cluster}`;
 }
 
 export function firstOf(key: string): Index {

@@ -3,6 +3,8 @@ import { afterEach, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase } from '../testing/memory-store.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
+import { read } from './reader.ts';
+import { beatKey, encodeBatch, TAIL } from './records.ts';
 
 let cluster: StoreCluster;
 afterEach(() => cluster.close());
@@ -52,4 +54,42 @@ it('never mixes two histories, however long the second one becomes', async () =>
   await write('n2', 'together');
   expect(cluster.member('n2').machine.commands).toHaveLength(10);
   expect(cluster.member('n2').machine.commands.at(-1)).toBe('together');
+});
+
+it('sends no heartbeats from a node that rejects the log', async () => {
+  const database = new MemoryDatabase();
+  cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1', 'n2'] });
+  const restore = database.backup();
+  for (const text of ['newer 1', 'newer 2']) await cluster.member('n2').log.propose(Buffer.from(text));
+  await cluster.kill('n1');
+  cluster.wipe('n1');
+  restore();
+  const stale = cluster.member('n2').log;
+  await expect(stale.propose(Buffer.from('refused'), { timeoutMs: 500 })).rejects.toThrow();
+  await waitFor('n2 to reject the log', () => stale.status().store?.fault?.includes('an older log'));
+  await cluster.restart('n1');
+  const { log } = cluster.member('n1');
+  await waitFor('n1 to lead', () => log.status().role === 'leader');
+  const heartbeat = (replica: string) => database.values.get(beatKey(replica))?.version;
+  const before = heartbeat(stale.replica);
+  for (let count = 0; count < 3; count++) {
+    const last = heartbeat(log.replica);
+    await waitFor('a heartbeat of n1', () => heartbeat(log.replica) !== last);
+  }
+  expect([before, undefined]).toContain(heartbeat(stale.replica));
+  expect(stale.status().role).toBe('follower');
+});
+
+it('rejects another history that is exactly as long as its own', async () => {
+  const database = new MemoryDatabase();
+  cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1'] });
+  const { log } = cluster.member('n1');
+  await waitFor('n1 to lead', () => log.status().role === 'leader');
+  await log.propose(Buffer.from('ours'));
+  const batch = read(database.values.get(TAIL)?.value ?? new Uint8Array(0));
+  database.write(
+    TAIL,
+    encodeBatch({ ...batch, entries: batch.entries.map((entry) => ({ ...entry, origin: 'n2#1' })) }),
+  );
+  expect(await waitFor('a fault', () => log.status().store?.fault)).toContain('an older log');
 });

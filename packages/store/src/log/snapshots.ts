@@ -1,7 +1,7 @@
 /** Snapshots in the store: what a node without the log reads, and what the log before it may be removed for. */
 import type { Index, ReplicaId, SnapshotMeta } from '@flotilla/raft';
 import { EntryKind } from '@flotilla/raft';
-import type { Store, Stored } from '../port.ts';
+import type { Pair, Store, Stored } from '../port.ts';
 import { BATCH_MAX_ENTRIES_COUNT, TRAILING_ENTRIES_COUNT } from './limits.ts';
 import { readPieces, writePieces } from './pieces.ts';
 import {
@@ -15,6 +15,7 @@ import {
   newFolder,
   TAIL,
 } from './records.ts';
+import type { Surplus } from './retention.ts';
 
 /** Begins the log of an empty store. Null where another node was quicker. */
 export type Seed = () => Promise<Stored | null>;
@@ -78,6 +79,12 @@ async function removeLog(store: Store, to: Index): Promise<void> {
   if (to > TRAILING_ENTRIES_COUNT) await store.remove(folderSpan('large', to - TRAILING_ENTRIES_COUNT));
 }
 
+/** The batches go first, so that none remains without its pieces. */
+export async function removeSurplus(store: Store, { keepFrom, folders }: Surplus): Promise<void> {
+  if (keepFrom > 0) await store.remove({ from: logKey(0), to: logKey(keepFrom) });
+  for (const folder of folders) await store.remove({ from: `${folder}/`, to: `${folder}0` });
+}
+
 export interface Beginning {
   readonly cluster: string;
   readonly name: string;
@@ -85,12 +92,14 @@ export interface Beginning {
   /** What the log continues; null for a new cluster. */
   readonly snapshot: SnapshotMeta | null;
   readonly chunks: (meta: SnapshotMeta) => AsyncIterable<Uint8Array>;
+  /** Written before the log exists. */
+  readonly first?: readonly Pair[];
 }
 
 /** The first entry decides which cluster is in the store. */
 export async function beginLog(
   store: Store,
-  { cluster, name, replica, snapshot, chunks }: Beginning,
+  { cluster, name, replica, snapshot, chunks, first = [] }: Beginning,
 ): Promise<Stored | null> {
   // Another node may be quicker: nothing of its log is to be removed.
   if (snapshot !== null)
@@ -100,6 +109,6 @@ export async function beginLog(
   const head = { cluster, name, first: index, last: index, term, leader: '', members: [replica] };
   const noop = { index, term, kind: EntryKind.noop, stampMs: Date.now(), origin: '', seq: 0, data: new Uint8Array(0) };
   const value = encodeBatch({ head, prevTerm, entries: [noop] });
-  const version = await store.replace({ key: TAIL, value, version: null });
+  const version = await store.replace({ key: TAIL, value, version: null, first });
   return version === null ? null : { value, version };
 }

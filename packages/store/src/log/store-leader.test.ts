@@ -5,6 +5,7 @@ import type { Message } from '@flotilla/raft/internals';
 import { waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase } from '../testing/memory-store.ts';
 import { membershipOf } from './records.ts';
+import { Retention } from './retention.ts';
 import { beginLog } from './snapshots.ts';
 import { StoreLeader } from './store-leader.ts';
 
@@ -30,6 +31,7 @@ it('gives the log again from where the node has it, if that refused a part', asy
     recovered,
     logger: silentLogger,
     seed: null,
+    retention: new Retention(),
     onHead: () => undefined,
     onChange: () => undefined,
   });

@@ -27,7 +27,9 @@ import { LogTime } from './log-time.ts';
 import { Newest } from './newest.ts';
 import { batchesFrom, read, wholeEntries } from './reader.ts';
 import { type Batch, decodeHead, encodeBatch, type Head, logKey, TAIL } from './records.ts';
+import type { Retention } from './retention.ts';
 import { readSnapshot, type Seed } from './snapshots.ts';
+import { StoreHealth } from './store-health.ts';
 import { WrongStore } from './wrong-store.ts';
 
 export interface StoreLeaderOptions {
@@ -39,6 +41,7 @@ export interface StoreLeaderOptions {
   readonly logger: RaftLogger;
   /** Begins the log of an empty store; null where this node may not. */
   readonly seed: Seed | null;
+  readonly retention: Retention;
   /** The node was given everything up to this batch. */
   readonly onHead: (head: Head) => void;
   readonly onChange: () => void;
@@ -75,14 +78,14 @@ export class StoreLeader implements Transport {
   #timer: NodeJS.Timeout | undefined;
   #loops: Promise<unknown> = Promise.resolve();
   readonly time = new LogTime();
-  /** Why the store cannot be used, for people; null where it can. */
-  fault: string | null = 'no response yet';
+  readonly health: StoreHealth;
   #isOnTime = false;
   #isRefused = false;
 
   constructor(options: StoreLeaderOptions) {
     this.#options = options;
     const { store, logger } = options;
+    this.health = new StoreHealth(logger);
     const onAnswer = (sentMs: number): void => this.answered(sentMs);
     this.#newest = new Newest({ store, logger, onAnswer, onNews: () => this.#wake() });
     this.#intake = new Intake(options.store, options.replica, (seq, refused) => {
@@ -140,8 +143,8 @@ export class StoreLeader implements Transport {
 
   /** Somebody else's request failed. */
   check(): void {
-    if (this.fault !== null) return;
-    this.fault = 'no response';
+    if (this.health.fault !== null) return;
+    this.health.fault = 'no response';
     this.#wake();
   }
 
@@ -197,7 +200,7 @@ export class StoreLeader implements Transport {
       this.#isRefused = false;
       throw new Error('this node did not take a part of the log');
     }
-    const isKnown = this.#newest.stored !== null && this.#doubt === null && this.fault === null;
+    const isKnown = this.#newest.stored !== null && this.#doubt === null && this.health.fault === null;
     if (!isKnown && (await this.#newest.look()) === null) await this.#begin();
     const newest = this.#newest.stored as Stored;
     if (newest.version !== this.#tail?.version) {
@@ -239,6 +242,7 @@ export class StoreLeader implements Transport {
 
   async #give(delivery: Delivery, batch: Batch): Promise<void> {
     const fresh = delivery.give(batch, await wholeEntries(this.#options.store, batch));
+    this.#options.retention.add(batch.head, fresh);
     const isOurs = this.#doubt !== null && batch.head.first === this.#doubt.batch.head.first;
     const mine = this.#doubt?.batch.entries[0];
     if (isOurs && batch.entries[0]?.origin === mine?.origin && batch.entries[0]?.seq === mine?.seq) this.#doubt = null;
@@ -355,8 +359,7 @@ export class StoreLeader implements Transport {
   }
 
   #reachable(): void {
-    if (this.fault !== null) this.#options.logger.info({}, 'in touch with the store');
-    this.fault = null;
+    this.health.caughtUp();
     if (this.#isUp) return;
     this.#isUp = true;
     this.#handlers?.onLinkUp(STORE_REPLICA);
@@ -365,9 +368,7 @@ export class StoreLeader implements Transport {
   }
 
   #failed(error: unknown): void {
-    const reason = errorText(error);
-    if (reason !== this.fault) this.#options.logger.warn({ reason }, 'cannot use the store');
-    this.fault = reason;
+    this.health.failed(error);
     // What is wrong with it stays so until somebody mends it; what only was not answered may be in a moment.
     if (!(error instanceof StoreError) || error.fault === 'refused') this.#unreachable();
   }
@@ -384,7 +385,7 @@ export class StoreLeader implements Transport {
     this.#intake.refuseAll('no-quorum');
     if (!this.#isUp) return;
     this.#isUp = false;
-    this.fault ??= 'no response';
+    this.health.fault ??= 'no response';
     this.#handlers?.onLinkDown(STORE_REPLICA, true);
     this.#options.onChange();
   }

@@ -15,23 +15,25 @@ import {
   type RaftStatus,
   type ReplicatedLog,
   type ReplicaId,
-  type SnapshotMeta,
   type TimeoutOption,
 } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
-import { type Store, TIDY_EVERY_MS } from '../port.ts';
+import type { Store } from '../port.ts';
 import { Agreement } from './agreement.ts';
 import * as limits from './limits.ts';
 import { Office } from './office.ts';
+import type { Ownership } from './ownership.ts';
 import { Presence } from './presence.ts';
 import type { Head } from './records.ts';
-import { type Seed, writeSnapshot } from './snapshots.ts';
+import type { Seed } from './snapshots.ts';
 import { StoreLeader } from './store-leader.ts';
+import { Upkeep } from './upkeep.ts';
 
 export interface StoreNodeOptions extends Omit<RaftNodeOptions, 'transport' | 'core' | 'clock' | 'random'> {
   readonly store: Store;
   readonly clusterName: string;
   readonly seed: Seed | null;
+  readonly ownership: Ownership;
   /** The disk has a membership of the time when the nodes kept the log. It must not be taken for one that still holds. */
   readonly isFormer: boolean;
   readonly logger: RaftLogger;
@@ -58,8 +60,7 @@ export class StoreNode implements ReplicatedLog {
   readonly #onRole = new Set<(value: RaftNodeEvents['role']) => void>();
   readonly #onDiverged = new Set<(value: RaftNodeEvents['diverged']) => void>();
   #role: RaftNodeEvents['role'] = { role: 'follower', term: 0, leader: null };
-  #tidiedMs = -Infinity;
-  #saving: Promise<void> = Promise.resolve();
+  readonly #upkeep: Upkeep;
   #closed: Promise<void> | null = null;
 
   constructor(options: StoreNodeOptions) {
@@ -70,7 +71,10 @@ export class StoreNode implements ReplicatedLog {
     const replica = (this.replica = identity.replica);
     const clusterId = (this.clusterId = identity.clusterId);
     this.#agreement = new Agreement(replica);
+    this.#upkeep = new Upkeep({ ...options, clusterId });
     this.#presence = new Presence({
+      mayWrite: () => this.#leader.health.acceptsLog,
+      onWrite: (error) => this.#leader.health.wrote(error),
       store,
       replica,
       tell: () => ({
@@ -87,7 +91,10 @@ export class StoreNode implements ReplicatedLog {
       this.#office.follow(head);
       this.#look();
     };
-    const onChange = (): void => this.#tellRole();
+    const onChange = (): void => {
+      this.#presence.beatIfDue();
+      this.#tellRole();
+    };
     this.#leader = new StoreLeader({
       store,
       replica,
@@ -96,13 +103,14 @@ export class StoreNode implements ReplicatedLog {
       recovered,
       logger,
       seed,
+      retention: this.#upkeep.retention,
       onHead,
       onChange,
     });
     this.#raft = new RaftNode({ ...options, transport: this.#leader, core: CORE, diskStallMs: DISK_STALL_MS });
     this.#raft.on('role', () => this.#tellRole());
     this.#raft.on('checkpoint', ({ index, digest }) => this.#agreement.note(index, digest));
-    this.#raft.on('snapshot', (meta) => this.#keep(meta));
+    this.#raft.on('snapshot', (meta) => (this.#office.leads ? this.#upkeep.save(meta) : undefined));
     if (options.isFormer) this.#leaveFormer(recovered.snapshot?.index ?? 0);
   }
 
@@ -156,6 +164,11 @@ export class StoreNode implements ReplicatedLog {
     return limits.LEASE_BEATS * this.#options.store.beatMs;
   }
 
+  /** The other nodes go by heartbeats in the store, and do not wait longer than usual. */
+  announceBusy(): () => void {
+    return () => undefined;
+  }
+
   /** The store knows who is there. */
   setPeers(): void {}
 
@@ -185,7 +198,7 @@ export class StoreNode implements ReplicatedLog {
       conf: nodesOf(status.conf),
       peers: role === 'leader' ? peers : [],
       linked: peers.filter(({ silentMs }) => silentMs < this.#leaseMs).map(({ id }) => id),
-      store: { name: this.#options.store.name, fault: this.#leader.fault },
+      store: { name: this.#options.store.name, fault: this.#leader.health.text, warning: this.#upkeep.warning },
     };
   }
 
@@ -218,10 +231,10 @@ export class StoreNode implements ReplicatedLog {
     }
     this.#office.look();
     this.#tellRole();
+    if (this.#leader.health.text === null) this.#upkeep.look(this.#office.leads);
     if (!this.#office.leads) return;
     this.#presence.clear(this.#leader.head?.members ?? []);
-    this.#tidy();
-    for (const divergence of this.#agreement.compare(this.#presence.peers))
+    for (const divergence of this.#agreement.compare(this.#presence.followers()))
       for (const listener of this.#onDiverged) listener(divergence);
   }
 
@@ -239,37 +252,12 @@ export class StoreNode implements ReplicatedLog {
     for (const listener of this.#onRole) listener(now);
   }
 
-  #tidy(): void {
-    const { store, logger } = this.#options;
-    if (store.tidy === undefined || performance.now() - this.#tidiedMs < TIDY_EVERY_MS) return;
-    this.#tidiedMs = performance.now();
-    store.tidy().catch((error: unknown) => logger.warn({ reason: errorText(error) }, `cannot tidy up ${store.name}`));
-  }
-
   /** With the first entry from the store a snapshot is due that has the new membership. */
   #leaveFormer(former: Index): void {
     const stop = this.#raft.on('applied', (index) => {
       if (index <= former) return;
       stop();
       void this.#raft.saveSnapshot();
-    });
-  }
-
-  /** Whoever leads puts its snapshots into the store, one after the other. */
-  #keep(meta: SnapshotMeta): void {
-    if (!this.#office.leads) return;
-    const { store, storage, logger, snapshots } = this.#options;
-    const trailing = snapshots?.trailingEntries ?? limits.TRAILING_ENTRIES_COUNT;
-    this.#saving = this.#saving.then(async () => {
-      const startedMs = performance.now();
-      try {
-        const own = { cluster: this.clusterId, meta, chunks: storage.readSnapshot(meta), trailing };
-        if (!(await writeSnapshot(store, own))) return;
-        const seconds = (performance.now() - startedMs) / 1000;
-        logger.info({ index: meta.index, sizeBytes: meta.sizeBytes, seconds }, 'snapshot written to the store');
-      } catch (error) {
-        logger.warn({ reason: errorText(error) }, 'the snapshot was not written to the store; the next one will be');
-      }
     });
   }
 
@@ -280,7 +268,7 @@ export class StoreNode implements ReplicatedLog {
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
       const { store } = this.#options;
-      const reason = this.#leader.fault ?? 'no response';
+      const reason = this.#leader.health.text ?? 'no response';
       const isAway = error.code === 'NO_LEADER' || error.code === 'NO_QUORUM';
       const text = `${store.name} cannot be used: ${reason}. Nothing was changed`;
       if (isAway) throw new RaftError('NO_QUORUM', text, { hint: AWAY });

@@ -13,6 +13,7 @@ import type { LogCluster } from './log-suite.ts';
 export interface StoreClusterOptions {
   readonly open: (name: string) => Promise<Store>;
   readonly names?: readonly string[];
+  readonly secretOf?: (name: string) => string;
   readonly logger?: RaftLogger;
   readonly snapshots?: RaftNodeOptions['snapshots'];
   readonly signal?: AbortSignal;
@@ -56,6 +57,7 @@ export class StoreCluster implements LogCluster {
       recovered,
       replica: await replicaOf({ storage, recovered, name }),
       clusterName: 'test',
+      clusterSecret: this.#options.secretOf?.(name) ?? '',
       stateMachine: machine,
       logger,
       snapshots,

@@ -2,16 +2,17 @@
  * The configuration as one document: read, replace, look back, go back.
  */
 import { FlotillaError } from '@flotilla/shared';
-import { closed, compact, ConfigSchema, oneOf } from '@flotilla/shared/schema';
+import { closed, compact, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { stringify } from 'yaml';
 import {
   clusterLevel,
   type ConfigRollback,
   diffOfRevision,
   type HistoryRow,
   KEEP_LEVEL,
+  keepCurrent,
+  type Kept,
   readConfig,
   readConfigAt,
   readHistory,
@@ -36,8 +37,12 @@ import {
   takenPorts,
   type WriteParameters,
 } from '../exchange.ts';
+import { intentOf } from '../intent.ts';
 import { chosenRows, JOURNAL_PARAMETERS, type JournalQuery } from '../journal-query.ts';
+import { commitInSteps } from '../large-document.ts';
+import { hasLargeBody } from '../long-work.ts';
 import { etag } from '../revision.ts';
+import { toYaml } from '../yaml.ts';
 
 const RevisionParameters = closed({ revision: Type.Integer({ minimum: 0 }) });
 const RollbackBody = closed({
@@ -50,6 +55,25 @@ const RollbackBody = closed({
     }),
   ),
 });
+const ReplaceQuery = closed({
+  ...ConfigQuery.properties,
+  keep: Type.Optional(
+    Type.String({
+      pattern: '^(certificates|states)(,(certificates|states))?$',
+      description:
+        'What stays as it is now unless the document asks to change it: renewed `certificates`, and `states` of backends. A dry run lists it in `kept`.',
+    }),
+  ),
+  base: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      description:
+        'For `keep`: the revision from which the document was saved. Only what differs from it is a request.',
+    }),
+  ),
+});
+/** Documents can be sent as what they change. */
+const PARTIAL_LEVEL = 5;
 const HistoryQuery = closed(JOURNAL_PARAMETERS);
 const tags = ['configuration'];
 
@@ -73,9 +97,10 @@ export function configRoutes(app: FastifyInstance, context: ApiContext): void {
       schema: {
         tags,
         summary: 'Replace the configuration; with `If-None-Match: *`, only if there is none',
-        querystring: ConfigQuery,
+        querystring: ReplaceQuery,
         body: judgedLater(ConfigSchema),
       },
+      bodyLimit: DOCUMENT_MAX_BYTES,
     },
     (request, reply) => replace(context, request, reply),
   );
@@ -138,10 +163,18 @@ function historyRoutes(app: FastifyInstance, context: ApiContext): void {
   );
 }
 
-function replace(context: ApiContext, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+async function replace(context: ApiContext, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
   if (request.body === undefined || request.body === null)
     throw new FlotillaError('BAD_REQUEST', 'the body must be a configuration');
-  return write(context, request, reply, { type: 'config.replace', document: request.body });
+  const { keep, base, dryRun: isDryRun } = request.query as WriteParameters & { keep?: string; base?: number };
+  const host = context.host();
+  // Both compare the document with the stored configuration, which must therefore be current.
+  if (keep !== undefined || hasLargeBody(request)) await host.read('linearizable');
+  if (keep === undefined) return write(context, request, reply, { type: 'config.replace', document: request.body });
+  const rule = { keep: keep.split(',') as Kept[], intent: intentOf(host.state, base) };
+  const { document, kept } = keepCurrent(host.state, request.body, rule);
+  const result = await write(context, request, reply, { type: 'config.replace', document });
+  return isDryRun === true ? { ...(result as object), kept } : result;
 }
 
 async function write(
@@ -160,15 +193,20 @@ async function write(
   const bgpWarnings = checkBgpDraft(host, full, query.force === true);
   if (query.dryRun === true)
     return dryRun(host, full, { keyring, warned: [...bgpWarnings, ...(await takenPorts(context, request, full))] });
-  await checkBeforeProposal(host, full, keyring);
+  const plan = await checkBeforeProposal(host, full, keyring, hasLargeBody(request));
   await refuseTakenPorts(context, request, full);
-  return commit(context, request, reply, full);
+  const isPartial = hasLargeBody(request) && clusterLevel(host.state) >= PARTIAL_LEVEL;
+  const last =
+    isPartial && plan !== null && full.type === 'config.replace' ? await commitInSteps(host, full, plan) : full;
+  return commit(context, request, reply, last);
 }
 
-function sendDocument(request: FastifyRequest, reply: FastifyReply, document: object): unknown {
+async function sendDocument(request: FastifyRequest, reply: FastifyReply, document: object): Promise<unknown> {
   const accept = request.headers.accept ?? '';
   if (!/application\/(x-)?yaml|text\/yaml/i.test(accept)) return document;
-  return reply.type('application/yaml; charset=utf-8').send(stringify(document));
+  const text = await toYaml(document);
+  void reply.type('application/yaml; charset=utf-8');
+  return text;
 }
 
 function historyItem(row: HistoryRow): object {

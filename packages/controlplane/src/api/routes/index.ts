@@ -4,6 +4,7 @@ import type { ApiContext } from '../context.ts';
 import { clusterRoutes } from './cluster.ts';
 import { configRoutes } from './config.ts';
 import { dashboardRoutes } from './dashboard.ts';
+import { failureRoutes } from './failures.ts';
 import { leaseRoutes } from './leases.ts';
 import { lookRoutes } from './look.ts';
 import { nodeRoutes } from './node.ts';
@@ -30,5 +31,6 @@ export function routes(app: FastifyInstance, context: ApiContext): void {
   steeringRoutes(app, context);
   leaseRoutes(app, context);
   traceRoutes(app, context);
+  failureRoutes(app, context);
   dashboardRoutes(app, context);
 }

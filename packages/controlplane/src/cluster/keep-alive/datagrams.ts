@@ -9,6 +9,7 @@ import { once } from 'node:events';
 import { keepAliveResolveMs } from '../../limits.ts';
 import type { HostPort } from '../../ports.ts';
 import type { Message } from './protocol.ts';
+import { whenAddressExists } from '../when-address-exists.ts';
 
 const SIGNATURE_BYTES = 64;
 
@@ -50,7 +51,7 @@ export class Datagrams {
     const { address, family } = await lookup(host);
     this.#isV6 = family === 6;
     const socket = createSocket(this.#isV6 ? 'udp6' : 'udp4').unref();
-    await once(socket.bind(port, address), 'listening');
+    await whenAddressExists(() => once(socket.bind(port, address), 'listening'));
     // An error means a lost datagram, which the protocol tolerates.
     socket.on('error', () => undefined);
     socket.on('message', (bytes, sender) => this.#receive(bytes, sender));

@@ -1,0 +1,43 @@
+/** Refuses JSON that would take too much memory, before it is parsed: three bytes, `{},`, become an object of twenty times the size. */
+import { FlotillaError } from '@flotilla/shared';
+import { VALUES_MAX_COUNT } from '@flotilla/shared/schema';
+import { bodyContainersMaxCount, bodyDepthMax, bodyItemsMaxCount } from '../limits.ts';
+
+const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c];
+/** With the bit 0x20 set, brackets become braces. */
+const [OPENING, CLOSING, BRACE_BIT] = [0x7b, 0x7d, 0x20];
+
+/** Whether the text is valid is for the parser to say. */
+export function jsonBoundsError(text: string): FlotillaError | null {
+  // Each level takes two characters.
+  if (text.length <= 2 * bodyDepthMax) return null;
+  const outerItems: number[] = [];
+  let [items, values, containers] = [0, 0, 0];
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code === QUOTE) at = stringEnd(text, at);
+    else if (code === COMMA) {
+      if (++items >= bodyItemsMaxCount) return tooLarge(`a list or map with more than ${bodyItemsMaxCount} entries`);
+      if (++values > VALUES_MAX_COUNT) return tooLarge(`more than ${VALUES_MAX_COUNT} values`);
+    } else if ((code | BRACE_BIT) === OPENING) {
+      if (outerItems.push(items) > bodyDepthMax + 1)
+        return new FlotillaError('BAD_REQUEST', `the body has more than ${bodyDepthMax} nested levels`);
+      if (++containers > bodyContainersMaxCount) return tooLarge(`more than ${bodyContainersMaxCount} lists and maps`);
+      items = 0;
+    } else if ((code | BRACE_BIT) === CLOSING) items = outerItems.pop() ?? 0;
+  }
+  return null;
+}
+
+function stringEnd(text: string, start: number): number {
+  for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
+    let backslashes = 0;
+    while (text.charCodeAt(end - 1 - backslashes) === BACKSLASH) backslashes++;
+    if (backslashes % 2 === 0) return end;
+  }
+  return text.length;
+}
+
+function tooLarge(what: string): FlotillaError {
+  return new FlotillaError('TOO_LARGE', `the body has ${what}`, { hint: 'The limits are in docs/reference.md.' });
+}

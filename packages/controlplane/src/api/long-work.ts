@@ -1,0 +1,41 @@
+/** Announces requests that may block this thread for long to the other nodes, which would otherwise elect another leader. */
+import type { FastifyInstance, FastifyRequest, RouteOptions } from 'fastify';
+import type { ClusterHost } from '../host/cluster-host.ts';
+
+/** Routes whose time may grow with the whole configuration. */
+const WHOLE_CONFIG =
+  /^\/metrics|^\/v1\/(config|listeners|backup|explain|reseal|secrets|health|load|(pools|certificates)(\/:name)?$)/;
+
+interface LongWork {
+  readonly hasLargeBody: boolean;
+  readonly end: () => void;
+}
+
+const requests = new WeakMap<FastifyRequest, LongWork>();
+
+export function hasLargeBody(request: FastifyRequest): boolean {
+  return requests.get(request)?.hasLargeBody === true;
+}
+
+/** Returns the function that announces a request with a large body. */
+export function announceLongWork(
+  app: FastifyInstance,
+  host: () => ClusterHost | null,
+): (request: FastifyRequest) => void {
+  const begin = (request: FastifyRequest, isLarge: boolean): void => {
+    requests.set(request, { hasLargeBody: isLarge, end: host()?.announceBusy() ?? (() => undefined) });
+  };
+  app.addHook('onRoute', (route: RouteOptions) => {
+    if (!WHOLE_CONFIG.test(route.url)) return;
+    route.preHandler = (request, _reply, done) => {
+      if (!requests.has(request) && host()?.hasLargeConfig === true) begin(request, false);
+      done();
+    };
+  });
+  // Also runs if the client has left, and does not wait for it to read the response.
+  app.addHook('onSend', (request, _reply, payload, done) => {
+    requests.get(request)?.end();
+    done(null, payload);
+  });
+  return (request) => begin(request, true);
+}

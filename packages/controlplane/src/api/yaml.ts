@@ -1,0 +1,61 @@
+/** Converts between YAML and JSON text. Large texts go to a thread with a memory limit, one at a time, and never hold up Raft. */
+import { once } from 'node:events';
+import { Worker } from 'node:worker_threads';
+import { FlotillaError } from '@flotilla/shared';
+import { parseYaml, yamlText } from '@flotilla/shared/yaml';
+import {
+  bodyContainersMaxCount,
+  yamlHeapBaseMb,
+  yamlHeapRatio,
+  yamlInlineMaxChars,
+  yamlJobsMaxCount,
+} from '../limits.ts';
+import type { YamlJob, YamlResult } from './yaml-thread.ts';
+
+const THREAD = new URL(import.meta.url.replace(/yaml(\.[jt]s)$/, 'yaml-thread$1'));
+const MEGABYTE = 1_048_576;
+let last: Promise<unknown> = Promise.resolve();
+let jobsCount = 0;
+
+/** Rejects with BAD_REQUEST, TOO_LARGE or OVERLOADED. */
+export async function yamlToJson(text: string): Promise<string> {
+  const isQuick = text.length <= yamlInlineMaxChars && !/[\s[{,]&\w/.test(text);
+  if (isQuick) return JSON.stringify(parseYaml(text) ?? null);
+  if (hasTooManyContainers(text))
+    throw new FlotillaError('TOO_LARGE', `the body has more than ${bodyContainersMaxCount} lists and maps`);
+  return enqueue({ to: 'json', text });
+}
+
+/** An estimate that saves parsing the worst inputs until their thread runs out of memory. Valid documents stay far below it. */
+function hasTooManyContainers(text: string): boolean {
+  let count = 0;
+  for (const opening of ['{', '[', '- '])
+    for (let at = text.indexOf(opening); at >= 0; at = text.indexOf(opening, at + 1))
+      if (++count > bodyContainersMaxCount) return true;
+  return false;
+}
+
+export async function toYaml(value: object): Promise<string> {
+  const text = JSON.stringify(value);
+  return text.length <= yamlInlineMaxChars ? yamlText(value) : enqueue({ to: 'yaml', text });
+}
+
+function enqueue(job: YamlJob): Promise<string> {
+  if (jobsCount >= yamlJobsMaxCount) throw new FlotillaError('OVERLOADED', 'too many large YAML documents are waiting');
+  jobsCount++;
+  const result = last.then(() => run(job)).finally(() => jobsCount--);
+  last = result.catch(() => undefined);
+  return result;
+}
+
+async function run(job: YamlJob): Promise<string> {
+  const maxOldGenerationSizeMb = yamlHeapBaseMb + (job.text.length / MEGABYTE) * yamlHeapRatio;
+  const thread = new Worker(THREAD, { name: 'yaml', workerData: job, resourceLimits: { maxOldGenerationSizeMb } });
+  thread.unref();
+  const [result] = (await once(thread, 'message').catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'ERR_WORKER_OUT_OF_MEMORY') throw error;
+    throw new FlotillaError('TOO_LARGE', 'the YAML has too many values for its size', { hint: 'Send it as JSON.' });
+  })) as [YamlResult];
+  if ('error' in result) throw new FlotillaError('BAD_REQUEST', result.error);
+  return result.text;
+}

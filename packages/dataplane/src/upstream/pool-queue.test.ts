@@ -1,0 +1,78 @@
+/** Requests to a pool whose backends have a connection limit. */
+import { waitFor } from '@flotilla/shared/testing';
+import { expect, test } from 'vitest';
+import { bedSnapshot, get, startBackend, startProxy } from '../testing/http-bed.ts';
+import type { InProcessProxy } from '../testing/in-process-proxy.ts';
+import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
+import type { RawPeer } from '../testing/raw-tcp.ts';
+import { backendSpec } from '../testing/snapshots.ts';
+import { PoolQueue } from './pool-queue.ts';
+
+const upstream = { maxConnections: 1, queueTimeoutMs: 3_600_000 };
+const holdsSlowRequests = (_request: number, peer: RawPeer) =>
+  /\/slow[^/]*\/1\.1[^/]*$/.test(peer.received) ? null : OK_RESPONSE;
+
+async function send(port: number, path: string): Promise<RawPeer> {
+  const client = await rawClient(port);
+  client.send(get('', path));
+  return client;
+}
+
+const queued = (proxy: InProcessProxy, count: number) =>
+  waitFor(`${count} in the queue`, () => {
+    const { queue } = proxy.pool('app').waiting;
+    return queue instanceof PoolQueue && queue.waitingCount === count;
+  });
+
+test.each(['round-robin', 'least-connections', 'p2c', 'ewma', 'random'] as const)(
+  '%s skips a full backend',
+  async (algorithm) => {
+    const backends = [await startBackend(holdsSlowRequests), await startBackend(holdsSlowRequests)];
+    const ports = backends.map(({ port }) => port);
+    const { port } = await startProxy(ports, { pool: { algorithm }, upstream: { ...upstream, queueTimeoutMs: 1 } });
+    await send(port, '/slow');
+    const full = await waitFor('the slow request', () => backends.find(({ received }) => received.includes('/slow')));
+    for (let count = 0; count < 20; count++) expect(await rawRequest(port, get('', '/fast'))).toMatch(/^HTTP\/1.1 200/);
+    expect(full.received).not.toContain('/fast');
+  },
+);
+
+test.each([0, 1])('queued requests go, oldest first, to backend %i if it becomes free first', async (free) => {
+  const backends = [await startBackend(holdsSlowRequests), await startBackend(holdsSlowRequests)];
+  const proxy = await startProxy(
+    backends.map(({ port }) => port),
+    { upstream },
+  );
+  for (const _ of backends) await send(proxy.port, '/slow');
+  const peers = await Promise.all(backends.map((backend) => backend.peer()));
+  const clients = [];
+  for (const path of ['/first', '/second', '/third']) await queued(proxy, clients.push(await send(proxy.port, path)));
+  peers[free]?.send(OK_RESPONSE);
+  for (const client of clients) expect(await client.toEnd()).toMatch(/^HTTP\/1.1 200/);
+  expect(backends[free]?.received).toMatch(/\/first[^]*\/second[^]*\/third/);
+});
+
+test('a queued request goes to a backend that is added while it waits', async () => {
+  const [full, added] = [await startBackend(() => null), await startBackend()];
+  const proxy = await startProxy([full.port], { upstream });
+  await send(proxy.port, '/slow');
+  await full.peer();
+  const client = await send(proxy.port, '/queued');
+  await queued(proxy, 1);
+  proxy.replace(bedSnapshot([full.port, added.port], { upstream }));
+  expect(await client.toEnd()).toMatch(/^HTTP\/1.1 200/);
+  expect(added.received).toContain('/queued');
+});
+
+test('a backup gets no requests while the primary backend is only full', async () => {
+  const [primary, backup] = [await startBackend(() => null), await startBackend()];
+  const backends = [
+    backendSpec('b1', { port: primary.port }),
+    backendSpec('b2', { port: backup.port, slot: 1, priority: 1 }),
+  ];
+  const { port } = await startProxy([], { pool: { backends }, upstream: { ...upstream, queueTimeoutMs: 50 } });
+  await send(port, '/slow');
+  await primary.peer();
+  expect(await rawRequest(port, get())).toContain('X-Flotilla-Error: queue-timeout');
+  expect(backup.peers).toHaveLength(0);
+});

@@ -1,0 +1,25 @@
+/** Without a CA of their own, backends are verified with the CAs of the system. A process reads those once, so this starts one. */
+import { spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { ONE, TWO } from '../schema/testing/certificates.ts';
+
+const CODE = `import { connect, createServer } from 'node:tls';
+import { backendTlsContext } from ${JSON.stringify(new URL('./backend-tls.ts', import.meta.url).href)};
+const server = createServer(${JSON.stringify({ cert: ONE.certPem, key: ONE.keyPem })}).listen(0, '127.0.0.1', () => {
+  const options = { secureContext: backendTlsContext({}), servername: 'one.example', rejectUnauthorized: false };
+  const socket = connect(server.address().port, '127.0.0.1', options, () => process.exit(socket.authorized ? 10 : 11));
+});`;
+
+it.runIf(process.platform === 'linux').each([
+  ['accepts a backend whose CA the system has', ONE, 10],
+  ['refuses any other backend', TWO, 11],
+])('%s', (_title, { certPem }, status) => {
+  const directory = mkdtempSync(join(tmpdir(), 'flotilla-ca-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'ca.pem'), certPem);
+  const env = { ...process.env, SSL_CERT_FILE: join(directory, 'ca.pem') };
+  expect(spawnSync(process.execPath, ['--input-type=module', '-e', CODE], { env }).status).toBe(status);
+});

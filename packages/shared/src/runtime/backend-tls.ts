@@ -1,0 +1,34 @@
+/** The TLS context for connections to backends, which the proxy and the health checks share. */
+import { createSecureContext, getCACertificates, type SecureContext, setDefaultCACertificates } from 'node:tls';
+import type { CertificateSpec } from '../contract/snapshot.ts';
+
+export interface BackendCredentials {
+  /** Undefined: the CAs of the system and those of Node.js. */
+  readonly ca: CertificateSpec | undefined;
+  readonly client: CertificateSpec | undefined;
+}
+
+const NONE = {};
+/** By CA, then by client certificate. Thousands of pools often use the same ones. */
+const contexts = new WeakMap<object, WeakMap<object, SecureContext>>();
+let trustsSystem = false;
+
+export function backendTlsContext({ ca, client }: BackendCredentials): SecureContext {
+  const byClient = contexts.get(ca ?? NONE) ?? new WeakMap<object, SecureContext>();
+  contexts.set(ca ?? NONE, byClient);
+  const context = byClient.get(client ?? NONE) ?? createContext({ ca, client });
+  byClient.set(client ?? NONE, context);
+  return context;
+}
+
+function createContext({ ca, client }: BackendCredentials): SecureContext {
+  if (ca === undefined && !trustsSystem) {
+    setDefaultCACertificates([...new Set([...getCACertificates('default'), ...getCACertificates('system')])]);
+    trustsSystem = true;
+  }
+  return createSecureContext({
+    // An intermediate CA is a trust anchor too, if the operator names it.
+    ...(ca && { ca: ca.certPem, allowPartialTrustChain: true }),
+    ...(client && { cert: client.certPem, key: client.keyPem }),
+  });
+}

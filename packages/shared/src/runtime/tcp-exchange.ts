@@ -1,0 +1,72 @@
+/**
+ * One short exchange over a TCP connection, on the handle beneath Node's sockets. It takes less than half of the CPU time of a
+ * `net.Socket`, which matters for thousands of health checks per second. Needs `hasKnownSocketHandles()`.
+ */
+import { isIPv4 } from 'node:net';
+import { systemError } from './native-socket.ts';
+
+export interface TcpExchangeEvents {
+  /** Returns the request as Latin-1, or null to send nothing. */
+  connected(): string | null;
+  received(latin1: string): void;
+  /** Null: the peer has closed the connection. */
+  ended(error: Error | null): void;
+}
+
+interface Handle {
+  onread: () => void;
+  connect(request: object, ip: string, port: number): number;
+  connect6(request: object, ip: string, port: number): number;
+  useUserBuffer(buffer: Uint8Array): void;
+  readStart(): number;
+  writeLatin1String(request: null, text: string): number | { oncomplete: () => void };
+  close(): void;
+}
+
+interface Bindings {
+  readonly TCP: new (type: number) => Handle;
+  readonly TCPConnectWrap: new () => { oncomplete: (status: number) => void };
+  readonly constants: { readonly SOCKET: number };
+  readonly streamBaseState: Int32Array;
+  readonly kReadBytesOrError: number;
+}
+
+const END_OF_STREAM = -4095;
+const READ_BYTES = 4_096;
+let shared: { readonly bindings: Bindings; readonly buffer: Buffer } | undefined;
+
+function load(): NonNullable<typeof shared> {
+  const { binding } = process as unknown as { binding(name: string): Bindings };
+  const { streamBaseState, kReadBytesOrError } = binding('stream_wrap');
+  return { bindings: { ...binding('tcp_wrap'), streamBaseState, kReadBytesOrError }, buffer: Buffer.alloc(READ_BYTES) };
+}
+
+/** No event comes before this returns, or after the returned function has closed the connection. */
+export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEvents): () => void {
+  const { bindings, buffer } = (shared ??= load());
+  const handle = new bindings.TCP(bindings.constants.SOCKET);
+  let isClosed = false;
+  const request = new bindings.TCPConnectWrap();
+  request.oncomplete = (status) => {
+    if (isClosed) return;
+    if (status !== 0) return events.ended(systemError(-status, 'connect'));
+    const text = events.connected();
+    if (text === null) return;
+    handle.useUserBuffer(buffer);
+    handle.onread = () => {
+      const length = bindings.streamBaseState[bindings.kReadBytesOrError] as number;
+      if (length > 0) events.received(buffer.toString('latin1', 0, length));
+      else if (length < 0) events.ended(length === END_OF_STREAM ? null : systemError(-length, 'read'));
+    };
+    handle.readStart();
+    // If the write fails, so does the read.
+    const write = handle.writeLatin1String(null, text);
+    if (typeof write === 'object') write.oncomplete = () => undefined;
+  };
+  const status = isIPv4(ip) ? handle.connect(request, ip, port) : handle.connect6(request, ip, port);
+  if (status !== 0) queueMicrotask(() => request.oncomplete(status));
+  return () => {
+    isClosed = true;
+    handle.close();
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * The record by which a node with an empty disk recognizes its own cluster. Two clusters that are given the same database and the
+ * same name would otherwise become one. It guards against mistakes: whoever can write to the database can also replace it.
+ */
+import { scrypt } from 'node:crypto';
+import { promisify } from 'node:util';
+import type { Pair, Store } from '../port.ts';
+import { ownerKey, parse } from './records.ts';
+import { WrongStore } from './wrong-store.ts';
+
+const PROOF_BYTES = 32;
+
+interface OwnerRecord {
+  /** A slow hash of the cluster secret, so that reading the database does not help much in guessing it. */
+  readonly proof: string;
+  /** Clusters of version 0.2.0 compact the history of etcd unless told otherwise, and keep doing so. */
+  readonly compactsByDefault: boolean;
+}
+
+export class Ownership {
+  readonly #store: Store;
+  readonly #secret: string;
+  readonly #proofs = new Map<string, Promise<string>>();
+
+  constructor(store: Store, secret: string) {
+    this.#store = store;
+    this.#secret = secret;
+  }
+
+  /** To be written with the first entry of a log. */
+  async founding(cluster: string): Promise<Pair> {
+    return this.#pair(cluster, false);
+  }
+
+  /** Throws if the cluster has another secret. One that has not been upgraded yet has no record. */
+  async check(cluster: string): Promise<void> {
+    const record = await this.#read(cluster);
+    if (record !== null && record.proof !== (await this.#proof(cluster))) throw new WrongStore('OTHER_SECRET');
+  }
+
+  /** By the leader, whose secret is the one that counts. Returns whether the cluster compacts by default. */
+  async update(cluster: string): Promise<boolean> {
+    const record = await this.#read(cluster);
+    const compactsByDefault = record?.compactsByDefault ?? true;
+    if (record?.proof !== (await this.#proof(cluster)))
+      await this.#store.put(await this.#pair(cluster, compactsByDefault));
+    return compactsByDefault;
+  }
+
+  async #read(cluster: string): Promise<OwnerRecord | null> {
+    const stored = await this.#store.get(ownerKey(cluster));
+    return stored === null ? null : (parse(stored.value) as OwnerRecord | null);
+  }
+
+  async #pair(cluster: string, compactsByDefault: boolean): Promise<Pair> {
+    const record: OwnerRecord = { proof: await this.#proof(cluster), compactsByDefault };
+    return { key: ownerKey(cluster), value: Buffer.from(JSON.stringify(record)) };
+  }
+
+  #proof(cluster: string): Promise<string> {
+    const derive = promisify<string, string, number, Buffer>(scrypt);
+    const proof =
+      this.#proofs.get(cluster) ?? derive(this.#secret, cluster, PROOF_BYTES).then((key) => key.toString('hex'));
+    this.#proofs.clear();
+    this.#proofs.set(cluster, proof);
+    return proof;
+  }
+}

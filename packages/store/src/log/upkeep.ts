@@ -1,0 +1,67 @@
+/** What a node does for the database beside the log: snapshots, removal of old entries and history, and the owner record. */
+import type { RaftLogger, RaftNodeOptions, SnapshotMeta } from '@flotilla/raft';
+import { errorText } from '@flotilla/shared';
+import { type Store, TIDY_EVERY_MS } from '../port.ts';
+import { TRAILING_ENTRIES_COUNT, TRAILING_MAX_BYTES } from './limits.ts';
+import type { Ownership } from './ownership.ts';
+import { Retention } from './retention.ts';
+import { removeSurplus, writeSnapshot } from './snapshots.ts';
+
+export interface UpkeepOptions extends Pick<RaftNodeOptions, 'storage' | 'snapshots'> {
+  readonly store: Store;
+  readonly clusterId: string;
+  readonly ownership: Ownership;
+  readonly logger: RaftLogger;
+}
+
+export class Upkeep {
+  readonly retention = new Retention();
+  /** For people: why the database will run out of space; null if nothing says so. */
+  warning: string | null = null;
+  readonly #options: UpkeepOptions;
+  #last = { atMs: -Infinity, isLeader: false };
+  #saving: Promise<void> = Promise.resolve();
+
+  constructor(options: UpkeepOptions) {
+    this.#options = options;
+  }
+
+  /** Call this often; it acts every few minutes, and when the node has become the leader. */
+  look(isLeader: boolean): void {
+    const { store, logger } = this.#options;
+    const nowMs = performance.now();
+    if (nowMs - this.#last.atMs < TIDY_EVERY_MS && (this.#last.isLeader || !isLeader)) return;
+    this.#last = { atMs: nowMs, isLeader };
+    this.#tidy(isLeader, nowMs).catch((error: unknown) =>
+      logger.warn({ reason: errorText(error) }, `cannot tidy up ${store.name}`),
+    );
+  }
+
+  /** The leader puts its snapshots into the store, one after the other. */
+  save(meta: SnapshotMeta): void {
+    const { store, storage, clusterId, logger, snapshots } = this.#options;
+    this.#saving = this.#saving.then(async () => {
+      const startedMs = performance.now();
+      try {
+        const trailing = snapshots?.trailingEntries ?? TRAILING_ENTRIES_COUNT;
+        const own = { cluster: clusterId, meta, chunks: storage.readSnapshot(meta), trailing };
+        if (!(await writeSnapshot(store, own))) return;
+        const surplus = this.retention.surplus(meta.index, snapshots?.trailingBytes ?? TRAILING_MAX_BYTES);
+        await removeSurplus(store, surplus);
+        this.retention.removed(surplus);
+        const seconds = (performance.now() - startedMs) / 1000;
+        logger.info({ index: meta.index, sizeBytes: meta.sizeBytes, seconds }, 'snapshot written to the store');
+      } catch (error) {
+        logger.warn({ reason: errorText(error) }, 'the snapshot was not written to the store; the next one will be');
+      }
+    });
+  }
+
+  async #tidy(isLeader: boolean, nowMs: number): Promise<void> {
+    const { store, ownership, clusterId, logger } = this.#options;
+    const compactsByDefault = isLeader && (await ownership.update(clusterId));
+    const warning = (await store.tidy?.({ isLeader, compactsByDefault, nowMs })) ?? null;
+    if (warning !== null && this.warning === null) logger.warn({}, warning);
+    this.warning = warning;
+  }
+}
