@@ -34,7 +34,7 @@ it('makes a new cluster with everything that the old one knew', async () => {
     expect(saved.code, saved.stderr).toBe(0);
   }
   const data = join(directory, 'restored');
-  const restored = await flotilla(['restore', file, '--data', data]);
+  const restored = await flotilla(['restore', file], { env: { FLOTILLA_DATA_DIR: data } });
   expect(restored.code, restored.stderr).toBe(0);
   expect((await flotilla(['restore', file, '--data', data])).code, 'not over something').toBe(78);
 

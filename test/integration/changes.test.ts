@@ -108,6 +108,16 @@ it('writes a saved configuration back as it was, and files without a revision as
   expect((await backend('b3')).weight).toBe(100);
 });
 
+it('keeps the maintenance of a colleague when an unedited file is applied, unless it is told not to', async () => {
+  await save();
+  await change('b3', { state: 'maintenance' });
+  const { code, stderr } = await run('apply', '--yes', file);
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/--exact[^]*pools.api.backends.b3.state/)]);
+  expect((await backend('b3')).state).toBe('maintenance');
+  await done(['apply', '--yes', '--exact', file]);
+  expect((await backend('b3')).state).toBe('enabled');
+});
+
 it('goes back without undoing drains, unless it is told to', async () => {
   await change('b1', { state: 'draining' });
   const former = String(await change('b2', { weight: 5 }));
@@ -132,6 +142,8 @@ it.runIf(hasScript)('asks at a terminal', async () => {
   await change('b2', { weight: 9 });
   const kept = [1, expect.stringContaining('nothing was changed')];
   expect(await asked(`rollback ${former}`, 'Restore revision', 'n\r')).toEqual(kept);
+  expect(await asked('delete backends api/b2', 'Delete backend api/b2?', 'n\r')).toEqual(kept);
+  expect(await asked('members remove n1', 'Remove n1', '\r')).toEqual(kept);
   edit(/(id: b1[^]*?weight:) \d+/, '$1 11');
   expect(await asked(`apply ${file}`, 'keep those of others?', 'y\r')).toEqual([
     0,

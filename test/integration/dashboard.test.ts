@@ -30,6 +30,9 @@ it.runIf(hasBrowser)('commits a weight that is typed in, and takes it back', asy
   await page.locator('#state.good-state', { hasText: 'Healthy: 3 nodes ready, 3 backends up' }).waitFor();
   const row = page.locator('tr[data-backend="b1"]');
   await row.locator('.badge', { hasText: 'up' }).waitFor();
+  await row.locator('input').fill('');
+  await row.locator('input').press('Enter');
+  expect(await row.locator('input').inputValue(), 'an empty field changes nothing').toBe('100');
   await row.locator('input').fill('17');
   await row.locator('input').press('Enter');
   await page.locator('.note', { hasText: 'api/b1: weight 100 → 17' }).waitFor();

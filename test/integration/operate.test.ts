@@ -50,7 +50,7 @@ it('drains a node, stops it, and takes it back when it is started again', async 
 it('undoes a drain in its first phase, and one that a leader did not live to finish', async () => {
   const leader = await cluster.leader();
   const other = cluster.nodes.find((node) => node !== leader)!;
-  expect((await run('drain', other.id, '--propagation', '600000')).code).toBe(0);
+  expect((await run('drain', other.id, '--propagation', '10m', '--deadline', '30')).stderr).toContain('30 means 30 ms');
   await waitFor('readiness down', async () => !(await other.isReady()));
   expect((await run('undrain', other.id)).code).toBe(0);
   await cluster.countedIn();

@@ -2,6 +2,9 @@
  * Story: a user reports an error. The operator follows his requests on all nodes from one place, without any access log, also while
  * the cluster has no quorum, and finds the one that failed by the id in its answer.
  */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
@@ -40,6 +43,24 @@ it('shows the requests of all nodes as they come, and ends with the command', as
     .map((line) => JSON.parse(line) as { access: { target: string } });
   expect(lines.map(({ access }) => access.target)).toEqual(['/checkout/1', '/checkout/2']);
   expect((await flotilla(['trace', '--server', second.api])).stdout).toMatch(new RegExp(`${id}.*/checkout.*over`));
+});
+
+it("finds a backend's 500 afterwards, through any node, by its request id", async () => {
+  const [first, second] = cluster.nodes as [ClusterNode, ClusterNode];
+  await using failing = createServer((_request, response) => void response.writeHead(500).end());
+  await once(failing.listen(0, '127.0.0.1'), 'listening');
+  const { body: original } = await first.call('GET', '/v1/pools/api');
+  const backends = [{ id: 'failing', address: `127.0.0.1:${(failing.address() as AddressInfo).port}` }];
+  const setPool = (body: object) => first.call('PUT', '/v1/pools/api?wait=all', { body });
+  await setPool({ health: { protocol: 'none' }, backends });
+  expect((await ask(second, '/pay', { 'x-request-id': 'order-7' })).status).toBe(500);
+  await ask(second, '/other');
+  const search = async (id: string) => (await flotilla(['failures', id, '--server', first.api])).stdout;
+  expect(await waitFor('the failure', () => search('order-7'))).toMatch(
+    /^.* n2 .*\/pay 500 api\/failing .*order-7.*\n$/,
+  );
+  expect(await search('order-8')).toBe('');
+  expect((await setPool(original)).status).toBe(200);
 });
 
 it('finds a failed request by the id in its answer, without a quorum too', async () => {

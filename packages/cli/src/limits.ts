@@ -8,6 +8,8 @@ export const CONNECT_TIMEOUT_MS = 2_000;
 export const INTRODUCTION_TIMEOUT_MS = 5_000;
 /** Longest wait for an answer; longer than the API's own, so that its error is seen rather than ours. */
 export const ANSWER_TIMEOUT_MS = 65_000;
+/** A large document gets more time, by this rate. */
+export const DOCUMENT_CHARS_PER_MS = 200;
 /** How long a command goes on asking while the cluster has no leader. */
 export const RETRY_FOR_DEFAULT_MS = 10_000;
 export const RETRY_PAUSE_MS = 250;

@@ -8,6 +8,7 @@ import { registerConfig } from './commands/config.ts';
 import { registerDevelop } from './commands/develop.ts';
 import { registerDemo } from './commands/demo.ts';
 import { registerExplain } from './commands/explain.ts';
+import { registerFailures } from './commands/failures.ts';
 import { registerLock } from './commands/lock.ts';
 import { registerLog } from './commands/log.ts';
 import { registerMembers } from './commands/members.ts';
@@ -35,6 +36,7 @@ export function buildProgram(): Command {
     registerExplain,
     registerWatch,
     registerTrace,
+    registerFailures,
     registerSteering,
     registerBackendSetup,
     registerLock,

@@ -75,7 +75,10 @@ function row(backend, app) {
     const changeWeight = (/** @type {any} */ { target }) => {
       // It was taken: from now on the field follows the cluster again.
       target.defaultValue = target.value;
-      void setWeight(backend, Number(target.value), app.feed.data).then((isDone) => {
+      // An empty field is not a weight of 0.
+      const wanted = target.value.trim() === '' ? weight : Number(target.value);
+      target.value = String(wanted);
+      void setWeight(backend, wanted, app.feed.data).then((isDone) => {
         if (!isDone) target.value = target.defaultValue = String(weight);
       });
     };

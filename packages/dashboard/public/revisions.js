@@ -7,9 +7,11 @@ import { button, element, show } from './dom.js';
 import { foreign, timeTag } from './words.js';
 
 const REVISIONS_COUNT = 50;
+/** Renewed certificates and the states of backends stay as they are, as with `flotilla rollback`. */
+const keep = ['certificates', 'states'];
 
-/** @param {number} revision @param {number} now only while this is the current one */
-const rollBack = (revision, now) => send('POST', '/v1/config/rollback', { body: { revision }, revision: now });
+/** @param {object} body @param {number} now only while this is the current one */
+const rollBack = (body, now) => send('POST', '/v1/config/rollback', { body, revision: now });
 
 /**
  * Its way back holds only until somebody else changes something: their change is not to be lost.
@@ -19,22 +21,24 @@ export const changeConfig = (run, done, former) =>
   perform({
     run,
     done,
-    undo: former > 0 ? ({ revision }) => rollBack(former, revision) : undefined,
+    undo: former > 0 ? ({ revision }) => rollBack({ revision: former }, revision) : undefined,
     undone: `The configuration is as in revision ${former} again.`,
   });
 
 /** Shows what it would do and asks. @param {number} revision @param {number} current */
 export async function goBack(revision, current) {
   try {
-    const { changed, diff, warnings } = await send('POST', '/v1/config/rollback?dryRun=true', { body: { revision } });
+    const { changed, diff, warnings } = await send('POST', '/v1/config/rollback?dryRun=true', {
+      body: { revision, keep },
+    });
     const says = changed
-      ? 'This changes on all nodes, also what others changed since then:'
+      ? 'This changes on all nodes, also what others changed since then. Renewed certificates and the states of backends stay as they are:'
       : 'The configuration is the same as then.';
     const title = `Go back to revision ${revision}?`;
     const sure = await ask({ title, says: [says, diffView(diff, warnings)], confirm: 'Go back', danger: true });
     if (sure === null) return;
     await changeConfig(
-      () => rollBack(revision, current),
+      () => rollBack({ revision, keep }, current),
       `The configuration is as in revision ${revision} again.`,
       current,
     );

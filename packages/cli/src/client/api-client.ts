@@ -4,7 +4,13 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { INTRODUCTION_TIMEOUT_MS, RETRY_FOR_DEFAULT_MS, RETRY_PAUSE_MS } from '../limits.ts';
+import {
+  ANSWER_TIMEOUT_MS,
+  DOCUMENT_CHARS_PER_MS,
+  INTRODUCTION_TIMEOUT_MS,
+  RETRY_FOR_DEFAULT_MS,
+  RETRY_PAUSE_MS,
+} from '../limits.ts';
 import { exchange, ExchangeError, open } from './exchange.ts';
 import type { ExchangeAnswer, ExchangeRequest } from './exchange.ts';
 
@@ -166,7 +172,7 @@ export class ApiClient {
     for (const server of this.#servers) {
       try {
         await this.#introduce(server);
-        const answer = await exchange(server, this.#request(call), call.repeatAfterMs);
+        const answer = await exchange(server, this.#request(call), call.repeatAfterMs ?? timeoutMs(call));
         if (!isPassing(answer) && !(isRepeatable && answer.status === 504)) {
           this.#servers = [server, ...this.#options.servers.filter((other) => other !== server)];
           return { answer, server };
@@ -208,6 +214,9 @@ export class ApiClient {
     return { method: call.method ?? 'GET', path: call.path, headers, body, ca: this.#options.ca ?? null };
   }
 }
+
+/** The server may check each of thousands of certificates. */
+const timeoutMs = ({ yaml = '' }: ApiCall): number => ANSWER_TIMEOUT_MS + yaml.length / DOCUMENT_CHARS_PER_MS;
 
 /** 503 by the contract means that nothing was changed: another server, or the same one later, may do better. */
 const isPassing = (answer: ExchangeAnswer): boolean => answer.status === 503 && errorIn(answer.text).code !== undefined;

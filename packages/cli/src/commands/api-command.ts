@@ -12,6 +12,7 @@ import { RETRY_FOR_DEFAULT_MS } from '../limits.ts';
 import { jsonText, OUTPUT_FORMATS, renderValue } from '../output/render.ts';
 import type { OutputFormat } from '../output/render.ts';
 import { writeOut } from '../output/terminal.ts';
+import { duration } from './duration.ts';
 
 interface ApiOptions {
   readonly server: URL[];
@@ -49,9 +50,9 @@ export function apiCommand(name: string, description: string): Command {
     .addOption(new Option('--ca <file>', 'PEM file of the CA that signed the API certificates').env('FLOTILLA_CA'))
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
     .addOption(
-      new Option('--retry-for <ms>', 'how long to retry if no server or leader is available')
-        .default(RETRY_FOR_DEFAULT_MS)
-        .argParser(wholeNumber),
+      new Option('--retry-for <time>', 'how long to retry if no server or leader is available')
+        .default(RETRY_FOR_DEFAULT_MS, `${RETRY_FOR_DEFAULT_MS / 1_000}s`)
+        .argParser(duration()),
     );
 }
 

@@ -7,7 +7,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { EXIT, errorText, FlotillaError } from '@flotilla/shared';
 import { examples, FLOTILLA } from '../invocation.ts';
-import type { ApiClient } from '../client/api-client.ts';
+import { type ApiClient, ApiError } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
 import { readDocument } from '../document/document-file.ts';
 import type { HistoryItem, Others } from '../document/others.ts';
@@ -23,6 +23,8 @@ import { confirm } from './confirm.ts';
 export interface Written {
   readonly revision: number | string;
   readonly diff?: ConfigDiff;
+  /** Of a dry run: paths that stay as they are now, although the document differs. */
+  readonly kept?: readonly string[];
   /** Of a dry run: allowed, but worth a look. */
   readonly warnings?: readonly { readonly path: string; readonly message: string }[];
 }
@@ -32,24 +34,50 @@ interface ApplyOptions {
   readonly dryRun?: boolean;
   readonly merge?: boolean;
   readonly overwrite?: boolean;
+  readonly exact?: boolean;
   readonly force?: boolean;
   readonly wait: string;
 }
 
+/** The query by which the server keeps renewed certificates and the states of backends. */
+async function keepQuery(client: ApiClient, text: string, others: Others | null): Promise<string> {
+  const { findBase } = await import('../document/others.ts');
+  // A merged document has the current values, except where the file changes them.
+  if (others?.merged) return '';
+  const base = await findBase(client, text);
+  return `&keep=certificates,states${base === null ? '' : `&base=${base}`}`;
+}
+
 /** What a document would change, found by the cluster itself; nothing is changed. */
-async function dryRun(client: ApiClient, yaml: string, forceQuery = ''): Promise<Dry> {
-  const current = await client.call<unknown>({ path: '/v1/config' });
-  const answer = await client.call<Written>({ method: 'PUT', path: `/v1/config?dryRun=true${forceQuery}`, yaml });
+async function dryRun(client: ApiClient, yaml: string, query: string): Promise<Dry> {
+  const call = { method: 'PUT', path: `/v1/config?dryRun=true${query}`, yaml };
+  const answer = await client.call<Written>(call).catch((error: unknown) => {
+    const isTooOld =
+      error instanceof ApiError &&
+      error.code === 'BAD_REQUEST' &&
+      /\bkeep\b/.test(JSON.stringify([error.message, error.details]));
+    if (!isTooOld || !query.includes('&keep=')) throw error;
+    return null;
+  });
+  if (answer === null) {
+    remark('This node runs an older version, which also replaces renewed certificates and the states of backends.');
+    return dryRun(client, yaml, query.replace(/&keep=.*/, ''));
+  }
+  const { kept = [] } = answer.body;
+  if (kept.length > 0)
+    remark(`Kept as they are now (to replace them too, add --exact):\n${kept.map((path) => `  ${path}`).join('\n')}`);
   for (const { path, message } of answer.body.warnings ?? []) remark(oneLine(`warning: ${path}: ${message}`));
   const { renderDiff } = await import('../output/diff.ts');
-  return { changes: renderDiff(answer.body.diff), body: answer.body, revision: current.revision };
+  return { changes: renderDiff(answer.body.diff), body: answer.body, revision: String(answer.body.revision), query };
 }
 
 interface Dry {
   /** '' where nothing differs. */
   readonly changes: string;
   readonly body: Written;
-  readonly revision: string | null;
+  readonly revision: string;
+  /** As the server has accepted it. */
+  readonly query: string;
 }
 
 export function applyCommand(): Command {
@@ -62,6 +90,7 @@ export function applyCommand(): Command {
       'keep what others have changed since the file was saved; where both changed a field, the file wins',
     )
     .addOption(new Option('--overwrite', 'undo what others have changed since the file was saved').conflicts('merge'))
+    .option('--exact', 'also replace renewed certificates, and which backends are drained or in maintenance')
     .option('--force', 'apply it even if a port is in use on a node, or steering.bgp names a node that has not joined')
     .addOption(waitOption())
     .action(async (file: string, options: ApplyOptions, command: Command) => {
@@ -74,25 +103,27 @@ export function applyCommand(): Command {
       if (others !== null) await tellOthers(others, tell);
       const yaml = others?.merged ?? text;
       const forceQuery = options.force === true ? '&force=true' : '';
-      const { changes, body, revision } = await dryRun(client, yaml, forceQuery);
+      const keep = options.exact === true ? '' : await keepQuery(client, text, others);
+      const { changes, body, revision, query } = await dryRun(client, yaml, forceQuery + keep);
+      // The file is then not what the cluster has.
+      const isSame = others === null && (body.kept ?? []).length === 0;
       if (changes !== '' && (format === 'table' || options.yes !== true))
         tell(others === null ? changes : `Changes of this file:\n${changes}`);
       if (others !== null) refuseUnasked(file, others, options);
       if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
       if (changes === '') {
-        if (others === null) await renew(client, file, text);
+        if (isSame) await renew(client, file, text);
         return showDone(format, 'no changes', body);
       }
       const question =
         others === null ? 'Apply these changes?' : 'Apply the changes of this file, and keep those of others?';
       if (options.yes !== true && !(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
       // If-Match: what was shown is what is done, or nothing.
-      const ifMatch = revision === null ? {} : { ifMatch: revision };
-      const path = `/v1/config?wait=${encodeURIComponent(options.wait)}${forceQuery}`;
-      const written = await client.call<Written>({ method: 'PUT', path, yaml, ...ifMatch });
+      const path = `/v1/config?wait=${encodeURIComponent(options.wait)}${query}`;
+      const written = await client.call<Written>({ method: 'PUT', path, yaml, ifMatch: revision });
       showDone(format, `revision ${written.body.revision}`, { ...written.body, diff: body.diff });
       if (options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);
-      if (others === null) return renew(client, file, text);
+      if (isSame) return renew(client, file, text);
       return remark(`${file} lacks the changes of others. Before you edit it again: ${FLOTILLA} get config > ${file}`);
     })
     .addHelpText(
@@ -100,6 +131,7 @@ export function applyCommand(): Command {
       `${examples('apply cluster.yaml', 'apply --yes - < cluster.yaml')}
 A file from \`get config\` names its revision. If others have changed the configuration since, apply shows their changes
 and yours, and offers to keep both. With --yes it refuses, unless you add --merge or --overwrite.
+Renewed certificates and drained backends stay as they are now, unless you have edited them in the file or add --exact.
 `,
     );
 }
@@ -169,7 +201,7 @@ export function diffCommand(): Command {
       const { findOthers } = await import('../document/others.ts');
       const others = await findOthers(client, text);
       if (others !== null) await tellOthers(others, format === 'table' ? show : remark);
-      const { changes, body } = await dryRun(client, others?.merged ?? text);
+      const { changes, body } = await dryRun(client, others?.merged ?? text, await keepQuery(client, text, others));
       if (format !== 'table') show(renderValue(format, body.diff));
       if (changes === '') return;
       if (format === 'table') show(others === null ? changes : `Changes of this file:\n${changes}`);

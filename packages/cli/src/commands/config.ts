@@ -12,6 +12,7 @@ import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, numberBetween, show, showDone, waitOption, wholeNumber } from './api-command.ts';
 import { applyCommand, diffCommand, type Written } from './apply.ts';
+import { confirmOnTerminal } from './confirm.ts';
 import { registerHistory } from './history.ts';
 import { rollbackCommand } from './rollback.ts';
 import { EXIT, KIND_OF, LIST_NAMES } from '@flotilla/shared';
@@ -98,10 +99,13 @@ function deleteCommand(): Command {
   return apiCommand('delete', 'Delete a listener, pool, backend or certificate')
     .argument('<kind>', 'listeners, pools, backends or certificates')
     .argument('<name>', 'name; for backends POOL/ID')
-    .action(async (kind: string, name: string, _options, command: Command) => {
+    .option('-y, --yes', 'do not ask for confirmation; without a terminal it never asks')
+    .action(async (kind: string, name: string, options: { yes?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       if (kind === 'backends') poolAndBackend(name);
-      const { body } = await client.call<Written>({ method: 'DELETE', path: resourcePath(kind, name) });
+      const path = resourcePath(kind, name);
+      await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
+      const { body } = await client.call<Written>({ method: 'DELETE', path });
       showDone(format, `revision ${body.revision}`, body);
     })
     .addHelpText('after', examples('delete backends api/b3', 'delete listeners web'));

@@ -6,6 +6,12 @@ import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { writeError } from '../output/terminal.ts';
 
+/** For commands that programs have always run without a question: asks only on a terminal, and throws unless the answer is yes. */
+export async function confirmOnTerminal(question: string, { yes }: { readonly yes?: boolean }): Promise<void> {
+  if (yes === true || !process.stdin.isTTY || !process.stderr.isTTY) return;
+  if (!(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
+}
+
 export async function confirm(question: string): Promise<boolean> {
   if (!process.stdin.isTTY) throw new CliError(EXIT.usage, 'cannot ask for confirmation without a terminal; use --yes');
   const terminal = createInterface({ input: process.stdin, output: process.stderr });

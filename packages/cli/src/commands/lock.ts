@@ -12,7 +12,8 @@ import { type ApiClient, ApiError, UnreachableError } from '../client/api-client
 import { LOCK_RETRY_MS } from '../limits.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
-import { apiCommand, apiContext, numberBetween } from './api-command.ts';
+import { apiCommand, apiContext } from './api-command.ts';
+import { duration } from './duration.ts';
 
 interface LockOptions {
   readonly ttl: number;
@@ -38,9 +39,9 @@ export function registerLock(program: Command): void {
       .argument('<name>', 'name of the lock')
       .argument('<command...>', 'command with its arguments, after --')
       .option(
-        '--ttl <ms>',
+        '--ttl <time>',
         'time until another machine can take over after this one failed',
-        numberBetween(1_500, 3_600_000),
+        duration({ minMs: 1_500, maxMs: 3_600_000 }),
         10_000,
       )
       .option('--no-wait', 'exit with 1 if another machine has the lock')
@@ -53,7 +54,7 @@ export function registerLock(program: Command): void {
       })
       .addHelpText(
         'after',
-        `${examples('lock nightly-report -- /usr/local/bin/report', 'lock importer --ttl 30000 -- ./import.sh')}
+        `${examples('lock nightly-report -- /usr/local/bin/report', 'lock importer --ttl 30s -- ./import.sh')}
 The environment variable FLOTILLA_LOCK_TOKEN contains the fencing token. It increases each time the lock changes hands, so that
 storage can reject writes of a former holder.
 `,

@@ -5,6 +5,7 @@ import type { Command } from 'commander';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, showDone } from './api-command.ts';
+import { confirmOnTerminal } from './confirm.ts';
 
 /** Below `members`, which lists them. */
 export function registerMembers(program: Command): void {
@@ -12,9 +13,11 @@ export function registerMembers(program: Command): void {
   const remove = apiCommand('remove', 'Remove a running or dead node from the cluster')
     .argument('<node>', 'node id')
     .option('--force', 'remove it even if the remaining nodes have no quorum')
-    .action(async (node: string, options: { force?: boolean }, command: Command) => {
+    .option('-y, --yes', 'do not ask for confirmation; without a terminal it never asks')
+    .action(async (node: string, options: { force?: boolean; yes?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       const path = `/v1/members/${encodeURIComponent(node)}`;
+      await confirmOnTerminal(`Remove ${node} from the cluster? It can only return with an empty disk.`, options);
       const { body } = await client.call({ method: 'DELETE', path: options.force ? `${path}?force=true` : path });
       showDone(format, `${node} was removed from the cluster`, body);
       remark(

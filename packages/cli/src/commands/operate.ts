@@ -11,8 +11,9 @@ import type { ApiClient } from '../client/api-client.ts';
 import { DRAIN_POLL_MS } from '../limits.ts';
 import { jsonText, renderValue } from '../output/render.ts';
 import type { OutputFormat } from '../output/render.ts';
-import { apiCommand, apiContext, numberBetween, show, showDone, showStep } from './api-command.ts';
+import { apiCommand, apiContext, show, showDone, showStep } from './api-command.ts';
 import { poolAndBackend, resourcePath } from './config.ts';
+import { duration } from './duration.ts';
 import { readAnyway } from './stale-read.ts';
 import { colors, remark, writeOut } from '../output/terminal.ts';
 
@@ -25,17 +26,17 @@ export function registerOperate(program: Command): void {
 }
 
 /** As the API takes it: up to a day. */
-export const drainMs = numberBetween(0, 86_400_000);
+export const drainMs = duration({ maxMs: 86_400_000, plausibleMinMs: 1_000 });
 
 function drainCommand(): Command {
   return apiCommand('drain', 'Take a node or a backend out of service gracefully')
     .argument('<target>', 'node (n1) or backend (api/b1)')
     .option(
-      '--propagation <ms>',
+      '--propagation <time>',
       'node: time for the load balancer or DNS in front to react (default: drainPropagationMs)',
       drainMs,
     )
-    .option('--deadline <ms>', 'node: time after which remaining connections are closed (default: 30000)', drainMs)
+    .option('--deadline <time>', 'node: time after which remaining connections are closed (default: 30s)', drainMs)
     .option('--reason <text>', 'node: reason, shown to other operators')
     .option('--force', 'node: drain it even if no ready node, no quorum or no BGP route remains')
     .option('--wait', 'node: show progress until it is drained')
@@ -176,8 +177,7 @@ function backupCommand(): Command {
       }
       if (format !== 'table')
         show(renderValue(format, { file, revision: body.revision, keysLeftOut: body.keysLeftOut }));
-      if (body.keysLeftOut === 0)
-        return remark(`saved to ${file}; to restore it: ${FLOTILLA} restore ${file} --data DIR`);
+      if (body.keysLeftOut === 0) return remark(`saved to ${file}; to restore it: ${FLOTILLA} restore ${file}`);
       const keys = body.keysLeftOut === 1 ? 'the private key' : `the ${body.keysLeftOut} private keys`;
       const remedy = `to save one that can be: ${FLOTILLA} backup ${file} --secrets`;
       return remark(colors.yellow(`saved to ${file} without ${keys}, so it cannot be restored; ${remedy}`));

@@ -24,7 +24,10 @@ export function registerRecover(program: Command): void {
       .requiredOption('--data <dir>', 'data directory of the remaining node, which must be stopped')
       .option('--yes-i-lost-the-quorum', 'confirm that a majority of disks is lost permanently')
       .action(recover)
-      .addHelpText('after', `\n${WARNING}\n${examples('recover --data /var/lib/flotilla --yes-i-lost-the-quorum')}`),
+      .addHelpText(
+        'after',
+        `\n${WARNING}\n${examples('recover --data /var/lib/flotilla/data --yes-i-lost-the-quorum')}`,
+      ),
   );
 }
 

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
-import { restoreInto } from '@flotilla/node';
+import { configuredDataDir, restoreInto } from '@flotilla/node';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
 import { readDocument } from '../document/document-file.ts';
@@ -23,20 +23,42 @@ export function registerRestore(program: Command): void {
     new Command('restore')
       .description('Create the data directory of a new cluster from a backup')
       .argument('<file>', 'file created by `flotilla backup`')
-      .requiredOption('--data <dir>', 'data directory to create; must be empty or missing')
+      .option(
+        '--data <dir>',
+        'data directory to create; must be empty or missing (default: the dataDir of the node settings)',
+      )
+      .option('--config <file>', 'settings file of the node (default: flotilla.yaml, or /etc/flotilla/flotilla.yaml)')
       .action(restore)
       .addHelpText(
         'after',
-        examples('restore backup.json --data /var/lib/flotilla', 'node --node-id n1 --data-dir /var/lib/flotilla'),
+        examples(
+          'restore backup.json',
+          'restore backup.json --data ./restored',
+          'node --node-id n1 --data-dir ./restored',
+        ),
       ),
   );
 }
 
-async function restore(file: string, options: { data: string }): Promise<void> {
+function dataDirOfNode(config: string | undefined): ReturnType<typeof configuredDataDir> {
+  try {
+    return configuredDataDir(config);
+  } catch (error) {
+    throw new CliError(EXIT.configuration, errorText(error));
+  }
+}
+
+async function restore(file: string, options: { data?: string; config?: string }): Promise<void> {
+  const configured = dataDirOfNode(options.config);
+  const data = options.data === undefined ? configured?.path : resolve(options.data);
+  if (data === undefined)
+    throw new CliError(EXIT.usage, 'no node is configured on this machine; name the data directory with --data');
   const backup = readBackup(file);
-  const data = resolve(options.data);
   if (existsSync(data) && readdirSync(data).length > 0) {
-    throw new CliError(EXIT.configuration, `${data} is not empty; restore into a new directory`);
+    throw new CliError(
+      EXIT.configuration,
+      `${data} is not empty; stop the node and move it away, or restore into a new directory`,
+    );
   }
   if (backup.keysLeftOut > 0) {
     throw new CliError(
@@ -53,7 +75,12 @@ async function restore(file: string, options: { data: string }): Promise<void> {
   if (statSync(data).uid === 0)
     remark(colors.yellow(`The files belong to root. If the node runs as another user, run: chown -R USER ${data}`));
   for (const text of cautions(backup)) remark(colors.yellow(text));
-  show(`Start the first node of the new cluster: ${FLOTILLA} node --node-id n1 --data-dir ${data}`);
+  if (configured !== null && configured.path !== data)
+    remark(
+      colors.yellow(`The node on this machine would not find it: it uses ${configured.path} (${configured.origin}).`),
+    );
+  const start = configured?.path === data ? 'as usual' : `with: ${FLOTILLA} node --node-id n1 --data-dir ${data}`;
+  show(`Start the first node of the new cluster ${start}`);
   show(
     'Start the other nodes with empty data directories and FLOTILLA_JOIN=<API of that node> instead of FLOTILLA_PEERS.',
   );

@@ -28,6 +28,8 @@ interface Member {
   readonly voter: boolean;
   readonly alive: boolean;
   readonly ready: boolean;
+  /** Ready, or without anything to serve. Older versions call that ready. */
+  readonly operational?: boolean;
   readonly drain: object | null;
   /** Votes only, and is never ready. Not told by nodes of the first release. */
   readonly witness?: boolean;
@@ -51,11 +53,11 @@ export function registerRollingRestart(program: Command): void {
     apiCommand('rolling-restart', 'Restart all nodes one by one, draining each first')
       .option('--nodes <list>', 'nodes to restart, in this order: n2,n3 (default: all, the leader last)')
       .option(
-        '--propagation <ms>',
+        '--propagation <time>',
         'time for the load balancer or DNS in front to react (default: drainPropagationMs)',
         drainMs,
       )
-      .option('--deadline <ms>', 'time after which remaining connections are closed (default: 30000)', drainMs)
+      .option('--deadline <time>', 'time after which remaining connections are closed (default: 30s)', drainMs)
       .option('--reason <text>', 'reason, shown to other operators', 'rolling restart')
       .option('--force', 'drain each node even if no ready node, no quorum or no BGP route remains')
       .action(async (options: Options, command: Command) => {
@@ -160,8 +162,8 @@ async function isBack(client: ApiClient, id: string, startedAt: string): Promise
 
 const isFit = (members: readonly Member[]): boolean => members.every(isInPlace);
 
-function isInPlace({ alive, ready, drain, witness }: Member): boolean {
-  return alive && (ready || drain !== null || witness === true);
+function isInPlace({ alive, ready, operational = ready, drain, witness }: Member): boolean {
+  return alive && (operational || drain !== null || witness === true);
 }
 
 /** Asks until it holds. A refusal meanwhile is part of it: the node that is asked for is away. */

@@ -7,7 +7,8 @@ import type { Command } from 'commander';
 import { errorText } from '@flotilla/shared';
 import { renderValue } from '../output/render.ts';
 import { examples } from '../invocation.ts';
-import { apiCommand, apiContext, numberBetween, show } from './api-command.ts';
+import { apiCommand, apiContext, show } from './api-command.ts';
+import { duration } from './duration.ts';
 import { renderTop, SORTS, type TopSort } from '../top/screen.ts';
 import { TopSource } from '../top/source.ts';
 import { colors, oneLine, presentable } from '../output/terminal.ts';
@@ -28,7 +29,7 @@ const CTRL_C = '\u0003';
 export function registerTop(program: Command): void {
   program.addCommand(
     apiCommand('top', 'Show live nodes, backends and traffic; q quits, s changes the sort order')
-      .option('--every <ms>', 'refresh interval', numberBetween(EVERY_MIN_MS, EVERY_MAX_MS), EVERY_MS)
+      .option('--every <time>', 'refresh interval', duration({ minMs: EVERY_MIN_MS, maxMs: EVERY_MAX_MS }), EVERY_MS)
       .option('--once', 'print once and exit')
       .action(async (options: { every: number; once?: boolean }, command: Command) => {
         const { client, clientOf, format } = apiContext(command);

@@ -9,8 +9,9 @@ import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { TRACE_POLL_MS } from '../limits.ts';
+import { type AccessLine, describeRequest } from '../output/access-line.ts';
 import { type OutputFormat, renderList } from '../output/render.ts';
-import { colors, oneLine, remark } from '../output/terminal.ts';
+import { colors, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, numberBetween, show, showDone, showStep } from './api-command.ts';
 
 const MINUTES_MAX = 60;
@@ -37,11 +38,8 @@ interface Trace {
   readonly nodes: readonly { readonly id: string; readonly error: string | null }[];
 }
 
-interface Line {
-  readonly node: string;
+interface Line extends AccessLine {
   readonly number: number;
-  readonly time: string;
-  readonly access: Readonly<Record<string, unknown>>;
 }
 
 export function registerTrace(program: Command): void {
@@ -129,17 +127,7 @@ async function print(client: ApiClient, format: OutputFormat, id: string, known:
   const found = await client.get<Trace & { items: readonly Line[] }>(`/v1/traces/${id}${query}`);
   for (const line of found.items) {
     known.set(line.node, Math.max(line.number, known.get(line.node) ?? 0));
-    showStep(format, sentence(line), line);
+    showStep(format, describeRequest(line), line);
   }
   return found;
-}
-
-function sentence({ node, time, access }: Line): string {
-  const text = (name: string): string => oneLine(String(access[name] ?? ''));
-  const backend = text('backend') === '' ? '-' : `${text('pool')}/${text('backend')}`;
-  const reason = text('reason') === '' ? '' : ` ${colors.red(text('reason'))}`;
-  const status = text('status') === '0' ? text('protocol') : text('status');
-  const request = `${text('method')} ${text('host')}${text('target')}`.trim();
-  const id = text('clientRequestId') || text('requestId');
-  return `${colors.dim(time)} ${node} ${text('client')} ${request} ${colors.bold(status)}${reason} ${backend} ${text('durationMs')} ms ${colors.dim(id)}`;
 }

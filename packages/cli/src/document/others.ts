@@ -2,9 +2,9 @@
  * What others have changed since a configuration was saved to a file, and the file with these changes. Whoever only saved a
  * configuration and writes it back wants the former state: there is nothing to merge then.
  */
-import { parse } from 'yaml';
 import type { Config } from '@flotilla/shared';
 import { compact, ConfigSchema, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
+import { parseYaml } from '@flotilla/shared/yaml';
 import type { ApiClient } from '../client/api-client.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { isSame, merge } from './merge.ts';
@@ -32,13 +32,20 @@ export interface Others {
   readonly conflicts: readonly string[];
 }
 
+/** The revision from which the text was saved, if it is one of this cluster and is still stored. */
+export async function findBase(client: ApiClient, text: string): Promise<number | null> {
+  const origin = originOf(text);
+  if (origin === null) return null;
+  const { items } = await client.get<{ items: HistoryItem[] }>(`/v1/config/history?limit=${HISTORY_MAX_COUNT}`);
+  return items.some(({ revision, at }) => revision === origin.revision && at === origin.at) ? origin.revision : null;
+}
+
 /** Null where applying the file undoes nothing that somebody else has done since it was saved. */
 export async function findOthers(client: ApiClient, text: string): Promise<Others | null> {
   const origin = originOf(text);
   if (origin === null) return null;
-  const current = await client.call<unknown>({ path: '/v1/config' });
-  if (Number(current.revision) === origin.revision) return null;
   const { items: all } = await client.get<{ items: HistoryItem[] }>(`/v1/config/history?limit=${HISTORY_MAX_COUNT}`);
+  if (all[0]?.revision === origin.revision) return null;
   const { revision } = origin;
   const items = all.filter((item) => item.revision > revision);
   const oldest = all.at(-1);
@@ -49,7 +56,7 @@ export async function findOthers(client: ApiClient, text: string): Promise<Other
     return isForgotten ? unknown : null;
   }
   const { config } = await client.get<{ config: unknown }>(`/v1/config/history/${revision}`);
-  const [before, after, yours] = [config, current.body, parsed(text)].map(normalised);
+  const [before, after, yours] = [config, await client.get<unknown>('/v1/config'), parsed(text)].map(normalised);
   // The API says what is wrong with the file.
   if (!yours) return null;
   if (!before || !after) return unknown;
@@ -60,7 +67,7 @@ export async function findOthers(client: ApiClient, text: string): Promise<Other
 
 function parsed(text: string): unknown {
   try {
-    return parse(text);
+    return parseYaml(text);
   } catch {
     // As above: the API names the line.
     return null;

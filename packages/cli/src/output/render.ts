@@ -2,8 +2,8 @@
  * How a result is shown: a table for people, JSON or YAML for programs. Colours only where a terminal shows them.
  */
 import Table from 'cli-table3';
-import { Document, stringify, visit } from 'yaml';
-import { escapedInQuotes, hasHidden } from '@flotilla/shared';
+import { escapedInQuotes } from '@flotilla/shared';
+import { yamlText } from '@flotilla/shared/yaml';
 import { colors, oneLine } from './terminal.ts';
 
 export type OutputFormat = 'table' | 'json' | 'yaml';
@@ -48,19 +48,6 @@ export function renderValue(format: OutputFormat, value: unknown): string {
 
 export function jsonText(value: unknown, indent = 0): string {
   return escapedInQuotes(JSON.stringify(value, null, indent));
-}
-
-function yamlText(value: unknown): string {
-  const text = stringify(value, { lineWidth: 0 });
-  if (!hasHidden(text)) return text;
-  const document = new Document(value);
-  // Only quoted text can have escapes.
-  visit(document, {
-    Scalar: (_key, node) => {
-      if (typeof node.value === 'string' && hasHidden(node.value)) node.type = 'QUOTE_DOUBLE';
-    },
-  });
-  return escapedInQuotes(document.toString({ lineWidth: 0 }));
 }
 
 /** Cells have no control characters of others, so the ends of colours without our mark are what the table added: once more. */

@@ -1,0 +1,43 @@
+/** `flotilla failures`: recent requests that ended with a status of 500 or more, on all nodes. */
+import type { Command } from 'commander';
+import { examples } from '../invocation.ts';
+import { type AccessLine, describeRequest } from '../output/access-line.ts';
+import { renderValue } from '../output/render.ts';
+import { colors, remark } from '../output/terminal.ts';
+import { apiCommand, apiContext, numberBetween, show } from './api-command.ts';
+
+const FILTERS = ['client', 'host', 'path', 'pool', 'backend', 'status', 'limit'] as const;
+
+interface Failures {
+  readonly items: readonly AccessLine[];
+  readonly nodes: readonly { readonly id: string; readonly error: string | null }[];
+}
+
+export function registerFailures(program: Command): void {
+  program.addCommand(
+    apiCommand('failures', 'Search recent requests that ended with a 5xx status, on all nodes')
+      .argument('[request-id]', 'X-Request-Id of the request or its response')
+      .option('--client <address>', 'IP address of the client')
+      .option('--host <host>', 'Host header')
+      .option('--path <prefix>', 'what the path begins with')
+      .option('--pool <name>', 'pool')
+      .option('--backend <id>', 'backend')
+      .option('--status <code>', 'status', numberBetween(500, 999))
+      .option('--limit <n>', 'maximum number of results (default: 100)', numberBetween(1, 1_000))
+      .action(async (requestId: string | undefined, options: Record<string, unknown>, command: Command) => {
+        const { client, format } = apiContext(command);
+        const query = new URLSearchParams(requestId === undefined ? {} : { requestId });
+        for (const name of FILTERS) if (options[name] !== undefined) query.set(name, String(options[name]));
+        const found = await client.get<Failures>(`/v1/failures?${query}`);
+        for (const { id, error } of found.nodes)
+          if (error !== null) remark(colors.yellow(`${id} was not searched: ${error}`));
+        if (format !== 'table') return show(renderValue(format, found));
+        if (found.items.length === 0) return remark('none found; each node keeps its last 10,000 until it restarts');
+        return show(found.items.toReversed().map(describeRequest).join('\n'));
+      })
+      .addHelpText(
+        'after',
+        examples('failures', 'failures 3f9a1c0b7d2e4a6800000a1c', 'failures --pool api --status 502'),
+      ),
+  );
+}
