@@ -1,0 +1,183 @@
+/**
+ * Measures what many hosts on one port cost, beside HAProxy: apply, changes of one item, restart, scrape, idle CPU and memory.
+ *
+ *   ./scripts/with-node node bench/many-hosts.ts [--hosts 100,1000,10000] [--nodes 1] [--check-ms 5000] [--only flotilla]
+ *
+ * "Stall" is the longest latency of requests to another listener during a step. For HAProxy, applying a file is a start of a new
+ * process, and a backend is added through its runtime API. With `--nodes 3` it also counts elections. Needs root, nginx, HAProxy, and the
+ * ports 8110-8312, 9001-9013 and 17410-17512 of 127.0.0.1.
+ */
+import { spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { waitFor } from '@flotilla/shared/testing';
+import { cpuUs, LAUNCHER, median, residentMiB, Scene } from './harness/beside.ts';
+import {
+  createSites,
+  flotillaDocument,
+  HAPROXY_METRICS_PORT,
+  haproxyFiles,
+  ORIGIN,
+  PLAIN_PORT,
+  STALL_BACKEND_PORT,
+} from './harness/hosts.ts';
+import type { Site } from './harness/hosts.ts';
+
+const { values } = parseArgs({
+  options: {
+    hosts: { type: 'string', default: '100,1000,10000' },
+    nodes: { type: 'string', default: '1' },
+    'check-ms': { type: 'string', default: '5000' },
+    only: { type: 'string' },
+  },
+});
+const intervalMs = Number(values['check-ms']);
+const [API_PORT, RAFT_PORT] = [17_410, 17_510];
+const CHANGES_COUNT = 11;
+/** Two default intervals of the health checks. */
+const IDLE_MS = 10_000;
+const START_MS = 300_000;
+const scene = new Scene();
+const children = new Set<ChildProcess>();
+const longestUs = new Int32Array(new SharedArrayBuffer(4));
+
+function start(command: string, parameters: readonly string[]): ChildProcess {
+  const child = spawn(command, parameters, { stdio: ['ignore', 'inherit', 'inherit'] });
+  children.add(child);
+  return child;
+}
+
+async function kill(child: ChildProcess): Promise<void> {
+  children.delete(child);
+  if (child.kill('SIGKILL')) await once(child, 'exit');
+}
+
+async function request(url: string, init?: RequestInit): Promise<string> {
+  const response = await fetch(url, init);
+  const body = await response.text();
+  if (!response.ok) throw new Error(`${url}: ${response.status} ${body.slice(0, 500)}`);
+  return body;
+}
+
+const get = (path: string): Promise<string> => request(`http://127.0.0.1:${API_PORT}${path}`);
+const put = (path: string, body: string, type = 'application/json'): Promise<string> =>
+  request(`http://127.0.0.1:${API_PORT}${path}`, { method: 'PUT', body, headers: { 'content-type': type } });
+const serving = (): Promise<string> =>
+  waitFor('the first response', () => request(`http://127.0.0.1:${PLAIN_PORT}/`), { timeoutMs: START_MS, everyMs: 20 });
+
+async function step(name: string, count: number, run: (round: number) => Promise<unknown>): Promise<void> {
+  const tookMs = [];
+  Atomics.store(longestUs, 0, 0);
+  for (let round = 0; round < count; round++) {
+    const startedMs = performance.now();
+    await run(round);
+    tookMs.push(performance.now() - startedMs);
+  }
+  const stallMs = Atomics.load(longestUs, 0) / 1_000;
+  const stall = stallMs === 0 ? '' : `stall ${stallMs.toFixed(1)} ms`;
+  console.log(`  ${name.padEnd(28)} ${median(tookMs).toFixed(1).padStart(9)} ms   ${stall}`);
+}
+
+async function idle({ pid = 0 }: ChildProcess): Promise<void> {
+  await sleep(IDLE_MS);
+  const beforeUs = cpuUs(pid);
+  await sleep(IDLE_MS);
+  const percent = (cpuUs(pid) - beforeUs) / IDLE_MS / 10;
+  console.log(`  idle: ${percent.toFixed(1)} % of a core, ${Math.round(residentMiB(pid))} MiB`);
+}
+
+async function underTraffic(run: () => Promise<void>): Promise<void> {
+  const workerData = { port: PLAIN_PORT, backendPort: STALL_BACKEND_PORT, longestUs };
+  const thread = new Worker(new URL('./harness/stall-thread.ts', import.meta.url), { workerData });
+  await once(thread, 'message');
+  await sleep(1_000);
+  try {
+    await run();
+  } finally {
+    await thread.terminate();
+  }
+}
+
+function startNode(at: number, hostsCount: number): ChildProcess {
+  const peers = Array.from({ length: Number(values.nodes) }, (_, one) => `n${one}=127.0.0.1:${RAFT_PORT + one}`);
+  const own = `--node-id n${at} --data-dir ${scene.folder}/n${at}-${hostsCount} --port-offset ${100 * at}`;
+  const bound = `--api-listen 127.0.0.1:${API_PORT + at} --raft-listen 127.0.0.1:${RAFT_PORT + at} --bind-address 127.0.0.1`;
+  return start(LAUNCHER, `node ${own} ${bound} --peers ${peers.join()} --proxy-threads 1 --log-level error`.split(' '));
+}
+
+async function flotilla(sites: readonly Site[], renewed: readonly Site[]): Promise<void> {
+  const nodes = Array.from({ length: Number(values.nodes) }, (_, at) => startNode(at, sites.length));
+  const first = nodes[0] as ChildProcess;
+  await waitFor('a cluster', () => put('/v1/config', JSON.stringify(flotillaDocument([], intervalMs))), {
+    timeoutMs: START_MS,
+  });
+  await serving();
+  await waitFor('feature level 5', async () => !/"featureLevel":[0-4]/.test(await get('/v1/members')));
+  const term = async (): Promise<number> => (JSON.parse(await get('/v1/status')) as { term: number }).term;
+  const firstTerm = await term();
+  const document = JSON.stringify(flotillaDocument(sites, intervalMs));
+  await underTraffic(() => step('apply', 1, () => put('/v1/config', document)));
+  await idle(first);
+  await underTraffic(async () => {
+    const backend = JSON.stringify({ address: ORIGIN });
+    await step('add a backend', CHANGES_COUNT, (round) => put(`/v1/pools/s${round}/backends/b2`, backend));
+    await step('renew a certificate', CHANGES_COUNT, (round) =>
+      put(`/v1/certificates/s${round}`, JSON.stringify(renewed[round])),
+    );
+    const listener = await get('/v1/listeners/secure');
+    await step('change a route', 3, (round) => put('/v1/listeners/secure', listener.replace('"s0.', `"r${round}.`)));
+    await step('scrape', 3, () => get('/metrics'));
+    await step('status', 3, () => get('/v1/status'));
+    let saved = '';
+    const asYaml = { headers: { accept: 'application/yaml' } };
+    await step(
+      'save as YAML',
+      1,
+      async () => (saved = await request(`http://127.0.0.1:${API_PORT}/v1/config`, asYaml)),
+    );
+    const edited = saved.replace('algorithm: round-robin', 'algorithm: random');
+    await step('apply that, with one edit', 1, () => put('/v1/config', edited, 'application/yaml'));
+  });
+  console.log(`  elections: ${(await term()) - firstTerm}`);
+  await kill(first);
+  await step('restart', 1, () => (startNode(0, sites.length), serving()));
+}
+
+async function haproxy(sites: readonly Site[]): Promise<void> {
+  const file = haproxyFiles(scene, sites, intervalMs);
+  const child = start('haproxy', ['-db', '-q', '-f', file]);
+  await step('apply or restart', 1, serving);
+  await idle(child);
+  const command = async (line: string, expected: string): Promise<void> => {
+    const response = await text(connect(`${scene.folder}/haproxy.sock`).end(`${line}\n`));
+    if (!response.includes(expected)) throw new Error(`${line}: ${response}`);
+  };
+  await underTraffic(async () => {
+    await step('add a backend', CHANGES_COUNT, (round) =>
+      command(`add server s${round}/b2 ${ORIGIN} check`, 'registered'),
+    );
+    await step('scrape', 3, () => request(`http://127.0.0.1:${HAPROXY_METRICS_PORT}/metrics`));
+  });
+}
+
+try {
+  await scene.startOrigin();
+  const counts = values.hosts.split(',').map(Number);
+  const [all, renewed] = [await createSites(Math.max(...counts)), await createSites(CHANGES_COUNT)];
+  for (const count of counts) {
+    for (const [name, measure] of Object.entries({ flotilla, haproxy })) {
+      if ((values.only ?? name) !== name) continue;
+      console.log(`${name}, ${count} hosts`);
+      await measure(all.slice(0, count), renewed);
+      await Promise.all([...children].map(kill));
+    }
+  }
+} finally {
+  await Promise.all([...children].map(kill));
+  await scene.close();
+}
