@@ -21,6 +21,13 @@ const failure = (promise: Promise<unknown>): Promise<StoreError> =>
     (error: StoreError) => error,
   );
 
+/** etcd hashes passwords slowly, so on a busy machine a request can time out before it has been judged. */
+const verdict = (store: Store): Promise<StoreError> =>
+  waitFor('a response of etcd', async () => {
+    const error = await failure(store.get('auth'));
+    return error.fault === 'unreachable' ? null : error;
+  });
+
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 
 describe.skipIf(!hasEtcd)('etcd', () => {
@@ -261,15 +268,15 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     const withCertificate = (name: string) => ({ endpoints, prefix: PREFIX, tls: cluster.certify(name), user: null });
     const renewed = await openEtcd(withCertificate('guest'));
     opened.push(renewed);
-    expect(await failure(renewed.get('auth'))).toMatchObject({ fault: 'refused' });
+    expect(await verdict(renewed)).toMatchObject({ fault: 'refused' });
     renewed.renew(withCertificate('web'));
     expect(text(await renewed.get('auth')), 'with the renewed certificate').toBe('3');
 
     const errors = [
-      await failure((await open({ user: guest })).get('auth')),
-      await failure((await open({ tls: cluster.certify('guest'), host: 'localhost' })).get('auth')),
-      await failure((await open({ user: { ...web, password: 'secret-that-is-wrong' } })).get('auth')),
-      await failure((await open()).get('auth')),
+      await verdict(await open({ user: guest })),
+      await verdict(await open({ tls: cluster.certify('guest'), host: 'localhost' })),
+      await verdict(await open({ user: { ...web, password: 'secret-that-is-wrong' } })),
+      await verdict(await open()),
     ];
     expect(errors[0]?.message).toContain('etcdctl role grant-permission ROLE readwrite --prefix=true "/test/"');
     const keyPem = 'secret that is no key';
