@@ -95,6 +95,15 @@ it('the new holder passes packets on until the previous one has no connections, 
   }
 });
 
+it('a node that gets its own address back passes nothing on to itself', () => {
+  const { log, release } = preferringN1();
+  release();
+  expect(log.state.leases.get(LEASE)).toMatchObject({ holder: 'n1', former: { node: 'n1' } });
+  const own = { nodeId: 'n1', session: 'n1', returned: new Set<number>() };
+  const [address] = steeredAddresses(log.state, { ...own, ready: true, leaving: false, takesOrphans: false });
+  expect(address).toMatchObject({ task: 'hold', formerLink: null });
+});
+
 it.each<[takeWithoutQuorum: boolean, standing: Standing, takesOrphans: boolean, result: string]>([
   [true, 'overdue', false, 'orphan'],
   [false, 'overdue', false, 'hold'],

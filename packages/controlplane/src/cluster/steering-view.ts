@@ -51,7 +51,8 @@ export function steeredAddresses(state: ReadonlyState, steered: Steered): Steere
     }
     const next = plan.get(name) ?? (foreignPlace(state, name) === null ? nodeId : null);
     const { former } = lease;
-    const isServing = former !== undefined && hasConnections(state, former.node, name);
+    // An address can return to the node that gave it back, if the plan has changed meanwhile.
+    const isServing = former !== undefined && former.node !== nodeId && hasConnections(state, former.node, name);
     const formerLink = isServing && former.link !== '' ? former.link : null;
     const task = next === nodeId && !returned.has(lease.token) ? 'hold' : 'yield';
     if (task === 'hold' && takeWithoutQuorum && (standing ?? 'valid') !== 'valid') {

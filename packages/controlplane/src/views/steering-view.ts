@@ -57,7 +57,7 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
         since: lease?.grantedMs ?? null,
         token: lease?.token ?? null,
         movingTo: next === holder ? null : next,
-        former: formerOf(state, lease?.former),
+        former: lease?.former?.node === holder ? null : formerOf(state, lease?.former),
         reason: reasonOf(state, { name, holder, next, prefer }),
       };
     }),
