@@ -108,7 +108,7 @@ it('writes a saved configuration back as it was, and files without a revision as
   expect((await backend('b3')).weight).toBe(100);
 });
 
-it('keeps the maintenance of a colleague when an unedited file is applied, unless it is told not to', async () => {
+it('keeps the maintenance of a colleague when an unedited file is applied, unless --exact is given', async () => {
   await save();
   await change('b3', { state: 'maintenance' });
   const { code, stderr } = await run('apply', '--yes', file);

@@ -23,7 +23,7 @@ import { confirm } from './confirm.ts';
 export interface Written {
   readonly revision: number | string;
   readonly diff?: ConfigDiff;
-  /** Of a dry run: paths that stay as they are now, although the document differs. */
+  /** Only in a dry run: the paths that keep their current value, although the document differs. */
   readonly kept?: readonly string[];
   /** Of a dry run: allowed, but worth a look. */
   readonly warnings?: readonly { readonly path: string; readonly message: string }[];
@@ -105,7 +105,7 @@ export function applyCommand(): Command {
       const forceQuery = options.force === true ? '&force=true' : '';
       const keep = options.exact === true ? '' : await keepQuery(client, text, others);
       const { changes, body, revision, query } = await dryRun(client, yaml, forceQuery + keep);
-      // The file is then not what the cluster has.
+      // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;
       if (changes !== '' && (format === 'table' || options.yes !== true))
         tell(others === null ? changes : `Changes of this file:\n${changes}`);

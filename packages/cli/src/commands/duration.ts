@@ -9,7 +9,7 @@ const PLAUSIBLE_MIN_MS = 100;
 interface DurationRange {
   readonly minMs?: number;
   readonly maxMs?: number;
-  /** Of a bare number. */
+  /** The unit of a number that has no suffix. */
   readonly unitMs?: number;
   readonly plausibleMinMs?: number;
 }

@@ -36,7 +36,7 @@ export class ThreadLink {
   /** By listener name and port: what the thread last said of it. */
   readonly listeners = new Map<string, ListenerReport>();
   lastStats: ProxyStats | null = null;
-  /** Of the next counters, until their last part has arrived. */
+  /** The parts of a statistics report that have arrived so far. */
   readonly statsParts: ProxyStats[] = [];
   /** What it said when its drain ended: connections that had to be cut; null while not drained. */
   drained: number | null = null;

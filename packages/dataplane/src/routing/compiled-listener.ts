@@ -10,7 +10,7 @@ import { RouteMatch } from './route-match.ts';
 import type { Asked } from './route-match.ts';
 import type { ListenerTable, Place, RouteTable } from './table.ts';
 
-/** After this many routes in a row were changed or removed, the following ones are compiled anew. */
+/** After this many routes in a row were changed or removed, the following ones are compiled again. */
 const LOOK_AHEAD_COUNT = 8;
 
 export class CompiledListener implements ListenerTable {

@@ -28,7 +28,7 @@ export function chainEndMs(pem: string): number {
   return Math.min(...blocks.map((block) => certificateFacts(block)?.notAfterMs ?? Infinity));
 }
 
-/** Of the first certificate in `pem`; null if there is none that can be read. */
+/** Reads the first certificate in `pem`. Returns null if there is none or it is malformed. */
 export function certificateFacts(pem: string): CertificateFacts | null {
   try {
     const [certificate] = elements(Buffer.from(FIRST_CERTIFICATE.exec(pem)?.[1] ?? '', 'base64'));

@@ -41,7 +41,7 @@ function load(): NonNullable<typeof shared> {
   return { bindings: { ...binding('tcp_wrap'), streamBaseState, kReadBytesOrError }, buffer: Buffer.alloc(READ_BYTES) };
 }
 
-/** No event comes before this returns, or after the returned function has closed the connection. */
+/** Connects, and returns a function that closes the connection. Events are never emitted synchronously, or after closing. */
 export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEvents): () => void {
   const { bindings, buffer } = (shared ??= load());
   const handle = new bindings.TCP(bindings.constants.SOCKET);

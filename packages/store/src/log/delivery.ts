@@ -42,7 +42,7 @@ export class Delivery {
     const [term, mark] = before === undefined ? [prevTerm, head.after] : [before.term, markOf(before)];
     if (term !== this.term || (this.#mark !== null && mark !== undefined && mark !== this.#mark))
       throw new WrongStore('OTHER_HISTORY');
-    // Another history may have exactly the length of this one, so that was checked too.
+    // Only after the check above: a restored database may hold a different log of exactly the same length.
     if (head.last === this.index) return [];
     const fresh = known === 0 ? entries : entries.slice(known);
     this.#send({ prevIndex: this.index, prevTerm: this.term, entries: fresh, commit: head.last }, head.term);

@@ -86,7 +86,7 @@ it('writes nothing to the log of a cluster that has another secret', async () =>
   const abort = new AbortController();
   const outcome = StoreCluster.start({
     open,
-    names: ['stranger'],
+    names: ['foreign'],
     secretOf: () => 'theirs',
     signal: abort.signal,
     onProgress: (text) => reasons.push(text),
@@ -95,7 +95,7 @@ it('writes nothing to the log of a cluster that has another secret', async () =>
   abort.abort();
   expect(await outcome).toContain('stopped');
   const stored = [...database.values].map(([key, { value }]) => `${key} ${Buffer.from(value).toString()}`).join();
-  expect(stored).not.toMatch(/stranger|ours/);
+  expect(stored).not.toMatch(/foreign|ours/);
   await cluster.restart('n2');
   await cluster.member('n2').log.propose(Buffer.from('with the same secret'));
 });

@@ -1,6 +1,6 @@
 /**
  * The record by which a node with an empty disk recognizes its own cluster. Two clusters that are given the same database and the
- * same name would otherwise become one. It guards against mistakes: whoever can write to the database can also replace it.
+ * same name would otherwise become one. It guards against mistakes: anyone with write access to the database can replace it.
  */
 import { scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
