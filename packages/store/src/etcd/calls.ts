@@ -1,7 +1,6 @@
 /** One call at whichever member answers it: with a token where one is needed, repeated where that can help, in a limited time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Metadata } from '@grpc/grpc-js';
-import type { ServiceError } from '@grpc/grpc-js';
 import { REQUEST_TIMEOUT_MS, StoreError } from '../port.ts';
 import { failureOf, SILENCE } from './errors.ts';
 import { PATIENCE_MS, RETRY_PAUSE_MS } from './limits.ts';
@@ -22,6 +21,11 @@ export interface Conversation {
   readonly member: Member;
   readonly metadata: Metadata;
   readonly stream: ReturnType<Member['converse']>;
+}
+
+interface Response {
+  readonly member: Member;
+  readonly message: Message;
 }
 
 export const newDeadline = (): number => performance.now() + REQUEST_TIMEOUT_MS;
@@ -47,22 +51,26 @@ export class Calls {
 
   async call(method: string, request: Buffer, { until = newDeadline(), signal }: CallLimits = {}): Promise<Message> {
     const said = new Map<string, string>();
-    /** Of members that were asked and are silent: they may be slow, not dead, so the first answer counts. */
-    const late: Promise<Message>[] = [];
+    /** Earlier attempts stay open: their members may be slow rather than dead, so the first response wins. */
+    const late: Promise<Response>[] = [];
     let isOpen = false;
     for (let tries = 1; ; tries++) {
       const member = this.members.current;
       const timeoutMs = until - performance.now();
-      const asked = this.#ask(member, { method, request, timeoutMs, signal });
+      const asked = this.#ask(member, { method, request, timeoutMs, signal }).then((message) => ({ member, message }));
       let failure = SILENCE;
       let cause: unknown;
       try {
         const patienceMs = this.members.count === 1 ? timeoutMs : Math.min(timeoutMs, PATIENCE_MS);
-        const answer = await firstWithin(patienceMs, [asked, ...late]);
-        if (answer !== null) return answer;
+        const response = await firstWithin(patienceMs, [asked, ...late]);
+        if (response !== null) {
+          // The attempts may have moved on to a member that hangs, and the next call must not start there.
+          if (response.member !== member) this.members.prefer(response.member);
+          return response.message;
+        }
         late.push(asked.catch(() => new Promise<never>(() => undefined)));
       } catch (error) {
-        failure = failureOf(error as ServiceError, this.#options);
+        failure = failureOf(error, this.#options);
         cause = error;
       }
       said.set(member.address, failure.words);
@@ -94,7 +102,7 @@ export class Calls {
     try {
       return await member.ask({ ...question, metadata: metadataWith(token) });
     } catch (error) {
-      if (failureOf(error as ServiceError, this.#options).next === 'new token') this.#login.forget(token);
+      if (failureOf(error, this.#options).next === 'new token') this.#login.forget(token);
       throw error;
     }
   }

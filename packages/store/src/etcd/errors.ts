@@ -3,6 +3,7 @@
  * are part of its API (`rpctypes`); everything else says no more than that this member did not answer.
  */
 import type { ServiceError } from '@grpc/grpc-js';
+import { errorText } from '@flotilla/shared';
 import type { StoreFault } from '../port.ts';
 import type { EtcdOptions } from './options.ts';
 
@@ -34,8 +35,9 @@ const UNSENT = /^(No connection established|Name resolution failed)/;
 const FREE_SPACE =
   'Free some with "etcdctl compact" and "etcdctl defrag --cluster", or raise --quota-backend-bytes; then run "etcdctl alarm disarm".';
 
-export function failureOf(error: ServiceError, { prefix, user }: EtcdOptions): Failure {
-  const { details } = error;
+export function failureOf(error: unknown, { prefix, user }: EtcdOptions): Failure {
+  // The library also throws errors without a gRPC status, for example on a closed channel.
+  const { code, details = errorText(error) } = error as Partial<ServiceError>;
   const refused = (advice: string): Failure => ({ fault: 'refused', words: `${details}. ${advice}`, next: 'give up' });
   const oldToken: Failure = { fault: 'refused', words: details, next: 'new token' };
   switch (details) {
@@ -68,14 +70,19 @@ export function failureOf(error: ServiceError, { prefix, user }: EtcdOptions): F
     case 'etcdserver: no leader':
       return { fault: 'unreachable', words: details, next: 'another member' };
     default:
-      if (error.code === OUT_OF_RANGE) return { fault: 'refused', words: details, next: 'give up' };
-      if (error.code === RESOURCE_EXHAUSTED) return { fault: 'throttled', words: details, next: 'give up' };
-      return { fault: 'unreachable', words: plain(error), next: 'another member', isOpen: !UNSENT.test(details) };
+      if (code === OUT_OF_RANGE) return { fault: 'refused', words: details, next: 'give up' };
+      if (code === RESOURCE_EXHAUSTED) return { fault: 'throttled', words: details, next: 'give up' };
+      return {
+        fault: 'unreachable',
+        words: plain(code, details),
+        next: 'another member',
+        isOpen: !UNSENT.test(details),
+      };
   }
 }
 
 /** The library wraps the error of a connection into its own affairs, and OpenSSL into its source code. */
-function plain({ code, details }: ServiceError): string {
+function plain(code: number | undefined, details: string): string {
   if (code === DEADLINE_EXCEEDED) return SILENCE.words;
   const [, error = details] =
     /Last error: (?:Error: )?(.+?)(?: \(\d{4}-[^)]+\))?\. Resolution note/s.exec(details) ?? [];

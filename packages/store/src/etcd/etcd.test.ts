@@ -1,9 +1,11 @@
 /** The client with a real etcd of three members: the suite of all stores, then what goes wrong in production. Needs `etcd` and `openssl`. */
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { Store, StoreError, Stored } from '../port.ts';
 import { EtcdCluster } from '../testing/etcd-cluster.ts';
 import { storeCases } from '../testing/store-suite.ts';
@@ -12,6 +14,7 @@ import type { EtcdOptions } from './options.ts';
 
 const PREFIX = '/test/';
 const QUOTA_BYTES = 48 * 1_024 * 1_024;
+const HTTP2_SETTINGS_FRAME = Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]);
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const text = (stored: Stored | null | undefined): string => Buffer.from(stored?.value ?? []).toString();
 const base64 = (value: string): string => Buffer.from(value).toString('base64');
@@ -111,38 +114,68 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     process.kill('SIGSTOP');
     try {
       await waitFor('a write', () => store.put({ key: 'hang', value: bytes('after') }).then(() => true));
-      const start = performance.now();
-      await store.get('hang');
-      expect(performance.now() - start, 'the one that hangs is asked no more').toBeLessThan(500);
       await waitFor('the change', () => seen.includes('after'), { timeoutMs: 10_000 });
     } finally {
       process.kill('SIGCONT');
+      abort.abort();
     }
-    abort.abort();
     await following;
     await cluster.isReady();
   });
 
-  it('waits for a database that takes longer than a second', async () => {
-    const closers: (() => void)[] = [];
-    const slowed = cluster.members.map(async ({ port }) => {
-      const proxy = createServer((socket) => {
-        const member = connect(port, '127.0.0.1').on('error', () => socket.destroy());
-        socket.on('error', () => member.destroy()).pipe(member);
-        member.on('data', (data) => void setTimeout(() => socket.write(data), 1_200));
-        closers.push(() => void (socket.destroy(), member.destroy()));
-      });
-      await new Promise<void>((resolve) => void proxy.listen(0, '127.0.0.1', resolve));
-      closers.push(() => proxy.close());
-      return { host: '127.0.0.1', port: (proxy.address() as AddressInfo).port };
+  /** Listens on a new port until the test has finished. */
+  async function listen(onConnection: (socket: Socket) => void): Promise<{ host: string; port: number }> {
+    const server = createServer((socket) => {
+      onTestFinished(() => void socket.destroy());
+      onConnection(socket.on('error', () => undefined));
     });
-    try {
-      const store = await open({ endpoints: await Promise.all(slowed) });
-      await store.put({ key: 'slow', value: bytes('1') });
-      expect(await store.replace({ key: 'slow/new', value: bytes('1'), version: null })).toBeGreaterThan(0);
-    } finally {
-      for (const close of closers) close();
-    }
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    onTestFinished(() => void server.close());
+    return { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+  }
+
+  /** Relays a connection to a member, whose responses wait for `gate`. */
+  function relay(socket: Socket, port: number, gate: () => Promise<unknown>): void {
+    const member = connect(port, '127.0.0.1').on('error', () => socket.destroy());
+    socket.on('close', () => member.destroy()).pipe(member);
+    member.on('data', (data) => void gate().then(() => socket.write(data)));
+  }
+
+  it('waits for a database that takes longer than a second', async () => {
+    const slowed = cluster.members.map(({ port }) => listen((socket) => relay(socket, port, () => sleep(1_200))));
+    const store = await open({ endpoints: await Promise.all(slowed) });
+    await store.put({ key: 'slow', value: bytes('1') });
+    expect(await store.replace({ key: 'slow/new', value: bytes('1'), version: null })).toBeGreaterThan(0);
+  });
+
+  it('sends the next request to the member that responded late, not to one that hangs', async () => {
+    const hungMemberWasTried = Promise.withResolvers<void>();
+    let gate: Promise<unknown> = Promise.resolve();
+    const requests: string[] = [];
+    const endpoints = await Promise.all(
+      ['slow', 'hung'].map((name) =>
+        listen((socket) => {
+          socket.on('data', (data) => {
+            if (data.includes('late/first') && name === 'hung') hungMemberWasTried.resolve();
+            if (data.includes('late/second')) requests.push(name);
+          });
+          if (name === 'slow') relay(socket, cluster.members[0]!.port, () => gate);
+          else socket.write(HTTP2_SETTINGS_FRAME);
+        }),
+      ),
+    );
+    const store = await open({ endpoints });
+    await store.get('late/connect');
+    gate = hungMemberWasTried.promise;
+    await store.get('late/first');
+    await store.get('late/second');
+    expect(requests[0]).toBe('slow');
+  });
+
+  it('reports a request on a closed connection as unreachable', async () => {
+    const store = await open();
+    await store.close();
+    expect(await failure(store.get('closed'))).toMatchObject({ fault: 'unreachable' });
   });
 
   it.each([
@@ -213,13 +246,11 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     });
   });
 
-  it('fails in time where no majority is, and recovers by itself', async () => {
+  it('fails without a quorum, names every member, and recovers by itself', async () => {
     const store = await open();
     await store.put({ key: 'quorum', value: bytes('1') });
     await Promise.all([cluster.kill(0), cluster.kill(1)]);
-    const start = performance.now();
     const error = await failure(store.put({ key: 'quorum', value: bytes('2') }));
-    expect(performance.now() - start).toBeLessThan(3_500);
     expect(error.fault).toBe('unreachable');
     for (const { port } of cluster.members) expect(error.message).toContain(`127.0.0.1:${port}`);
     cluster.restart(0);

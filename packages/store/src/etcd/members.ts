@@ -110,6 +110,10 @@ export class Members {
     if (member === this.current) this.#at = (this.#at + 1) % this.count;
   }
 
+  prefer(member: Member): void {
+    if (this.#members.includes(member)) this.#at = this.#members.indexOf(member);
+  }
+
   close(): void {
     for (const member of this.#members) member.close();
   }
