@@ -113,7 +113,7 @@ it.each([
   ['a file filter matches nothing', ['nothing'], 'no test file matches nothing'],
   ['one of two file filters matches nothing', ['green', 'nothing', '--reporter=dot'], 'no test file matches nothing'],
   ['a name filter matches nothing', ['green', '-t', 'passes (always)'], 'no test name matches'],
-  ['a promise is rejected unnoticed', ['rejection'], 'unhandled error: late'],
+  ['a promise is rejected unnoticed', ['rejection'], 'unhandled error: late; at '],
   ['a worker dies', ['killed'], 'unhandled error'],
 ])('fails if %s', async (_case, args, failure) => {
   const { code, lines } = await runSmoke(args);

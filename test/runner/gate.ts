@@ -8,6 +8,7 @@ import type { Reporter, SerializedError, TestCase, TestModule, TestSuite, Vitest
 import { ALLOWED_SKIPS } from './allowed-skips.ts';
 
 const MESSAGE_MAX_CHARS = 1_000;
+const STACK_FRAMES_COUNT = 3;
 
 export interface Report {
   readonly passed: number;
@@ -22,6 +23,13 @@ const nameOf = ({ module, fullName }: TestCase | TestSuite): string => `${module
 function describeErrors(name: string, errors: readonly SerializedError[] = []): string {
   const text = errors.map(({ message }) => message).join('; ');
   return `${name}: ${text.replaceAll(/\s+/g, ' ').slice(0, MESSAGE_MAX_CHARS)}`;
+}
+
+/** An unhandled error belongs to no test, so a summary has to say where it came from. */
+function originOf({ stack = '', VITEST_TEST_PATH: file }: SerializedError): string {
+  const frames = stack.split('\n').filter((line) => /^\s+at /.test(line));
+  const places = [...frames.slice(0, STACK_FRAMES_COUNT), ...(typeof file === 'string' ? [`during ${file}`] : [])];
+  return places.map((place) => `; ${place.trim().replace(/(file:\/\/)?\/\S*?\/(?=packages\/|test\/)/, '')}`).join('');
 }
 
 function failuresOf(module: TestModule): string[] {
@@ -60,7 +68,7 @@ export class Gate implements Reporter {
     if (pattern !== undefined && tests.length === 0) violations.push(`no test name matches ${pattern}`);
     for (const violation of violations) this.#vitest.logger.error(`FAIL ${violation}`);
 
-    const unhandled = unhandledErrors.map((error) => describeErrors('unhandled error', [error]));
+    const unhandled = unhandledErrors.map((error) => `${describeErrors('unhandled error', [error])}${originOf(error)}`);
     const report: Report = {
       passed: tests.filter((test) => test.result().state === 'passed').length,
       skipped: skipped.length,
