@@ -17,10 +17,9 @@ const HOPS_V4 = ['10.77.0.1', '10.77.0.2', '10.77.0.3'];
 const HOPS_V6 = ['fd77::1', 'fd77::2', 'fd77::3'];
 const STREAMS = 60;
 const PATIENCE_MS = 20_000;
-const DEATHS = 3;
 const GRACEFUL_MS = 3_500;
-/** By closed sessions and not by the hold time, which is 3 s. An idle machine needs less than 200 ms; a busy one may be late. */
-const WITHDRAWN_WITHIN_MS = 1_000;
+/** Longer than any wait of a test, so that only a closed session can explain a withdrawal. */
+const LONG_HOLD_MS = 90_000;
 
 const addresses = [
   { name: 'web', address: `${V4}/32`, mode: 'anycast' },
@@ -172,19 +171,20 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
   });
 
   it('are withdrawn without waiting for the hold time when a node dies', async () => {
-    const times: number[] = [];
-    for (let death = 0; death < DEATHS; death++) {
-      const startMs = performance.now();
+    async function killAndRestart(): Promise<void> {
       const ended = cluster.node('n3').end('SIGKILL');
       await hopsAre(V4, HOPS_V4.slice(0, 2));
-      times.push(Math.round(performance.now() - startMs));
       await ended;
       cluster.node('n3').start();
       await cluster.ready();
       await spread();
     }
-    console.log(`withdrawn after ${times.join(', ')} ms`);
-    expect(Math.min(...times)).toBeLessThanOrEqual(WITHDRAWN_WITHIN_MS);
+    // A session keeps the hold time with which it was opened, so the second kill hits one with the long hold time.
+    await cluster.configure({ addresses, bgp: { ...bgp, holdMs: LONG_HOLD_MS } });
+    await killAndRestart();
+    await cluster.configure({ addresses, bgp });
+    await killAndRestart();
+    expect(router.hops(V4)).toEqual(HOPS_V4);
   });
 
   it('are withdrawn when a node stands still', async () => {

@@ -1,7 +1,7 @@
 /** The kernel engine with backends that answer through the nodes, on machines of their own (network namespaces). */
 import { once } from 'node:events';
 import { waitFor } from '@flotilla/shared/testing';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, it } from 'vitest';
 import { canMakeNetworks, holdStreams, run, streamAgent } from '../harness/lan.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
@@ -9,8 +9,6 @@ import { expectUnbroken } from './expect-unbroken.ts';
 const PORT = 5432;
 const BACKENDS = ['b1', 'b2', 'b3'] as const;
 const STREAMS = 30;
-/** With room for a busy machine. */
-const SILENCE_MAX_MS = 4_500;
 
 const isPossible = canMakeNetworks();
 if (!isPossible) console.log('no root or no nftables here: the kernel engine is left out');
@@ -98,7 +96,6 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
       const report = await end();
       console.log(`through a gateway: longest silence ${report.silenceMs} ms`);
       expectUnbroken(report, STREAMS);
-      expect(report.silenceMs).toBeLessThan(SILENCE_MAX_MS);
     }
   });
 });

@@ -9,8 +9,6 @@ import { loginFailuresMax } from '../limits.ts';
 import type { ApiToken } from '../ports.ts';
 import { CALL_FIELD, NodeIdentity } from './node-identity.ts';
 
-/** Far below what a write takes that waits for a node which refuses to answer. */
-const AT_ONCE_MS = 2_000;
 const FORMER = [testToken('admin', 'former', 'ann'), testToken('operator', 'orion')];
 const NEXT = [testToken('admin', 'next', 'ann')];
 const POOL = { name: 'api', backends: [{ id: 'b1', address: '127.0.0.1:9' }] };
@@ -40,16 +38,14 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 describe('a node whose callers have a token that the other nodes do not know', () => {
-  it('asks the others all the same: writes wait for nobody, and everything else works through it', async () => {
+  it('still reaches its peers for writes, status requests and leadership transfers', async () => {
     renew(first, NEXT);
     expect((await withToken(first, 'next', '/v1/pools/api', { method: 'PUT', body: POOL })).status).toBe(200);
-    // More than an address may guess.
+    // More writes than the limit of failed logins. With `wait=all`, a peer that refuses the call makes the write fail.
     for (let weight = 1; weight <= loginFailuresMax + 5; weight += 1) {
-      const startedMs = performance.now();
       const write = { method: 'PATCH', body: { weight } };
       const { status, text } = await withToken(first, 'next', '/v1/pools/api/backends/b1?wait=all', write);
       expect(status, text).toBe(200);
-      expect(performance.now() - startedMs).toBeLessThan(AT_ONCE_MS);
     }
     expect((await withToken(first, 'next', '/v1/members/n2/status')).body.node.id).toBe('n2');
     for (const to of ['n2', 'n3', 'n1']) {

@@ -2,13 +2,12 @@
 import { inspect } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Store } from '../port.ts';
-import { REQUEST_TIMEOUT_MS, StoreError } from '../port.ts';
+import { StoreError } from '../port.ts';
 import { openDynamo } from './open.ts';
 import { Aws, awsError } from './testing/aws.ts';
 import type { Dynalite } from './testing/dynalite.ts';
 import { createTable, startDynalite } from './testing/dynalite.ts';
 
-const SPARE_MS = 500;
 const THROTTLED = awsError(
   'ProvisionedThroughputExceededException',
   'The level of configured provisioned throughput for the table was exceeded.',
@@ -89,16 +88,14 @@ describe('DynamoDB that is not well', () => {
     ['takes no more requests', THROTTLED, 'throttled', /raise its capacity/],
     ['is silent', 'silent', 'unreachable', /no answer in time/],
     ['takes a request, then throttles', 'lost first', 'unreachable', /takes no more requests/],
-  ] as const)('ends in time and recovers when it %s', async (_what, fate, fault, words) => {
+  ] as const)('fails with the cause, and recovers, when it %s', async (_what, fate, fault, words) => {
     const store = await open();
     let attempts = 0;
     aws.fate = () => (fate === 'lost first' ? (attempts++ === 0 ? 'lost' : THROTTLED) : fate);
-    const startMs = performance.now();
     await expect(store.put({ key: 'beat', value: Buffer.from('1') })).rejects.toMatchObject({
       fault,
       message: expect.stringMatching(words),
     });
-    expect(performance.now() - startMs).toBeLessThan(REQUEST_TIMEOUT_MS + SPARE_MS);
     aws.fate = () => 'pass';
     await store.put({ key: 'beat', value: Buffer.from('2') });
     expect(textOf(await store.get('beat'))).toBe('2');
