@@ -87,6 +87,9 @@ catalogs:
     reflect-metadata:
       specifier: 0.2.2
       version: 0.2.2
+    rolldown:
+      specifier: 1.2.19
+      version: 1.2.19
     typebox:
       specifier: 1.4.3
       version: 1.4.3
@@ -421,6 +424,9 @@ importers:
       oxlint-tsgolint:
         specifier: 'catalog:'
         version: 7.0.2007
+      rolldown:
+        specifier: 'catalog:'
+        version: 1.2.19
       typescript:
         specifier: 'catalog:'
         version: 7.0.2

@@ -32,6 +32,7 @@ catalog:
   pino: 10.4.0
   prom-client: 15.1.3
   reflect-metadata: 0.2.2
+  rolldown: 1.2.19
   typebox: 1.4.3
   typescript: 7.0.2
   uplot: 1.6.32

@@ -9,6 +9,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { bootstrapOrExit, nodeBinary, root, tools } from './bootstrap.mjs';
 
@@ -123,18 +124,31 @@ function loopbackOnly() {
   return spawnSync(prefix[0], [...prefix.slice(1), 'true']).status === 0 ? prefix : [];
 }
 
+/** Prepares the tests that start many nodes. Returns their environment variables, or null if bundling failed. */
+async function prepareNodes() {
+  // Installing the dependencies of released versions may need the registry.
+  const installed = execute([nodeBinary, 'test/runner/install-releases.ts']);
+  // A release run loads the sources, as users do.
+  const error = options.release ? null : await execute([nodeBinary, 'test/runner/bundle.ts']);
+  await installed;
+  if (error !== null) return null;
+  const preload = `--import=${pathToFileURL(join(root, 'test/runner/use-bundles.mjs')).href}`;
+  return options.release ? {} : { NODE_OPTIONS: `${environment.NODE_OPTIONS ?? ''} ${preload}`.trim() };
+}
+
 /** Runs several projects in one vitest, whose workers can then take files from all of them. */
 async function runProjects(name, projects) {
-  // Installing the dependencies of released versions may need the registry.
-  if (projects.some(({ optIn, needsNetwork }) => optIn && !needsNetwork))
-    await execute([nodeBinary, 'test/runner/install-releases.ts']);
+  const nodeEnvironment = projects.some(({ optIn, needsNetwork }) => optIn && !needsNetwork)
+    ? await prepareNodes()
+    : {};
+  if (nodeEnvironment === null) return { passed: 0, failures: ['the code could not be bundled'] };
   const file = join(resultsDirectory, `${name}.json`);
   mkdirSync(resultsDirectory, { recursive: true });
   rmSync(file, { force: true });
   const prefix = projects.some(({ needsNetwork }) => needsNetwork) ? [] : loopbackOnly();
   const selection = projects.map((project) => `--project=${project.name}`);
   const command = [...prefix, nodeBinary, bin('vitest/vitest.mjs'), 'run', ...selection, ...vitestArguments];
-  const error = await execute(command, { FLOTILLA_TEST_REPORT: file });
+  const error = await execute(command, { ...nodeEnvironment, FLOTILLA_TEST_REPORT: file });
   let report;
   try {
     report = JSON.parse(readFileSync(file, 'utf8'));

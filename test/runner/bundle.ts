@@ -1,0 +1,47 @@
+/**
+ * Bundles the code of each process and thread that tests start; `use-bundles.mjs` loads it. From its 2,000 modules a node takes
+ * twice as long to start, and the long tests start hundreds of nodes.
+ */
+import { rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'rolldown';
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+const ENTRIES = [
+  'packages/cli/src/main.ts',
+  'packages/cli/src/testing/backend-thread-main.ts',
+  'packages/cli/src/testing/command-thread-main.ts',
+  'packages/controlplane/src/cluster/keep-alive/thread.ts',
+  'packages/node/src/threads/control-thread.ts',
+  'packages/node/src/threads/proxy-thread.ts',
+  'packages/steering/src/process.ts',
+];
+const MODULE_LOCATION = /\bimport\.meta\.url\b|(?<![.\w])__dirname\b(?!\s*=[^=])/g;
+
+/** Modules find threads, native addons and static files relative to their own source. */
+const keepLocations: Plugin = {
+  name: 'keep-locations',
+  transform: {
+    filter: { code: /import\.meta\.url|__dirname/ },
+    handler: (code, path) =>
+      code.replace(MODULE_LOCATION, (name) =>
+        JSON.stringify(name === '__dirname' ? dirname(path) : pathToFileURL(path).href),
+      ),
+  },
+};
+
+const directory = join(ROOT, '.tools/bundles');
+rmSync(directory, { recursive: true, force: true });
+await build({
+  input: Object.fromEntries(ENTRIES.map((path) => [path, join(ROOT, path)])),
+  platform: 'node',
+  plugins: [keepLocations],
+  output: {
+    dir: directory,
+    entryFileNames: '[name].mjs',
+    chunkFileNames: '[name]-[hash].mjs',
+    keepNames: true,
+    comments: false,
+  },
+});
