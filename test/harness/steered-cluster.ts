@@ -1,8 +1,10 @@
 /** Three nodes on machines of their own that share virtual addresses, and a client beside them. */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { waitFor } from '@flotilla/shared/testing';
 import { AddressWatch, Agent, Lan, type Machine } from './lan.ts';
 import { FlotillaProcess } from './process.ts';
@@ -11,6 +13,15 @@ const NAMES = ['n1', 'n2', 'n3'] as const;
 const PATIENCE_MS = 90_000;
 /** Answers without a backend. */
 const LISTENER = { name: 'web', port: 80, protocol: 'http', routes: [{ redirect: { path: '/there' } }] };
+
+const DYNALITE_AGENT = fileURLToPath(new URL('dynalite-agent.ts', import.meta.url));
+
+/** Keeps the AWS SDK from looking for credentials elsewhere. */
+export const AWS_TEST_ENVIRONMENT = {
+  AWS_ACCESS_KEY_ID: 'AKIDTEST',
+  AWS_SECRET_ACCESS_KEY: 'secret',
+  AWS_EC2_METADATA_DISABLED: 'true',
+};
 
 export class SteeredCluster {
   readonly lan: Lan;
@@ -79,6 +90,14 @@ export class SteeredCluster {
     const urls = ['--listen-client-urls', url, '--advertise-client-urls', url];
     const [program = '', ...args] = [...within, 'etcd', '--data-dir', join(this.#directory, machine), ...urls];
     spawn(program, args, { stdio: 'ignore' });
+  }
+
+  /** Starts the DynamoDB API on port 8000 of one of the other machines. It ends with the network. */
+  async startDynalite(machine: string): Promise<void> {
+    const { address, within } = this.lan.machine(machine);
+    const [program, ...args] = [...within, process.execPath, DYNALITE_AGENT, address, '8000'];
+    const env = { ...process.env, ...AWS_TEST_ENVIRONMENT };
+    await once(spawn(program, args, { env, stdio: ['ignore', 'pipe', 'inherit'] }).stdout, 'data');
   }
 
   /** Resolves when all nodes are ready and every address is held. */

@@ -1,4 +1,4 @@
-/** Dynalite, the API of DynamoDB in memory, on loopback. */
+/** Dynalite, the API of DynamoDB in memory, on loopback unless another address is given. */
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { CreateTableCommand, DynamoDBClient } from '@aws-sdk/client-dynamodb';
@@ -10,11 +10,11 @@ export interface Dynalite {
   close(): Promise<void>;
 }
 
-export async function startDynalite(): Promise<Dynalite> {
+export async function startDynalite(host = '127.0.0.1', port = 0): Promise<Dynalite> {
   const server = (dynalite as (options: object) => Server)({ createTableMs: 0 });
-  await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve));
+  await new Promise<void>((resolve) => void server.listen(port, host, resolve));
   return {
-    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    url: `http://${host}:${(server.address() as AddressInfo).port}`,
     close: () => new Promise((resolve) => void server.close(() => resolve())),
   };
 }

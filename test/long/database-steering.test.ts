@@ -1,0 +1,79 @@
+/**
+ * Virtual addresses whose leases are in etcd or DynamoDB. They stay while the database is absent, move from a node that dies, is paused or
+ * is cut off from it, and are never on two interfaces.
+ */
+import { spawnSync } from 'node:child_process';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { IS_RELEASE_RUN, waitFor } from '@flotilla/shared/testing';
+import { canMakeNetworks } from '../harness/lan.ts';
+import { AWS_TEST_ENVIRONMENT, SteeredCluster } from '../harness/steered-cluster.ts';
+
+const WEB = '10.77.0.100';
+const isPossible = canMakeNetworks() && spawnSync('etcd', ['--version']).status === 0;
+if (!isPossible) console.log('no root, no nftables or no etcd here: addresses with a log in etcd are left out');
+
+const STORES = {
+  etcd: 'etcd://10.77.0.5',
+  DynamoDB: 'dynamodb://flotilla?region=eu-west-1&endpoint=http://10.77.0.5:8000',
+};
+
+describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addresses with a log in %s', (database) => {
+  let cluster: SteeredCluster;
+  beforeAll(async () => {
+    // The client is the fourth machine.
+    cluster = new SteeredCluster([WEB], () => ({ ...AWS_TEST_ENVIRONMENT, FLOTILLA_STORE: STORES[database] }), [
+      'store',
+    ]);
+    if (database === 'etcd') cluster.startEtcd('store');
+    else await cluster.startDynalite('store');
+    await cluster.start({ addresses: [{ name: 'web', address: `${WEB}/24` }] });
+  });
+  afterAll(() => cluster?.remove());
+
+  it('stay with their holder while the database is absent', async () => {
+    const holder = await cluster.holder(WEB);
+    const eventsCount = cluster.watch.events.length;
+    cluster.lan.signalAll('store', 'SIGSTOP');
+    try {
+      // A node reports that after 3 s or more, which is longer than a lease.
+      await waitFor('the holder to report it', async () => {
+        const { body } = await cluster.client.call('GET', cluster.api(holder, '/metrics'));
+        return /^flotilla_store_up\S* 0$/m.test(String(body));
+      });
+    } finally {
+      cluster.lan.signalAll('store', 'SIGCONT');
+    }
+    await cluster.settled();
+    expect(cluster.watch.events.slice(eventsCount)).toEqual([]);
+  });
+
+  const faults: Readonly<Record<string, (holder: string) => Promise<() => void>>> = {
+    killed: async (holder) => {
+      await cluster.node(holder).end('SIGKILL');
+      return () => cluster.node(holder).start();
+    },
+    paused: (holder) => {
+      cluster.node(holder).signal('SIGSTOP');
+      return Promise.resolve(() => cluster.node(holder).signal('SIGCONT'));
+    },
+    'cut off from the database': (holder) => {
+      cluster.lan.separate([[holder, 'store']]);
+      return Promise.resolve(() => cluster.lan.separate([]));
+    },
+  };
+
+  // The lease rules are the same for both, and DynamoDB's timeouts are twice as long.
+  it.each(database === 'etcd' || IS_RELEASE_RUN ? Object.keys(faults) : ['killed'])(
+    'move from a node that is %s',
+    async (name) => {
+      const holder = await cluster.holder(WEB);
+      const startedMs = performance.now();
+      const undo = await faults[name]?.(holder);
+      await waitFor('another holder', () => cluster.watch.holders(WEB).some((other) => other !== holder));
+      console.log(`${name}: moved after ${Math.round(performance.now() - startedMs)} ms`);
+      undo?.();
+      await cluster.settled();
+      expect(cluster.watch.overlaps, cluster.watch.events.join('\n')).toEqual([]);
+    },
+  );
+});
