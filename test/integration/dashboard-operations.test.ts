@@ -4,7 +4,7 @@
  */
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { CERTIFICATE_ONE, CERTIFICATE_TWO, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
 import { Cluster } from '../harness/cluster.ts';
@@ -116,6 +116,21 @@ it.runIf(hasBrowser)('does not overwrite what others changed, and goes back to a
   await page.locator('.events button', { hasText: 'Undo' }).click();
   await page.locator('dialog li', { hasText: 'pools.api.backends.b2.weight 100 → 7' }).waitFor();
   await press('Cancel');
+});
+
+it.runIf(hasBrowser)('keeps a renewed certificate when it goes back to an earlier revision', async () => {
+  const put = (pair: object) => near.call('PUT', '/v1/certificates/shop', { body: pair });
+  const { revision } = (await put(CERTIFICATE_ONE)).body;
+  await near.call('PATCH', '/v1/pools/api/backends/b2', { body: { weight: 8 } });
+  await put(CERTIFICATE_TWO);
+  await go('config');
+  await page
+    .locator('#revisions li', { hasText: `revision ${revision}` })
+    .locator('button', { hasText: 'Go back' })
+    .click();
+  await press('Go back');
+  await waitFor('the former weight', async () => (await backend()).weight === 100);
+  expect((await near.call('GET', '/v1/certificates/shop')).body.certPem).toBe(CERTIFICATE_TWO.certPem);
 });
 
 it.runIf(hasBrowser)('gives the cluster another leader, and takes a machine out for good', async () => {

@@ -56,6 +56,21 @@ it('never mixes two histories, however long the second one becomes', async () =>
   expect(cluster.member('n2').machine.commands.at(-1)).toBe('together');
 });
 
+it('gives a node with an empty disk the log up to a gap, and says how to go on from there', async () => {
+  const database = new MemoryDatabase();
+  cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1'] });
+  for (const text of ['kept', 'missing', 'after the gap']) await cluster.member('n1').log.propose(Buffer.from(text));
+  await cluster.kill('n1');
+  cluster.wipe('n1');
+  for (const [key, { value }] of database.values)
+    if (key.startsWith('log/') && Buffer.from(value).includes('missing')) database.values.delete(key);
+  await cluster.restart('n1');
+  const { log, machine } = cluster.member('n1');
+  await waitFor('the gap to be reported', () => /has a gap.*flotilla recover/.test(log.status().store?.fault ?? ''));
+  await waitFor('the entries before the gap', () => machine.commands.length > 0);
+  expect(machine.commands).toEqual(['kept']);
+});
+
 it('sends no heartbeats from a node that rejects the log', async () => {
   const database = new MemoryDatabase();
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1', 'n2'] });
