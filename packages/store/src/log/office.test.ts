@@ -4,7 +4,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
 import { TAKEOVER_BEATS } from './limits.ts';
-import { decodeBatch, TAIL } from './records.ts';
+import { beatKey, decodeBatch, TAIL } from './records.ts';
 
 const DAY_MS = 86_400_000;
 const BEAT_MS = 300;
@@ -39,6 +39,26 @@ it('leaves the office to whoever has it while it cannot look for signs of life',
   });
   release();
   expect(cluster.member(first).log.status()).toMatchObject({ role: 'leader', term });
+});
+
+it.each(['the leader', 'the follower'])('waits for a silent leader while %s has announced long work', async (who) => {
+  const first = await leader();
+  const other = NAMES.find((name) => name !== first) as string;
+  const [leading, following] = [cluster.member(first).log, cluster.member(other).log];
+  await waitFor('a heartbeat of the leader', () => following.status().linked.includes(leading.replica));
+  const { term } = leading.status();
+  const version = (replica: string) => database.values.get(beatKey(replica))?.version;
+  const end = (who === 'the leader' ? leading : following).announceBusy();
+  const blocked = Promise.withResolvers<void>();
+  (faults[first] as MemoryFaults).hold = () => blocked.promise;
+  for (let count = 0; count < TAKEOVER_BEATS + 4; count++) {
+    const last = version(following.replica);
+    await waitFor('a heartbeat of the follower', () => version(following.replica) !== last);
+  }
+  const seen = following.status();
+  blocked.resolve();
+  end();
+  expect(seen).toMatchObject({ role: 'follower', term, leader: leading.replica });
 });
 
 it('does not follow the clock of a node that has just come', async () => {

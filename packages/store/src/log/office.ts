@@ -3,7 +3,7 @@
  * its place when it has been silent for longer than that. Each change begins a term.
  */
 import type { ReplicaId } from '@flotilla/raft';
-import { LEASE_BEATS, TAKEOVER_BEATS } from './limits.ts';
+import { BUSY_MAX_MS, LEASE_BEATS, TAKEOVER_BEATS } from './limits.ts';
 import type { Presence } from './presence.ts';
 import type { Head } from './records.ts';
 
@@ -39,7 +39,7 @@ export class Office {
   get leader(): ReplicaId | null {
     const leader = this.#head?.leader ?? '';
     if (leader === this.#replica) return this.leads ? leader : null;
-    return leader === '' || this.#silentMs(leader) > this.#takeoverMs ? null : leader;
+    return leader === '' || this.#silentMs(leader) > this.#timeoutMs(leader) ? null : leader;
   }
 
   follow(head: Head): void {
@@ -76,6 +76,12 @@ export class Office {
   leave(): void {
     if (this.leads) this.give(this.heir());
     this.#isLeaving = true;
+  }
+
+  /** If this node is busy with a large entry, so is the leader, which may have had no time to announce it. */
+  #timeoutMs(leader: ReplicaId): number {
+    const isBusy = this.#presence.hasLongWork || this.#presence.peers.get(leader)?.isBusy === true;
+    return this.#takeoverMs + (isBusy ? BUSY_MAX_MS : 0);
   }
 
   #silentMs(replica: ReplicaId): number {

@@ -15,6 +15,8 @@ export interface Beat {
   readonly logTimeMs: number | null;
   /** Recent digests of its state by index. */
   readonly checkpoints: readonly (readonly [Index, string])[];
+  /** The next heartbeat may be late, because of work that blocks the event loop. Written only at feature level 5. */
+  readonly isBusy?: true;
 }
 
 export interface Peer extends Beat {
@@ -46,6 +48,7 @@ export class Presence {
   #looks = 0;
   #busy = false;
   #closed = false;
+  #longWorkCount = 0;
   #timer: NodeJS.Timeout | undefined;
   /** When the last one that was written was sent. */
   saidMs = -Infinity;
@@ -64,6 +67,24 @@ export class Presence {
   /** The first heartbeat need not wait for the timer. */
   beatIfDue(): void {
     if (this.#timer !== undefined && !this.#closed && this.saidMs === -Infinity) void this.#round();
+  }
+
+  /**
+   * Marks the heartbeats as busy until the returned function is called. `isUrgent`: also writes one now, because the event loop may be
+   * blocked before the next one is due.
+   */
+  beginLongWork(isUrgent: boolean): () => void {
+    // If this write fails, the peers wait only as long as usual.
+    if (this.#longWorkCount++ === 0 && isUrgent && !this.#closed) this.#write().catch(() => undefined);
+    let isOver = false;
+    return () => {
+      if (!isOver) this.#longWorkCount--;
+      isOver = true;
+    };
+  }
+
+  get hasLongWork(): boolean {
+    return this.#longWorkCount > 0;
   }
 
   /** The peers that apply this log. One that stands still may be left over from a history that a restore has replaced. */
@@ -115,13 +136,10 @@ export class Presence {
   async #round(): Promise<void> {
     if (this.#busy || !this.#options.mayWrite()) return;
     this.#busy = true;
-    const { store, replica, tell, onAnswer, onWrite, onFault, onLook } = this.#options;
+    const { onAnswer, onWrite, onFault, onLook } = this.#options;
     try {
       const sentMs = performance.now();
-      const beat: Beat = { count: ++this.#count, ...tell() };
-      const refusal = await store
-        .put({ key: beatKey(replica), value: Buffer.from(JSON.stringify(beat)) })
-        .then(() => null, fullOrThrow);
+      const refusal = await this.#write().then(() => null, fullOrThrow);
       if (this.#closed) return;
       onWrite(refusal);
       if (refusal === null) this.saidMs = sentMs;
@@ -134,6 +152,12 @@ export class Presence {
       this.#busy = false;
       if (!this.#closed) onLook();
     }
+  }
+
+  #write(): Promise<void> {
+    const { store, replica, tell } = this.#options;
+    const beat: Beat = { count: ++this.#count, ...tell(), ...(this.hasLongWork && { isBusy: true }) };
+    return store.put({ key: beatKey(replica), value: Buffer.from(JSON.stringify(beat)) });
   }
 
   async #look(): Promise<void> {

@@ -164,9 +164,8 @@ export class StoreNode implements ReplicatedLog {
     return limits.LEASE_BEATS * this.#options.store.beatMs;
   }
 
-  /** The other nodes go by heartbeats in the store, and do not wait longer than usual. */
   announceBusy(): () => void {
-    return () => undefined;
+    return this.#presence.beginLongWork(this.#office.leads);
   }
 
   /** The store knows who is there. */
