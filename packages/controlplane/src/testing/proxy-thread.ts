@@ -3,7 +3,7 @@
  * them as a proxy thread does, carries no traffic.
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { decodeRoutingPart, eachList } from '@flotilla/shared';
+import { eachList, encodedItems, type EncodedList } from '@flotilla/shared';
 import type {
   BackendDelta,
   ControlToProxy,
@@ -98,18 +98,21 @@ export class TestProxyThread {
 }
 
 function updated(before: RoutingSnapshot | null, { snapshot, removed, parts = [] }: RoutingUpdate): RoutingSnapshot {
-  const decoded = parts.map(decodeRoutingPart);
+  const decode = <T>(items: EncodedList<unknown, T>): T[] =>
+    Array.from(encodedItems(items), ([, item]) => item.decode());
   const lists = eachList<Pick<RoutingSnapshot, ListName>>((list) => {
-    const inParts = decoded.flatMap((part) => (part.type === list ? (part.items as readonly { name: string }[]) : []));
+    const inParts = parts.flatMap((part) =>
+      part.type === list ? decode(part.items as EncodedList<unknown, { name: string }>) : [],
+    );
     const all = [...((removed && before?.[list]) ?? []), ...inParts, ...snapshot[list]];
     const byName = new Map(all.map((item) => [item.name, item]));
     for (const name of removed?.[list] ?? []) byName.delete(name);
     return [...byName.values()] as never;
   });
   const backendsOf = (name: string) =>
-    decoded.flatMap((part) => (part.type === 'backends' && part.pool === name ? part.items : []));
+    parts.flatMap((part) => (part.type === 'backends' && part.pool === name ? decode(part.items) : []));
   const routesOf = (name: string) =>
-    decoded.flatMap((part) => (part.type === 'routes' && part.listener === name ? part.items : []));
+    parts.flatMap((part) => (part.type === 'routes' && part.listener === name ? decode(part.items) : []));
   const pools = lists.pools.map((one) => (one.backends.length > 0 ? one : { ...one, backends: backendsOf(one.name) }));
   const listeners = lists.listeners.map((one) =>
     one.routes.length > 0 ? one : { ...one, routes: routesOf(one.name) },

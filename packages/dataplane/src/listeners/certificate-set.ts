@@ -40,7 +40,8 @@ export class CertificateSet {
   readonly #contexts = new Cache<SecureContext>();
   readonly #servers = new Cache<Server>();
   #names: readonly string[] = [];
-  #positions: ReadonlyMap<string, number> = new Map();
+  /** Filled on first use: indexing thousands of names at once would stall traffic. */
+  readonly #positions = new Map<string, number>();
   #store: Certificates | null = null;
 
   constructor(options: SecureContextOptions) {
@@ -51,9 +52,7 @@ export class CertificateSet {
     this.#store = store;
     if (names === this.#names) return;
     this.#names = names;
-    const positions = new Map<string, number>();
-    for (let at = names.length - 1; at >= 0; at--) positions.set(names[at] as string, at);
-    this.#positions = positions;
+    this.#positions.clear();
   }
 
   get hasAlternatives(): boolean {
@@ -85,8 +84,14 @@ export class CertificateSet {
     return Array.from(byAlgorithm.values(), ([best]) => best as Certificate);
   }
 
+  #positionOf(name: string): number {
+    let position = this.#positions.get(name);
+    if (position === undefined) this.#positions.set(name, (position = this.#names.indexOf(name)));
+    return position;
+  }
+
   #listed(host: string): Certificate[] {
-    const positionOf = ({ name }: Certificate): number => this.#positions.get(name) ?? -1;
+    const positionOf = ({ name }: Certificate): number => this.#positionOf(name);
     const all = this.#store?.forHost(host) ?? [];
     return all.filter((one) => positionOf(one) >= 0).sort((a, b) => positionOf(a) - positionOf(b));
   }

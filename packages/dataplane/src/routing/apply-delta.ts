@@ -15,7 +15,6 @@ export interface DeltaHead {
 
 /** The table that follows. Deltas for backends that the table does not have are ignored: a snapshot without them is newer. */
 export function applyDelta(table: LiveTable, head: DeltaHead, deltas: readonly BackendDelta[]): LiveTable {
-  for (const { pool, id, weight, state, verdict, upSinceMs } of deltas)
-    table.pools.get(pool)?.update(id, (spec) => ({ ...spec, weight, state, verdict, upSinceMs }));
+  for (const delta of deltas) table.pools.entries.get(delta.pool)?.update(delta);
   return { ...table, index: head.index, revision: head.revision };
 }

@@ -4,7 +4,7 @@
  * A change of one backend's numbers ({@link BackendPool.update}) only drops the plan; the next pick compiles it anew for this
  * pool alone. Retries, suspicion and local reachability are handled here, so the choosers stay pure.
  */
-import { type BackendSpec, hash32, type PoolSpec } from '@flotilla/shared';
+import { type BackendDelta, hash32, type PoolSpec } from '@flotilla/shared';
 import type { Skip } from '../balancing/chooser.ts';
 import { hashKey } from '../balancing/hash-key.ts';
 import { ALGORITHMS } from './algorithms.ts';
@@ -39,10 +39,10 @@ export class BackendPool implements Pool {
   }
 
   /** Gives one backend new numbers, if the pool has it. */
-  update(id: string, change: (spec: BackendSpec) => BackendSpec): void {
+  update({ id, weight, state, verdict, upSinceMs }: BackendDelta): void {
     const backend = this.#byId.get(id);
     if (backend === undefined) return;
-    backend.spec = change(backend.spec);
+    backend.spec = { ...backend.spec, weight, state, verdict, upSinceMs };
     this.#plan = null;
   }
 

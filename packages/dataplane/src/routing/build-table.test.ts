@@ -133,6 +133,6 @@ test('compiles 10,000 backends in 1,000 pools', () => {
     }),
   );
   const table = build({ pools });
-  expect(table.pools.size).toBe(1_000);
+  expect(table.pools.entries.size).toBe(1_000);
   expect(table.pools.get('p999')?.backends).toHaveLength(10);
 });

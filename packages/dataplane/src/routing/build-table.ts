@@ -2,21 +2,34 @@
  * Compiles a routing update into the next routing table. The cost follows the size of the update, not that of the table, and
  * everything that can wait for the first request of its pool or host waits.
  */
-import type { BackendSpec, PoolSpec, RouteSpec, RoutingPart, RoutingSnapshot, RoutingUpdate } from '@flotilla/shared';
-import { weightedRandom } from '../balancing/weighted-random.ts';
+import { certificateKey, encodedItems, routeKey } from '@flotilla/shared';
+import type {
+  BackendSpec,
+  EncodedItem,
+  EncodedList,
+  PoolSpec,
+  RoutingPart,
+  RoutingSnapshot,
+  RoutingUpdate,
+} from '@flotilla/shared';
 import { BackendPool } from './backend-pool.ts';
 import { CertificateStore } from './certificate-store.ts';
 import { CompiledListener } from './compiled-listener.ts';
+import { CompiledRoute, type NewestPools } from './compiled-route.ts';
 import type { PickInputs } from './pick-plan.ts';
+import { BuiltPool, EncodedPool, type PoolEntry, PoolStore } from './pool-store.ts';
 import type { RuntimeRegistry } from './runtime-registry.ts';
-import type { Backend, BackendRuntime, ListenerTable, Pool, RouteTable, RoutingTable } from './table.ts';
+import type { Backend, BackendRuntime, ListenerTable, RoutingTable } from './table.ts';
+
+/** Indexing this many takes about a millisecond. */
+const STEP_ITEMS_COUNT = 128;
 
 /** A table that can follow deltas and updates. Only `apply-delta.ts` and the owner of the table know it as such. */
 export interface LiveTable extends RoutingTable {
-  readonly pools: Map<string, BackendPool>;
+  readonly pools: PoolStore;
   readonly certificates: CertificateStore;
-  /** Shared with all earlier tables. Routes find their pools here, so replacing a pool does not touch its routes. */
-  readonly newest: { pools: ReadonlyMap<string, Pool> };
+  /** Shared with all earlier tables. */
+  readonly newest: NewestPools;
 }
 
 export interface TableSources {
@@ -29,83 +42,86 @@ export function buildTable(snapshot: RoutingSnapshot, registry: RuntimeRegistry,
 }
 
 /** Every runtime that a table uses: what {@link RuntimeRegistry.sweep} must keep. */
-export function runtimesOf(table: RoutingTable): Set<BackendRuntime> {
-  const runtimes = new Set<BackendRuntime>();
-  for (const pool of table.pools.values()) for (const backend of pool.backends) runtimes.add(backend.runtime);
-  return runtimes;
+export function runtimesOf({ pools }: LiveTable): Set<BackendRuntime> {
+  const backends = pools.entries.values().flatMap(({ built }) => built?.backends ?? []);
+  return new Set(backends.map(({ runtime }) => runtime));
 }
 
 /**
- * An update with parts works on copies, so the previous table stays in use until `finish`. One without parts changes the pools and
- * certificates of the previous table in place, and must be finished at once.
+ * Lists that come in steps are added to copies, so the previous table stays in use until `finish`. That changes the other lists of
+ * the previous table in place.
  */
 export class TableBuilder {
   readonly #update: RoutingUpdate;
   readonly #sources: TableSources;
   readonly #previous: LiveTable | null;
-  readonly #pools: Map<string, BackendPool>;
+  readonly #pools: PoolStore;
   readonly #certificates: CertificateStore;
-  readonly #newest: LiveTable['newest'];
+  readonly #newest: NewestPools;
   readonly #listeners: ReadonlyMap<string, CompiledListener>;
   /** Backends that came ahead of their pool. */
   readonly #backends = new Map<string, Backend[]>();
   /** Pools of the previous table that the next one does not have. Their backends may have to be retired. */
-  readonly replaced: BackendPool[] = [];
+  readonly replaced: PoolEntry[] = [];
 
   constructor(previous: LiveTable | null, update: RoutingUpdate, sources: TableSources) {
     this.#update = update;
     this.#sources = sources;
     this.#previous = previous;
     const base = update.removed === undefined ? null : previous;
-    const isInPlace = base !== null && update.parts === undefined;
-    this.#pools = isInPlace ? base.pools : new Map(base?.pools);
-    this.#certificates = isInPlace ? base.certificates : new CertificateStore(base?.certificates);
+    const isKept = (type: RoutingPart['type']): boolean =>
+      update.parts?.some((part) => part.type === type && part.items.length > 0) !== true;
+    this.#pools = base && isKept('pools') ? base.pools : new PoolStore(base?.pools);
+    this.#certificates = base && isKept('certificates') ? base.certificates : new CertificateStore(base?.certificates);
     this.#newest = previous?.newest ?? { pools: this.#pools };
     this.#listeners = new Map(
-      update.snapshot.listeners.map((spec) => [
-        spec.name,
-        new CompiledListener(spec, previous?.listeners.get(spec.name)),
-      ]),
+      update.snapshot.listeners.map((spec) => [spec.name, new CompiledListener(spec, this.#newest)]),
     );
   }
 
-  add(part: RoutingPart): void {
+  /** Yields after each millisecond of work. */
+  add(part: RoutingPart): Generator<void> {
     switch (part.type) {
       case 'certificates':
-        for (const spec of part.items) this.#certificates.set(spec, this.#previous?.certificates ?? this.#certificates);
-        return;
+        return inSteps(part.items, (key, item) => this.#certificates.set(key, item, this.#previousCertificates));
       case 'backends': {
-        const backends = this.#backends.get(part.pool) ?? [];
-        backends.push(...part.items.map((spec) => this.#buildBackend(part.pool, spec)));
+        const backends: Backend[] = [];
         this.#backends.set(part.pool, backends);
-        return;
+        return inSteps(part.items, (_id, item) => backends.push(buildBackend(part.pool, item.decode(), this.#sources)));
       }
-      case 'pools':
-        for (const spec of part.items) this.#setPool(spec);
-        return;
+      case 'pools': {
+        const build = poolBuilder(this.#sources);
+        return inSteps(part.items, (name, item) => {
+          const backends = this.#backends.get(name);
+          this.#setPool(name, backends ? new BuiltPool(build(item.decode(), backends)) : new EncodedPool(item, build));
+        });
+      }
       case 'routes':
-        for (const spec of part.items)
-          this.#listeners.get(part.listener)?.addRoute(spec, (one) => this.#compileRoute(one));
+        return inSteps(part.items, (key, item) => this.#listeners.get(part.listener)?.addRoute(key, item));
+      default:
+        return part satisfies never;
     }
   }
 
   finish(): LiveTable {
     const { snapshot, removed } = this.#update;
-    this.add({ type: 'certificates', items: snapshot.certificates });
-    this.add({ type: 'pools', items: snapshot.pools });
-    for (const { name, routes } of snapshot.listeners) this.add({ type: 'routes', listener: name, items: routes });
+    const build = poolBuilder(this.#sources);
+    for (const spec of snapshot.certificates)
+      this.#certificates.set(certificateKey(spec), spec, this.#previousCertificates);
+    for (const spec of snapshot.pools) this.#setPool(spec.name, new BuiltPool(build(spec)));
+    for (const name of removed?.certificates ?? []) this.#certificates.delete(name);
+    for (const name of removed?.pools ?? []) this.#setPool(name, null);
+    if (removed === undefined)
+      for (const entry of this.#previous?.pools.entries.values() ?? []) this.replaced.push(entry);
+    this.#newest.pools = this.#pools;
     const listeners = new Map<string, ListenerTable>(removed && this.#previous?.listeners);
     for (const [name, listener] of this.#listeners) {
-      listener.finish();
+      for (const route of listener.spec.routes)
+        listener.addRoute(routeKey(route), new CompiledRoute(route, this.#newest));
       listeners.set(name, listener);
     }
     for (const name of removed?.listeners ?? []) listeners.delete(name);
-    for (const name of removed?.certificates ?? []) this.#certificates.delete(name);
-    for (const name of removed?.pools ?? []) this.#removePool(name);
-    if (removed === undefined) for (const pool of this.#previous?.pools.values() ?? []) this.replaced.push(pool);
-    this.#newest.pools = this.#pools;
     const { index, revision, settings, virtualAddresses } = snapshot;
-    const { inputs } = this.#sources;
     return {
       index,
       revision,
@@ -115,71 +131,46 @@ export class TableBuilder {
       pools: this.#pools,
       certificates: this.#certificates,
       newest: this.#newest,
-      logNowMs: () => inputs.logNowMs(),
+      logNowMs: logClockOf(this.#sources),
     };
   }
 
-  #setPool(spec: PoolSpec): void {
-    const { registry, inputs } = this.#sources;
-    const { name } = spec;
-    const backends = this.#backends.get(name) ?? spec.backends.map((backend) => this.#buildBackend(name, backend));
-    const before = this.#pools.get(name);
+  get #previousCertificates(): CertificateStore {
+    return this.#previous?.certificates ?? this.#certificates;
+  }
+
+  #setPool(name: string, entry: PoolEntry | null): void {
+    const { entries } = this.#pools;
+    const before = entries.get(name);
     if (before !== undefined) this.replaced.push(before);
-    this.#pools.set(name, new BackendPool(spec, backends, { inputs, mark: registry.mark(name) }));
-  }
-
-  #removePool(name: string): void {
-    const pool = this.#pools.get(name);
-    if (pool !== undefined && this.#pools.delete(name)) this.replaced.push(pool);
-  }
-
-  #buildBackend(pool: string, spec: BackendSpec): Backend {
-    const { id, host, port, slot } = spec;
-    return { pool, id, host, port, slot, spec, runtime: this.#sources.registry.get(pool, spec) };
-  }
-
-  #compileRoute(spec: RouteSpec): RouteTable {
-    // A dangling name cannot pass validation; if one did, its share is simply not served here.
-    const shares = (spec.action.type === 'pool' ? spec.action.split : []).flatMap(({ pool: name, weight }) => {
-      const pool = this.#pools.get(name);
-      return pool === undefined || weight === 0 ? [] : [{ name, weight, pool }];
-    });
-    return new CompiledRoute(spec, shares, this.#newest);
+    if (entry === null) entries.delete(name);
+    else entries.set(name, entry);
   }
 }
 
-interface Share {
-  readonly name: string;
-  readonly weight: number;
-  /** The last pool of that name. A connection of a removed listener keeps using it. */
-  pool: Pool;
-}
-
-class CompiledRoute implements RouteTable {
-  readonly spec: RouteSpec;
-  readonly #shares: readonly Share[];
-  readonly #newest: LiveTable['newest'];
-  readonly #choose: ((random: () => number) => number) | null;
-
-  constructor(spec: RouteSpec, shares: readonly Share[], newest: LiveTable['newest']) {
-    this.spec = spec;
-    this.#shares = shares;
-    this.#newest = newest;
-    this.#choose = shares.length > 1 ? chooserFor(shares.map(({ weight }) => weight)) : null;
-  }
-
-  pool(random: () => number): Pool | null {
-    const share = this.#shares[this.#choose === null ? 0 : this.#choose(random)];
-    if (share === undefined) return null;
-    return (share.pool = this.#newest.pools.get(share.name) ?? share.pool);
+function* inSteps<Key, Item>(
+  list: EncodedList<Key, Item>,
+  add: (key: Key, item: EncodedItem<Item>) => unknown,
+): Generator<void> {
+  let count = 0;
+  for (const [key, item] of encodedItems(list)) {
+    if (count++ % STEP_ITEMS_COUNT === 0) yield;
+    add(key, item);
   }
 }
 
-function chooserFor(weights: readonly number[]): (random: () => number) => number {
-  let source: () => number = () => 0;
-  const chooser = weightedRandom(weights, () => source());
-  return (random) => {
-    source = random;
-    return chooser.choose(0, null);
-  };
+// The table keeps the next two closures. Inside the builder they would keep it alive, and with it every earlier table.
+function poolBuilder(sources: TableSources): (spec: PoolSpec, backends?: readonly Backend[]) => BackendPool {
+  const { registry, inputs } = sources;
+  return (spec, backends = spec.backends.map((backend) => buildBackend(spec.name, backend, sources))) =>
+    new BackendPool(spec, backends, { inputs, mark: registry.mark(spec.name) });
+}
+
+function logClockOf({ inputs }: TableSources): () => number {
+  return () => inputs.logNowMs();
+}
+
+function buildBackend(pool: string, spec: BackendSpec, { registry }: TableSources): Backend {
+  const { id, host, port, slot } = spec;
+  return { pool, id, host, port, slot, spec, runtime: registry.get(pool, spec) };
 }

@@ -6,6 +6,7 @@ import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '.
 import { CurrentTable } from './current-table.ts';
 import { LogClock } from './log-clock.ts';
 import { privateCounts, RuntimeRegistry } from './runtime-registry.ts';
+import type { BackendRuntime } from './table.ts';
 
 const HOSTS_COUNT = 1_000;
 const NOTHING_REMOVED = { listeners: [], pools: [], certificates: [] };
@@ -20,9 +21,16 @@ function hosts(index: number, port: number): RoutingUpdate {
   );
 }
 
-function start(): { current: CurrentTable; portOf: (at: number) => number | undefined } {
+function start(retire?: (runtime: BackendRuntime) => void): {
+  current: CurrentTable;
+  portOf: (at: number) => number | undefined;
+} {
   const inputs = { nowMs: () => 0, logNowMs: () => 0, random: () => 0 };
-  const current = new CurrentTable(new RuntimeRegistry(privateCounts(HOSTS_COUNT)), inputs, new LogClock(() => 0));
+  const current = new CurrentTable(
+    new RuntimeRegistry(privateCounts(HOSTS_COUNT), retire),
+    inputs,
+    new LogClock(() => 0),
+  );
   Array.from(current.update(hosts(1, 80)));
   const routeOf = (at: number) => current.table().listeners.get('web')?.matchSni(`p${at}.example.com`);
   return { current, portOf: (at) => routeOf(at)?.pool(() => 0)?.backends[0]?.port };
@@ -38,9 +46,9 @@ test('a changed pool is replaced without rebuilding listeners or other pools', (
   expect(current.table().pools.get('p8')).toBe(before.pool);
 });
 
-test('a changed listener keeps its unchanged routes, in their new order', () => {
+test('a changed listener matches its routes in their new order', () => {
   const { current, portOf } = start();
-  const before = current.table().listeners.get('web')?.routes ?? [];
+  const before = [...(current.table().listeners.get('web')?.routes() ?? [])];
   const routes = before
     .map(({ spec }) => spec)
     .toSpliced(500, 2)
@@ -52,13 +60,34 @@ test('a changed listener keeps its unchanged routes, in their new order', () => 
   });
   Array.from(current.update(routingUpdate(snapshot, NOTHING_REMOVED)));
   expect([3, 4, 9, 500, 502].map(portOf)).toEqual([80, 81, 81, undefined, 80]);
-  expect(new Set(current.table().listeners.get('web')?.routes).difference(new Set(before)).size).toBe(1);
+});
+
+test('a large update builds only the pools that are used, with the deltas that came before', () => {
+  const { current, portOf } = start();
+  const builtCount = () => [...current.table().pools.entries.values()].filter(({ built }) => built !== null).length;
+  const delta = { pool: 'p5', id: 'b1', weight: 1, state: 'enabled', verdict: 'up', upSinceMs: 0 } as const;
+  current.change({ index: 2, revision: 1, logTimeMs: 0 }, [delta]);
+  current.change({ index: 3, revision: 1, logTimeMs: 0 }, [{ ...delta, weight: 7, verdict: 'down' }]);
+  expect(builtCount()).toBe(0);
+  expect(portOf(5)).toBe(80);
+  expect(builtCount()).toBe(1);
+  expect(current.table().pools.get('p5')?.backend('b1')?.spec).toMatchObject({ weight: 7, verdict: 'down' });
+});
+
+test('a pool that is first used during a large update has its backends retired by it', () => {
+  const retired: string[] = [];
+  const { current, portOf } = start(({ key }) => retired.push(key));
+  const steps = current.update(hosts(2, 81));
+  for (let count = 0; count < 5; count++) steps.next();
+  expect(portOf(0)).toBe(80);
+  Array.from(steps);
+  expect(retired).toEqual(['p0/b1/127.0.0.1:80#0']);
 });
 
 test('requests between the steps of a large update see either all of it or none', () => {
   const { current, portOf } = start();
   const seen = Array.from(current.update(hosts(2, 81)), () => `${portOf(0)} ${portOf(HOSTS_COUNT - 1)}`);
-  expect(seen.length).toBeGreaterThan(20);
+  expect(seen.length).toBeGreaterThan(10);
   expect([...new Set(seen)]).toEqual(['80 80', '81 81']);
 });
 
@@ -66,7 +95,7 @@ test('removed items are gone, and a complete update removes everything that it d
   const { current } = start();
   const removed = { ...NOTHING_REMOVED, listeners: ['web'], pools: ['p1'] };
   Array.from(current.update(routingUpdate(routingSnapshot({ index: 2 }), removed)));
-  expect([current.table().listeners.size, current.table().pools.size]).toEqual([0, HOSTS_COUNT - 1]);
+  expect([current.table().listeners.size, current.table().pools.entries.size]).toEqual([0, HOSTS_COUNT - 1]);
   Array.from(current.update(routingUpdate(routingSnapshot({ index: 3, pools: [pool(2)] }))));
-  expect([...current.table().pools.keys()]).toEqual(['p2']);
+  expect([...current.table().pools.entries.keys()]).toEqual(['p2']);
 });

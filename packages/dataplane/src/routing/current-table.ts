@@ -1,7 +1,6 @@
 /**
  * The current table of a proxy thread and what makes the next one: snapshots, deltas, and this node's own overlay.
  */
-import { decodeRoutingPart } from '@flotilla/shared';
 import type { BackendDelta, PoolSpec, RoutingSnapshot, RoutingUpdate } from '@flotilla/shared';
 import { applyDelta } from './apply-delta.ts';
 import type { DeltaHead } from './apply-delta.ts';
@@ -47,16 +46,13 @@ export class CurrentTable {
   /** Yields after a few milliseconds of work. Nothing else may change the table until the generator is done. */
   *update(update: RoutingUpdate): Generator<void> {
     const builder = new TableBuilder(this.#table, update, { registry: this.#registry, inputs: this.#inputs });
-    for (const part of update.parts ?? []) {
-      yield;
-      builder.add(decodeRoutingPart(part));
-    }
+    for (const part of update.parts ?? []) yield* builder.add(part);
     this.#clock.set(update.snapshot.logTimeMs);
     this.#table = builder.finish();
     this.#applyOverlay();
-    for (const [at, pool] of builder.replaced.entries()) {
+    for (const [at, { built }] of builder.replaced.entries()) {
       if ((at + 1) % RETIRED_POOLS_PER_STEP_COUNT === 0) yield;
-      this.#retireBackends(pool);
+      if (built !== null) this.#retireBackends(built);
     }
   }
 

@@ -16,15 +16,19 @@ export interface RoutingTable {
   readonly virtualAddresses: readonly string[];
   readonly certificates: Certificates;
   readonly listeners: ReadonlyMap<string, ListenerTable>;
-  readonly pools: ReadonlyMap<string, Pool>;
+  readonly pools: Pools;
   /** Replicated time, carried on since the last message: what sessions expire by. */
   logNowMs(): number;
+}
+
+export interface Pools {
+  get(name: string): Pool | undefined;
 }
 
 export interface ListenerTable {
   readonly spec: ListenerSpec;
   /** Use these, not those of `spec`, which a large update leaves empty. The same holds for the backends of a pool. */
-  readonly routes: readonly RouteTable[];
+  routes(): IteratorObject<RouteTable>;
   /** Some route depends on the path: those that {@link isOddPath} finds odd are for {@link locate}. */
   readonly readsPaths: boolean;
   /** First match wins. `host` is lower case and without port; `path` without the query. */

@@ -85,11 +85,15 @@ function onLoopback(table: ListenerTable, environment: ListenerEnvironment) {
   return { listener, endpoint: new TcpEndpoint(address, listener, log) };
 }
 
+/** Routes that are looked at for each listener. Looking at a route compiles it, with its pools. */
+const ROUTES_MAX_COUNT = 128;
+
 function rehearsed(real: RoutingTable, ports: InnerPorts): RoutingSnapshot {
   const listeners: ListenerSpec[] = [];
   const pools: PoolSpec[] = [];
-  for (const { spec, routes } of real.listeners.values())
-    for (const { spec: route } of spec.engine === 'kernel' ? [] : routes) {
+  for (const table of real.listeners.values())
+    for (const { spec: route } of table.routes().take(table.spec.engine === 'kernel' ? 0 : ROUTES_MAX_COUNT)) {
+      const { spec } = table;
       const pool = real.pools.get(firstPool(route) ?? '')?.spec;
       if (pool === undefined) continue;
       // Once it has read the server name, a tls listener is a tcp one.

@@ -1,7 +1,9 @@
 /**
- * How a change of the routing reaches the proxy threads. It contains only what has changed. A large one travels as encoded parts in
- * shared memory, so that a thread can serve requests between reading one part and the next.
+ * How a change of the routing reaches the proxy threads. It contains only what has changed. The items of a large one are encoded in
+ * shared memory. A thread indexes them by their keys, in steps between requests, and decodes each one when it is first used: thousands of
+ * decoded items on its heap would make each garbage collection stall traffic.
  */
+import { certificateFacts } from '../runtime/certificate-facts.ts';
 import type { BackendSpec, CertificateSpec, PoolSpec, RouteSpec, RoutingSnapshot } from './snapshot.ts';
 
 export type RemovedNames = Readonly<Record<'listeners' | 'pools' | 'certificates', readonly string[]>>;
@@ -11,59 +13,101 @@ export interface RoutingUpdate {
   readonly snapshot: RoutingSnapshot;
   /** Absent: the update is complete, and everything that it does not contain is removed. */
   readonly removed?: RemovedNames;
-  /** Each is a {@link RoutingPart} as JSON. */
-  readonly parts?: readonly Uint8Array[];
+  readonly parts?: readonly RoutingPart[];
 }
 
-/** Backends come before their pool. Routes come after all pools, and belong to a listener of the snapshot. */
-export type RoutingPart =
-  | { readonly type: 'certificates'; readonly items: readonly CertificateSpec[] }
-  | { readonly type: 'backends'; readonly pool: string; readonly items: readonly BackendSpec[] }
-  | { readonly type: 'pools'; readonly items: readonly PoolSpec[] }
-  | { readonly type: 'routes'; readonly listener: string; readonly items: readonly RouteSpec[] };
+/**
+ * Two lines of JSON for each item: its key, and the item. Each list has its own memory, so that a reference to one pool does not
+ * keep all routes alive.
+ */
+export type EncodedList<Key, Item> = Uint8Array & { readonly types?: readonly [Key, Item] };
 
-/** Certificates, pools, backends or routes that a thread handles in a few milliseconds. */
-const PART_ITEMS_COUNT = 128;
+export interface CertificateKey {
+  readonly name: string;
+  /** See `CertificateFacts`. Both are empty if the certificate cannot be read. */
+  readonly dnsNames: readonly string[];
+  readonly keyAlgorithm: string;
+}
+
+export interface RouteKey {
+  readonly host: string | null;
+  readonly sni: string | null;
+  /** False only if the path of a request makes no difference to the route. */
+  readonly readsPath: boolean;
+}
+
+/** The backends of a large pool come before that pool. Routes belong to a listener of the snapshot. */
+export type RoutingPart =
+  | { readonly type: 'certificates'; readonly items: EncodedList<CertificateKey, CertificateSpec> }
+  | { readonly type: 'backends'; readonly pool: string; readonly items: EncodedList<string, BackendSpec> }
+  | { readonly type: 'pools'; readonly items: EncodedList<string, PoolSpec> }
+  | { readonly type: 'routes'; readonly listener: string; readonly items: EncodedList<RouteKey, RouteSpec> };
+
+/** Certificates, pools, backends or routes that a thread decodes in about a millisecond. */
+const INLINE_MAX_COUNT = 128;
+const NEWLINE = 0x0a;
 
 export function routingUpdate(snapshot: RoutingSnapshot, removed?: RemovedNames): RoutingUpdate {
   const { listeners, pools, certificates } = snapshot;
   const routesCount = listeners.reduce((sum, { routes }) => sum + routes.length, 0);
-  const count = pools.reduce((sum, pool) => sum + sizeOf(pool), routesCount + certificates.length);
-  if (count <= PART_ITEMS_COUNT) return { snapshot, ...(removed && { removed }) };
+  const count = pools.reduce((sum, pool) => sum + 1 + pool.backends.length, routesCount + certificates.length);
+  if (count <= INLINE_MAX_COUNT) return { snapshot, ...(removed && { removed }) };
   const rest = { listeners: listeners.map((listener) => ({ ...listener, routes: [] })), pools: [], certificates: [] };
-  return { snapshot: { ...snapshot, ...rest }, ...(removed && { removed }), parts: encode(split(snapshot)) };
+  return { snapshot: { ...snapshot, ...rest }, ...(removed && { removed }), parts: [...split(snapshot)] };
 }
 
-export function decodeRoutingPart(part: Uint8Array): RoutingPart {
-  return JSON.parse(Buffer.from(part.buffer, part.byteOffset, part.length).toString()) as RoutingPart;
+export function certificateKey({ name, certPem }: CertificateSpec): CertificateKey {
+  const { dnsNames = [], keyAlgorithm = '' } = certificateFacts(certPem) ?? {};
+  return { name, dnsNames, keyAlgorithm };
 }
 
-const sizeOf = ({ backends }: PoolSpec): number => 1 + backends.length;
+export function routeKey({ match: { host, sni, path, pathPrefix }, rewrite }: RouteSpec): RouteKey {
+  return { host, sni, readsPath: path !== null || (pathPrefix ?? '/') !== '/' || rewrite.pathPrefix !== null };
+}
+
+export class EncodedItem<T> {
+  readonly #list: Buffer;
+  readonly #start: number;
+
+  constructor(list: Buffer, start: number) {
+    this.#list = list;
+    this.#start = start;
+  }
+
+  /** Returns a new object each time. */
+  decode(): T {
+    return JSON.parse(this.#list.toString('utf8', this.#start, this.#list.indexOf(NEWLINE, this.#start))) as T;
+  }
+}
+
+export function* encodedItems<Key, Item>(list: EncodedList<Key, Item>): Generator<[Key, EncodedItem<Item>], void> {
+  const bytes = Buffer.from(list.buffer, list.byteOffset, list.length);
+  const nextLine = (at: number): number => bytes.indexOf(NEWLINE, at) + 1;
+  for (let keyAt = 0; keyAt < bytes.length; ) {
+    const itemAt = nextLine(keyAt);
+    yield [JSON.parse(bytes.toString('utf8', keyAt, itemAt)) as Key, new EncodedItem(bytes, itemAt)];
+    keyAt = nextLine(itemAt);
+  }
+}
+
+const isLarge = ({ backends }: PoolSpec): boolean => backends.length > INLINE_MAX_COUNT;
 
 function* split({ listeners, pools, certificates }: RoutingSnapshot): Generator<RoutingPart> {
-  for (const items of chunks(certificates)) yield { type: 'certificates', items };
-  let [batch, batchCount]: [PoolSpec[], number] = [[], 0];
-  for (const pool of pools) {
-    const isLarge = sizeOf(pool) > PART_ITEMS_COUNT;
-    if (isLarge) for (const items of chunks(pool.backends)) yield { type: 'backends', pool: pool.name, items };
-    batch.push(isLarge ? { ...pool, backends: [] } : pool);
-    batchCount += sizeOf(pool);
-    if (batchCount < PART_ITEMS_COUNT) continue;
-    yield { type: 'pools', items: batch };
-    [batch, batchCount] = [[], 0];
-  }
-  yield { type: 'pools', items: batch };
-  for (const { name, routes } of listeners)
-    for (const items of chunks(routes)) yield { type: 'routes', listener: name, items };
+  yield { type: 'certificates', items: encode(certificates, certificateKey) };
+  for (const { name, backends } of pools.filter(isLarge))
+    yield { type: 'backends', pool: name, items: encode(backends, ({ id }) => id) };
+  const withoutLargeLists = pools.map((pool) => (isLarge(pool) ? { ...pool, backends: [] } : pool));
+  yield { type: 'pools', items: encode(withoutLargeLists, ({ name }) => name) };
+  for (const { name, routes } of listeners) yield { type: 'routes', listener: name, items: encode(routes, routeKey) };
 }
 
-function* chunks<T>(items: readonly T[]): Generator<T[]> {
-  for (let at = 0; at < items.length; at += PART_ITEMS_COUNT) yield items.slice(at, at + PART_ITEMS_COUNT);
-}
-
-function encode(parts: Iterable<RoutingPart>): Uint8Array[] {
-  const texts = Array.from(parts, (part) => JSON.stringify(part));
-  const memory = Buffer.from(new SharedArrayBuffer(texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0)));
+function encode<Key, Item>(items: readonly Item[], keyOf: (item: Item) => Key): EncodedList<Key, Item> {
+  const lines = items.flatMap((item) => [JSON.stringify(keyOf(item)), JSON.stringify(item)]);
+  const memory = Buffer.from(new SharedArrayBuffer(lines.reduce((sum, line) => sum + Buffer.byteLength(line) + 1, 0)));
   let at = 0;
-  return texts.map((text) => memory.subarray(at, (at += memory.write(text, at))));
+  for (const line of lines) {
+    at += memory.write(line, at);
+    memory[at++] = NEWLINE;
+  }
+  return memory;
 }

@@ -1,0 +1,52 @@
+/** One route of a listener: its conditions, and the choice among its pools. */
+import type { RouteSpec } from '@flotilla/shared';
+import { weightedRandom } from '../balancing/weighted-random.ts';
+import { RouteMatch } from './route-match.ts';
+import type { Pool, Pools, RouteTable } from './table.ts';
+
+/** The pools of the newest table. Routes find their pools here, so replacing a pool does not touch its routes. */
+export interface NewestPools {
+  pools: Pools;
+}
+
+interface Share {
+  readonly name: string;
+  readonly weight: number;
+  /** The last pool of that name. A connection of a removed listener keeps using it. */
+  pool: Pool;
+}
+
+export class CompiledRoute implements RouteTable {
+  readonly spec: RouteSpec;
+  readonly match: RouteMatch;
+  readonly #shares: readonly Share[];
+  readonly #newest: NewestPools;
+  readonly #choose: ((random: () => number) => number) | null;
+
+  constructor(spec: RouteSpec, newest: NewestPools) {
+    this.spec = spec;
+    this.match = new RouteMatch(spec);
+    // A dangling name cannot pass validation; if one did, its share is simply not served here.
+    this.#shares = (spec.action.type === 'pool' ? spec.action.split : []).flatMap(({ pool: name, weight }) => {
+      const pool = weight === 0 ? undefined : newest.pools.get(name);
+      return pool === undefined ? [] : [{ name, weight, pool }];
+    });
+    this.#newest = newest;
+    this.#choose = this.#shares.length > 1 ? chooserFor(this.#shares.map(({ weight }) => weight)) : null;
+  }
+
+  pool(random: () => number): Pool | null {
+    const share = this.#shares[this.#choose === null ? 0 : this.#choose(random)];
+    if (share === undefined) return null;
+    return (share.pool = this.#newest.pools.get(share.name) ?? share.pool);
+  }
+}
+
+function chooserFor(weights: readonly number[]): (random: () => number) => number {
+  let source: () => number = () => 0;
+  const chooser = weightedRandom(weights, () => source());
+  return (random) => {
+    source = random;
+    return chooser.choose(0, null);
+  };
+}
