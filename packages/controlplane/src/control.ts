@@ -198,6 +198,7 @@ class Control implements ControlHandle {
       sealing: this.#sealing,
       identity: this.#identity,
       startSteering: this.#settings.witness === true ? undefined : this.#links.steering,
+      onLongWork: (isActive) => this.#links.onLongWork?.(isActive),
       onPinsSkipped: (count) => this.#metrics.pinsSkipped(count),
       onHalt: (error: unknown) => this.#fatal(error),
       onRestart: () => this.#links.onEnd?.('restart'),

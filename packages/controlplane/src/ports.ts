@@ -120,6 +120,8 @@ export interface ControlLinks {
   readonly onEnd?: (how: 'restart' | 'stop') => void;
   /** End this thread and start it again; the proxy threads go on. */
   readonly onStartAgain?: () => void;
+  /** Work that may block this thread for seconds has begun, or all of it has ended. */
+  readonly onLongWork?: (isActive: boolean) => void;
   /** The process must end with this exit code. Called at most once; `close` is still to be called. */
   readonly onFatal?: (exitCode: number, message: string) => void;
 }

@@ -26,10 +26,6 @@ export const CONTROL_CLOSE_MS = 2_000;
 /** On top of the drain: threads that have not ended by then are ended. */
 export const STOP_GRACE_MS = 600;
 
-/** From -20 (first) to 19 (last), as nice(2): five steps are about three times the share of a processor that is wanted by all. */
-export const CONTROL_NICENESS = -10;
-/** Before V8's helpers. Not -10: writes would wait for a busy proxy thread twice as long (p99). */
-export const PROXY_NICENESS = -5;
 /** Heap of the control thread: replicated state, pins, the log that is not yet compacted. */
 export const CONTROL_HEAP_MAX_MB = 2_048;
 /** Young generation of the control thread: rows of the history and the audit trail die here without being copied. */
@@ -38,8 +34,11 @@ export const CONTROL_YOUNG_MAX_MB = 96;
 export const WITNESS_YOUNG_MAX_MB = 6;
 /** Heap of one proxy thread. Bodies are Buffers outside of it; tables and connections are inside. */
 export const PROXY_HEAP_MAX_MB = 768;
-/** Young generation of a proxy thread: most of what a request allocates dies here without being copied. */
-export const PROXY_YOUNG_MAX_MB = 64;
+/**
+ * Young generation of a proxy thread: most of what a request allocates dies here without being copied. Its size bounds the pause of
+ * a collection in which much survives, as during a large change of the configuration.
+ */
+export const PROXY_YOUNG_MAX_MB = 12;
 /** Most of what warming up gains is gained by then, also on a slow machine. */
 export const WARM_UP_DEFAULT_MS = 1_500;
 export const WARM_UP_MAX_MS = 60_000;

@@ -3,7 +3,11 @@
  * other nodes. If it dies itself, the kernel removes the addresses when their lifetimes end.
  */
 import type { ToSteering } from '@flotilla/shared';
+import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { SteeringAgent } from './agent.ts';
+
+// It inherits the priority of the control thread, which is lower during long work.
+setThreadNiceness(NICENESS.control);
 
 const agent = new SteeringAgent({
   hook: process.env['FLOTILLA_ADDRESS_HOOK'] || null,

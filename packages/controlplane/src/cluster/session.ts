@@ -64,6 +64,7 @@ export interface SessionOptions extends Opened {
   /** By which this node's calls to others are known. */
   readonly identity: NodeIdentity;
   readonly startSteering: StartSteering | undefined;
+  readonly onLongWork: (isActive: boolean) => void;
   readonly onPinsSkipped: (count: number) => void;
   readonly onHalt: (error: unknown) => void;
   /** Ends all threads of this node and starts them again. */
@@ -101,6 +102,7 @@ export class Session {
     this.#recoveredCommit = Math.max(hard.commit, snapshot?.index ?? 0);
     this.#told = options.told;
     const host = (this.host = new ClusterHost(raft, machine, settings.nodeId));
+    host.onLongWork = options.onLongWork;
     const opener = new CertificateOpener(options.sealing.keyring, (fault) => log.error(fault));
     const onSnapshot = ({ pools }: RoutingSnapshot, removed?: RemovedNames): void => {
       const replaced = removed && [...removed.pools, ...pools.map(({ name }) => name)];

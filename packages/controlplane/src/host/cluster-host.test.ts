@@ -29,3 +29,17 @@ test('a write that follows the word that there is no quorum is refused, however 
   await expect(write).rejects.toMatchObject({ code: 'NO_QUORUM' });
   await Promise.all([earlier, ...killed]);
 });
+
+test('overlapping long work is reported once, until the last of it has ended', async () => {
+  cluster = await TestCluster.start({ names: ['n1'], machine: () => new ClusterStateMachine() });
+  const { name, node, machine } = await cluster.leader();
+  const host = new ClusterHost(node, machine, name);
+  const reports: boolean[] = [];
+  host.onLongWork = (isActive) => reports.push(isActive);
+  const [endFirst, endSecond] = [host.announceBusy(), host.announceBusy()];
+  endFirst();
+  endFirst();
+  expect(reports).toEqual([true]);
+  endSecond();
+  expect(reports).toEqual([true, false]);
+});

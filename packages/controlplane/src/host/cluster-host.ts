@@ -43,6 +43,9 @@ export class ClusterHost {
   readonly raft: ReplicatedLog;
   readonly machine: ClusterStateMachine;
   readonly nodeId: string;
+  /** Called when the first announced work begins, and when the last one ends. */
+  onLongWork: (isActive: boolean) => void = () => undefined;
+  readonly #longWork = new Set<object>();
   readonly #nowMs: () => number;
   readonly #checkpoints: Checkpoint[] = [];
   #lookedMs = -Infinity;
@@ -73,7 +76,12 @@ export class ClusterHost {
 
   /** Keeps work that blocks this thread from causing an election. Returns the function to call after it. */
   announceBusy(): () => void {
-    return clusterLevel(this.state) >= BUSY_LEVEL ? this.raft.announceBusy() : () => undefined;
+    const work = { end: clusterLevel(this.state) >= BUSY_LEVEL ? this.raft.announceBusy() : null };
+    if (this.#longWork.add(work).size === 1) this.onLongWork(true);
+    return () => {
+      work.end?.();
+      if (this.#longWork.delete(work) && this.#longWork.size === 0) this.onLongWork(false);
+    };
   }
 
   /** The newest digest and those of recent checkpoints, which are at the same indexes on every node. */

@@ -11,13 +11,12 @@ import { explain } from '@flotilla/dataplane/table';
 import { errorText } from '@flotilla/shared';
 import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
+import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { kernelChoice, startSteering } from '@flotilla/steering';
-import { CONTROL_NICENESS } from '../limits.ts';
 import type { ControlThreadData, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
 import { exitCodeOf } from './exit-code.ts';
 import { OutsideLog } from './outside-log.ts';
-import { preferThisThread } from './thread-priority.ts';
 
 if (parentPort === null) throw new Error('control-thread.ts is started by the supervisor, as a worker thread');
 const supervisor = parentPort;
@@ -29,7 +28,11 @@ const onEnd = (how: 'restart' | 'stop'): void => tell({ type: how });
 const onStartAgain = (): void => tell({ type: 'again' });
 const onFatal = (exitCode: number, message: string): void => tell({ type: 'fatal', exitCode, message });
 
-preferThisThread(CONTROL_NICENESS, log);
+const mayRaisePriority = setThreadNiceness(NICENESS.control);
+function onLongWork(isActive: boolean): void {
+  if (mayRaisePriority) setThreadNiceness(isActive ? NICENESS.longWork : NICENESS.control);
+}
+
 try {
   const control = await startControl(
     toControlSettings(settings),
@@ -39,6 +42,7 @@ try {
       onFatal,
       onEnd,
       onStartAgain,
+      onLongWork,
       explain,
       kernelChoice,
       pages: dashboardFiles(),

@@ -8,8 +8,8 @@ import { expect, it } from 'vitest';
 const CODE = `
   const { readFileSync } = require('node:fs');
   const { parentPort, workerData } = require('node:worker_threads');
-  import(workerData.module).then(({ preferThisThread }) => {
-    preferThisThread(workerData.niceness, { debug: () => undefined });
+  import(workerData.module).then(({ setThreadNiceness }) => {
+    setThreadNiceness(workerData.niceness);
     const stat = readFileSync('/proc/thread-self/stat', 'utf8');
     parentPort.postMessage(Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[16]));
   });`;

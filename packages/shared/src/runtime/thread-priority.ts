@@ -1,21 +1,31 @@
 /**
- * Precedence of this process's threads: control before proxies before V8's helpers, which keep the common niceness. Heartbeats and
- * acknowledgements are little work, but must not stand in line behind proxy threads that take every processor; nor a request behind
- * the helpers of a collection, each of which runs until the kernel's next tick. Linux schedules threads by their own niceness;
- * elsewhere, and where the process may not raise it (it takes root or CAP_SYS_NICE), the kernel's even hand remains.
+ * Scheduling priorities of a node's threads. Linux schedules each thread by its own niceness. On other systems, and without root or
+ * CAP_SYS_NICE, all threads keep the same priority.
  */
 import { readlinkSync } from 'node:fs';
-import { setPriority } from 'node:os';
+import { getPriority, setPriority } from 'node:os';
 import { basename } from 'node:path';
-import { errorText } from '@flotilla/shared';
-import type { Logger } from '@flotilla/shared/runtime';
 
-/** The calling thread alone, not the process; `niceness` as in nice(2), of limits.ts. */
-export function preferThisThread(niceness: number, log: Logger): void {
-  if (process.platform !== 'linux') return;
+/** From -20 (first) to 19 (last), as in nice(2): five steps are about three times the share of a contended CPU. */
+export const NICENESS = {
+  /** Heartbeats and lease renewals are little work, but must not wait behind proxy threads that use every CPU. */
+  control: -10,
+  /** Ahead of V8's helper threads, each of which runs until the kernel's next tick. At -10, writes would take twice as long (p99). */
+  proxy: -5,
+  /** The control thread while it works on a large configuration, for which requests must not wait. */
+  longWork: 0,
+} as const;
+
+/** Changes the calling thread only. Returns true if that raised its priority, which proves that it may do so again. */
+export function setThreadNiceness(niceness: number): boolean {
+  if (process.platform !== 'linux') return false;
   try {
-    setPriority(Number(basename(readlinkSync('/proc/thread-self'))), niceness);
-  } catch (error) {
-    log.debug({ niceness, reason: errorText(error) }, 'cannot change the priority of this thread');
+    const threadId = Number(basename(readlinkSync('/proc/thread-self')));
+    const before = getPriority(threadId);
+    setPriority(threadId, niceness);
+    return niceness < before;
+  } catch {
+    // Not permitted.
+    return false;
   }
 }

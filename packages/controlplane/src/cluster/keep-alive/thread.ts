@@ -7,6 +7,7 @@ import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { ToSteering } from '@flotilla/shared';
+import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import {
   anycastLifeMs,
   controlBlockedMaxMs,
@@ -45,6 +46,9 @@ export type FromThread =
   /** This node has acknowledged a keep-alive of another node. */
   | { readonly type: 'acknowledged'; readonly tokens: readonly number[] }
   | Ack;
+
+// It inherits the priority of the control thread, which is lower during long work.
+setThreadNiceness(NICENESS.control);
 
 const { replica, clusterId, privateKey, listen, startedMs } = workerData as ThreadData;
 const readers = new Set<Socket>();
