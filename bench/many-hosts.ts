@@ -41,6 +41,8 @@ const [API_PORT, RAFT_PORT] = [17_410, 17_510];
 const CHANGES_COUNT = 11;
 /** Two default intervals of the health checks. */
 const IDLE_MS = 10_000;
+/** The garbage of a large apply is collected within this time. */
+const SETTLE_MS = 20_000;
 const START_MS = 300_000;
 const scene = new Scene();
 const children = new Set<ChildProcess>();
@@ -84,7 +86,7 @@ async function step(name: string, count: number, run: (round: number) => Promise
 }
 
 async function idle({ pid = 0 }: ChildProcess): Promise<void> {
-  await sleep(IDLE_MS);
+  await sleep(SETTLE_MS);
   const beforeUs = cpuUs(pid);
   await sleep(IDLE_MS);
   const percent = (cpuUs(pid) - beforeUs) / IDLE_MS / 10;

@@ -87,6 +87,7 @@ class Control implements ControlHandle {
     this.#prober = new Prober({
       onOpinion: (opinion) => this.#session?.observer.note(opinion),
       onProbe: (pool, seconds) => this.#metrics.probed(pool, seconds),
+      onPoolRemoved: (pool) => this.#metrics.forgetProbes(pool),
     });
     this.#boot = new Boot(settings, {
       log,

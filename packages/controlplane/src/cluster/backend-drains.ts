@@ -15,6 +15,8 @@ interface Drain {
 export class BackendDrains {
   readonly #host: ClusterHost;
   readonly #durations = new Durations();
+  /** The pools with a drain deadline at one revision. */
+  #pools = { revision: -1, names: [] as readonly string[] };
 
   constructor(host: ClusterHost) {
     this.#host = host;
@@ -24,7 +26,7 @@ export class BackendDrains {
   async run(): Promise<void> {
     const host = this.#host;
     for (let count = 0; count < ENDED_MAX_COUNT; count++) {
-      const drains = drainsOf(host.state);
+      const drains = drainsOf(host.state, this.#poolsWithDeadline());
       const deadlines = new Map([...drains].map(([key, { deadlineMs }]) => [key, deadlineMs]));
       const [key = ''] = this.#durations.overdue(deadlines, host.status().term, performance.now());
       const due = drains.get(key);
@@ -34,14 +36,24 @@ export class BackendDrains {
       await host.proposeOwn({ type: 'backend.set', pool: due.pool, id: due.id, state: 'maintenance', ifMatch });
     }
   }
+
+  #poolsWithDeadline(): readonly string[] {
+    const { state, revision } = this.#host;
+    if (revision !== this.#pools.revision) {
+      const names = [...state.pools.keys()].filter((name) => (state.pools.get(name)?.drainDeadlineMs ?? 0) > 0);
+      this.#pools = { revision, names };
+    }
+    return this.#pools.names;
+  }
 }
 
 /** A backend that was in service between two looks has another key. */
-function drainsOf(state: ReadonlyState): Map<string, Drain> {
+function drainsOf(state: ReadonlyState, pools: readonly string[]): Map<string, Drain> {
   const drains = new Map<string, Drain>();
-  for (const [name, pool] of state.pools.entries()) {
-    const { drainDeadlineMs: deadlineMs = 0 } = pool;
-    if (deadlineMs === 0) continue;
+  for (const name of pools) {
+    const pool = state.pools.get(name);
+    const deadlineMs = pool?.drainDeadlineMs;
+    if (pool === undefined || deadlineMs === undefined) continue;
     for (const id of backendIds(state, pool)) {
       const key = backendKey(name, id);
       const row = state.backends.get(key);

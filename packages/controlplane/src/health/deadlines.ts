@@ -1,46 +1,61 @@
-/** Many deadlines with few timers: each is rounded up, and those that then coincide share a timer and one wake-up of the thread. */
+/**
+ * Many deadlines with few timers: each is rounded up, and those that then coincide share a timer and one wake-up of the thread.
+ *
+ * Items are not kept in a Map or Set. V8 links each outgrown hash table to the next one, so thousands of insertions per second would
+ * move all those tables, and all that their keys refer to, into the old generation.
+ */
 
 /** A deadline may be late by this share of its delay, and by at most so much. */
 const SLACK_RATIO = 0.02;
 const SLACK_MAX_MS = 32;
 
-export class Deadlines<T> {
-  readonly #onDue: (items: ReadonlySet<T>) => void;
-  readonly #slots = new Map<number, { readonly items: Set<T>; readonly timer: NodeJS.Timeout }>();
-  readonly #dueMs = new Map<T, number>();
+interface Slot<T> {
+  readonly dueMs: number;
+  readonly timer: NodeJS.Timeout;
+  /** Null where cancelled. */
+  readonly items: (T | null)[];
+  pendingCount: number;
+}
 
-  constructor(onDue: (items: ReadonlySet<T>) => void) {
+export interface Deadline<T> {
+  readonly slot: Slot<T>;
+  readonly at: number;
+}
+
+export class Deadlines<T> {
+  readonly #onDue: (items: readonly T[]) => void;
+  readonly #slots = new Map<number, Slot<T>>();
+
+  constructor(onDue: (items: readonly T[]) => void) {
     this.#onDue = onDue;
   }
 
-  add(item: T, delayMs: number): void {
+  add(item: T, delayMs: number): Deadline<T> {
     const nowMs = performance.now();
     const stepMs = Math.min(SLACK_MAX_MS, Math.ceil(delayMs * SLACK_RATIO));
     const dueMs = Math.ceil((nowMs + delayMs) / stepMs) * stepMs;
-    let slot = this.#slots.get(dueMs);
-    if (slot === undefined) {
-      slot = { items: new Set(), timer: setTimeout(() => this.#fire(dueMs), Math.ceil(dueMs - nowMs)) };
-      this.#slots.set(dueMs, slot);
-    }
-    slot.items.add(item);
-    this.#dueMs.set(item, dueMs);
+    const slot = this.#slots.get(dueMs) ?? this.#createSlot(dueMs, Math.ceil(dueMs - nowMs));
+    slot.pendingCount++;
+    return { slot, at: slot.items.push(item) - 1 };
   }
 
-  /** False if it had no deadline. */
-  cancel(item: T): boolean {
-    const dueMs = this.#dueMs.get(item);
-    const slot = this.#slots.get(dueMs ?? -1);
-    if (dueMs === undefined || slot === undefined) return false;
-    this.#dueMs.delete(item);
-    slot.items.delete(item);
-    if (slot.items.size === 0 && this.#slots.delete(dueMs)) clearTimeout(slot.timer);
-    return true;
+  /** Does nothing if the deadline has passed or was cancelled. */
+  cancel({ slot, at }: Deadline<T>): void {
+    if ((slot.items[at] ?? null) === null) return;
+    slot.items[at] = null;
+    if (--slot.pendingCount > 0) return;
+    this.#slots.delete(slot.dueMs);
+    clearTimeout(slot.timer);
   }
 
-  #fire(dueMs: number): void {
-    const items = this.#slots.get(dueMs)?.items ?? new Set<T>();
+  #createSlot(dueMs: number, delayMs: number): Slot<T> {
+    const slot: Slot<T> = { dueMs, items: [], pendingCount: 0, timer: setTimeout(() => this.#fire(slot), delayMs) };
+    this.#slots.set(dueMs, slot);
+    return slot;
+  }
+
+  #fire({ dueMs, items }: Slot<T>): void {
     this.#slots.delete(dueMs);
-    for (const item of items) this.#dueMs.delete(item);
-    this.#onDue(items);
+    this.#onDue(items.splice(0).filter((item) => item !== null));
   }
 }

@@ -18,12 +18,19 @@ function openMaxCount(): number {
   }
 }
 
+interface PoolState<T> {
+  readonly waiting: Set<T>;
+  openCount: number;
+  hasTurn: boolean;
+}
+
 export class ProbeQueue<T> {
   readonly #start: (item: T) => void;
   readonly #openMaxCount: number;
-  /** By pool; the pool whose turn it is comes first. */
-  readonly #waiting = new Map<string, Set<T>>();
-  readonly #openByPool = new Map<string, number>();
+  /** Entries stay until `forget`: adding and deleting one for each check would fill the old generation, see `deadlines.ts`. */
+  readonly #pools = new Map<string, PoolState<T>>();
+  /** The pools that may have waiting checks; the one whose turn it is comes first. */
+  readonly #turns: PoolState<T>[] = [];
   #openCount = 0;
   #timer: NodeJS.Timeout | null = null;
 
@@ -34,44 +41,55 @@ export class ProbeQueue<T> {
 
   /** Call `run` after adding. */
   add(pool: string, item: T): void {
-    this.#waiting.set(pool, (this.#waiting.get(pool) ?? new Set<T>()).add(item));
+    let state = this.#pools.get(pool);
+    if (state === undefined) this.#pools.set(pool, (state = { waiting: new Set(), openCount: 0, hasTurn: false }));
+    state.waiting.add(item);
+    if (!state.hasTurn) this.#turns.push(state);
+    state.hasTurn = true;
   }
 
   remove(pool: string, item: T): void {
-    const items = this.#waiting.get(pool);
-    if (items?.delete(item) === true && items.size === 0) this.#waiting.delete(pool);
+    this.#pools.get(pool)?.waiting.delete(item);
   }
 
   finished(pool: string): void {
-    const count = (this.#openByPool.get(pool) ?? 0) - 1;
-    if (count > 0) this.#openByPool.set(pool, count);
-    else this.#openByPool.delete(pool);
+    const state = this.#pools.get(pool);
+    if (state !== undefined) state.openCount--;
     this.#openCount--;
+  }
+
+  /** For a pool that has no waiting or open checks any more. */
+  forget(pool: string): void {
+    this.#pools.delete(pool);
   }
 
   run(): void {
     if (this.#timer !== null) return;
+    let passedCount = 0;
     let turnsLeft = probeBurstCount;
     // A pool that is put back at the end comes up again in this loop.
-    for (const [pool, items] of this.#waiting) {
-      if (turnsLeft-- === 0 || this.#openCount >= this.#openMaxCount) break;
-      this.#waiting.delete(pool);
-      this.#startFirst(pool, items);
-      if (items.size > 0) this.#waiting.set(pool, items);
+    for (const state of this.#turns) {
+      if (state.waiting.size > 0) {
+        if (turnsLeft-- === 0 || this.#openCount >= this.#openMaxCount) break;
+        this.#startFirst(state);
+      }
+      passedCount++;
+      state.hasTurn = state.waiting.size > 0;
+      if (state.hasTurn) this.#turns.push(state);
     }
-    if (this.#waiting.size === 0) return;
+    this.#turns.splice(0, passedCount);
+    if (this.#turns.length === 0) return;
     this.#timer = setTimeout(() => {
       this.#timer = null;
       this.run();
     }, probeBurstEveryMs);
   }
 
-  #startFirst(pool: string, items: Set<T>): void {
-    const count = this.#openByPool.get(pool) ?? 0;
-    if (count >= probesOpenPerPoolCount && this.#openCount >= this.#openMaxCount / 2) return;
-    const [item] = items;
-    items.delete(item as T);
-    this.#openByPool.set(pool, count + 1);
+  #startFirst(state: PoolState<T>): void {
+    if (state.openCount >= probesOpenPerPoolCount && this.#openCount >= this.#openMaxCount / 2) return;
+    const [item] = state.waiting;
+    state.waiting.delete(item as T);
+    state.openCount++;
     this.#openCount++;
     this.#start(item as T);
   }

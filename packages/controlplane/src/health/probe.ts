@@ -6,11 +6,11 @@
 import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { hostText, targetText } from '@flotilla/shared';
-import { exchangeOverTcp, hasKnownSocketHandles } from '@flotilla/shared/runtime';
+import { exchangeOverTcp, hasKnownSocketHandles, type TcpExchangeEvents } from '@flotilla/shared/runtime';
 import { networkFault } from '../calls/network-fault.ts';
 import { probeBodyMaxBytes, probeDetailMaxBytes } from '../limits.ts';
 import { type Attempt, hostField } from './attempt.ts';
-import { Deadlines } from './deadlines.ts';
+import { type Deadline, Deadlines } from './deadlines.ts';
 import { probeGrpc, probeHttp2 } from './probe-h2.ts';
 import type { ProbeResult, ProbeTarget, ProbeTls } from './target.ts';
 
@@ -20,33 +20,54 @@ const PROXY_V2_LOCAL = Buffer.from('0d0a0d0a000d0a515549540a20000000', 'hex');
 
 const hasHandles = hasKnownSocketHandles();
 // After a stall of our own the answer may be there, unread: sockets get their turn before the verdict.
-const timeouts = new Deadlines<() => void>((due) => void setImmediate(() => due.forEach((expire) => expire())));
+const timeouts = new Deadlines<Probe>((due) => void setImmediate(() => due.forEach((one) => one.expire())));
 
 /** Runs one probe, and calls `done` once within the target's timeout. The returned function ends it early, without a call. */
 export function probe(target: ProbeTarget, done: (result: ProbeResult) => void): () => void {
-  const startedMs = performance.now();
-  const { timeoutMs } = target.health;
-  let isOver = false;
-  let close = (): void => undefined;
-  const cancel = (): void => {
-    if (isOver) return;
-    isOver = true;
-    timeouts.cancel(expire);
-    close();
-  };
-  const settle = (ok: boolean, detail: string): void => {
-    if (isOver) return;
-    cancel();
-    done({ ok, latencyMs: round(performance.now() - startedMs), detail: detail.slice(0, probeDetailMaxBytes) });
-  };
-  const expire = (): void => settle(false, `no response within ${timeoutMs} ms`);
-  timeouts.add(expire, timeoutMs);
-  try {
-    close = isPlain(target) ? probePlain(target, { settle }) : probeWithSocket(target, { settle });
-  } catch (error) {
-    queueMicrotask(() => settle(false, networkFault(error)));
+  const started = new Probe(target, done);
+  return () => started.cancel();
+}
+
+/**
+ * This and `PlainProbe` are classes on purpose. After the first burst of probes, V8 would allocate object literals directly in the old
+ * generation, where they keep all that they refer to alive until a full collection.
+ */
+class Probe implements Attempt {
+  readonly #startedMs = performance.now();
+  readonly #timeoutMs: number;
+  readonly #deadline: Deadline<Probe>;
+  #done: ((result: ProbeResult) => void) | null;
+  #close: (() => void) | null = null;
+
+  constructor(target: ProbeTarget, done: (result: ProbeResult) => void) {
+    this.#done = done;
+    this.#timeoutMs = target.health.timeoutMs;
+    this.#deadline = timeouts.add(this, this.#timeoutMs);
+    try {
+      this.#close = isPlain(target)
+        ? exchangeOverTcp(target.host, target.port, new PlainProbe(target, this))
+        : probeWithSocket(target, this);
+    } catch (error) {
+      queueMicrotask(() => this.settle(false, networkFault(error)));
+    }
   }
-  return cancel;
+
+  settle(ok: boolean, detail: string): void {
+    const done = this.#done;
+    this.cancel();
+    done?.({ ok, latencyMs: round(performance.now() - this.#startedMs), detail: detail.slice(0, probeDetailMaxBytes) });
+  }
+
+  expire(): void {
+    this.settle(false, `no response within ${this.#timeoutMs} ms`);
+  }
+
+  cancel(): void {
+    if (this.#done === null) return;
+    this.#done = null;
+    timeouts.cancel(this.#deadline);
+    this.#close?.();
+  }
 }
 
 function isPlain({ host, tls, proxyProtocol, http2, health: { protocol } }: ProbeTarget): boolean {
@@ -54,16 +75,25 @@ function isPlain({ host, tls, proxyProtocol, http2, health: { protocol } }: Prob
   return hasHandles && isSimple && tls === null && proxyProtocol === 'none' && isIP(host) !== 0;
 }
 
-function probePlain(target: ProbeTarget, attempt: Attempt): () => void {
-  const request = target.health.protocol === 'tcp' ? null : http1Request(target);
-  return exchangeOverTcp(target.host, target.port, {
-    connected() {
-      if (request === null) attempt.settle(true, 'connected');
-      return request;
-    },
-    received: http1Reader(target, attempt),
-    ended: (error) => attempt.settle(false, error === null ? CLOSED : networkFault(error)),
-  });
+class PlainProbe implements TcpExchangeEvents {
+  readonly received: (latin1: string) => void;
+  readonly #attempt: Attempt;
+  readonly #request: string | null;
+
+  constructor(target: ProbeTarget, attempt: Attempt) {
+    this.#attempt = attempt;
+    this.#request = target.health.protocol === 'tcp' ? null : http1Request(target);
+    this.received = http1Reader(target, attempt);
+  }
+
+  connected(): string | null {
+    if (this.#request === null) this.#attempt.settle(true, 'connected');
+    return this.#request;
+  }
+
+  ended(error: Error | null): void {
+    this.#attempt.settle(false, error === null ? CLOSED : networkFault(error));
+  }
 }
 
 function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {

@@ -7,7 +7,7 @@
  * of the interval (Nagios calls it a soft state): detection costs one interval, not several. Jitter keeps nodes apart.
  */
 import { probeJitterRatio } from '../limits.ts';
-import { Deadlines } from './deadlines.ts';
+import { type Deadline, Deadlines } from './deadlines.ts';
 import { probe } from './probe.ts';
 import { ProbeQueue } from './probe-queue.ts';
 import type { ProbeResult, ProbeTarget } from './target.ts';
@@ -27,6 +27,8 @@ export interface ProberOptions {
   /** The opinion of a backend was formed or changed, or has another reason. */
   readonly onOpinion: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
+  /** A pool has no backend to probe any more. */
+  readonly onPoolRemoved?: (pool: string) => void;
   /** Uniform in [0, 1). */
   readonly random?: () => number;
 }
@@ -38,6 +40,8 @@ interface Watched {
   told: string;
   /** Results in a row that contradict the opinion. */
   streak: number;
+  /** When the next probe is due; null before the first one has ended. */
+  next: Deadline<Watched> | null;
   /** Ends the probe that is under way, if there is one. */
   cancel: (() => void) | null;
 }
@@ -75,7 +79,10 @@ export class Prober {
         this.#stop(watched);
         if (watched.opinion === null) this.#unsettled -= 1;
       }
-      if (backends?.size === 0) this.#pools.delete(pool);
+      if (backends?.size !== 0) continue;
+      this.#pools.delete(pool);
+      this.#queue.forget(pool);
+      this.#options.onPoolRemoved?.(pool);
     }
     this.#queue.run();
   }
@@ -103,7 +110,7 @@ export class Prober {
     this.#pools.set(target.pool, backends);
     let watched = backends.get(target.backend);
     if (watched === undefined) {
-      watched = { target, opinion: null, told: '', streak: 0, cancel: null };
+      watched = { target, opinion: null, told: '', streak: 0, next: null, cancel: null };
       backends.set(target.backend, watched);
       this.#unsettled += 1;
     } else {
@@ -123,7 +130,7 @@ export class Prober {
 
   #stop(watched: Watched): void {
     const { pool } = watched.target;
-    this.#intervals.cancel(watched);
+    if (watched.next !== null) this.#intervals.cancel(watched.next);
     this.#queue.remove(pool, watched);
     if (watched.cancel === null) return;
     watched.cancel();
@@ -163,6 +170,6 @@ export class Prober {
 
   #schedule(watched: Watched, intervalMs: number): void {
     const jitter = 1 + (this.#random() * 2 - 1) * probeJitterRatio;
-    this.#intervals.add(watched, Math.max(10, intervalMs * jitter));
+    watched.next = this.#intervals.add(watched, Math.max(10, intervalMs * jitter));
   }
 }

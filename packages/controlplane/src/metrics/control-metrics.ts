@@ -10,6 +10,11 @@ import { type Family, render } from './exposition.ts';
 
 const FAST_BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
 const STALL_BUCKETS = [0.1, 0.2, 0.3, 0.5, 1, 2, 5];
+const PROBES = {
+  name: 'flotilla_probe_duration_seconds',
+  help: 'Duration of health checks by this node.',
+  buckets: FAST_BUCKETS,
+};
 const LOOP_RESOLUTION_MS = 10;
 const NS_PER_S = 1e9;
 
@@ -29,7 +34,7 @@ export interface RaftFigures {
 export class ControlMetrics {
   readonly registry = new Registry();
   readonly #loop = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS });
-  readonly #probes: Histogram;
+  readonly #probesByPool = new Map<string, DurationHistogram>();
   readonly #commits = durations('raft_commit_seconds', 'Time from proposing a command to applying it on this node.');
   readonly #fsyncs = durations('raft_fsync_seconds', 'Duration of a synced write to the log.');
   readonly #propagation = durations(
@@ -93,13 +98,6 @@ export class ControlMetrics {
       messageDropped: (lane, reason) => dropped.inc({ lane, reason }),
       connectionRefused: (code) => refused.inc({ code }),
     };
-    this.#probes = new Histogram({
-      name: 'flotilla_probe_duration_seconds',
-      help: 'Duration of health checks by this node.',
-      registers,
-      labelNames: ['pool'],
-      buckets: FAST_BUCKETS,
-    });
     this.#figures = {
       leader: gauge('raft_is_leader', '1 on the leader.'),
       known: gauge('raft_has_leader', '1 if this node knows a leader.'),
@@ -127,7 +125,13 @@ export class ControlMetrics {
   }
 
   probed(pool: string, seconds: number): void {
-    this.#probes.observe({ pool }, seconds);
+    let histogram = this.#probesByPool.get(pool);
+    if (histogram === undefined) this.#probesByPool.set(pool, (histogram = new DurationHistogram(PROBES)));
+    histogram.observe(seconds);
+  }
+
+  forgetProbes(pool: string): void {
+    this.#probesByPool.delete(pool);
   }
 
   pinsSkipped(count: number): void {
@@ -157,6 +161,8 @@ export class ControlMetrics {
       );
     this.#loop.reset();
     const own = [this.#commits, this.#fsyncs, this.#propagation].map((one) => one.family());
+    const lines = [...this.#probesByPool].flatMap(([pool, histogram]) => histogram.lines({ pool }));
+    own.push({ name: PROBES.name, help: PROBES.help, type: 'histogram', lines });
     return `${await this.registry.metrics()}\n${render([...own, ...families])}`;
   }
 

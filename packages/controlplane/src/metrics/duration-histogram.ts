@@ -1,8 +1,8 @@
 /**
- * A histogram of durations without labels that costs an addition per observation: for what every write measures. prom-client's
+ * A histogram of durations that costs an addition per observation: for what every write and health check measures. prom-client's
  * own looks its labels up each time.
  */
-import { type Family, sample } from './exposition.ts';
+import { type Family, type Labels, sample } from './exposition.ts';
 
 export interface DurationHistogramOptions {
   readonly name: string;
@@ -31,15 +31,20 @@ export class DurationHistogram {
   }
 
   family(): Family {
-    const { name, help, buckets } = this.#options;
+    const { name, help } = this.#options;
+    return { name, help, type: 'histogram', lines: this.lines({}) };
+  }
+
+  lines(labels: Labels): string[] {
+    const { name, buckets } = this.#options;
     const lines: string[] = [];
     let count = 0;
     for (const [at, added] of this.#counts.entries()) {
       count += added;
       const le = at < buckets.length ? String(buckets[at]) : '+Inf';
-      lines.push(sample(`${name}_bucket`, { le }, count));
+      lines.push(sample(`${name}_bucket`, { le, ...labels }, count));
     }
-    lines.push(sample(`${name}_sum`, {}, this.#sumSeconds), sample(`${name}_count`, {}, count));
-    return { name, help, type: 'histogram', lines };
+    lines.push(sample(`${name}_sum`, labels, this.#sumSeconds), sample(`${name}_count`, labels, count));
+    return lines;
   }
 }

@@ -43,6 +43,8 @@ export class Discovery {
   #queue: Followed[] = [];
   #term = 0;
   #lookups = 0;
+  /** The revision whose pools are followed. */
+  #revision = -1;
 
   constructor(host: ClusterHost, log: Logger) {
     this.#host = host;
@@ -56,9 +58,12 @@ export class Discovery {
     const { term } = this.#host.status();
     // Another leader may have found other backends meanwhile.
     if (term !== this.#term) this.#followed.clear();
+    if (term !== this.#term || state.meta.revision !== this.#revision) {
+      for (const name of this.#followed.keys()) if (!state.pools.has(name)) this.#followed.delete(name);
+      for (const [, row] of state.pools.entries()) this.#follow(row);
+    }
     this.#term = term;
-    for (const name of this.#followed.keys()) if (!state.pools.has(name)) this.#followed.delete(name);
-    for (const [, row] of state.pools.entries()) this.#follow(row);
+    this.#revision = state.meta.revision;
     const nowMs = performance.now();
     this.#queue = [...this.#followed.values()]
       .filter(({ isBusy, dueMs }) => !isBusy && dueMs <= nowMs)

@@ -35,6 +35,8 @@ const END_OF_STREAM = -4095;
 const READ_BYTES = 4_096;
 let shared: { readonly bindings: Bindings; readonly buffer: Buffer } | undefined;
 
+const ignore = (): void => undefined;
+
 function load(): NonNullable<typeof shared> {
   const { binding } = process as unknown as { binding(name: string): Bindings };
   const { streamBaseState, kReadBytesOrError } = binding('stream_wrap');
@@ -45,10 +47,8 @@ function load(): NonNullable<typeof shared> {
 export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEvents): () => void {
   const { bindings, buffer } = (shared ??= load());
   const handle = new bindings.TCP(bindings.constants.SOCKET);
-  let isClosed = false;
   const request = new bindings.TCPConnectWrap();
   request.oncomplete = (status) => {
-    if (isClosed) return;
     if (status !== 0) return events.ended(systemError(-status, 'connect'));
     const text = events.connected();
     if (text === null) return;
@@ -61,12 +61,13 @@ export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEve
     handle.readStart();
     // If the write fails, so does the read.
     const write = handle.writeLatin1String(null, text);
-    if (typeof write === 'object') write.oncomplete = () => undefined;
+    if (typeof write === 'object') write.oncomplete = ignore;
   };
   const status = isIPv4(ip) ? handle.connect(request, ip, port) : handle.connect6(request, ip, port);
   if (status !== 0) queueMicrotask(() => request.oncomplete(status));
   return () => {
-    isClosed = true;
+    // V8 keeps these two native objects until a full collection. Their callbacks would keep all state of the exchange with them.
+    request.oncomplete = handle.onread = ignore;
     handle.close();
   };
 }
