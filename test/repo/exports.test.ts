@@ -14,6 +14,7 @@ const EXTRA_ENTRIES: Readonly<Record<string, string>> = {
   '@flotilla/shared/packed': 'brings msgpackr along, which the proxy threads need not load',
   '@flotilla/shared/runtime': 'brings pino along: I/O that the pure folders must not load',
   '@flotilla/shared/yaml': 'loads the YAML parsers, which only the CLI and the API need',
+  '@flotilla/shared/thread-priority': 'for the keep-alive thread, which must start without the libraries of "runtime"',
   '@flotilla/raft/internals':
     'store seam, codec and frames, on which the simulator puts a disk and a network of its own',
   '@flotilla/controlplane/state': 'the pure state machine, which the simulator drives without API, sockets or timers',
