@@ -23,7 +23,8 @@ const specOf = (source: Source): CertificateSpec => (source instanceof EncodedIt
 class Entry {
   readonly hosts: readonly string[];
   readonly keyAlgorithm: string;
-  readonly #source: Source;
+  /** Decoded on first use: an entry that is in use outlives updates, and must not keep their memory. */
+  #source: Source;
   #certificate: Certificate | null = null;
 
   constructor({ dnsNames, keyAlgorithm }: CertificateKey, source: Source) {
@@ -34,7 +35,7 @@ class Entry {
 
   get certificate(): Certificate {
     if (this.#certificate !== null) return this.#certificate;
-    const spec = specOf(this.#source);
+    const spec = (this.#source = specOf(this.#source));
     return (this.#certificate = { ...spec, facts: certificateFacts(spec.certPem) });
   }
 
