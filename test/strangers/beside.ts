@@ -52,6 +52,8 @@ defaults
   timeout client 75s
   timeout server 75s
   timeout tunnel 1h
+  # HAProxy fails a request that meets a server's idle timeout on a reused connection, which a busy machine makes likely.
+  default-server pool-max-conn 0
 `;
 
 export class Beside {

@@ -143,8 +143,8 @@ describe.skipIf(!hasPython('aiohttp', 'httpx', 'h2', 'requests', 'websocket'))('
   });
 
   it.concurrent.each(WEB_WAYS)('$by, $scheme: every step gives what it should', async (way) => {
-    // These make POSTs meet the server's idle timeout. HAProxy passes that race on to the client, which then fails now and then.
-    const pauses = way.by === 'haproxy' ? [] : [0.97, 1, 1.03];
+    // These make POSTs meet the server's idle timeout.
+    const pauses = [0.97, 1, 1.03];
     const parameters = [beside.url('app', way), beside.authorityFile, JSON.stringify(pauses)];
     const { stdout, stderr } = await run(PYTHON, ['-c', CLIENT, ...parameters]);
     expect(JSON.parse(stdout === '' ? '{}' : stdout), stderr).toEqual({
