@@ -3,6 +3,7 @@
  *
  * It knows nothing of Raft. Without a control thread it goes on serving the last table; a bad message costs a line in the log.
  */
+import { createSecureContext } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
 import type {
   ControlToProxy,
@@ -105,6 +106,8 @@ class ProxyThread {
   start(): void {
     // A fault of ours costs the connection it happened on, not every connection of the thread.
     process.on('uncaughtException', (error) => this.#log.error({ err: error }, 'fault in the request path'));
+    // The first context initializes OpenSSL, which would otherwise stall traffic when the first https listener is added.
+    createSecureContext();
     this.#timers.start();
     this.#supervisor.on(
       'message',

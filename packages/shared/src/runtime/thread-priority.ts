@@ -13,7 +13,7 @@ export const NICENESS = {
   /** Ahead of V8's helper threads, each of which runs until the kernel's next tick. At -10, writes would take twice as long (p99). */
   proxy: -5,
   /** The control thread while it works on a large configuration, for which requests must not wait. */
-  longWork: 0,
+  longWork: 3,
 } as const;
 
 /** Changes the calling thread only. Returns true if that raised its priority, which proves that it may do so again. */
