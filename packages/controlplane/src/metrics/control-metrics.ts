@@ -15,7 +15,8 @@ const PROBES = {
   help: 'Duration of health checks by this node.',
   buckets: FAST_BUCKETS,
 };
-const LOOP_RESOLUTION_MS = 10;
+/** Each sample wakes the thread: at 10 ms, they were nearly half of the wake-ups of an idle node. */
+const LOOP_RESOLUTION_MS = 25;
 const NS_PER_S = 1e9;
 
 export interface RaftFigures {
