@@ -4,7 +4,7 @@
  */
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** Files that take more than about a minute. */
+/** Files that take more than about 40 s. */
 const SLOWEST = [
   'test/integration/upgrade.test.ts',
   'test/long/upgrade-steering.test.ts',
@@ -18,6 +18,14 @@ const SLOWEST = [
   'test/long/isolation.test.ts',
   'test/long/month.test.ts',
   'test/linearizability/linearizability.test.ts',
+  'test/integration/sessions.test.ts',
+  'test/integration/dashboard.test.ts',
+  'test/strangers/dns-server.test.ts',
+  'test/long/charts.test.ts',
+  'test/long/database-steering.test.ts',
+  'test/long/no-quorum.test.ts',
+  'packages/controlplane/src/cluster/healing.test.ts',
+  'packages/store/src/etcd/etcd.test.ts',
 ];
 
 function rankOf({ moduleId }: TestSpecification): number {
