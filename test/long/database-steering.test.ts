@@ -9,6 +9,7 @@ import { canMakeNetworks } from '../harness/lan.ts';
 import { AWS_TEST_ENVIRONMENT, SteeredCluster } from '../harness/steered-cluster.ts';
 
 const WEB = '10.77.0.100';
+const RENEWALS_COUNT = 15;
 const isPossible = canMakeNetworks() && spawnSync('etcd', ['--version']).status === 0;
 if (!isPossible) console.log('no root, no nftables or no etcd here: addresses with a log in etcd are left out');
 
@@ -32,6 +33,12 @@ describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addres
 
   it('stay with their holder while the database is absent', async () => {
     const holder = await cluster.holder(WEB);
+    const appliedIndex = async (): Promise<number> =>
+      ((await cluster.client.call('GET', cluster.api(holder, '/v1/status'))).body as { appliedIndex: number })
+        .appliedIndex;
+    // A new lease has no keep-alives until its holder has committed their terms, which it proposes with each renewal.
+    const startIndex = await appliedIndex();
+    await waitFor('several renewals', async () => (await appliedIndex()) > startIndex + RENEWALS_COUNT);
     const eventsCount = cluster.watch.events.length;
     cluster.lan.signalAll('store', 'SIGSTOP');
     try {

@@ -41,6 +41,8 @@ export const SILENCE_MAX_MS = 3_500;
 export const LEASE_BEATS = 4;
 /** … and another one may follow when it has not seen one for this long. Longer by more than clocks may differ. */
 export const TAKEOVER_BEATS = 5.2;
+/** If this node could not read the heartbeats for so many intervals, its peers probably could not write theirs. */
+export const OUTAGE_BEATS = 2.5;
 /** How much longer a leader may be silent during work that blocks the event loop. */
 export const BUSY_MAX_MS = 20_000;
 /** A node that comes with an empty disk waits this long for a sign of life of the one whose name it has. */

@@ -61,6 +61,22 @@ it.each(['the leader', 'the follower'])('waits for a silent leader while %s has 
   expect(seen).toMatchObject({ role: 'follower', term, leader: leading.replica });
 });
 
+it('does not count an outage of the store as silence of a peer that returns later', async () => {
+  const first = await leader();
+  const other = NAMES.find((name) => name !== first) as string;
+  const [leading, following] = [cluster.member(first).log, cluster.member(other).log];
+  await waitFor('a heartbeat of the peer', () => leading.status().linked.includes(following.replica));
+  const [leaderIsBack, peerIsBack] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  (faults[first] as MemoryFaults).hold = () => leaderIsBack.promise;
+  (faults[other] as MemoryFaults).hold = () => peerIsBack.promise;
+  await waitFor('both timeouts', () => leading.status().role !== 'leader' && leading.status().linked.length === 0);
+  leaderIsBack.resolve();
+  await leader([first]);
+  const { linked } = leading.status();
+  peerIsBack.resolve();
+  expect(linked).toEqual([following.replica]);
+});
+
 it('does not follow the clock of a node that has just come', async () => {
   await leader();
   await cluster.member('n1').log.propose(Buffer.from('before'));

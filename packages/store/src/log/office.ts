@@ -88,7 +88,8 @@ export class Office {
     // One that takes its line away has stopped in order: nobody has to wait for it.
     if (this.#presence.hasLeft(replica)) return Infinity;
     // One that was removed learns it in the same time as others would need to be sure of its silence.
-    const heardMs = holderOf(this.#head) === '' ? -Infinity : (this.#presence.peers.get(replica)?.heardMs ?? -Infinity);
+    const peer = holderOf(this.#head) === '' ? undefined : this.#presence.peers.get(replica);
+    const heardMs = peer === undefined ? -Infinity : this.#presence.aliveMs(peer);
     // Whoever could not look cannot say that others are silent.
     return this.#presence.lookedMs - Math.max(heardMs, this.#sinceMs);
   }

@@ -3,8 +3,8 @@
  * never what a clock elsewhere says.
  */
 import type { Index, ReplicaId } from '@flotilla/raft';
-import { type Store, StoreError } from '../port.ts';
-import { FOLLOWING_MS, GONE_MS } from './limits.ts';
+import { REQUEST_TIMEOUT_MS, type Store, StoreError } from '../port.ts';
+import { FOLLOWING_MS, GONE_MS, OUTAGE_BEATS } from './limits.ts';
 import { beatKey, BEATS, parse } from './records.ts';
 
 export interface Beat {
@@ -49,6 +49,8 @@ export class Presence {
   #busy = false;
   #closed = false;
   #longWorkCount = 0;
+  /** After the last outage of the store: peers that were seen since `seenMs` count as alive until `untilMs`. */
+  #grace = { seenMs: Infinity, untilMs: -Infinity };
   #timer: NodeJS.Timeout | undefined;
   /** When the last one that was written was sent. */
   saidMs = -Infinity;
@@ -85,6 +87,15 @@ export class Presence {
 
   get hasLongWork(): boolean {
     return this.#longWorkCount > 0;
+  }
+
+  /**
+   * When a peer last counted as alive. Silence during an outage of the store says nothing about it, and its first heartbeat
+   * afterwards may have to wait until an earlier request has timed out.
+   */
+  aliveMs({ heardMs }: Peer): number {
+    const { seenMs, untilMs } = this.#grace;
+    return heardMs < seenMs ? heardMs : Math.max(heardMs, Math.min(untilMs, performance.now()));
   }
 
   /** The peers that apply this log. One that stands still may be left over from a history that a restore has replaced. */
@@ -141,6 +152,7 @@ export class Presence {
       const sentMs = performance.now();
       const refusal = await this.#write().then(() => null, fullOrThrow);
       if (this.#closed) return;
+      this.#noteOutage();
       onWrite(refusal);
       if (refusal === null) this.saidMs = sentMs;
       await this.#look();
@@ -152,6 +164,12 @@ export class Presence {
       this.#busy = false;
       if (!this.#closed) onLook();
     }
+  }
+
+  #noteOutage(): void {
+    const [nowMs, outageMs] = [performance.now(), OUTAGE_BEATS * this.beatMs];
+    if (this.#looks > 0 && nowMs - this.lookedMs > outageMs)
+      this.#grace = { seenMs: this.lookedMs - outageMs, untilMs: nowMs + REQUEST_TIMEOUT_MS };
   }
 
   #write(): Promise<void> {

@@ -188,7 +188,7 @@ export class StoreNode implements ReplicatedLog {
       inflightMessages: 0,
       inflightBytes: 0,
       agreed: this.#agreement.agreed(peer),
-      silentMs: nowMs - peer.heardMs,
+      silentMs: Math.max(0, nowMs - this.#presence.aliveMs(peer)),
     }));
     return {
       ...status,
