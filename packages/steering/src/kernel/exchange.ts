@@ -5,7 +5,7 @@
 import type { KernelRecall, KernelService } from '@flotilla/shared';
 import { type FlowMap, listFlows, putFlows } from './flow-store.ts';
 import { ASK_AGAIN_MS, ASK_REST_RATIO, ASKED_PER_IDLE_COUNT, CLOSING_S } from './limits.ts';
-import { type Flow, type Flows, LIFE_PARTS, packMemory, readMemory } from './memory.ts';
+import { type Flow, type Flows, isNews, LIFE_PARTS, packMemory, readMemory } from './memory.ts';
 import { flowsName, keyOf } from './rule-names.ts';
 import type { Transition } from './transition.ts';
 
@@ -126,9 +126,4 @@ function withoutEnded(flows: Flows, { protocol, idleMs }: KernelService): Flows 
   const endedLife = Math.ceil(((CLOSING_S * 1_000) / idleMs) * LIFE_PARTS);
   if (protocol !== 'tcp' || endedLife > LIFE_PARTS / ASKED_PER_IDLE_COUNT) return flows;
   return new Map([...flows].filter(([, { life }]) => life > endedLife));
-}
-
-/** So much later that it was heard of since this node last asked. */
-function isNews({ life }: Flow, known: Flow | undefined): boolean {
-  return known === undefined || life - known.life > LIFE_PARTS / ASKED_PER_IDLE_COUNT / 2;
 }

@@ -3,7 +3,7 @@
  * all of it is taken, or nothing.
  */
 import type { KernelMemory } from '@flotilla/shared';
-import { BUCKETS_COUNT, FLOWS_MAX_COUNT } from './limits.ts';
+import { ASKED_PER_IDLE_COUNT, BUCKETS_COUNT, FLOWS_MAX_COUNT } from './limits.ts';
 
 /** Since when a node has known a listener, and where connections may be that began before the last changes. */
 export interface History {
@@ -37,6 +37,15 @@ export function flowKey(address: number, port: number): number {
 
 export function placeOfFlow(key: number): { readonly address: number; readonly port: number } {
   return { address: Math.floor(key / PORTS_COUNT), port: key % PORTS_COUNT };
+}
+
+/** Whether a flow that another node reports replaces this node's entry for the same client port. */
+export function isNews({ slot, life }: Flow, known: Flow | undefined): boolean {
+  if (known === undefined) return true;
+  // The client has reused its port, and one of the two nodes has missed that: the more recent entry is the live connection.
+  if (slot !== known.slot) return life > known.life;
+  // It was active since this node last asked.
+  return life - known.life > LIFE_PARTS / ASKED_PER_IDLE_COUNT / 2;
 }
 
 export function packMemory({ fresh, former, ...ages }: History, flows: Flows): KernelMemory {
