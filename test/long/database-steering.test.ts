@@ -69,7 +69,7 @@ describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addres
     },
   };
 
-  // The lease rules are the same for both, and DynamoDB's timeouts are twice as long.
+  // CI tries only one fault with DynamoDB: it has the same lease rules as etcd, but each fault takes twice as long.
   it.each(database === 'etcd' || IS_RELEASE_RUN ? Object.keys(faults) : ['killed'])(
     'move from a node that is %s',
     async (name) => {

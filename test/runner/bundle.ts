@@ -19,7 +19,7 @@ const ENTRIES = [
 ];
 const MODULE_LOCATION = /\bimport\.meta\.url\b|(?<![.\w])__dirname\b(?!\s*=[^=])/g;
 
-/** Modules find threads, native addons and static files relative to their own source. */
+/** Replaces `import.meta.url` and `__dirname` with each module's source path, so bundled code still finds its files. */
 const keepLocations: Plugin = {
   name: 'keep-locations',
   transform: {

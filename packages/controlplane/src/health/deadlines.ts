@@ -12,7 +12,7 @@ const SLACK_MAX_MS = 32;
 interface Slot<T> {
   readonly dueMs: number;
   readonly timer: NodeJS.Timeout;
-  /** Null where cancelled. */
+  /** A cancelled deadline leaves null at its index. */
   readonly items: (T | null)[];
   pendingCount: number;
 }

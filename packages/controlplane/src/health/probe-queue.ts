@@ -58,7 +58,7 @@ export class ProbeQueue<T> {
     this.#openCount--;
   }
 
-  /** For a pool that has no waiting or open checks any more. */
+  /** Drops the state of a removed pool. Call it only after its checks have finished or were removed. */
   forget(pool: string): void {
     this.#pools.delete(pool);
   }

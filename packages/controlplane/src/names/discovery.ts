@@ -43,7 +43,7 @@ export class Discovery {
   #queue: Followed[] = [];
   #term = 0;
   #lookups = 0;
-  /** The revision whose pools are followed. */
+  /** The configuration revision at which the pools were last scanned for DNS discovery. */
   #revision = -1;
 
   constructor(host: ClusterHost, log: Logger) {
