@@ -1,0 +1,122 @@
+/** Responses about the configuration: documents, writes, dry runs, history and backups. */
+import Type, { type Static } from 'typebox';
+import { oneOf } from '../schema/build.ts';
+import { type CertificateConfig, CertificateSchema, type Config, ConfigSchema } from '../schema/config.ts';
+import { type ListenerConfig, ListenerSchema } from '../schema/listener.ts';
+import { type BackendConfig, BackendSchema, type PoolConfig, PoolSchema } from '../schema/pool.ts';
+import {
+  array,
+  boolean,
+  integer,
+  logTime,
+  map,
+  nullable,
+  number,
+  object,
+  optional,
+  string,
+  strings,
+} from './fields.ts';
+
+// Responses have the same shape as requests, but with all defaults filled in.
+export const CompleteConfigSchema = Type.Unsafe<Config>(ConfigSchema);
+export const CompleteListenerSchema = Type.Unsafe<ListenerConfig>(ListenerSchema);
+export const CompletePoolSchema = Type.Unsafe<PoolConfig>(PoolSchema);
+export const CompleteBackendSchema = Type.Unsafe<BackendConfig>(BackendSchema);
+export const CompleteCertificateSchema = Type.Unsafe<CertificateConfig>(CertificateSchema);
+
+export const detail = object({ path: string('For example `pools[0].backends[2].address`.'), message: string() });
+
+export const WriteSchema = object({
+  revision: integer('Revision of the configuration after the write.'),
+  changed: boolean(),
+  created: boolean('The resource did not exist before.'),
+  replayed: boolean('This is the stored result of an earlier request with the same `Idempotency-Key`.'),
+  index: integer('Log index of the write.'),
+});
+
+const ChangeSchema = object({
+  path: string('By name, not by position: `pools.api.backends.b1.weight`.'),
+  kind: oneOf(['added', 'removed', 'changed']),
+  before: optional(Type.Unknown({ description: 'Absent if the value was added or is secret.' })),
+  after: optional(Type.Unknown({ description: 'Absent if the value was removed or is secret.' })),
+});
+
+const ImpactSchema = object({
+  listenersOpened: strings(),
+  listenersClosed: strings(),
+  listenersRebound: strings('Listeners whose socket is closed and opened again.'),
+  listenersChanged: strings('Listeners that keep their socket.'),
+  poolsChanged: strings(),
+  backendsAdded: strings('As `pool/id`.'),
+  backendsRemoved: strings('As `pool/id`.'),
+  keysMoved: array(
+    object({ pool: string(), ratio: number('From 0 to 1.') }),
+    'For pools that hash: the share of keys that map to another backend. Pinned sessions do not move.',
+  ),
+});
+
+const DiffSchema = object({ changes: array(ChangeSchema), impact: ImpactSchema });
+
+const DryRunSchema = object({
+  dryRun: Type.Literal(true),
+  revision: integer('The current revision.'),
+  changed: boolean(),
+  created: boolean(),
+  summary: string(),
+  warnings: array(detail),
+  diff: DiffSchema,
+  kept: optional(strings('Only with `keep`: paths that keep their current value although the document differs.')),
+});
+
+export const WriteOrDryRunSchema = Type.Union([WriteSchema, DryRunSchema]);
+
+const revisionFields = {
+  revision: integer(),
+  previousRevision: integer(),
+  at: logTime('Time of the change.'),
+  author: string(),
+  source: string('Address of the client.'),
+  action: string('For example `config.replace`.'),
+  summary: string(),
+};
+
+export const RevisionSchema = object(revisionFields);
+
+export const RevisionDetailSchema = object(
+  {
+    ...Type.Partial(Type.Object(revisionFields)).properties,
+    revision: integer(),
+    diff: nullable(DiffSchema),
+    config: CompleteConfigSchema,
+  },
+  'The oldest stored revision has only `revision` and `config`.',
+);
+
+export const ResealSchema = object({
+  keyId: nullable(string(), 'The newest encryption key, or null if there is none.'),
+  resealed: strings('Certificates whose private key was encrypted again.'),
+  revision: integer(),
+});
+
+export const BackupSchema = object({
+  kind: string(),
+  version: integer('Version of the file format.'),
+  index: integer(),
+  revision: integer(),
+  at: logTime('Time of the backup.'),
+  secrets: boolean('Includes the encrypted private keys.'),
+  keysLeftOut: integer('Number of private keys that were omitted.'),
+  config: CompleteConfigSchema,
+  meta: map(Type.Unknown()),
+  tables: map(array(array(Type.Unknown())), 'The replicated state as pairs of key and row. A restore reads this.'),
+  pins: strings('Sticky sessions, in base64.'),
+  digest: string(),
+});
+
+export type WriteResponse = Static<typeof WriteSchema>;
+export type DryRunResponse = Static<typeof DryRunSchema>;
+export type ConfigChange = Static<typeof ChangeSchema>;
+export type ConfigImpact = Static<typeof ImpactSchema>;
+export type ConfigDiff = Static<typeof DiffSchema>;
+export type RevisionSummary = Static<typeof RevisionSchema>;

@@ -1,0 +1,63 @@
+/** The response of `GET /v1/explain`: where a request would be sent, and why. */
+import Type, { type Static } from 'typebox';
+import { oneOf } from '../schema/build.ts';
+import { backendState, verdict } from './backends.ts';
+import { array, boolean, integer, nullable, number, object, string } from './fields.ts';
+import { addressFields, DnsNameSchema } from './steering.ts';
+
+const match = object({
+  host: nullable(string()),
+  pathPrefix: nullable(string()),
+  path: nullable(string()),
+  method: nullable(string()),
+  headers: array(object({ name: string(), value: string() })),
+  sni: nullable(string()),
+});
+
+const action = Type.Union([
+  object({ type: Type.Literal('pool'), split: array(object({ pool: string(), weight: integer() })) }),
+  object({
+    type: Type.Literal('redirect'),
+    scheme: nullable(oneOf(['http', 'https'])),
+    host: nullable(string()),
+    path: nullable(string()),
+    status: oneOf([301, 302, 303, 307, 308]),
+  }),
+]);
+
+const CandidateSchema = object({
+  backend: string(),
+  priority: integer(),
+  weight: integer(),
+  state: backendState,
+  verdict,
+  shareRatio: number("Share of the pool's new requests, from 0 to 1."),
+  reason: string('Why the backend gets no requests; empty if it gets some.'),
+});
+
+const PoolExplanationSchema = object({
+  pool: string(),
+  splitRatio: number("Share of the route's requests, from 0 to 1."),
+  algorithm: string(),
+  key: string('The hash or session key; empty if there is none.'),
+  pin: nullable(string(), 'The backend that the session is pinned to.'),
+  candidates: array(CandidateSchema),
+  choice: nullable(string(), 'Null if no backend is available, or if each node chooses by the shares.'),
+  deterministic: boolean('Every node and thread makes the same choice.'),
+  why: string(),
+});
+
+export const ExplanationSchema = object({
+  revision: integer(),
+  resolvedBy: nullable(DnsNameSchema, "The name in the cluster's DNS zones that matches the host."),
+  reachedBy: array(object(addressFields), 'Virtual addresses of the listener.'),
+  route: integer('Position of the matching route in the listener, or -1 if none matches.'),
+  refusal: string('If no route matches: the value of `X-Flotilla-Error`.'),
+  match: nullable(match),
+  action: nullable(action),
+  pools: array(PoolExplanationSchema),
+});
+
+export type BackendCandidate = Static<typeof CandidateSchema>;
+export type PoolExplanation = Static<typeof PoolExplanationSchema>;
+export type Explanation = Static<typeof ExplanationSchema>;

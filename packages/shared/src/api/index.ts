@@ -1,0 +1,33 @@
+/** The response schemas of the HTTP API, and their types. Clients import only the types, so they do not load TypeBox. */
+export type { BackendHealth, BackendLoad, DiscoveryStatus, StickySession } from './backends.ts';
+export type {
+  CertificateAge,
+  DrainStatus,
+  JoinResponse,
+  MemberStatus,
+  NodeStatus,
+  PortError,
+  ReadyResponse,
+  ServedResponse,
+} from './cluster.ts';
+export type {
+  ConfigChange,
+  ConfigDiff,
+  ConfigImpact,
+  DryRunResponse,
+  RevisionSummary,
+  WriteResponse,
+} from './configuration.ts';
+export { type AuditEntry, type ClusterEvent, EVENT_KINDS, WATCH_EVENTS, type WatchChange } from './events.ts';
+export type { BackendCandidate, Explanation, PoolExplanation } from './explain.ts';
+export * from './responses.ts';
+export type { AddressPlacement, DnsNameStatus, Lease, SteeringNode, SteeringStatus } from './steering.ts';
+export type {
+  AccessRecord,
+  FailedRequest,
+  NodeSeries,
+  Trace,
+  TracedRequest,
+  TrafficFigures,
+  TrafficSeries,
+} from './traffic.ts';

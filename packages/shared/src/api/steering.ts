@@ -1,0 +1,92 @@
+/** Responses about virtual addresses, BGP, DNS names and leases. */
+import Type, { type Static } from 'typebox';
+import { oneOf } from '../schema/build.ts';
+import { array, boolean, integer, logTime, map, nullable, number, object, string, strings } from './fields.ts';
+
+export const addressFields = {
+  name: string(),
+  address: string('With its prefix length.'),
+  holders: strings('Nodes that hold the address; at most one in mode `single`.'),
+};
+
+const AddressSchema = object({
+  ...addressFields,
+  mode: oneOf(['single', 'anycast']),
+  since: nullable(logTime('When the current holder got its lease.')),
+  token: nullable(integer(), "Fencing token of the holder's lease."),
+  movingTo: nullable(string(), 'The next holder, during a move.'),
+  former: nullable(string(), 'The previous holder, while it still serves connections to the address.'),
+  reason: string('Why the address is on this node, or on none.'),
+});
+
+export const DnsNameSchema = object({
+  name: string(),
+  answers: strings('The nodes, virtual addresses, backends or fixed values in answers.'),
+  standby: strings('Targets that are available, but have lower precedence.'),
+  missing: strings('Targets that are not available.'),
+  reasons: map(string(), 'Why a target is missing, or is in answers only because no better one exists.'),
+  records: array(object({ type: oneOf(['A', 'AAAA', 'CNAME', 'TXT', 'CAA']), data: string() })),
+});
+
+const neighborFields = {
+  neighbor: string('Address or interface, with the port unless it is 179.'),
+  asn: integer(),
+  since: number("When the session went up or down on the node's clock, in milliseconds since 1970."),
+  reason: string('Why the session is down, or what the router does not accept.'),
+};
+
+export const bgpSessionFields = { ...neighborFields, established: boolean() };
+
+const SteeringNodeSchema = object({
+  id: string(),
+  can: strings('Names of the addresses that the node can hold.'),
+  reasons: strings('Why it cannot hold the others.'),
+  bgp: array(object(bgpSessionFields)),
+});
+
+const LocalBgpSessionSchema = object({
+  node: string(),
+  ...neighborFields,
+  state: oneOf(['connecting', 'opening', 'established']),
+  announced: strings('Addresses that are advertised to the router.'),
+  families: array(oneOf(['ipv4', 'ipv6'])),
+  bfd: nullable(oneOf(['up', 'down']), 'Null if BFD is not configured.'),
+});
+
+export const SteeringStatusSchema = object({
+  leaseMs: integer(),
+  addresses: array(AddressSchema),
+  dns: array(DnsNameSchema),
+  nodes: array(SteeringNodeSchema),
+  sessions: array(LocalBgpSessionSchema, 'Details of the BGP sessions of the node that responds.'),
+});
+
+export const FlowStateSchema = Type.Union([
+  object({
+    fresh: string('Hash table of backends for new connections.'),
+    former: string('Hash table of backends for connections from before the last changes.'),
+    unchangedMs: number('Age of `fresh`.'),
+    followedMs: number('How long the service has been tracked.'),
+    flows: string('Connections whose backend is in neither table.'),
+  }),
+  oneOf(['none', 'silent']),
+]);
+
+export const leaseFields = {
+  name: string(),
+  holder: string(),
+  token: integer('Fencing token. It increases with each new holder.'),
+  ttlMs: integer(),
+};
+
+export const LeaseSchema = object({
+  ...leaseFields,
+  since: logTime('When the lease was granted.'),
+  renewed: logTime('Last renewal.'),
+});
+
+export type AddressPlacement = Static<typeof AddressSchema>;
+export type DnsNameStatus = Static<typeof DnsNameSchema>;
+export type SteeringNode = Static<typeof SteeringNodeSchema>;
+export type SteeringStatus = Static<typeof SteeringStatusSchema>;
+export type Lease = Static<typeof LeaseSchema>;
