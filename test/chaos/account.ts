@@ -130,7 +130,7 @@ export class Account {
       await this.#faulty.cluster.converge(RECOVERED_WITHIN_MS);
     });
     await this.#sessions.stop();
-    const { faults } = await this.#traffic.stop();
+    const { errors: faults } = await this.#traffic.stop();
     const sums = await this.sums();
     await this.#watch.stop();
     return {

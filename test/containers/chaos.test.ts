@@ -44,8 +44,8 @@ describe.skipIf(command === null)('a cluster of containers', () => {
   }
 
   function noFaults(): void {
-    const { failed, wrong, faults } = traffic.report();
-    expect({ failed, wrong, faults }).toEqual({ failed: 0, wrong: 0, faults: [] });
+    const { failed, wrong, errors } = traffic.report();
+    expect({ failed, wrong, errors }).toEqual({ failed: 0, wrong: 0, errors: [] });
   }
 
   const kill = (node: ComposeNode): Promise<void> =>
@@ -101,9 +101,9 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     const report = await traffic.stop();
     console.log(
       `${acknowledged.length} writes acknowledged;`,
-      JSON.stringify({ ...report, faults: report.faults.length }),
+      JSON.stringify({ ...report, errors: report.errors.length }),
     );
-    expect(report).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+    expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
     expect(report.ok).toBeGreaterThan(500);
     const digests = await waitFor('all nodes at one index', async () => {
       const answers = await Promise.all(cluster.nodes.map((node) => node.call('GET', '/v1/status')));

@@ -1,6 +1,6 @@
 /**
- * Three nodes with anycast addresses, a router that spreads clients over them, and a client that knows no other way than the router.
- * All are on one network; answers go straight to the client.
+ * Three nodes with anycast addresses, an ECMP router, and a client whose only route to those addresses is the router.
+ * All share one network, so responses go directly to the client.
  */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -12,8 +12,8 @@ import { FlotillaProcess } from './process.ts';
 import type { StreamReport } from './stream-agent.ts';
 
 export const NODES = ['n1', 'n2', 'n3'] as const;
-const PATIENCE_MS = 90_000;
-/** Answers without a backend. */
+const TIMEOUT_MS = 90_000;
+/** A listener that redirects, so it needs no backend. */
 const WEB = { name: 'web', port: 80, protocol: 'http', routes: [{ redirect: { path: '/there' } }] };
 const ECHO = { name: 'echo', port: 81, protocol: 'tcp', routes: [{ pool: 'echo' }] };
 
@@ -32,7 +32,14 @@ export class AnycastCluster {
       'conf.all.send_redirects=0',
       'conf.eth0.send_redirects=0',
     ];
-    run('ip', ['netns', 'exec', this.router.namespace, 'sysctl', '-q', ...settings.map((one) => `net.ipv4.${one}`)]);
+    run('ip', [
+      'netns',
+      'exec',
+      this.router.namespace,
+      'sysctl',
+      '-q',
+      ...settings.map((setting) => `net.ipv4.${setting}`),
+    ]);
     run('ip', ['netns', 'exec', this.router.namespace, 'sysctl', '-q', 'net.ipv6.conf.all.forwarding=1']);
     const { namespace } = this.lan.machine('client');
     run('ip', ['-n', namespace, 'route', 'add', '10.99.0.0/24', 'via', this.router.address]);
@@ -60,7 +67,7 @@ export class AnycastCluster {
 
   node(name: string): FlotillaProcess {
     const found = this.nodes.get(name);
-    if (found === undefined) throw new Error(`there is no node ${name}`);
+    if (found === undefined) throw new Error(`unknown node ${name}`);
     return found;
   }
 
@@ -82,13 +89,13 @@ export class AnycastCluster {
     ];
     const body = { listeners: [WEB, ECHO], pools, steering };
     const put = async () => (await this.call('n1', 'PUT', '/v1/config', body)).status === 200;
-    await waitFor('the configuration to be taken', put, { timeoutMs: PATIENCE_MS });
+    await waitFor('the configuration to be accepted', put, { timeoutMs: TIMEOUT_MS });
   }
 
   async ready(): Promise<void> {
     const isReady = async (name: string) => (await this.call(name, 'GET', '/ready')).status === 200;
     const all = async () => (await Promise.all(NODES.map(isReady))).every(Boolean);
-    await waitFor('all nodes to be ready', all, { timeoutMs: PATIENCE_MS });
+    await waitFor('all nodes to be ready', all, { timeoutMs: TIMEOUT_MS });
   }
 
   /** Runs `ip` on a machine. */
@@ -96,7 +103,7 @@ export class AnycastCluster {
     run('ip', ['-n', this.lan.machine(name).namespace, ...command.split(' ')]);
   }
 
-  /** Connects a node to the router with a cable of its own: `link0` at both ends, with only the addresses fe80::a and fe80::b. */
+  /** Adds a point-to-point link between a node and the router: `link0` at both ends, with only fe80::a and fe80::b. */
   addUnnumberedLink(name: string): void {
     this.ip(name, `link add link0 type veth peer name link0 netns ${this.router.namespace}`);
     for (const [machine, address] of Object.entries({ [name]: 'fe80::a', router: 'fe80::b' })) {
@@ -106,7 +113,7 @@ export class AnycastCluster {
     }
   }
 
-  /** Returns the path of a file with this BGP password, for all nodes. */
+  /** Writes a BGP password file that all nodes share, and returns its path. */
   writePassword(password: string): string {
     const file = join(this.#directory, 'bgp-password');
     writeFileSync(file, `${password}\n`);
@@ -117,7 +124,7 @@ export class AnycastCluster {
     return run('ip', ['-o', '-n', this.lan.machine(name).namespace, 'addr', 'show', 'lo']).includes(` ${ip}/`);
   }
 
-  /** Connections through the nodes that stay open until the answer is called, which tells what became of them. */
+  /** Opens long-lived connections through the nodes. The returned function closes them and reports which ones broke. */
   holdStreams(host: string, count: number): Promise<() => Promise<StreamReport>> {
     return holdStreams(this.lan.machine('client'), { host, port: ECHO.port, count });
   }

@@ -1,10 +1,8 @@
-/**
- * The API of one node as tests call it: one try, no failover, every status an answer.
- */
+/** A minimal API client for one node. It does not retry or fail over, and does not throw on error statuses. */
 
 export interface ApiReply {
   readonly status: number;
-  // oxlint-disable-next-line typescript/no-explicit-any -- answers of all kinds, checked by what tests expect of them
+  // oxlint-disable-next-line typescript/no-explicit-any -- tests assert on the shape of each response
   readonly body: any;
   readonly headers: Headers;
 }
@@ -15,29 +13,29 @@ export interface ApiSend {
   readonly timeoutMs?: number;
 }
 
-export type ApiCall = (method: string, path: string, send?: ApiSend) => Promise<ApiReply>;
+export type ApiCall = (method: string, path: string, options?: ApiSend) => Promise<ApiReply>;
 
-/** A client for `http://host:port`. Rejects only where there is no answer. */
+/** Creates a client for `http://host:port`. A call rejects only if no response arrives. */
 export function apiOf(base: string, defaults: Readonly<Record<string, string>> = {}): ApiCall {
-  return async (method, path, send = {}) => {
+  return async (method, path, options = {}) => {
     const response = await fetch(`${base}${path}`, {
       method,
-      // A connection kept to a node that is killed would fail the first call after its return.
+      // Disable keep-alive: a pooled connection to a killed node would fail the first call after its restart.
       headers: {
         connection: 'close',
-        ...(send.body === undefined ? {} : { 'content-type': 'application/json' }),
+        ...(options.body === undefined ? {} : { 'content-type': 'application/json' }),
         ...defaults,
-        ...send.headers,
+        ...options.headers,
       },
-      body: send.body === undefined ? null : JSON.stringify(send.body),
-      signal: AbortSignal.timeout(send.timeoutMs ?? 10_000),
+      body: options.body === undefined ? null : JSON.stringify(options.body),
+      signal: AbortSignal.timeout(options.timeoutMs ?? 10_000),
     });
     const text = await response.text();
     let body: unknown = text;
     try {
       body = JSON.parse(text);
     } catch {
-      // Not everything is JSON: /metrics, the dashboard.
+      // Some responses, such as /metrics and the dashboard, are not JSON.
     }
     return { status: response.status, body, headers: response.headers };
   };

@@ -1,6 +1,7 @@
 /**
- * Matching configurations of the nodes, FRR and BIRD for `AnycastCluster`. Each node has its own AS, and a session with TCP MD5 and
- * BFD: n1 over IPv4, n2 over IPv6, n3 over an unnumbered link. The hold time is so long that only BFD can end a session in a test.
+ * Matching configurations of the nodes, FRR and BIRD for `AnycastCluster`. Each node has its own AS, and a session with
+ * TCP MD5 and BFD: n1 over IPv4, n2 over IPv6, n3 over an unnumbered link. The hold time is so long that only BFD can
+ * end a session in a test.
  */
 export const FABRIC_PASSWORD = 'shared-with-the-router';
 const HOLD_SECONDS = 600;
@@ -12,7 +13,7 @@ export function fabricBgp(passwordFile: string) {
     holdMs: HOLD_SECONDS * 1_000,
     prependCount: 1,
     med: 7,
-    nodes: [1, 2, 3].map((at) => ({ name: `n${at}`, asn: 65_010 + at })),
+    nodes: [1, 2, 3].map((number) => ({ name: `n${number}`, asn: 65_010 + number })),
     neighbors: [
       { ...session, nodes: ['n1'], address: '10.77.0.4' },
       { ...session, nodes: ['n2'], address: 'fd77::4' },

@@ -1,4 +1,4 @@
-/** A real browser, where there is one: with a profile of its own, gone when the test is over. */
+/** Launches an installed Chromium with a temporary profile for dashboard tests. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,13 +10,13 @@ const FLAGS =
   '--no-sandbox --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync';
 const browser = BROWSERS.find((path) => existsSync(path));
 
-/** Whether there is one; where not, its stories are left out. */
+/** Browser tests are skipped if no browser is installed. */
 export const hasBrowser: boolean = browser !== undefined;
 
-/** `faults`: what the page complains of, with its policy's refusals. */
 export interface OpenPage {
   readonly page: Page;
-  readonly faults: readonly string[];
+  /** Uncaught page errors and Content Security Policy violations. */
+  readonly errors: readonly string[];
 }
 
 export interface OpenBrowser {
@@ -25,23 +25,23 @@ export interface OpenBrowser {
   close(): Promise<void>;
 }
 
-/** It takes any certificate: who signs is other tests' question. */
+/** The browser accepts any certificate. Other tests cover certificate verification. */
 export async function openBrowser(): Promise<OpenBrowser> {
-  if (browser === undefined) throw new Error('no browser here');
+  if (browser === undefined) throw new Error('no Chromium or Chrome is installed');
   const profile = mkdtempSync(join(tmpdir(), 'flotilla-browser-'));
   const options = { executablePath: browser, args: FLAGS.split(' '), ignoreHTTPSErrors: true };
   const context = await chromium.launchPersistentContext(profile, options);
   return {
     context,
     async open(url) {
-      const faults: string[] = [];
+      const errors: string[] = [];
       const page = await context.newPage();
-      page.on('pageerror', (error) => faults.push(error.message));
+      page.on('pageerror', (error) => errors.push(error.message));
       page.on('console', (message) => {
-        if (message.type() === 'error' && /policy/i.test(message.text())) faults.push(message.text());
+        if (message.type() === 'error' && /policy/i.test(message.text())) errors.push(message.text());
       });
       await page.goto(url);
-      return { page, faults };
+      return { page, errors };
     },
     async close() {
       await context.close();

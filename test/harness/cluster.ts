@@ -1,6 +1,6 @@
 /**
- * A cluster of real processes on this machine: nodes with their own data directories and sample backends, on ports of
- * their own, all gone when the test is over.
+ * Runs a test cluster on this machine: real node processes and sample backends, with temporary data directories and
+ * free ports.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,18 +12,20 @@ import { apiOf } from './api.ts';
 import type { ApiCall } from './api.ts';
 import { FlotillaProcess } from './process.ts';
 
-/** Listener `web` as configured; each node adds its offset to get at its own port. */
+/** The configured port of listener `web`. Each node adds its own port offset. */
 const WEB_PORT = 8080;
 const READY_WITHIN_MS = 75_000;
 const AGREEMENT_WITHIN_MS = 60_000;
 /**
- * Snapshots come often: who restarts reads one and the log behind it, as in any cluster that is older than a test. Nobody measures
- * the first requests, so nodes start without warming up. In the environment, since a released node that is tried beside this one
- * ignores what it does not know there.
+ * Frequent snapshots make a restarting node load a snapshot and a log tail, as in a long-running cluster. Warm-up is
+ * off because tests do not measure the first requests. These are environment variables because released versions ignore
+ * unknown ones.
  */
 export const TEST_SETTINGS = { FLOTILLA_SNAPSHOT_EVERY: '300', FLOTILLA_WARM_UP_MS: '0' } as const;
 
-/** Finds a dead backend in two seconds. With fewer failed probes, a pause of a busy machine would mark backends down. */
+/**
+ * Detects a dead backend in two seconds. With a lower threshold, a stall on a busy machine would mark backends down.
+ */
 export const TEST_HEALTH = { path: '/ready', intervalMs: 500, timeoutMs: 500, unhealthyAfter: 4, healthyAfter: 2 };
 
 export interface ClusterOptions {
@@ -32,12 +34,12 @@ export interface ClusterOptions {
   readonly proxyThreads?: number;
   /** Merged into pool `api`. */
   readonly pool?: Readonly<Record<string, unknown>>;
-  /** The whole first configuration, instead of the listener `web` and the pool `api`. */
+  /** The initial configuration. Replaces the default of listener `web` and pool `api`. */
   readonly document?: object | ((backends: readonly BackendThread[]) => object);
-  /** More settings for every node. */
+  /** Additional settings for every node. */
   readonly settings?: Readonly<Record<string, unknown>>;
   readonly env?: Readonly<Record<string, string>>;
-  /** More of it for one node, whose files are in `directory`. */
+  /** Additional environment variables for one node. `directory` is the cluster's temporary directory. */
   readonly envOf?: (id: string, directory: string) => Readonly<Record<string, string>>;
 }
 
@@ -91,7 +93,7 @@ export class ClusterNode {
     return waitFor(`${this.id} to be ready`, () => this.isReady(), { timeoutMs });
   }
 
-  /** What this node itself knows, never asking others. Throws while it is still reading its state. */
+  /** Returns the node's local status. Throws while the node is still loading its state. */
   async status(timeoutMs = 2_000): Promise<NodeStatus> {
     const { status, body } = await this.call('GET', '/v1/status', { timeoutMs });
     if (status !== 200) throw new Error(`${this.id} has no status: ${JSON.stringify(body)}`);
@@ -99,7 +101,7 @@ export class ClusterNode {
   }
 }
 
-/** What the traffic client aims at. */
+/** Returns the `web` listener addresses of the nodes, for use with `Traffic`. */
 export const targetsOf = (nodes: readonly ClusterNode[]): { id: string; host: string; port: number }[] =>
   nodes.map(({ id, webPort }) => ({ id, host: '127.0.0.1', port: webPort }));
 
@@ -114,7 +116,7 @@ export class Cluster {
     this.backends = backends;
   }
 
-  /** Writes every file, starts nothing. */
+  /** Writes the settings and configuration files without starting any process. */
   static async prepare(options: ClusterOptions = {}): Promise<Cluster> {
     const directory = mkdtempSync(join(tmpdir(), 'flotilla-cluster-'));
     const ids = Array.from({ length: options.nodes ?? 3 }, (_, index) => `n${index + 1}`);
@@ -149,7 +151,7 @@ export class Cluster {
     return new Cluster(directory, nodes, backends);
   }
 
-  /** A cluster whose nodes are all ready. */
+  /** Starts a cluster and waits until all nodes are ready. */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = await Cluster.prepare(options);
     try {
@@ -163,7 +165,7 @@ export class Cluster {
     }
   }
 
-  /** One more node, not started, that joins through `member`; `settings` beside those that every node has. */
+  /** Adds a node that will join through `member`, without starting it. `settings` override the defaults. */
   async addJoining(
     id: string,
     member: ClusterNode,
@@ -171,7 +173,7 @@ export class Cluster {
   ): Promise<ClusterNode> {
     const [api = 0, raft = 0, web = 0] = await freePorts(3);
     const settingsFile = join(this.directory, `${id}-${api}.yaml`);
-    const own = {
+    const nodeSettings = {
       nodeId: id,
       clusterName: 'test',
       dataDir: join(this.directory, `${id}-${api}`),
@@ -183,7 +185,7 @@ export class Cluster {
       proxyThreads: 1,
       ...settings,
     };
-    writeFileSync(settingsFile, stringify(own));
+    writeFileSync(settingsFile, stringify(nodeSettings));
     const node = new ClusterNode(id, { api, web }, settingsFile, TEST_SETTINGS);
     (this.nodes as ClusterNode[]).push(node);
     return node;
@@ -195,7 +197,7 @@ export class Cluster {
     return node;
   }
 
-  /** The node that all running nodes take for the leader. */
+  /** Waits until all running nodes agree on a running leader, and returns it. */
   async leader(timeoutMs = AGREEMENT_WITHIN_MS): Promise<ClusterNode> {
     const id = await waitFor(
       'one leader',
@@ -217,10 +219,13 @@ export class Cluster {
     return this.nodes.filter((node) => node !== leader);
   }
 
-  /** The log counts every node as alive and ready. Before, a drain is refused, though each says that it is ready itself. */
+  /**
+   * Waits until the replicated state lists every node as alive and ready. Until then the cluster rejects drains, even
+   * if each node reports itself ready.
+   */
   async countedIn(): Promise<void> {
     const leader = await this.leader();
-    await waitFor('every node to be counted in', async () => {
+    await waitFor('every node to be listed as ready', async () => {
       const { items } = (await leader.call('GET', '/v1/members')).body as {
         items: { readonly alive: boolean; readonly ready: boolean }[];
       };
@@ -228,7 +233,7 @@ export class Cluster {
     });
   }
 
-  /** All nodes have applied the same index and agree on the digest there. */
+  /** Waits until all nodes have applied the same index. Throws if their digests differ at that index. */
   async converge(timeoutMs = AGREEMENT_WITHIN_MS): Promise<{ readonly appliedIndex: number; readonly digest: string }> {
     return waitFor(
       'equal digests at one index',

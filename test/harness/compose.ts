@@ -1,6 +1,6 @@
 /**
- * The cluster of docker-compose.yml as a test drives it: with Compose v1 or v2, under a project name and on host ports of
- * its own, so that it disturbs no other cluster on this machine.
+ * Runs the cluster in docker-compose.yml with Compose v1 or v2. It uses its own project name and host ports so that it
+ * does not interfere with other clusters on this machine.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ const TOKEN = 'container-test';
 const PORT_SHIFT = 5_000;
 const OUTPUT_MAX_BYTES = 64 * 1024 * 1024;
 
-/** `docker compose` (v2), `docker-compose` (v1), or null where there is no engine to talk to. */
+/** Returns `docker compose` (v2), `docker-compose` (v1), or null if Docker or Compose is unavailable. */
 export function composeCommand(): readonly string[] | null {
   const works = (...[command = '', ...args]: readonly string[]): boolean => spawnSync(command, args).status === 0;
   if (!works('docker', 'info')) return null;
@@ -51,7 +51,7 @@ export class Compose {
   readonly #command: readonly string[];
   readonly #directory = mkdtempSync(join(tmpdir(), 'flotilla-compose-'));
 
-  /** `change`: what else differs from what users run, beside the host ports. */
+  /** `change` modifies the Compose file after its host ports have been shifted. */
   constructor(command: readonly string[], change: (document: ComposeDocument) => void = () => undefined) {
     this.#command = command;
     this.nodes = [1, 2, 3].map((number) => ({
@@ -67,39 +67,39 @@ export class Compose {
     return join(this.#directory, 'docker-compose.yml');
   }
 
-  /** `compose('kill', 'n1')`. */
+  /** Runs a Compose subcommand, for example `compose('kill', 'n1')`, and returns its output. */
   async compose(...args: readonly string[]): Promise<string> {
     const [command = '', ...first] = this.#command;
-    const where = ['--project-name', PROJECT, '--project-directory', REPOSITORY, '--file', this.#file];
-    const { stdout } = await run(command, [...first, ...where, ...args], {
+    const projectArgs = ['--project-name', PROJECT, '--project-directory', REPOSITORY, '--file', this.#file];
+    const { stdout } = await run(command, [...first, ...projectArgs, ...args], {
       env: { ...process.env, FLOTILLA_TOKEN: TOKEN },
       maxBuffer: OUTPUT_MAX_BYTES,
     });
     return stdout;
   }
 
-  /** Id of the service's container. */
+  /** Returns the ID of the service's container. */
   async container(service: string): Promise<string> {
     return (await this.compose('ps', '-q', service)).trim();
   }
 
-  /** Cuts one service off from all others, host ports included; `connect` undoes it. */
+  /** Disconnects a service from the network, which also cuts off its host ports. `connect` reverses this. */
   async disconnect(service: string): Promise<void> {
     await run('docker', ['network', 'disconnect', `${PROJECT}_default`, await this.container(service)]);
   }
 
-  /** Under its name again: the others find it by that. */
+  /** Reconnects a service with its network alias, which its peers use to resolve it. */
   async connect(service: string): Promise<void> {
     const network = `${PROJECT}_default`;
     await run('docker', ['network', 'connect', '--alias', service, network, await this.container(service)]);
   }
 
-  /** `GET path` as the service itself sees it, also when nobody else can reach it. */
+  /** Sends `GET path` from inside the service's container, which works even while it is disconnected. */
   async inside(service: string, path: string): Promise<{ status: number; body: Record<string, unknown> }> {
     const init = `{ headers: { authorization: 'Bearer ${TOKEN}' } }`;
     const script =
-      `const answer = await fetch('http://127.0.0.1:7400${path}', ${init});` +
-      'console.log(JSON.stringify({ status: answer.status, body: await answer.json() }))';
+      `const response = await fetch('http://127.0.0.1:7400${path}', ${init});` +
+      'console.log(JSON.stringify({ status: response.status, body: await response.json() }))';
     const output = await this.compose('exec', '-T', service, 'node', '--input-type=module', '--eval', script);
     return JSON.parse(output) as { status: number; body: Record<string, unknown> };
   }
@@ -127,8 +127,8 @@ export class Compose {
   async leader(): Promise<ComposeNode> {
     const id = await waitFor('one leader', async () => {
       const running = this.nodes.filter((node) => node.isRunning);
-      const answers = await Promise.all(running.map((node) => node.call('GET', '/v1/status')));
-      const ids = new Set(answers.map(({ body }) => (body.leader?.id ?? null) as string | null));
+      const responses = await Promise.all(running.map((node) => node.call('GET', '/v1/status')));
+      const ids = new Set(responses.map(({ body }) => (body.leader?.id ?? null) as string | null));
       const [only] = ids;
       return ids.size === 1 && running.some((node) => node.id === only) ? only : null;
     });
@@ -143,7 +143,7 @@ export class Compose {
   }
 }
 
-/** docker-compose.yml with its host ports moved, and changed by the test. */
+/** Returns docker-compose.yml with shifted host ports and the test's changes applied. */
 function shiftedFile(change: (document: ComposeDocument) => void): string {
   const text = readFileSync(join(REPOSITORY, 'docker-compose.yml'), 'utf8');
   const document = parse(text, { merge: true }) as ComposeDocument;

@@ -1,6 +1,6 @@
 /**
- * A cluster of real processes whose network, clocks and disks can be made to fail: nodes reach each other through relays,
- * and each has its own clock offset and its own small disk where the machine allows it.
+ * A cluster of real processes with fault injection for the network, clocks and disks. Nodes reach each other through
+ * relays. Each has its own clock offset and a small disk, if the machine supports them.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ export class FaultCluster {
     this.machine = machine;
   }
 
-  /** Started and ready. */
+  /** Starts the cluster and waits until all nodes are ready. */
   static async start(options: ClusterOptions = {}): Promise<FaultCluster> {
     let machine: MachineFaults | null = null;
     const envOf = (id: string, directory: string): Record<string, string> => {
@@ -32,7 +32,7 @@ export class FaultCluster {
       return { ...machine.envOf(id), ...options.envOf?.(id, directory) };
     };
     const cluster = await Cluster.prepare({ ...options, envOf });
-    if (machine === null) throw new Error('a cluster without nodes');
+    if (machine === null) throw new Error('the cluster needs at least one node');
     const network = await openNetwork(cluster);
     const faulty = new FaultCluster(cluster, network, machine);
     try {
@@ -51,7 +51,7 @@ export class FaultCluster {
     return join(this.cluster.directory, node.id);
   }
 
-  /** The node, with an empty disk, is to join through another one when it starts, at the address that it always had. */
+  /** Changes the settings of a node with a wiped disk so that it joins through `other`, keeping its Raft address. */
   joinThrough(node: ClusterNode, other: ClusterNode): void {
     const settings = parse(readFileSync(node.settingsFile, 'utf8')) as Record<string, string>;
     const { peers = '', ...rest } = settings;
@@ -60,7 +60,7 @@ export class FaultCluster {
     writeFileSync(node.settingsFile, stringify({ ...rest, raftAdvertise, join: other.api }));
   }
 
-  /** All that was done to network, clocks and disks is undone. */
+  /** Removes network faults, clock offsets, disk delays and disk fillers. */
   heal(): void {
     this.network.heal();
     for (const node of this.cluster.nodes) {
@@ -79,7 +79,7 @@ export class FaultCluster {
   }
 }
 
-/** Relays in front of all nodes; the settings name the relays, each node listens where it did. */
+/** Puts a relay in front of each node's Raft port and rewrites the `peers` setting to point to the relays. */
 async function openNetwork(cluster: Cluster): Promise<Network> {
   const settingsOf = (node: ClusterNode): Record<string, string> =>
     parse(readFileSync(node.settingsFile, 'utf8')) as Record<string, string>;

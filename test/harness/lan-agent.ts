@@ -1,9 +1,11 @@
-/** Runs on a machine of a test's network: asks APIs there, and measures what clients would see. */
+/**
+ * Runs inside a network namespace of a `Lan`. Sends API requests for the test and measures availability as a client.
+ */
 import { Resolver } from 'node:dns/promises';
 import { connect } from 'node:net';
 
-const EVERY_MS = 5;
-const GIVE_UP_MS = 5_000;
+const INTERVAL_MS = 5;
+const TIMEOUT_MS = 5_000;
 const FAILURES_MAX_COUNT = 10;
 
 export type AgentTask =
@@ -13,22 +15,22 @@ export type AgentTask =
   | { readonly type: 'start-queries'; readonly server: string; readonly name: string }
   | { readonly type: 'stop-queries' };
 
-export type AgentQuestion = AgentTask & { readonly id: number };
+export type AgentRequest = AgentTask & { readonly id: number };
 
-export interface AgentAnswer {
+export interface AgentResponse {
   readonly id: number;
   readonly value: unknown;
 }
 
 export interface TrafficReport {
   readonly answered: number;
-  /** Connections that ended without a whole answer, by reason. */
+  /** The number of connections that ended without a complete response, by reason. */
   readonly failed: Readonly<Record<string, number>>;
   /** Start time, end time and reason of the first failures, to compare with logs. */
   readonly failures: readonly string[];
-  /** The longest time without an answer. */
+  /** The longest gap between two successful responses. */
   readonly silenceMs: number;
-  /** The slowest answer. */
+  /** The highest latency of a successful request. */
   readonly slowestMs: number;
 }
 
@@ -48,7 +50,7 @@ function startQueries(server: string, name: string): () => QueryReport {
       () => (report.answered += 1),
       ({ code }: NodeJS.ErrnoException) => (report.refused += code === 'ECONNREFUSED' ? 1 : 0),
     );
-  }, EVERY_MS);
+  }, INTERVAL_MS);
   return () => {
     clearInterval(timer);
     return report;
@@ -65,17 +67,17 @@ class Traffic {
   readonly #timer: NodeJS.Timeout;
 
   constructor(url: URL) {
-    this.#timer = setInterval(() => this.#open(url), EVERY_MS);
+    this.#timer = setInterval(() => this.#open(url), INTERVAL_MS);
   }
 
   end(): TrafficReport {
     clearInterval(this.#timer);
-    this.#heard();
-    const { answered, failed, failures, silenceMs, slowestMs } = this;
-    return { answered, failed, failures, silenceMs: Math.round(silenceMs), slowestMs: Math.round(slowestMs) };
+    this.#recordGap();
+    const { answered, failed, failures, silenceMs: longestGapMs, slowestMs } = this;
+    return { answered, failed, failures, silenceMs: Math.round(longestGapMs), slowestMs: Math.round(slowestMs) };
   }
 
-  #heard(): void {
+  #recordGap(): void {
     const nowMs = performance.now();
     this.silenceMs = Math.max(this.silenceMs, nowMs - this.#lastMs);
     this.#lastMs = nowMs;
@@ -86,52 +88,52 @@ class Traffic {
     const startedAt = new Date();
     const socket = connect({ host: hostname.replace(/^\[(.*)\]$/, '$1'), port: Number(port || 80) });
     let text = '';
-    let isOver = false;
-    const over = (fault: string): void => {
-      if (isOver) return;
-      isOver = true;
-      clearTimeout(late);
+    let isFinished = false;
+    const finish = (reason: string): void => {
+      if (isFinished) return;
+      isFinished = true;
+      clearTimeout(timeout);
       socket.destroy();
-      if (fault !== '') {
-        this.failed[fault] = (this.failed[fault] ?? 0) + 1;
+      if (reason !== '') {
+        this.failed[reason] = (this.failed[reason] ?? 0) + 1;
         if (this.failures.length < FAILURES_MAX_COUNT)
-          this.failures.push(`${startedAt.toISOString()} to ${new Date().toISOString()}: ${fault}`);
+          this.failures.push(`${startedAt.toISOString()} to ${new Date().toISOString()}: ${reason}`);
         return;
       }
       this.answered++;
       this.slowestMs = Math.max(this.slowestMs, performance.now() - startMs);
-      this.#heard();
+      this.#recordGap();
     };
-    const late = setTimeout(() => over('no answer'), GIVE_UP_MS);
+    const timeout = setTimeout(() => finish('timeout'), TIMEOUT_MS);
     socket.on('connect', () => socket.write(`GET ${pathname} HTTP/1.1\r\nHost: ${host}\r\nConnection: close\r\n\r\n`));
     socket.setEncoding('latin1').on('data', (chunk: string) => (text += chunk));
-    socket.on('end', () => over(/^HTTP\/1\.1 [23]/.test(text) ? '' : text.slice(0, 12) || 'closed'));
-    socket.on('error', (error: NodeJS.ErrnoException) => over(error.code ?? error.message));
+    socket.on('end', () => finish(/^HTTP\/1\.1 [23]/.test(text) ? '' : text.slice(0, 12) || 'closed'));
+    socket.on('error', (error: NodeJS.ErrnoException) => finish(error.code ?? error.message));
   }
 }
 
 let traffic: Traffic | null = null;
 let stopQueries: (() => QueryReport) | undefined;
 
-async function answer(question: AgentQuestion): Promise<unknown> {
-  if (question.type === 'start') {
-    traffic = new Traffic(new URL(question.url));
+async function handle(request: AgentRequest): Promise<unknown> {
+  if (request.type === 'start') {
+    traffic = new Traffic(new URL(request.url));
     return null;
   }
-  if (question.type === 'stop') {
+  if (request.type === 'stop') {
     const report = traffic?.end();
     traffic = null;
     return report;
   }
-  if (question.type === 'start-queries') {
-    stopQueries = startQueries(question.server, question.name);
+  if (request.type === 'start-queries') {
+    stopQueries = startQueries(request.server, request.name);
     return null;
   }
-  if (question.type === 'stop-queries') return stopQueries?.();
-  const { method, url, body } = question;
+  if (request.type === 'stop-queries') return stopQueries?.();
+  const { method, url, body } = request;
   const sent = body === null ? {} : { body: JSON.stringify(body), headers: { 'content-type': 'application/json' } };
   try {
-    const response = await fetch(url, { method, signal: AbortSignal.timeout(GIVE_UP_MS), ...sent });
+    const response = await fetch(url, { method, signal: AbortSignal.timeout(TIMEOUT_MS), ...sent });
     const text = await response.text();
     return { status: response.status, body: text.startsWith('{') ? (JSON.parse(text) as unknown) : text };
   } catch (error) {
@@ -140,6 +142,6 @@ async function answer(question: AgentQuestion): Promise<unknown> {
 }
 
 process.on('disconnect', () => process.exit());
-process.on('message', (question: AgentQuestion) => {
-  void answer(question).then((value) => process.send?.({ id: question.id, value } satisfies AgentAnswer));
+process.on('message', (request: AgentRequest) => {
+  void handle(request).then((value) => process.send?.({ id: request.id, value } satisfies AgentResponse));
 });

@@ -1,19 +1,19 @@
 /**
- * Machines on one network, as network namespaces on a bridge: each with an interface `eth0` and an address of its own. Needs root;
- * nothing outside these namespaces is touched.
+ * Simulates machines on a LAN with network namespaces on a bridge. Each has an interface `eth0` and its own address.
+ * Requires root, and changes nothing outside these namespaces.
  */
 import { type ChildProcess, execFileSync, fork, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { AgentAnswer, AgentTask, QueryReport, TrafficReport } from './lan-agent.ts';
+import type { AgentResponse, AgentTask, QueryReport, TrafficReport } from './lan-agent.ts';
 import type { StreamKind, StreamReport } from './stream-agent.ts';
 import { SwitchWatch } from './switch-watch.ts';
 
 const AGENT = fileURLToPath(new URL('lan-agent.ts', import.meta.url));
 const STREAM_AGENT = fileURLToPath(new URL('stream-agent.ts', import.meta.url));
 
-/** Whether this machine lets us make namespaces and rules. */
+/** Returns whether this process can create network namespaces and use nftables. */
 export function canMakeNetworks(): boolean {
   if (process.getuid?.() !== 0) return false;
   const name = `fl-try-${process.pid}`;
@@ -36,7 +36,7 @@ export interface Machine {
   readonly name: string;
   readonly address: string;
   readonly namespace: string;
-  /** Runs what follows on that machine. */
+  /** The command prefix that runs a program on this machine. */
   readonly within: readonly string[];
 }
 
@@ -45,20 +45,20 @@ export class Lan {
   readonly #bridge: string;
   readonly #switch: SwitchWatch;
 
-  /** `names`: of the machines; they get 10.77.0.1, 10.77.0.2 … and fd77::1, fd77::2 … */
+  /** Creates one machine per name, with the addresses 10.77.0.1, 10.77.0.2 … and fd77::1, fd77::2 … */
   constructor(names: readonly string[]) {
     const tag = `fl${process.pid}`;
     this.#bridge = `${tag}-lan`;
     run('ip', ['netns', 'add', this.#bridge]);
     const lan = ['-n', this.#bridge];
     run('ip', [...lan, 'link', 'add', 'br0', 'type', 'bridge', 'forward_delay', '0']);
-    // A switch has no IP firewall. Where the kernel gives bridges one, benchmarks would charge each balancer for it.
+    // A real switch has no IP firewall. Disable bridge netfilter so that benchmarks do not include its cost.
     const off = ['iptables', 'ip6tables'].map((kind) => `net.bridge.bridge-nf-call-${kind}=0`);
     run('ip', ['netns', 'exec', this.#bridge, 'sysctl', '-qew', ...off]);
     run('ip', [...lan, 'link', 'set', 'br0', 'up']);
-    this.machines = names.map((name, at) => {
+    this.machines = names.map((name, index) => {
       const namespace = `${tag}-${name}`;
-      const address = `10.77.0.${at + 1}`;
+      const address = `10.77.0.${index + 1}`;
       run('ip', ['netns', 'add', namespace]);
       run('ip', ['-n', namespace, 'link', 'set', 'lo', 'up']);
       return { name, address, namespace, within: ['ip', 'netns', 'exec', namespace] };
@@ -75,7 +75,7 @@ export class Lan {
     this.assignAddresses(name);
   }
 
-  /** `options`: more words for `ip addr add`. */
+  /** Brings `eth0` up and adds its addresses. `options` is appended to `ip addr add`. */
   assignAddresses(name: string, options = ''): void {
     const { namespace, address } = this.machine(name);
     const commands = [
@@ -87,22 +87,22 @@ export class Lan {
   }
 
   machine(name: string): Machine {
-    const found = this.machines.find((one) => one.name === name);
-    if (found === undefined) throw new Error(`there is no machine ${name}`);
+    const found = this.machines.find((machine) => machine.name === name);
+    if (found === undefined) throw new Error(`unknown machine ${name}`);
     return found;
   }
 
-  /** Its cable is pulled out, or put back. */
-  plug(name: string, isIn: boolean): void {
-    run('ip', ['-n', this.#bridge, 'link', 'set', `to-${name}`, isIn ? 'up' : 'down']);
+  /** Plugs in or unplugs the machine's network cable. */
+  plug(name: string, isConnected: boolean): void {
+    run('ip', ['-n', this.#bridge, 'link', 'set', `to-${name}`, isConnected ? 'up' : 'down']);
   }
 
-  /** Takes an address off a machine, where it is there. */
+  /** Removes an address from a machine if it is present. */
   forget(name: string, address: string): void {
     run('ip', ['-n', this.machine(name).namespace, 'addr', 'flush', 'dev', 'eth0', 'to', address]);
   }
 
-  /** Nothing passes between these pairs any more; none: all is well again. */
+  /** Drops all frames between each pair of machines, replacing earlier partitions. An empty list heals the network. */
   separate(pairs: readonly (readonly [string, string])[]): void {
     const rules = pairs.flatMap(([a, b]) => [
       `  iifname "to-${a}" oifname "to-${b}" drop`,
@@ -114,16 +114,18 @@ export class Lan {
     run('ip', ['netns', 'exec', this.#bridge, 'nft', '-f', '-'], `${table.join('\n')}\n`);
   }
 
-  /** Everything that runs on a machine ends at once. */
+  /** Kills all processes on a machine. */
   powerOff(name: string): void {
     this.signalAll(name, 'SIGKILL');
   }
 
   signalAll(name: string, signal: NodeJS.Signals): void {
-    signalProcesses(this.machine(name).namespace, signal, isWatching);
+    signalProcesses(this.machine(name).namespace, signal, isAddressMonitor);
   }
 
-  /** Ends what still runs there, and the network. Throws where a machine has misled the switch. */
+  /**
+   * Kills the remaining processes and deletes the network. Throws if a MAC address appeared on several switch ports.
+   */
   remove(): void {
     for (const { namespace } of [...this.machines, { namespace: this.#bridge }]) {
       signalProcesses(namespace, 'SIGKILL');
@@ -133,8 +135,8 @@ export class Lan {
   }
 }
 
-/** An `AddressWatch` looks on from outside, though the kernel counts it among the machine's processes. */
-function isWatching(pid: string): boolean {
+/** Identifies the `ip monitor` process of an `AddressWatch`, which must survive faults injected into its namespace. */
+function isAddressMonitor(pid: string): boolean {
   return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('\0monitor\0');
 }
 
@@ -147,13 +149,13 @@ function signalProcesses(
     try {
       if (pid !== '' && !isSpared(pid)) process.kill(Number(pid), signal);
     } catch {
-      // Gone by itself.
+      // The process has already exited.
     }
   }
 }
 
-/** The processes that tell of changes may be so late: they take their turns with everything else. */
-const LATE_MS = 25;
+/** Shorter overlaps are ignored, because scheduling can delay the `ip monitor` processes by this much. */
+const OVERLAP_TOLERANCE_MS = 25;
 
 interface Overlap {
   readonly address: string;
@@ -161,10 +163,10 @@ interface Overlap {
   readonly ms: number;
 }
 
-/** Tells for how long an address stood on the interfaces of several machines at once, as the kernels report it. */
+/** Uses kernel address events to measure how long an address was assigned to several machines at once. */
 export class AddressWatch {
   readonly #monitors: readonly ChildProcess[];
-  readonly #on = new Map<string, Set<string>>();
+  readonly #holders = new Map<string, Set<string>>();
   readonly #overlaps: Overlap[] = [];
   readonly #since = new Map<string, { readonly machines: string[]; readonly atMs: number }>();
   readonly events: string[] = [];
@@ -194,11 +196,11 @@ export class AddressWatch {
       machines,
       ms: Date.now() - atMs,
     }));
-    return [...this.#overlaps, ...open.filter(({ ms }) => ms > LATE_MS)];
+    return [...this.#overlaps, ...open.filter(({ ms }) => ms > OVERLAP_TOLERANCE_MS)];
   }
 
   holders(address: string): readonly string[] {
-    return [...(this.#on.get(address) ?? [])];
+    return [...(this.#holders.get(address) ?? [])];
   }
 
   end(): void {
@@ -210,8 +212,8 @@ export class AddressWatch {
     const address = match?.[3] ?? '';
     if (match === null || !addresses.includes(address)) return;
     const atMs = Date.parse(`${match[1] ?? ''}Z`);
-    const on = this.#on.get(address) ?? new Set<string>();
-    this.#on.set(address, on);
+    const on = this.#holders.get(address) ?? new Set<string>();
+    this.#holders.set(address, on);
     const before = on.size;
     if (match[2] === undefined) on.add(machine);
     else on.delete(machine);
@@ -219,16 +221,16 @@ export class AddressWatch {
     const since = this.#since.get(address);
     if (since !== undefined && on.size < 2) {
       const ms = atMs - since.atMs;
-      if (ms > LATE_MS) this.#overlaps.push({ address, machines: since.machines, ms });
+      if (ms > OVERLAP_TOLERANCE_MS) this.#overlaps.push({ address, machines: since.machines, ms });
       this.#since.delete(address);
     }
     if (since === undefined && on.size >= 2) this.#since.set(address, { machines: [...on], atMs });
   }
 }
 
-/** A process on one of the machines that serves or holds connections: see `stream-agent.ts`. */
-export function streamAgent({ within: [program = '', ...more] }: Machine, args: readonly string[]): ChildProcess {
-  return fork(STREAM_AGENT, args, { execPath: program, execArgv: [...more, process.execPath] });
+/** Starts `stream-agent.ts` on a machine, to serve or hold long-lived connections. */
+export function streamAgent({ within: [program = '', ...prefixArgs] }: Machine, args: readonly string[]): ChildProcess {
+  return fork(STREAM_AGENT, args, { execPath: program, execArgv: [...prefixArgs, process.execPath] });
 }
 
 export interface Streams {
@@ -238,65 +240,65 @@ export interface Streams {
   readonly kind?: StreamKind;
 }
 
-/** Connections from a machine that stay open until the answer is called, which tells what became of them. */
+/** Opens long-lived connections from a machine. The returned function closes them and reports which ones broke. */
 export async function holdStreams(machine: Machine, streams: Streams): Promise<() => Promise<StreamReport>> {
   const { host, port, count, kind = 'echo' } = streams;
   const agent = streamAgent(machine, ['hold', host, String(port), String(count), kind]);
   await once(agent, 'message');
   return async () => {
-    const answer = once(agent, 'message') as Promise<[StreamReport]>;
+    const response = once(agent, 'message') as Promise<[StreamReport]>;
     agent.send('end');
-    return (await answer)[0];
+    return (await response)[0];
   };
 }
 
-/** A process on one of the machines that asks and measures for the test. */
+/** Controls a `lan-agent.ts` process, which sends requests from one of the machines. */
 export class Agent {
   readonly #child: ChildProcess;
-  readonly #open = new Map<number, (answer: AgentAnswer) => void>();
+  readonly #pending = new Map<number, (response: AgentResponse) => void>();
   #next = 1;
 
   constructor({ within }: Machine) {
     const [program = '', ...args] = within;
     this.#child = fork(AGENT, [], { execPath: program, execArgv: [...args, process.execPath] });
-    this.#child.on('message', (answer: AgentAnswer) => {
-      this.#open.get(answer.id)?.(answer);
-      this.#open.delete(answer.id);
+    this.#child.on('message', (response: AgentResponse) => {
+      this.#pending.get(response.id)?.(response);
+      this.#pending.delete(response.id);
     });
   }
 
-  /** Status 0: no answer. */
+  /** Sends an HTTP request from the machine. Returns status 0 if there is no response. */
   call(method: string, url: string, body?: unknown): Promise<{ readonly status: number; readonly body: unknown }> {
-    return this.#ask({ type: 'call', method, url, body: body ?? null }) as Promise<{ status: number; body: unknown }>;
+    return this.#send({ type: 'call', method, url, body: body ?? null }) as Promise<{ status: number; body: unknown }>;
   }
 
-  /** Opens a connection every few milliseconds, each for one request, until it is told to stop. */
+  /** Sends a request on a new connection every few milliseconds until `stopTraffic` is called. */
   async startTraffic(url: string): Promise<void> {
-    await this.#ask({ type: 'start', url });
+    await this.#send({ type: 'start', url });
   }
 
   stopTraffic(): Promise<TrafficReport> {
-    return this.#ask({ type: 'stop' }) as Promise<TrafficReport>;
+    return this.#send({ type: 'stop' }) as Promise<TrafficReport>;
   }
 
   /** Sends a DNS query every few milliseconds until it is stopped. */
   async startQueries(server: string, name: string): Promise<void> {
-    await this.#ask({ type: 'start-queries', server, name });
+    await this.#send({ type: 'start-queries', server, name });
   }
 
   stopQueries(): Promise<QueryReport> {
-    return this.#ask({ type: 'stop-queries' }) as Promise<QueryReport>;
+    return this.#send({ type: 'stop-queries' }) as Promise<QueryReport>;
   }
 
   end(): void {
     this.#child.kill('SIGKILL');
   }
 
-  #ask(question: AgentTask): Promise<unknown> {
+  #send(task: AgentTask): Promise<unknown> {
     const id = this.#next++;
-    return new Promise((settle) => {
-      this.#open.set(id, ({ value }) => settle(value));
-      this.#child.send({ ...question, id });
+    return new Promise((resolve) => {
+      this.#pending.set(id, ({ value }) => resolve(value));
+      this.#child.send({ ...task, id });
     });
   }
 }

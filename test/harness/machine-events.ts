@@ -1,4 +1,4 @@
-/** What administrators and other programs do to a machine of a `Lan` while a node runs on it. */
+/** Disruptions that administrators and other programs cause on a `Lan` machine while a node is running on it. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Lan, run } from './lan.ts';
 import type { SeededRandom } from './random.ts';

@@ -1,7 +1,7 @@
 /**
- * Faults that need help from the machine: clocks that step (libfaketime), disks that fail (libfiu), disks that are slow (a
- * small preloaded library, compiled here), disks that are full (a file system of a few hundred MB, as root). What the
- * machine does not offer is named in plain words and its faults are left out.
+ * Injects faults that need support from the machine: clock steps (libfaketime), disk errors (libfiu), slow disks (a
+ * small preloaded library that is compiled on demand) and full disks (a small tmpfs, which requires root). Unsupported
+ * faults are listed in `missing` and skipped.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -12,17 +12,17 @@ import { fileURLToPath } from 'node:url';
 
 const LIBRARIES = ['/usr/lib/x86_64-linux-gnu', '/usr/lib/aarch64-linux-gnu', '/usr/lib', '/usr/local/lib'];
 const FAKETIME = LIBRARIES.map((directory) => `${directory}/faketime/libfaketimeMT.so.1`);
-/** Fails calls of the C library, as told while the process runs (`fiu-ctrl`). */
+/** libfiu makes libc calls fail, controlled at run time with `fiu-ctrl`. */
 const FIU = LIBRARIES.map((directory) =>
   ['fiu_run_preload', 'fiu_posix_preload'].map((name) => `${directory}/fiu/${name}.so`),
 );
 const SLOW_DISK_SOURCE = fileURLToPath(new URL('./slow-disk.c', import.meta.url));
-/** Twice what a node wants to be free before it takes writes again, and some room for its store. */
+/** Twice the free space that a node requires to accept writes again, plus room for its store. */
 const SMALL_DISK_MIB = 448;
-/** Calls of the C library that can be made to fail, by libfiu's names. */
+/** The libfiu names of the libc calls that tests can make fail. */
 export type DiskCall = 'posix/io/sync/fdatasync' | 'posix/io/sync/fsync' | 'posix/io/dir/rename';
 
-/** Leaves less than the node wants to be free, and more than it needs to go on. */
+/** Below the node's free space threshold, but enough for it to keep running. */
 const LEFT_WHEN_FULL_MIB = 64;
 
 export class MachineFaults {
@@ -31,7 +31,7 @@ export class MachineFaults {
   readonly #faketime: string | undefined;
   readonly #fiu: readonly string[] | undefined;
   readonly #slowDisk: string | null;
-  /** What this machine does not offer, for people. */
+  /** Descriptions of the faults that this machine cannot inject. */
   readonly missing: string[] = [];
 
   constructor(directory: string) {
@@ -41,18 +41,18 @@ export class MachineFaults {
     this.#fiu =
       spawnSync('fiu-ctrl', ['-h']).error === undefined ? FIU.find((paths) => paths.every(existsSync)) : undefined;
     this.#slowDisk = this.#compile();
-    if (this.#faketime === undefined) this.#lacks('clock steps: libfaketime is not installed');
-    if (this.#slowDisk === null) this.#lacks('slow disks: there is no C compiler (cc)');
-    if (this.#fiu === undefined) this.#lacks('failing disks: libfiu is not installed (Debian: fiu-utils)');
+    if (this.#faketime === undefined) this.#reportMissing('clock steps: libfaketime is not installed');
+    if (this.#slowDisk === null) this.#reportMissing('slow disks: there is no C compiler (cc)');
+    if (this.#fiu === undefined) this.#reportMissing('failing disks: libfiu is not installed (Debian: fiu-utils)');
   }
 
-  /** What this machine offers, found out in a directory that is gone again: for suites that leave out what it does not. */
-  static look(): {
+  /** Probes which faults this machine supports, so that suites can skip the others. */
+  static probe(): {
     readonly missing: readonly string[];
     readonly hasFailingDisks: boolean;
     readonly hasSmallDisks: boolean;
   } {
-    const directory = mkdtempSync(join(tmpdir(), 'flotilla-look-'));
+    const directory = mkdtempSync(join(tmpdir(), 'flotilla-probe-'));
     const machine = new MachineFaults(directory);
     machine.mountSmallDisk(join(directory, 'disk'));
     machine.close();
@@ -77,7 +77,7 @@ export class MachineFaults {
     return this.#mounts.length > 0;
   }
 
-  /** To be started with: everything is as ever until a fault is asked for. */
+  /** Returns the environment that enables fault injection for a node. No fault is active initially. */
   envOf(id: string): Record<string, string> {
     writeFileSync(this.#file(id, 'clock'), '+0');
     writeFileSync(this.#file(id, 'fsync'), '0');
@@ -92,57 +92,60 @@ export class MachineFaults {
     };
   }
 
-  /** Only for slow disks, without the cost of the other libraries. */
+  /** Like `envOf`, but only enables slow disks, which avoids the overhead of the other libraries. */
   slowDiskEnvOf(id: string): Record<string, string> {
     this.slowDisk(id, 0);
     return { LD_PRELOAD: this.#slowDisk ?? '', FLOTILLA_TEST_FSYNC: this.#file(id, 'fsync') };
   }
 
-  /** The same as `envOf` for a container, of which only the clock and slow syncs are in our hands: what it is to be given, and to see. */
+  /** Returns the environment and mounts that enable clock steps and slow disks in a container. */
   forContainer(id: string): { readonly environment: Record<string, string>; readonly mounts: readonly string[] } {
     const libraries = [this.#slowDisk, this.#faketime].filter((path) => typeof path === 'string');
     const environment = { ...this.envOf(id), LD_PRELOAD: libraries.join(':') };
     return { environment, mounts: [this.#directory, ...libraries.filter((path) => path === this.#faketime)] };
   }
 
-  /** The node's wall clock is off by so much from now on; its monotonic clock goes on. */
+  /** Offsets the node's wall clock. Its monotonic clock is not affected. */
   stepClock(id: string, offsetSeconds: number): void {
     writeFileSync(this.#file(id, 'clock'), `${offsetSeconds < 0 ? '' : '+'}${offsetSeconds}`);
   }
 
-  /** Each sync takes so much longer; 0: as ever. */
+  /** Adds a delay to each fsync and fdatasync of the node. A delay of 0 removes the fault. */
   slowDisk(id: string, delayMs: number): void {
     writeFileSync(this.#file(id, 'fsync'), String(delayMs));
   }
 
-  /** Every such call of this process fails from now on, with this errno. Its next process has a sound disk again. */
+  /** Makes `call` fail with `errno` in this process. A restart clears the fault. */
   failDisk(id: string, pid: number, call: DiskCall, errno: number): void {
-    this.#tellDisk(id, pid, `enable name=${call},failinfo=${errno}`);
+    this.#fiuControl(id, pid, `enable name=${call},failinfo=${errno}`);
   }
 
-  /** The same process has a sound disk again. */
-  mendDisk(id: string, pid: number, call: DiskCall): void {
-    this.#tellDisk(id, pid, `disable name=${call}`);
+  /** Reverses `failDisk` without restarting the process. */
+  repairDisk(id: string, pid: number, call: DiskCall): void {
+    this.#fiuControl(id, pid, `disable name=${call}`);
   }
 
-  #tellDisk(id: string, pid: number, command: string): void {
-    const told = spawnSync('fiu-ctrl', ['-f', this.#file(id, 'fiu'), '-c', command, String(pid)], { encoding: 'utf8' });
-    if (told.status !== 0) throw new Error(`fiu-ctrl: ${told.stdout}${told.stderr}`);
+  #fiuControl(id: string, pid: number, command: string): void {
+    const result = spawnSync('fiu-ctrl', ['-f', this.#file(id, 'fiu'), '-c', command, String(pid)], {
+      encoding: 'utf8',
+    });
+    if (result.status !== 0) throw new Error(`fiu-ctrl: ${result.stdout}${result.stderr}`);
   }
 
-  /** A file system of its own for a data directory, where we may. */
+  /** Mounts a small tmpfs on a data directory, if this process has the privileges. */
   mountSmallDisk(dataDirectory: string): void {
     mkdirSync(dataDirectory, { recursive: true });
     const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${SMALL_DISK_MIB}m`, 'none', dataDirectory]);
     if (mounted.status === 0) this.#mounts.push(dataDirectory);
     else if (!this.missing.some((line) => line.startsWith('full disks'))) {
-      this.#lacks('full disks: mounting a small file system needs root');
+      this.#reportMissing('full disks: mounting a small file system needs root');
     }
   }
 
   /**
-   * Nearly full: below what a node keeps free for itself; with 0 to the last byte. That can take seconds, in which this process has to go on
-   * relaying between the nodes.
+   * Fills the disk until `leftMib` remain, by default less than the node's free space threshold. With 0 it fills the
+   * last byte. This is asynchronous because it can take seconds, during which this process must keep relaying traffic
+   * between the nodes.
    */
   async fillDisk(dataDirectory: string, leftMib = LEFT_WHEN_FULL_MIB): Promise<void> {
     const free = spawnSync('df', ['--output=avail', '-m', dataDirectory], { encoding: 'utf8' });
@@ -160,19 +163,19 @@ export class MachineFaults {
     rmSync(join(dataDirectory, 'filler'), { force: true });
   }
 
-  /** To be called when the nodes are gone. */
+  /** Unmounts the small disks. Call this after the nodes have exited. */
   close(): void {
     for (const mount of this.#mounts) spawnSync('umount', ['-l', mount]);
   }
 
-  /** A fault that is left out is a skipped test, so it fails in CI. */
-  #lacks(reason: string): void {
+  /** Records an unsupported fault. Throws in CI, because leaving out a fault amounts to skipping a test. */
+  #reportMissing(reason: string): void {
     if (process.env['CI'] === 'true') throw new Error(`CI cannot inject ${reason}`);
     this.missing.push(reason);
   }
 
-  #file(id: string, what: string): string {
-    return join(this.#directory, `${id}.${what}`);
+  #file(id: string, extension: string): string {
+    return join(this.#directory, `${id}.${extension}`);
   }
 
   #compile(): string | null {

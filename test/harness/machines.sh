@@ -1,6 +1,7 @@
 #!/bin/bash
-# Three machines and a network in namespaces of their own, for examples that are run word for word: each has its own /etc, /opt, /var/lib
-# and address 10.0.0.N. Nothing outside is touched, and all ends with this script. Needs root on Linux.
+# Creates three machines and a network in namespaces, to run documented examples verbatim. Each machine has its own
+# /etc, /opt, /var/lib and address 10.0.0.N. Changes nothing on the host, and everything ends with this script.
+# Requires root on Linux.
 #
 #   machines.sh CLONE SCRATCH PROGRAM     PROGRAM is sourced: `on N COMMANDS` runs them on machine N
 set -eu
@@ -14,7 +15,7 @@ mount_clone() {
   mount -t tmpfs none /opt
   mkdir /opt/flotilla
   mount --bind "$clone" /opt/flotilla
-  # The command is installed beside the machine's own programs, which stay where they were.
+  # Make /usr/local/bin writable for the flotilla command, and keep the host's programs available through symlinks.
   mkdir -p "$scratch/programs"
   mount --bind /usr/local/bin "$scratch/programs"
   mount -t tmpfs none /usr/local/bin
@@ -23,7 +24,7 @@ mount_clone() {
   done
 }
 
-# The part of systemd that the examples use: starts the unit with its user, environment and capabilities.
+# A minimal systemctl for the examples: starts the unit with its user, environment and capabilities.
 mkdir -p "$scratch/bin"
 cat >"$scratch/bin/systemctl" <<'END'
 #!/bin/bash
@@ -41,7 +42,7 @@ case $1 in
       while kill -0 "$(cat "$running")" 2>/dev/null; do sleep 0.1; done
     fi
     capabilities=-all$(value AmbientCapabilities | tr A-Z a-z | sed 's/\(^\| \)cap_/,+/g')
-    # A container may allow less than the unit asks for.
+    # In a container, the hard limits may be lower than the unit requests.
     ulimit -n "$(value LimitNOFILE)" 2>/dev/null || true
     ulimit -e "$((20 + $(value LimitNICE)))" 2>/dev/null || true
     cd /

@@ -1,4 +1,4 @@
-/** A request that stays in flight for as long as the test wants, because the sample backend waits for the end of its body. */
+/** Keeps a request in flight by withholding the end of its body, which the sample backend waits for. */
 import { once } from 'node:events';
 import { type IncomingMessage, request as httpRequest } from 'node:http';
 import type { ClusterNode } from './cluster.ts';

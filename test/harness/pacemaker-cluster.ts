@@ -1,4 +1,6 @@
-/** Three machines (namespaces) on which Corosync and Pacemaker run the nodes, by the commands of docs/pacemaker.md, and a client. */
+/**
+ * Three network namespaces in which Corosync and Pacemaker run the nodes as docs/pacemaker.md describes, plus a client.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +15,7 @@ import { flotilla, REPOSITORY } from './process.ts';
 const MACHINE = join(REPOSITORY, 'test/harness/pacemaker-machine.sh');
 const NAMES = ['n1', 'n2', 'n3'] as const;
 const ISOLATED = ['--mount', '--uts', '--ipc', '--pid', '--fork', '--mount-proc', '--kill-child'];
-const PATIENCE_MS = 90_000;
+const TIMEOUT_MS = 90_000;
 const LOGS = '/var/log/corosync/corosync.log /var/log/pacemaker/pacemaker.log /var/log/flotilla.log';
 
 export class PacemakerCluster {
@@ -24,7 +26,7 @@ export class PacemakerCluster {
   readonly #machines = new Map<string, ChildProcess>();
   readonly #logs = new Map<string, NodeLog>();
 
-  /** `addresses`: virtual addresses that may appear, without prefix. */
+  /** `addresses` are the virtual addresses to watch, without prefix length. */
   constructor(addresses: readonly string[]) {
     const machines = NAMES.map((name) => this.lan.machine(name));
     this.watch = new AddressWatch(machines, addresses);
@@ -37,16 +39,16 @@ export class PacemakerCluster {
       const { within, address } = this.lan.machine(name);
       const [program = '', ...args] = within;
       const machine = [MACHINE, name, address, this.#shared, REPOSITORY];
-      const said = openSync(join(this.#shared, `${name}.log`), 'w');
+      const logFile = openSync(join(this.#shared, `${name}.log`), 'w');
       const all = [...args, 'unshare', ...ISOLATED, 'sh', ...machine];
-      this.#machines.set(name, spawn(program, all, { stdio: ['ignore', said, said] }));
-      closeSync(said);
+      this.#machines.set(name, spawn(program, all, { stdio: ['ignore', logFile, logFile] }));
+      closeSync(logFile);
     }
     const areOnline = async () => (await this.on('n1', 'crm_mon --one-shot')).includes('Online: [ n1 n2 n3 ]');
     await this.until('Pacemaker on three machines', areOnline);
   }
 
-  /** What docs/production.md copies to each machine, and one cluster of Corosync. */
+  /** Writes the files that docs/production.md installs on each machine, and the Corosync configuration. */
   async #writeFiles(configuration: object): Promise<void> {
     const files = join(this.#shared, 'files');
     mkdirSync(files);
@@ -75,14 +77,14 @@ export class PacemakerCluster {
     writeFileSync(join(files, 'authkey'), randomBytes(256), { mode: 0o400 });
     const nodes = machines.flatMap(({ name, address }) => [name, `addr=${address}`]);
     const conf = ['--corosync_conf', join(files, 'corosync.conf')];
-    const made = await runTool('pcs', ['cluster', 'setup', 'web', ...nodes, ...conf]);
-    if (made.code !== 0) throw new Error(made.stderr);
+    const result = await runTool('pcs', ['cluster', 'setup', 'web', ...nodes, ...conf]);
+    if (result.code !== 0) throw new Error(result.stderr);
   }
 
-  /** As `waitFor`, and tells what the machines said where it waits in vain. */
-  async until<T>(what: string, condition: () => T | Promise<T>): Promise<NonNullable<T>> {
+  /** Like `waitFor`, but adds the machines' logs to the error on timeout. */
+  async until<T>(description: string, condition: () => T | Promise<T>): Promise<NonNullable<T>> {
     try {
-      return await waitFor(what, condition, { timeoutMs: PATIENCE_MS, everyMs: 250 });
+      return await waitFor(description, condition, { timeoutMs: TIMEOUT_MS, everyMs: 250 });
     } catch (error) {
       const logs = NAMES.map(async (name) => {
         const more = await this.on(name, `tail -n 25 ${LOGS}`).catch(String);
@@ -92,33 +94,33 @@ export class PacemakerCluster {
     }
   }
 
-  /** Runs commands on a machine; throws what they said where they fail. */
+  /** Runs shell commands on a machine. If they fail, throws an error with their output. */
   async on(name: string, commands: string): Promise<string> {
     const outside = this.#machines.get(name)?.pid;
     const first = readFileSync(`/proc/${outside}/task/${outside}/children`, 'utf8').trim();
-    const place = ['--target', first, '--mount', '--uts', '--ipc', '--net', '--pid'];
-    const { code, stdout, stderr } = await runTool('nsenter', [...place, 'sh', '-ec', commands]);
+    const namespaces = ['--target', first, '--mount', '--uts', '--ipc', '--net', '--pid'];
+    const { code, stdout, stderr } = await runTool('nsenter', [...namespaces, 'sh', '-ec', commands]);
     if (code !== 0) throw new Error(`${name}: ${commands}: ${stdout}${stderr}`);
     return stdout;
   }
 
-  /** Commands of docs/pacemaker.md that begin with these words, with the addresses of these machines. */
-  follow(name: string, beginning: string): Promise<string> {
+  /** Runs the code block of docs/pacemaker.md that starts with `prefix`, substituting the test network's addresses. */
+  runDocumented(name: string, prefix: string): Promise<string> {
     const page = readFileSync(join(REPOSITORY, 'docs/pacemaker.md'), 'utf8');
     const blocks = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = '']) => text);
-    const block = blocks.find((text) => text.startsWith(beginning));
-    if (block === undefined) throw new Error(`docs/pacemaker.md has no commands that begin with "${beginning}"`);
+    const block = blocks.find((text) => text.startsWith(prefix));
+    if (block === undefined) throw new Error(`docs/pacemaker.md has no commands that begin with "${prefix}"`);
     return this.on(name, block.replaceAll('10.0.0.', '10.77.0.'));
   }
 
-  /** What the API of n1 answers; '' where it does not, or not with success. */
-  ask(path: string, name = 'n1'): Promise<string> {
+  /** Sends a GET request to a node's API. Returns the body, or '' if the request fails. */
+  get(path: string, name = 'n1'): Promise<string> {
     const access = '--cacert /etc/flotilla/ca.pem --header "authorization: Bearer $(cat /etc/flotilla/token)"';
     return this.on(name, `curl -sf ${access} https://${this.lan.machine(name).address}:7400${path} || true`);
   }
 
   async allReady(): Promise<void> {
-    const areReady = async () => (await Promise.all(NAMES.map((name) => this.ask('/ready', name)))).every(Boolean);
+    const areReady = async () => (await Promise.all(NAMES.map((name) => this.get('/ready', name)))).every(Boolean);
     await this.until('all nodes to be ready', areReady);
   }
 
@@ -126,13 +128,13 @@ export class PacemakerCluster {
     await this.until(`${address} on ${name} alone`, () => this.watch.holders(address).join() === name);
   }
 
-  /** Process of the machine's node; '' where there is none. */
+  /** Returns the PID of the node on a machine, or '' if it is not running. */
   async pid(name: string): Promise<string> {
     const file = '/run/resource-agents/flotilla.pid';
     return (await this.on(name, `read -r pid since <${file} && kill -0 $pid && echo $pid || true`)).trim();
   }
 
-  /** Passes on what the nodes have logged since the last call. */
+  /** Copies new log output of the nodes to their `NodeLog`. */
   async collectLogs(): Promise<void> {
     for (const name of this.#machines.keys()) {
       const log = this.#logs.getOrInsertComputed(name, () => new NodeLog(name));

@@ -1,8 +1,8 @@
 #!/bin/sh
-# One machine with Corosync and Pacemaker, to be run in namespaces of its own (mount, network, host name, processes): what is written
-# there is gone with it. Flotilla is set up as in docs/production.md.
+# Runs one machine with Corosync and Pacemaker. Start it in its own mount, network, UTS and PID namespaces, so that it
+# leaves nothing behind. Flotilla is set up as in docs/production.md.
 #
-#   pacemaker-machine.sh NAME ADDRESS SHARED CLONE     SHARED: what all machines have, and a place for what they write
+#   pacemaker-machine.sh NAME ADDRESS SHARED CLONE     SHARED: directory for common files and each machine's output
 set -eu
 name=$1 address=$2 shared=$3 clone=$4
 own=$shared/$name
@@ -12,7 +12,7 @@ cp -a /etc "$own/etc"
 cp -a /usr/lib/ocf/resource.d "$own/agents"
 mount --bind "$own/etc" /etc
 mount --bind "$own/agents" /usr/lib/ocf/resource.d
-for place in /run /dev/shm /var/log /var/lib /opt; do mount -t tmpfs none "$place"; done
+for directory in /run /dev/shm /var/log /var/lib /opt; do mount -t tmpfs none "$directory"; done
 mkdir /opt/flotilla /var/lib/corosync /var/log/corosync
 mount --bind "$clone" /opt/flotilla
 install -d -o hacluster -g haclient -m 750 /var/log/pacemaker /var/lib/pacemaker /var/lib/pacemaker/blackbox \
@@ -34,7 +34,7 @@ chown flotilla:flotilla ./*
 chown root:root token
 chmod 600 token
 
-# By default, Pacemaker waits 20 s for others at its first start, and does one thing at a time on a machine that is busy.
+# By default, Pacemaker waits 20 s for peers at its first start, and runs one action at a time under high load.
 option() { echo "<nvpair id=\"cib-bootstrap-options-$1\" name=\"$1\" value=\"$2\"/>"; }
 options="<crm_config><cluster_property_set id=\"cib-bootstrap-options\">$(option dc-deadtime 2s)$(option load-threshold 10000%)"
 cibadmin --empty | sed "s|<crm_config/>|$options</cluster_property_set></crm_config>|" >/var/lib/pacemaker/cib/cib.xml
@@ -44,5 +44,5 @@ chmod 600 /var/lib/pacemaker/cib/cib.xml
 cp corosync.conf authkey /etc/corosync
 corosync
 pacemakerd &
-# The first process of the machine: it takes those that have lost their parent.
+# This shell is PID 1 of the namespace, so it must reap orphaned processes.
 while :; do wait; sleep 1; done

@@ -1,19 +1,16 @@
-/**
- * Sessions whose pins somebody has seen in the cluster's own list: from then on each must stay, on every node, at the backend
- * where it was.
- */
+/** Checks that pins are durable: once the API has returned a session, every node must keep it on the same backend. */
 import { request as requestHttp } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiCall } from './api.ts';
-import { REFUSED_PAUSE_MS } from './promises.ts';
+import { REFUSED_PAUSE_MS } from './durability.ts';
 import type { TrafficTarget } from './traffic.ts';
 
-const ANSWER_WITHIN_MS = 5_000;
+const REQUEST_TIMEOUT_MS = 5_000;
 const LIST_LIMIT = 10_000;
 const PAUSE_MS = 2;
 
 export interface PinsOptions {
-  /** That carries the key of a session. */
+  /** The request header that carries the session key. */
   readonly header: string;
   readonly pool: string;
   readonly targets: readonly TrafficTarget[];
@@ -21,11 +18,11 @@ export interface PinsOptions {
 }
 
 export class Pins {
-  readonly faults: string[] = [];
+  readonly violations: string[] = [];
   readonly #options: PinsOptions;
   readonly #seen = new Map<string, string>();
   #number = 0;
-  #isOn = false;
+  #isRunning = false;
   #work: Promise<unknown> = Promise.resolve();
 
   constructor(options: PinsOptions) {
@@ -37,12 +34,12 @@ export class Pins {
   }
 
   resume(): void {
-    this.#isOn = true;
-    this.#work = Promise.all(this.#options.targets.map((target, at) => this.#browse(target, at)));
+    this.#isRunning = true;
+    this.#work = Promise.all(this.#options.targets.map((target, index) => this.#createSessions(target, index)));
   }
 
   async pause(): Promise<void> {
-    this.#isOn = false;
+    this.#isRunning = false;
     await this.#work;
   }
 
@@ -53,22 +50,22 @@ export class Pins {
     const found = new Map(items.map(({ key, backend }) => [key, backend]));
     for (const [key, backend] of this.#seen) {
       if (found.get(key) !== backend)
-        this.faults.push(`${id}: session ${key} is at ${found.get(key)}, was at ${backend}`);
+        this.violations.push(`${id}: session ${key} is pinned to ${found.get(key)}, expected ${backend}`);
     }
   }
 
-  /** One new session after the other; each is looked up through another node. */
-  async #browse(target: TrafficTarget, at: number): Promise<void> {
+  /** Creates sessions in a loop, and looks each one up through a different node. */
+  async #createSessions(target: TrafficTarget, index: number): Promise<void> {
     const { header, pool, calls } = this.#options;
-    const call = calls[(at + 1) % calls.length] as ApiCall;
-    while (this.#isOn) {
+    const call = calls[(index + 1) % calls.length] as ApiCall;
+    while (this.#isRunning) {
       const user = `u${(this.#number += 1)}`;
       try {
         await get(target, { [header]: user });
-        const { status, body } = await call('GET', `/v1/sessions/${pool}/${user}`, { timeoutMs: ANSWER_WITHIN_MS });
+        const { status, body } = await call('GET', `/v1/sessions/${pool}/${user}`, { timeoutMs: REQUEST_TIMEOUT_MS });
         if (status === 200) this.#seen.set(body.key as string, body.backend as string);
       } catch {
-        // The node is down or not there yet: nobody saw a pin.
+        // The node is down or still starting, so there is no pin to record.
         await sleep(REFUSED_PAUSE_MS);
       }
       await sleep(PAUSE_MS);
@@ -77,12 +74,12 @@ export class Pins {
 }
 
 function get({ host, port }: TrafficTarget, headers: Readonly<Record<string, string>>): Promise<void> {
-  return new Promise((settle, reject) => {
+  return new Promise((resolve, reject) => {
     const outgoing = requestHttp({ host, port, path: '/', agent: false, headers }, (incoming) => {
       incoming.resume();
-      incoming.once('close', settle);
+      incoming.once('close', resolve);
     });
-    outgoing.setTimeout(ANSWER_WITHIN_MS, () => outgoing.destroy(new Error('no answer in time')));
+    outgoing.setTimeout(REQUEST_TIMEOUT_MS, () => outgoing.destroy(new Error('request timed out')));
     outgoing.once('error', reject);
     outgoing.end();
   });

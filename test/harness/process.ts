@@ -1,6 +1,4 @@
-/**
- * One `flotilla` process as a test sees it: started, killed, paused, started again; its output kept for when it matters.
- */
+/** Starts, signals and restarts `flotilla` processes for tests, and captures their output. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { join } from 'node:path';
@@ -11,12 +9,12 @@ import { IS_RELEASE_RUN, NodeLog, waitFor } from '@flotilla/shared/testing';
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
 const LAUNCHER_FLAGS = ['--no-concurrent-marking'];
 const CRASH_SIGNALS = new Set<string | null>(['SIGSEGV', 'SIGABRT', 'SIGBUS', 'SIGILL', 'SIGTRAP']);
-/** These handle signals, start processes, open a data directory or call `process.exit`. */
+/** Commands that cannot run in a thread: they handle signals, spawn, open a data directory or call `process.exit`. */
 const PROCESS_COMMANDS = new Set('node backend demo lock top trace watch sim bench restore recover log'.split(' '));
-/** The variables that a command reads when it runs. Others are read once, when its code is loaded. */
+/** Environment variables that a command reads on each run. Others are read once, when its code is loaded. */
 const COMMAND_VARIABLES = new Set(['FLOTILLA_SERVER', 'FLOTILLA_TOKEN', 'FLOTILLA_CA']);
 
-/** What `./flotilla` of a clone becomes: the same arguments, the same environment. */
+/** Returns the Node.js arguments that the `./flotilla` launcher of a checkout would use. */
 const launch = (code: string, args: readonly string[]): string[] => [
   ...LAUNCHER_FLAGS,
   join(code, 'packages/cli/src/main.ts'),
@@ -27,20 +25,20 @@ const launcherEnv = (code: string): Record<string, string> => ({
   NODE_COMPILE_CACHE: join(code, '.tools/compile-cache'),
 });
 
-export interface Ended {
+export interface ExitStatus {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
 }
 
 export class FlotillaProcess {
-  /** The clone whose code the next start runs: another one than this where versions meet. */
+  /** The checkout that the next `start` runs. Upgrade tests point this at a released version. */
   code = REPOSITORY;
-  /** Program and arguments that run it, such as `ip netns exec NAME`; they must become it. */
+  /** A command prefix such as `ip netns exec NAME`. It must exec the program, so that signals reach it. */
   within: readonly string[] = [];
   readonly #args: readonly string[];
   readonly #env: Readonly<Record<string, string>>;
   #child: ChildProcess | null = null;
-  #ended: Promise<Ended> = Promise.resolve({ code: null, signal: null });
+  #ended: Promise<ExitStatus> = Promise.resolve({ code: null, signal: null });
   readonly #log: NodeLog;
 
   /** `name` identifies the process in test failures. */
@@ -62,7 +60,7 @@ export class FlotillaProcess {
     return this.#child?.pid ?? 0;
   }
 
-  /** Standard output and standard error of all its runs. */
+  /** The combined stdout and stderr of all runs of this process. */
   get output(): string {
     return this.#log.text;
   }
@@ -71,7 +69,7 @@ export class FlotillaProcess {
     return this.#log.isTruncated;
   }
 
-  /** The same process as `./flotilla ARGS` becomes, without the check of the set-up. */
+  /** Starts the same process as `./flotilla ARGS`, but skips the launcher's setup check. */
   start(): void {
     if (this.isRunning) throw new Error(`already running: flotilla ${this.#args.join(' ')}`);
     const [program = '', ...args] = [...this.within, process.execPath, ...launch(this.code, this.#args)];
@@ -85,23 +83,23 @@ export class FlotillaProcess {
     child.once('exit', (_code, signal) => {
       if (CRASH_SIGNALS.has(signal)) this.#log.append(`process crashed with ${signal}\n`);
     });
-    // A process that is killed may still be written to.
+    // Ignore EPIPE from writes to a killed process.
     child.stdin.on('error', () => undefined);
     this.#child = child;
-    this.#ended = new Promise((settle) => child.once('close', (code, signal) => settle({ code, signal })));
+    this.#ended = new Promise((resolve) => child.once('close', (code, signal) => resolve({ code, signal })));
   }
 
   signal(signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
   }
 
-  /** Sends the signal and waits for the end. */
-  async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<Ended> {
+  /** Sends the signal and waits for the process to exit. */
+  async end(signal: NodeJS.Signals = 'SIGTERM'): Promise<ExitStatus> {
     this.signal(signal);
     return this.#ended;
   }
 
-  waitForEnd(): Promise<Ended> {
+  waitForEnd(): Promise<ExitStatus> {
     return this.#ended;
   }
 
@@ -117,7 +115,7 @@ export class FlotillaProcess {
 interface CommandOptions {
   readonly env?: Record<string, string>;
   readonly input?: string;
-  /** See `FlotillaProcess` for these two. */
+  /** `code` and `within` have the same meaning as in `FlotillaProcess`. */
   readonly code?: string;
   readonly within?: readonly string[];
 }
@@ -149,7 +147,7 @@ export async function flotillaProcess(args: readonly string[], options: CommandO
     for await (const chunk of stream as AsyncIterable<Buffer>) text += chunk.toString('utf8');
     return text;
   };
-  const ended = new Promise<number | null>((settle) => child.once('close', (code) => settle(code)));
+  const ended = new Promise<number | null>((resolve) => child.once('close', (code) => resolve(code)));
   const [stdout, stderr, code] = await Promise.all([collect(child.stdout), collect(child.stderr), ended]);
   if (args[0] === 'node') new NodeLog('flotilla node').append(stdout + stderr);
   return { code, stdout, stderr };

@@ -1,4 +1,4 @@
-/** Random choices that a seed repeats: the same faults, in the same order, on the same nodes. */
+/** A seeded random generator, so that a seed reproduces the same faults in the same order on the same nodes. */
 import { TEST_SEED } from '@flotilla/shared/testing';
 
 export class SeededRandom {
@@ -8,7 +8,7 @@ export class SeededRandom {
     this.#state = seed >>> 0;
   }
 
-  /** From 0 up to, not including, 1 (mulberry32). */
+  /** Returns a number in [0, 1), using mulberry32. */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = this.#state;
@@ -22,7 +22,7 @@ export class SeededRandom {
     return new SeededRandom(this.next() * 2 ** 32);
   }
 
-  /** Whole, both ends included. */
+  /** Returns an integer from `min` to `max`, inclusive. */
   integer(min: number, max: number): number {
     return min + Math.floor(this.next() * (max - min + 1));
   }
@@ -33,7 +33,7 @@ export class SeededRandom {
 
   pick<T>(items: readonly T[]): T {
     const item = items[Math.floor(this.next() * items.length)];
-    if (item === undefined) throw new Error('nothing to choose from');
+    if (item === undefined) throw new Error('cannot pick from an empty list');
     return item;
   }
 }

@@ -1,4 +1,4 @@
-/** The network of relays: what passes, what is held back and passed on later, what breaks. */
+/** Tests the fault-injecting TCP relays: forwarding, holding, resetting and delaying traffic. */
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { once } from 'node:events';
@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Network } from './relay.ts';
 
-/** As a node's handshake begins. */
+/** Names the sender in the same format as a node's handshake. */
 const HELLO = 'hello from n1#0a1b2c3d ';
 
 let server: Server;
@@ -35,66 +35,66 @@ afterEach(async () => {
   server.close();
 });
 
-/** A connection of n1 to n2; what it is sent back is added up. */
-function dial(): { readonly socket: Socket; heard: string; ended: boolean } {
-  const dialled = { socket: connect({ host: '127.0.0.1', port: relayPort }), heard: '', ended: false };
-  dialled.socket.on('error', () => undefined);
-  dialled.socket.on('data', (bytes) => {
-    dialled.heard += bytes.toString('latin1');
+/** Connects from n1 to n2 and collects the bytes that come back. */
+function dial(): { readonly socket: Socket; received: string; ended: boolean } {
+  const client = { socket: connect({ host: '127.0.0.1', port: relayPort }), received: '', ended: false };
+  client.socket.on('error', () => undefined);
+  client.socket.on('data', (bytes) => {
+    client.received += bytes.toString('latin1');
   });
-  dialled.socket.on('close', () => {
-    dialled.ended = true;
+  client.socket.on('close', () => {
+    client.ended = true;
   });
-  dialled.socket.write(HELLO);
-  return dialled;
+  client.socket.write(HELLO);
+  return client;
 }
 
-it('passes bytes both ways, and the end', async () => {
+it('forwards data in both directions and propagates a half-close', async () => {
   const client = dial();
   await waitFor('the hello', () => received === HELLO);
-  accepted[0]!.write('answer');
-  await waitFor('the answer', () => client.heard === 'answer');
+  accepted[0]!.write('response');
+  await waitFor('the response', () => client.received === 'response');
   client.socket.end('bye');
   await waitFor('the end', () => received === `${HELLO}bye` && accepted[0]!.readableEnded);
 });
 
-it('holds one direction back and passes it on, in order, when healed', async () => {
+it('holds data in one direction and delivers it in order after healing', async () => {
   const client = dial();
   await waitFor('the hello', () => received === HELLO);
   network.set('n1', 'n2', { kind: 'hold' });
   client.socket.write('one ');
   client.socket.write('two');
-  accepted[0]!.write('still heard');
-  await waitFor('the other direction', () => client.heard === 'still heard');
+  accepted[0]!.write('still delivered');
+  await waitFor('the other direction', () => client.received === 'still delivered');
   expect(received).toBe(HELLO);
   network.heal();
-  await waitFor('what was held', () => received === `${HELLO}one two`);
+  await waitFor('the held data', () => received === `${HELLO}one two`);
 });
 
-it('does not let the target see a connection that is dialled while silenced', async () => {
+it('does not connect to the target until the partition heals', async () => {
   network.partition(['n1'], ['n2']);
   const client = dial();
   await once(client.socket, 'connect');
-  // A connection of somebody else goes through meanwhile, so there was time for this one.
+  // Once a later connection from another node has arrived, the first one would have arrived too.
   const other = connect({ host: '127.0.0.1', port: relayPort });
   other.write('hello from n3#0a1b2c3d');
-  await waitFor('the other one', () => received.includes('n3#'));
+  await waitFor('the connection from n3', () => received.includes('n3#'));
   other.destroy();
   expect(accepted).toHaveLength(1);
   network.heal();
   await waitFor('the hello', () => received.includes(HELLO));
 });
 
-it('breaks what is refused, and what comes meanwhile', async () => {
+it('resets existing and new connections on a refused link', async () => {
   const before = dial();
   await waitFor('the hello', () => received === HELLO);
   network.set('n2', 'n1', { kind: 'refuse' });
   const after = dial();
-  await waitFor('both broken', () => before.ended && after.ended);
+  await waitFor('both connections to close', () => before.ended && after.ended);
   expect(accepted).toHaveLength(1);
 });
 
-it('delays', async () => {
+it('delays relayed data by the configured time', async () => {
   const delayMs = 60;
   network.set('n1', 'n2', { kind: 'delay', delayMs });
   const startedMs = performance.now();

@@ -1,13 +1,12 @@
 /**
- * The network between the nodes of a test: each node is reached through a relay of ours, so that links can be cut, slowed
- * and silenced without root. A relay reads from the first bytes who dials, and keeps one rule for each direction of each
- * pair of nodes. A silenced direction holds bytes back, also those of connections under way, and passes them on when it
- * heals, as TCP does after a partition.
+ * Injects network faults between nodes without root, by putting a TCP relay in front of each node. A relay identifies
+ * the sender from the first bytes, and applies one rule per direction for each pair of nodes. A held direction buffers
+ * data, also on established connections, and delivers it after healing, as TCP does after a partition.
  */
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 
-/** `hold`: what is sent does not arrive for now. `refuse`: connections break and new ones are reset. */
+/** `hold` buffers data until the rule changes. `refuse` resets existing and new connections. */
 export type LinkRule =
   | { readonly kind: 'pass' }
   | { readonly kind: 'delay'; readonly delayMs: number }
@@ -15,10 +14,12 @@ export type LinkRule =
   | { readonly kind: 'refuse' };
 
 const PASS: LinkRule = { kind: 'pass' };
-/** More than this is not read from the sender: it feels the pressure, as on a real link. */
+/** The relay stops reading when it has buffered this much, so the sender sees backpressure as on a real link. */
 const HELD_MAX_BYTES = 4 * 1024 * 1024;
-/** A handshake names its sender as `name#incarnation`, first. */
+/** Matches the sender's `name#incarnation` at the start of a handshake. */
 const SENDER = /([a-z0-9][a-z0-9-]*)#[0-9a-f]{4}/;
+/** The sender name for connections that do not start with a node's handshake. */
+export const UNKNOWN_SENDER = 'unknown';
 
 export interface RelayTarget {
   readonly id: string;
@@ -33,7 +34,7 @@ export class Network {
   /** Opens one relay for each target, at `ports` in the same order. */
   static async open(targets: readonly RelayTarget[], ports: readonly number[]): Promise<Network> {
     const network = new Network();
-    await Promise.all(targets.map((target, at) => network.#listen(target, ports[at] ?? 0)));
+    await Promise.all(targets.map((target, index) => network.#listen(target, ports[index] ?? 0)));
     return network;
   }
 
@@ -41,12 +42,12 @@ export class Network {
     const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
       const link = new Link(socket, target, (from, to) => this.rule(from, to));
       this.#links.add(link);
-      link.onOver = () => this.#links.delete(link);
+      link.onClosed = () => this.#links.delete(link);
     });
     this.#servers.set(target.id, server);
-    return new Promise((settle, reject) => {
+    return new Promise((resolve, reject) => {
       server.once('error', reject);
-      server.listen(port, '127.0.0.1', settle);
+      server.listen(port, '127.0.0.1', resolve);
     });
   }
 
@@ -54,13 +55,13 @@ export class Network {
     return this.#rules.get(`${from}>${to}`) ?? PASS;
   }
 
-  /** For bytes from `from` to `to`, whoever dialled. */
+  /** Sets the rule for data from `from` to `to`, regardless of which side opened the connection. */
   set(from: string, to: string, rule: LinkRule): void {
     this.#rules.set(`${from}>${to}`, rule);
     for (const link of this.#links) link.changed();
   }
 
-  /** Nothing passes between the two groups, in either direction. */
+  /** Blocks traffic between the two groups in both directions. */
   partition(side: readonly string[], other: readonly string[], rule: LinkRule = { kind: 'hold' }): void {
     for (const a of side) {
       for (const b of other) {
@@ -70,24 +71,24 @@ export class Network {
     }
   }
 
-  /** Everything passes again. */
+  /** Removes all rules. */
   heal(): void {
     this.#rules.clear();
     for (const link of this.#links) link.changed();
   }
 
-  /** Breaks all connections between two nodes; they may connect again at once. */
+  /** Resets all connections between two nodes. They can reconnect immediately. */
   reset(a: string, b: string): void {
     for (const link of this.#links) if (link.joins(a, b)) link.reset();
   }
 
   async close(): Promise<void> {
     for (const link of this.#links) link.reset();
-    await Promise.all([...this.#servers.values()].map((server) => new Promise((settle) => server.close(settle))));
+    await Promise.all([...this.#servers.values()].map((server) => new Promise((resolve) => server.close(resolve))));
   }
 }
 
-/** One connection from a dialling node to the target. */
+/** One relayed connection from a node to the target. */
 class Link {
   readonly #client: Socket;
   readonly #target: RelayTarget;
@@ -96,7 +97,7 @@ class Link {
   #backward: Flow | null = null;
   #server: Socket | null = null;
   #from = '';
-  onOver: () => void = () => undefined;
+  onClosed: () => void = () => undefined;
 
   constructor(client: Socket, target: RelayTarget, ruleOf: (from: string, to: string) => LinkRule) {
     this.#client = client;
@@ -124,7 +125,7 @@ class Link {
   }
 
   #closed(): void {
-    if (this.#client.destroyed && this.#server?.destroyed !== false) this.onOver();
+    if (this.#client.destroyed && this.#server?.destroyed !== false) this.onClosed();
   }
 
   #isRefused(): boolean {
@@ -133,12 +134,12 @@ class Link {
   }
 
   #identify(bytes: Buffer): void {
-    // Whoever does not say is a stranger of that name: garbage reaches the target as it is.
-    this.#from = SENDER.exec(bytes.toString('latin1'))?.[1] ?? 'stranger';
+    // Connections without a handshake are relayed too, so that malformed input reaches the target unchanged.
+    this.#from = SENDER.exec(bytes.toString('latin1'))?.[1] ?? UNKNOWN_SENDER;
     this.changed();
   }
 
-  /** Only when the first bytes may pass: a silenced target does not even see the connection. */
+  /** Connects to the target only once data may pass, so a partitioned target does not see the connection. */
   #dial(): void {
     if (this.#server !== null || this.#from === '' || this.#client.destroyed) return;
     if (this.#ruleOf(this.#from, this.#target.id).kind === 'hold') return;
@@ -151,7 +152,7 @@ class Link {
   }
 }
 
-/** Bytes of one direction, in order, held and delayed as the rule of the moment says. */
+/** One direction of a link. Forwards data in order, holding or delaying it according to the current rule. */
 class Flow {
   readonly #source: Socket;
   readonly #rule: () => LinkRule;
@@ -165,7 +166,7 @@ class Flow {
   constructor(source: Socket, rule: () => LinkRule) {
     this.#source = source;
     this.#rule = rule;
-    source.on('data', (bytes: Buffer) => this.#take(bytes));
+    source.on('data', (bytes: Buffer) => this.#receive(bytes));
     source.once('end', () => this.#finish('end'));
     source.on('error', () => this.#finish('reset'));
   }
@@ -190,13 +191,13 @@ class Flow {
       else if (this.#heldBytes < HELD_MAX_BYTES) this.#source.resume();
     }
     const [next] = this.#held;
-    if (next !== undefined) this.#later(next.dueMs - nowMs);
+    if (next !== undefined) this.#schedule(next.dueMs - nowMs);
     else if (this.#end === 'end') sink.end();
     else if (this.#end === 'reset') sink.resetAndDestroy();
   }
 
-  #take(bytes: Buffer): void {
-    // Before the rule is asked for: it depends on who speaks.
+  #receive(bytes: Buffer): void {
+    // Identify the sender first, because the rule depends on it.
     this.onFirst?.(bytes);
     this.onFirst = null;
     const rule = this.#rule();
@@ -212,7 +213,7 @@ class Flow {
     this.pump();
   }
 
-  #later(ms: number): void {
+  #schedule(ms: number): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.pump(), Math.max(1, ms));
   }

@@ -1,7 +1,6 @@
 /**
- * The code of an earlier release, from this repository's own history, as a clone that can run: what upgrades start from. Its
- * dependencies are those of its own lockfile, out of the store that this clone was set up from; only what is not there any
- * more is fetched.
+ * Extracts earlier releases from the git history as runnable checkouts for upgrade tests. Dependencies come from each
+ * release's lockfile, and are downloaded only if they are missing from the local pnpm store.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
@@ -11,7 +10,7 @@ import { REPOSITORY } from './process.ts';
 
 const run = promisify(execFile);
 const RELEASES_DIRECTORY = join(REPOSITORY, '.tools/releases');
-/** What a node needs of a clone. */
+/** The parts of a checkout that are needed to run a node. */
 const PARTS = [
   'package.json',
   'pnpm-lock.yaml',
@@ -22,26 +21,26 @@ const PARTS = [
 ];
 const INSTALL = ['install', '--prod', '--frozen-lockfile', '--prefer-offline', '--filter', '@flotilla/cli...'];
 
-/** What these versions stored, and what programs use of them, must work in every later version. */
+/** Every later version must stay compatible with the stored data and public interfaces of these releases. */
 export const RELEASES = {
   '0.1.0': { commit: '43d2a31cdb72cc55f149d9c9b573f464fb11c7df' },
   '0.2.0': { commit: '8a9da4d1972665abec2c5216ca3dd752839985d6' },
 } as const;
 
 /** The feature level that a cluster reaches when all its nodes are upgraded. */
-export const PRESENT_LEVEL = 5;
+export const CURRENT_FEATURE_LEVEL = 5;
 
-/** Whether the history has the commit. If not, one line says what is skipped and how to get it. */
+/** Returns whether the git history contains the commit. If not, logs what is skipped and how to fetch it. */
 export function hasRelease(commit: string): boolean {
   const git = spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: REPOSITORY });
   if (git.status === 0) return true;
-  const why = git.error === undefined ? 'the history of this clone does not go back to it' : 'there is no git here';
-  const remedy = git.error === undefined ? `; it comes by: git fetch --depth=1 origin ${commit}` : '';
-  console.log(`upgrades from release ${commit.slice(0, 7)} are not tested: ${why}${remedy}`);
+  const reason = git.error === undefined ? 'this clone does not contain the commit' : 'git is not installed';
+  const remedy = git.error === undefined ? `; fetch it with: git fetch --depth=1 origin ${commit}` : '';
+  console.log(`upgrades from release ${commit.slice(0, 7)} are not tested: ${reason}${remedy}`);
   return false;
 }
 
-/** The release as a clone that is set up once and stays: nobody may change it. */
+/** Returns the path of a checkout of the release. It is cached across runs, so tests must not modify it. */
 export async function releasedCode(commit: string): Promise<string> {
   const directory = join(RELEASES_DIRECTORY, commit.slice(0, 7));
   if (existsSync(directory)) return directory;
@@ -54,10 +53,10 @@ export async function releasedCode(commit: string): Promise<string> {
     await run(join(REPOSITORY, 'scripts/with-node'), ['pnpm', ...INSTALL], { cwd: scratch });
     renameSync(scratch, directory);
   } catch (error) {
-    // Another run may have been faster.
+    // A concurrent run may have installed the release first.
     if (existsSync(directory)) return directory;
     const { stdout = '', stderr = '' } = error as { stdout?: string; stderr?: string };
-    const advice = 'where packages are missing, run this test once with a network';
+    const advice = 'if packages are missing, run this test once with network access';
     throw new Error(`release ${commit.slice(0, 7)} could not be set up; ${advice}\n${stdout}${stderr}`, {
       cause: error,
     });
@@ -68,8 +67,8 @@ export async function releasedCode(commit: string): Promise<string> {
 }
 
 /**
- * Replaces the code in `directory` with that of `clone`, as an operator does before a restart in place. Child processes do the
- * work, because the clients of the test must keep running meanwhile.
+ * Replaces the code in `directory` with that of `clone`, as an operator does before an in-place restart. Uses child
+ * processes so that the test's clients keep running.
  */
 export async function installCode(clone: string, directory: string): Promise<void> {
   mkdirSync(directory, { recursive: true });

@@ -1,4 +1,4 @@
-/** Real routers for tests: FRR and BIRD on machines of a test's network. Both leave the routes that they learn in the kernel. */
+/** Runs FRR and BIRD on machines of a test network. Both install the routes that they learn in the kernel. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +7,7 @@ import { type Machine, run } from './lan.ts';
 
 const FRR = '/usr/lib/frr';
 const BIRD = '/usr/sbin/bird';
-const OUTPUT_KEPT_CHARS = 20_000;
+const OUTPUT_MAX_CHARS = 20_000;
 
 export function hasRouters(): boolean {
   return existsSync(`${FRR}/bgpd`) && existsSync(BIRD);
@@ -22,22 +22,22 @@ class Router {
   constructor(machine: Machine) {
     this.machine = machine;
     this.directory = mkdtempSync(join(tmpdir(), 'flotilla-router-'));
-    // FRR gives up its rights.
+    // FRR drops its privileges, so the directory must be writable by its user.
     chmodSync(this.directory, 0o777);
   }
 
-  /** Ends at once, as a crash does, and forgets its routes, as a machine does. */
+  /** Simulates a router crash: kills the daemons and flushes their routes from the kernel. */
   async end(): Promise<void> {
     const ended = this.#children.map(async (child) => {
       if (child.exitCode !== null || child.signalCode !== null) return;
-      const exit = new Promise((settle) => child.once('exit', settle));
+      const exit = new Promise((resolve) => child.once('exit', resolve));
       child.kill('SIGKILL');
       await exit;
     });
     await Promise.all(ended);
     this.#children.length = 0;
     const { namespace } = this.machine;
-    // The routes of FRR go with the next hops that they name.
+    // Flushing the nexthop objects also deletes the FRR routes that refer to them.
     run('ip', ['-n', namespace, 'nexthop', 'flush']);
     for (const family of ['-4', '-6']) run('ip', [family, '-n', namespace, 'route', 'flush', 'proto', 'bird']);
   }
@@ -51,7 +51,7 @@ class Router {
     return run('ip', ['netns', 'exec', this.machine.namespace, 'ss', '-Hltn', 'sport = 179']) !== '';
   }
 
-  /** Next hops of the kernel's route to an address. */
+  /** Returns the next hops of the kernel's route to an address. */
   hops(ip: string): string[] {
     const family = ip.includes(':') ? '-6' : '-4';
     const text = run('ip', [family, '-n', this.machine.namespace, 'route', 'show', ip]);
@@ -63,11 +63,11 @@ class Router {
   protected spawn(program: string, args: readonly string[]): void {
     const [first = '', ...more] = [...this.machine.within, program, ...args];
     const child = spawn(first, more, { stdio: ['ignore', 'pipe', 'pipe'] });
-    const keep = (chunk: Buffer): void => {
-      this.output = (this.output + chunk.toString('utf8')).slice(-OUTPUT_KEPT_CHARS);
+    const capture = (chunk: Buffer): void => {
+      this.output = (this.output + chunk.toString('utf8')).slice(-OUTPUT_MAX_CHARS);
     };
-    child.stdout.on('data', keep);
-    child.stderr.on('data', keep);
+    child.stdout.on('data', capture);
+    child.stderr.on('data', capture);
     this.#children.push(child);
   }
 }
@@ -75,28 +75,39 @@ class Router {
 export class FrrRouter extends Router {
   readonly #config: string;
 
-  /** `config`: of bgpd. bfdd is started if it mentions BFD. */
+  /** `config` is the bgpd configuration. bfdd is started if it mentions BFD. */
   constructor(machine: Machine, config: string) {
     super(machine);
     this.#config = config;
   }
 
   start(): void {
-    const at = (name: string): string => join(this.directory, name);
-    writeFileSync(at('zebra.conf'), 'hostname router\n');
-    writeFileSync(at('bgpd.conf'), `${this.#config}\n`);
-    const common = ['-z', at('zserv.api'), '--vty_socket', this.directory, '-u', 'frr', '-g', 'frr', '--log', 'stdout'];
-    rmSync(at('zserv.api'), { force: true });
-    this.spawn(`${FRR}/zebra`, ['-f', at('zebra.conf'), '-i', at('zebra.pid'), ...common]);
-    // A daemon that finds no zebra tries again only after 10 s.
-    const afterZebra = ['-c', 'until [ -S "$0" ]; do sleep 0.05; done; exec "$@"', at('zserv.api')];
-    const bfdd = [`${FRR}/bfdd`, '-f', at('zebra.conf'), '-i', at('bfdd.pid'), '--bfdctl', at('bfdd.sock')];
+    const pathOf = (name: string): string => join(this.directory, name);
+    writeFileSync(pathOf('zebra.conf'), 'hostname router\n');
+    writeFileSync(pathOf('bgpd.conf'), `${this.#config}\n`);
+    const common = [
+      '-z',
+      pathOf('zserv.api'),
+      '--vty_socket',
+      this.directory,
+      '-u',
+      'frr',
+      '-g',
+      'frr',
+      '--log',
+      'stdout',
+    ];
+    rmSync(pathOf('zserv.api'), { force: true });
+    this.spawn(`${FRR}/zebra`, ['-f', pathOf('zebra.conf'), '-i', pathOf('zebra.pid'), ...common]);
+    // Wait for zebra's socket, because a daemon that fails to connect retries only after 10 s.
+    const afterZebra = ['-c', 'until [ -S "$0" ]; do sleep 0.05; done; exec "$@"', pathOf('zserv.api')];
+    const bfdd = [`${FRR}/bfdd`, '-f', pathOf('zebra.conf'), '-i', pathOf('bfdd.pid'), '--bfdctl', pathOf('bfdd.sock')];
     if (this.#config.includes(' bfd')) this.spawn('sh', [...afterZebra, ...bfdd, ...common]);
-    this.spawn('sh', [...afterZebra, `${FRR}/bgpd`, '-f', at('bgpd.conf'), '-i', at('bgpd.pid'), ...common]);
+    this.spawn('sh', [...afterZebra, `${FRR}/bgpd`, '-f', pathOf('bgpd.conf'), '-i', pathOf('bgpd.pid'), ...common]);
   }
 
-  /** What a command of its shell answers. */
-  ask(command: string): string {
+  /** Runs a vtysh command and returns its output. */
+  query(command: string): string {
     return run('vtysh', ['--vty_socket', this.directory, '-c', command]);
   }
 }
@@ -115,7 +126,7 @@ export class BirdRouter extends Router {
     this.spawn(BIRD, ['-f', '-c', file, '-s', join(this.directory, 'bird.ctl')]);
   }
 
-  ask(command: string): string {
+  query(command: string): string {
     return run('birdc', ['-s', join(this.directory, 'bird.ctl'), ...command.split(' ')]);
   }
 }

@@ -1,13 +1,13 @@
 /**
- * Clients with sessions: each knows which backend serves it, moves between the nodes from request to request, and counts as a
- * stray where another one answers without need.
+ * Clients that check session affinity. Each uses a different node for every request, remembers its backend, and counts
+ * a violation if the backend changes unexpectedly.
  */
 import { Agent, request as requestHttp } from 'node:http';
 import type { TrafficTarget } from './traffic.ts';
 
 const CONCURRENT = 24;
-const ANSWER_WITHIN_MS = 10_000;
-const STRAYS_KEPT = 10;
+const REQUEST_TIMEOUT_MS = 10_000;
+const VIOLATIONS_MAX_COUNT = 10;
 
 export interface SessionClientsOptions {
   readonly count: number;
@@ -18,13 +18,13 @@ export interface SessionClientsOptions {
 export class SessionClients {
   readonly #options: SessionClientsOptions;
   readonly #agent = new Agent({ keepAlive: true, maxSockets: CONCURRENT });
-  /** By client: the backend that served it last. */
-  readonly homes = new Map<number, string>();
-  readonly strays: string[] = [];
-  strayCount = 0;
+  /** The backend that last served each client. */
+  readonly backends = new Map<number, string>();
+  readonly violations: string[] = [];
+  violationCount = 0;
   failedCount = 0;
   movedCount = 0;
-  /** Nodes that are asked. */
+  /** The nodes that receive requests. */
   targets: readonly TrafficTarget[];
 
   constructor(options: SessionClientsOptions) {
@@ -37,45 +37,45 @@ export class SessionClients {
   }
 
   /**
-   * Every client asks once, `CONCURRENT` at a time, each at another node than the time before. `mayMove`: whether the backend that
-   * a client has may be given up; asked after the answer is there.
+   * Sends one request per client, `CONCURRENT` at a time, each to a different node than in the previous round.
+   * `mayMove` is called after the response, and returns whether a client is allowed to leave the given backend.
    */
   async round(number: number, mayMove: (backend: string) => boolean = () => false): Promise<void> {
     let next = 0;
     const worker = async (): Promise<void> => {
       while (next < this.#options.count) {
         const client = next++;
-        await this.#ask(client, client + number, mayMove);
+        await this.#send(client, client + number, mayMove);
       }
     };
     await Promise.all(Array.from({ length: CONCURRENT }, worker));
   }
 
-  async #ask(client: number, turn: number, mayMove: (backend: string) => boolean): Promise<void> {
+  async #send(client: number, turn: number, mayMove: (backend: string) => boolean): Promise<void> {
     const target = this.targets[turn % this.targets.length]!;
-    const before = this.homes.get(client);
-    const backend = await this.answer(target, this.keyOf(client)).catch(() => null);
+    const before = this.backends.get(client);
+    const backend = await this.backendFor(target, this.keyOf(client)).catch(() => null);
     if (backend === null) {
-      // A node that was killed with the request in its hands: another one is asked.
+      // The node may have been killed during the request. The next round uses another node.
       this.failedCount += 1;
       return;
     }
-    this.homes.set(client, backend);
+    this.backends.set(client, backend);
     if (before === undefined || before === backend) return;
     this.movedCount += 1;
     if (mayMove(before)) return;
-    this.strayCount += 1;
-    if (this.strays.length < STRAYS_KEPT)
-      this.strays.push(`${this.keyOf(client)}: ${before} → ${backend} (${target.id})`);
+    this.violationCount += 1;
+    if (this.violations.length < VIOLATIONS_MAX_COUNT)
+      this.violations.push(`${this.keyOf(client)}: ${before} → ${backend} (${target.id})`);
   }
 
-  /** The backend that a node gives a session. Rejects where that is none. */
-  answer(target: TrafficTarget, key: string): Promise<string> {
+  /** Returns the backend that serves a session on the given node. Rejects if the request fails. */
+  backendFor(target: TrafficTarget, key: string): Promise<string> {
     const { host, port } = target;
     return new Promise((resolve, reject) => {
       const headers = { [this.#options.header]: key };
-      const request = requestHttp({ host, port, agent: this.#agent, headers, timeout: ANSWER_WITHIN_MS });
-      request.on('timeout', () => request.destroy(new Error('no answer')));
+      const request = requestHttp({ host, port, agent: this.#agent, headers, timeout: REQUEST_TIMEOUT_MS });
+      request.on('timeout', () => request.destroy(new Error('request timed out')));
       request.on('error', reject);
       request.on('response', (response) => {
         let text = '';

@@ -1,6 +1,6 @@
 /*
- * Preloaded into a node by tests: fsync and fdatasync take so many milliseconds longer as the file named by
- * FLOTILLA_TEST_FSYNC says at that moment. (libfiu makes calls fail, but has no way to make them slow.)
+ * Tests preload this library into a node to delay fsync and fdatasync. Each call reads the delay in milliseconds from
+ * the file named by FLOTILLA_TEST_FSYNC. (libfiu can make calls fail, but cannot slow them down.)
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>

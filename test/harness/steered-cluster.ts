@@ -1,4 +1,4 @@
-/** Three nodes on machines of their own that share virtual addresses, and a client beside them. */
+/** Three nodes in separate network namespaces that share virtual addresses, plus a client. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -10,8 +10,8 @@ import { AddressWatch, Agent, Lan, type Machine } from './lan.ts';
 import { FlotillaProcess } from './process.ts';
 
 const NAMES = ['n1', 'n2', 'n3'] as const;
-const PATIENCE_MS = 90_000;
-/** Answers without a backend. */
+const TIMEOUT_MS = 90_000;
+/** A listener that redirects, so it needs no backend. */
 const LISTENER = { name: 'web', port: 80, protocol: 'http', routes: [{ redirect: { path: '/there' } }] };
 
 const DYNALITE_AGENT = fileURLToPath(new URL('dynalite-agent.ts', import.meta.url));
@@ -30,7 +30,7 @@ export class SteeredCluster {
   readonly nodes: ReadonlyMap<string, FlotillaProcess>;
   readonly #directory = mkdtempSync(join(tmpdir(), 'flotilla-steered-'));
 
-  /** `addresses`: all virtual addresses that may appear, without prefix, to be watched on all machines; `others`: more machines. */
+  /** `addresses` are the virtual addresses to watch, without prefix length. `others` names additional machines. */
   constructor(
     addresses: readonly string[],
     settings: (name: string) => Readonly<Record<string, string>> = () => ({}),
@@ -68,7 +68,7 @@ export class SteeredCluster {
 
   node(name: string): FlotillaProcess {
     const found = this.nodes.get(name);
-    if (found === undefined) throw new Error(`there is no node ${name}`);
+    if (found === undefined) throw new Error(`unknown node ${name}`);
     return found;
   }
 
@@ -83,7 +83,7 @@ export class SteeredCluster {
       .join();
   }
 
-  /** Starts etcd on one of the other machines. It ends with the network. */
+  /** Starts etcd on one of the additional machines. It is killed when the network is removed. */
   startEtcd(machine: string): void {
     const { address, within } = this.lan.machine(machine);
     const url = `http://${address}:2379`;
@@ -92,7 +92,7 @@ export class SteeredCluster {
     spawn(program, args, { stdio: 'ignore' });
   }
 
-  /** Starts the DynamoDB API on port 8000 of one of the other machines. It ends with the network. */
+  /** Starts the DynamoDB API on port 8000 of an additional machine. It is killed when the network is removed. */
   async startDynalite(machine: string): Promise<void> {
     const { address, within } = this.lan.machine(machine);
     const [program, ...args] = [...within, process.execPath, DYNALITE_AGENT, address, '8000'];
@@ -113,22 +113,22 @@ export class SteeredCluster {
   async configure(steering: object, more: object = {}): Promise<void> {
     const body = { listeners: [LISTENER], steering, ...more };
     const put = async () => (await this.client.call('PUT', this.api('n1', '/v1/config'), body)).status === 200;
-    await waitFor('the configuration to be taken', put, { timeoutMs: PATIENCE_MS });
+    await waitFor('the configuration to be accepted', put, { timeoutMs: TIMEOUT_MS });
   }
 
   async ready(): Promise<void> {
     const isReady = async (name: string) => (await this.client.call('GET', this.api(name, '/ready'))).status === 200;
     const all = async () => (await Promise.all(NAMES.map(isReady))).every(Boolean);
-    await waitFor('all nodes to be ready', all, { timeoutMs: PATIENCE_MS });
+    await waitFor('all nodes to be ready', all, { timeoutMs: TIMEOUT_MS });
   }
 
   async settled(): Promise<void> {
     await this.ready();
-    // All of them can hold addresses, and nothing is to move any more.
-    await waitFor('the addresses to stay', () => this.#isStill(), { timeoutMs: PATIENCE_MS });
+    // Wait until every node can hold addresses and no move is pending.
+    await waitFor('the addresses to settle', () => this.#isSettled(), { timeoutMs: TIMEOUT_MS });
   }
 
-  async #isStill(): Promise<boolean> {
+  async #isSettled(): Promise<boolean> {
     const { status, body } = await this.client.call('GET', this.api('n1', '/v1/steering'));
     if (status !== 200) return false;
     const { addresses, nodes } = body as {
@@ -147,7 +147,7 @@ export class SteeredCluster {
   }
 
   async holder(address: string): Promise<string> {
-    return waitFor(`a holder of ${address}`, () => this.watch.holders(address)[0] ?? null, { timeoutMs: PATIENCE_MS });
+    return waitFor(`a holder of ${address}`, () => this.watch.holders(address)[0] ?? null, { timeoutMs: TIMEOUT_MS });
   }
 
   remove(): void {

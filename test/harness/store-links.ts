@@ -1,12 +1,12 @@
 /**
- * The network between each node and the members of the database that keeps its log: relays of their own for each node, so that one can be
- * cut off while the others are not.
+ * Relays between the nodes and the members of the database that stores the log. Each node has its own relays, so it can
+ * be cut off independently.
  */
 import { freePorts } from '@flotilla/shared/testing';
-import { type LinkRule, Network } from './relay.ts';
+import { type LinkRule, Network, UNKNOWN_SENDER } from './relay.ts';
 
-/** Whoever dials through a relay of a node is that node, and need not say so. */
-const NODE = 'stranger';
+/** Database clients send no node handshake. That is fine, because each relay serves only one node. */
+const NODE = UNKNOWN_SENDER;
 
 export class StoreLinks {
   readonly #networks = new Map<string, Network>();
@@ -18,7 +18,7 @@ export class StoreLinks {
   }
 
   static async open(nodes: readonly string[], ports: readonly number[]): Promise<StoreLinks> {
-    const targets = ports.map((port, at) => ({ id: `m${at}`, port }));
+    const targets = ports.map((port, index) => ({ id: `m${index}`, port }));
     const links = new StoreLinks(targets.map(({ id }) => id));
     for (const node of nodes) {
       const relays = await freePorts(ports.length);
@@ -28,12 +28,12 @@ export class StoreLinks {
     return links;
   }
 
-  /** What the node is to take for the database. */
+  /** Returns the relay addresses that the node must use as its database endpoints. */
   hostsOf(node: string): string {
     return (this.#ports.get(node) ?? []).map((port) => `127.0.0.1:${port}`).join(',');
   }
 
-  /** `direction`: of bytes, whoever dialled. */
+  /** Sets the rule for data flowing to the database, from it, or both. */
   set(node: string, rule: LinkRule, direction: 'both' | 'to' | 'from' = 'both'): void {
     const network = this.#networks.get(node);
     for (const member of this.#members) {

@@ -1,5 +1,6 @@
 /**
- * One of everything that a cluster keeps: written into it, and read again later, by other code or out of another store.
+ * Fills a cluster with every kind of persistent state, and reads it back for comparison after an upgrade, restore or
+ * storage migration.
  */
 import { Agent, request as requestHttp } from 'node:http';
 import type { BackendThread } from '@flotilla/cli/testing';
@@ -12,14 +13,14 @@ import { SessionClients } from './sessions.ts';
 const USERS = 200;
 const HEADER = 'x-user';
 const WRITERS = 64;
-/** Answers that are asked for again with their keys. */
-const KEYED = 5;
+/** The number of writes that are replayed with their idempotency keys. */
+const IDEMPOTENT_WRITES = 5;
 const PAGE = 'limit=1000';
-const SNAPSHOT_WITHIN_MS = 60_000;
+const SNAPSHOT_TIMEOUT_MS = 60_000;
 
 /**
- * Every kind of listener, route, pool and certificate, with most of their fields set. `web` sends traffic to the backends; what
- * the others lead to is down.
+ * Builds a configuration with every kind of listener, route, pool and certificate, and most fields set. Only pool `api`
+ * has live backends.
  */
 export function storedDocument(backends: readonly BackendThread[], deadPort: number): object {
   const health = TEST_HEALTH;
@@ -94,47 +95,47 @@ export function storedDocument(backends: readonly BackendThread[], deadPort: num
   };
 }
 
-/** A write whose answer is kept under its key. */
-const keyed = (call: ApiCall, at: number) =>
+/** Sends a write with an idempotency key, so the cluster stores its result. */
+const idempotentWrite = (call: ApiCall, at: number) =>
   call('PATCH', '/v1/pools/database/backends/x1', {
     body: { weight: 10 + at },
     headers: { 'idempotency-key': `kept-${at}` },
   });
 
 /**
- * Fills a cluster with `storedDocument`: sessions, a snapshot on every disk, verdicts, idempotent results, and n3 drained.
- * `writesCount` must be enough for a snapshot.
+ * Adds state to a cluster that runs `storedDocument`: sessions, a snapshot on every node, verdicts, idempotent results
+ * and a drain of n3. `writesCount` must be large enough to trigger a snapshot.
  */
-export async function store(cluster: Cluster, writesCount: number): Promise<SessionClients> {
+export async function populateState(cluster: Cluster, writesCount: number): Promise<SessionClients> {
   const users = new SessionClients({ count: USERS, header: HEADER, targets: targetsOf(cluster.nodes) });
   await users.round(0);
   const leader = await cluster.leader();
   await writeMany(leader.api, writesCount);
-  // Each node for itself: a follower may be a little behind.
-  for (const { process } of cluster.nodes) await process.waitForOutput('snapshot saved', SNAPSHOT_WITHIN_MS);
+  // Wait on each node, because a follower may lag behind.
+  for (const { process } of cluster.nodes) await process.waitForOutput('snapshot saved', SNAPSHOT_TIMEOUT_MS);
   const certificate = await leader.call('PUT', '/v1/certificates/later', { body: CERTIFICATE_TWO });
   if (certificate.status !== 200) throw new Error(`no certificate was stored: ${JSON.stringify(certificate.body)}`);
-  for (let at = 0; at < KEYED; at += 1) await keyed(leader.call, at);
-  await waitFor('the verdict', async () => (await verdicts(leader.call)).some((one) => one.includes('down')));
+  for (let at = 0; at < IDEMPOTENT_WRITES; at += 1) await idempotentWrite(leader.call, at);
+  await waitFor('the verdict', async () => (await verdicts(leader.call)).some((verdict) => verdict.includes('down')));
   await cluster.countedIn();
   await leader.call('PUT', '/v1/members/n3/drain', { body: { propagationMs: 0, deadlineMs: 0, reason: 'kept' } });
   await waitFor('n3 to be drained', async () => (await drains(leader.call)).join() === 'n3 drained kept');
   return users;
 }
 
-/** On kept connections, as a program would. */
+/** Sends `count` writes concurrently over keep-alive connections. */
 async function writeMany(api: string, count: number): Promise<void> {
   const [host, port] = api.split(':');
   const agent = new Agent({ keepAlive: true, maxSockets: WRITERS });
   const write = (at: number): Promise<void> =>
-    new Promise((settle, reject) => {
+    new Promise((resolve, reject) => {
       const body = JSON.stringify({ weight: 1 + (at % 900) });
       const headers = { 'content-type': 'application/json', 'content-length': body.length };
       const path = '/v1/pools/api/backends/b2?wait=commit';
-      const outgoing = requestHttp({ host, port, agent, method: 'PATCH', path, headers }, (answer) => {
+      const outgoing = requestHttp({ host, port, agent, method: 'PATCH', path, headers }, (response) => {
         let text = '';
-        answer.on('data', (chunk: Buffer) => (text += chunk.toString()));
-        answer.on('end', () => (answer.statusCode === 200 ? settle() : reject(new Error(`write ${at}: ${text}`))));
+        response.on('data', (chunk: Buffer) => (text += chunk.toString()));
+        response.on('end', () => (response.statusCode === 200 ? resolve() : reject(new Error(`write ${at}: ${text}`))));
       });
       outgoing.on('error', reject);
       outgoing.end(body);
@@ -171,29 +172,29 @@ async function drains(call: ApiCall): Promise<string[]> {
   return items.flatMap(({ id, drain }) => (drain === null ? [] : [`${id} ${drain.phase} ${drain.reason}`]));
 }
 
-export interface Stored {
+export interface StoredState {
   readonly config: { readonly pools: readonly { readonly backends: readonly { readonly weight: number }[] }[] };
   readonly history: readonly { readonly revision: number }[];
   readonly audit: readonly { readonly index: number }[];
   readonly sessions: readonly string[];
   readonly verdicts: readonly string[];
   readonly drains: readonly string[];
-  /** Kept answers, as they are given again. */
+  /** The stored results that replaying the idempotent writes returns. */
   readonly outcomes: readonly unknown[];
 }
 
 /**
- * Everything that a node tells of it. What came later than `before` is left out, and so is the weight of b1, which stories
- * change.
+ * Reads the stored state through a node's API. If `before` is given, ignores newer history and audit entries, and the
+ * weight of b1, which tests change.
  */
-export async function recall(call: ApiCall, before?: Stored): Promise<Stored> {
+export async function readStoredState(call: ApiCall, before?: StoredState): Promise<StoredState> {
   const items = async (path: string) => (await call('GET', path)).body.items;
   const { body: config } = await call('GET', '/v1/config');
   if (before !== undefined) config.pools[0].backends[0].weight = before.config.pools[0]?.backends[0]?.weight;
   const outcomes: unknown[] = [];
-  for (let at = 0; at < KEYED; at += 1) outcomes.push((await keyed(call, at)).body);
-  const history = (await items(`/v1/config/history?${PAGE}`)) as Stored['history'];
-  const audit = (await items(`/v1/audit?${PAGE}`)) as Stored['audit'];
+  for (let at = 0; at < IDEMPOTENT_WRITES; at += 1) outcomes.push((await idempotentWrite(call, at)).body);
+  const history = (await items(`/v1/config/history?${PAGE}`)) as StoredState['history'];
+  const audit = (await items(`/v1/audit?${PAGE}`)) as StoredState['audit'];
   const [change = { revision: 0 }] = before?.history ?? history;
   const [entry = { index: 0 }] = before?.audit ?? audit;
   const sessions = (await items(`/v1/sessions?${PAGE}`)) as { pool: string; key: string; backend: string }[];

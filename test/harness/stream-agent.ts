@@ -1,31 +1,35 @@
 /**
- * Runs on a machine of a test's network. `serve PORT ADDRESS…`: sends back what it gets, over TCP, and over UDP at these addresses, from
- * which it answers; whoever begins with `d` gets data without end instead. `hold HOST PORT COUNT KIND`: keeps connections open and says at the end which of them broke. By kind they ask
- * all the time, seldom, over UDP, or download.
+ * Serves or holds long-lived connections on a machine of a test network.
+ *
+ * `serve PORT ADDRESS…` runs an echo server on TCP, and on UDP at each address. A TCP client that first sends `d`
+ * receives an endless download instead.
+ *
+ * `hold HOST PORT COUNT KIND` keeps connections open and reports at the end which ones broke. Depending on KIND, they
+ * send frequently, rarely, over UDP, or download.
  */
 import { createSocket } from 'node:dgram';
 import { connect, createServer, isIPv6, type Socket } from 'node:net';
 
 export type StreamKind = 'echo' | 'idle' | 'udp' | 'download';
 
-const ASK_EVERY_MS: Readonly<Record<StreamKind, number>> = { echo: 50, udp: 50, idle: 25_000, download: 0 };
-const PATIENCE_MS = 10_000;
-const SHORT_MS = 200;
+const SEND_INTERVAL_MS: Readonly<Record<StreamKind, number>> = { echo: 50, udp: 50, idle: 25_000, download: 0 };
+const TIMEOUT_MS = 10_000;
+const SLOW_MS = 200;
 const DOWNLOAD = 'd';
 const CHUNK = Buffer.alloc(4_096, DOWNLOAD);
-const CHUNK_EVERY_MS = 5;
+const CHUNK_INTERVAL_MS = 5;
 
 export interface StreamReport {
   readonly opened: number;
-  /** By reason. */
+  /** The number of broken connections, by reason. */
   readonly broken: Readonly<Record<string, number>>;
   readonly echoes: number;
   /** The longest time that a connection had to wait for data, once it was open. */
   readonly silenceMs: number;
 }
 
-/** What is common to both transports. */
-interface Way {
+/** The interface that TCP and UDP connections share. */
+interface Transport {
   send(text: string): void;
   close(): void;
 }
@@ -35,7 +39,7 @@ interface Events {
   readonly onOver: (reason: string) => void;
 }
 
-function openTcp(host: string, port: number, { onData, onOver }: Events): Way {
+function openTcp(host: string, port: number, { onData, onOver }: Events): Transport {
   const socket = connect({ host, port });
   socket.on('data', (bytes) => onData(bytes.length));
   socket.on('error', (error: NodeJS.ErrnoException) => onOver(error.code ?? error.message));
@@ -43,7 +47,7 @@ function openTcp(host: string, port: number, { onData, onOver }: Events): Way {
   return { send: (text) => void socket.write(text), close: () => socket.destroy() };
 }
 
-function openUdp(host: string, port: number, { onData, onOver }: Events): Way {
+function openUdp(host: string, port: number, { onData, onOver }: Events): Transport {
   const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4');
   socket.on('message', (bytes) => onData(bytes.length));
   socket.on('error', (error: NodeJS.ErrnoException) => onOver(error.code ?? error.message));
@@ -54,23 +58,24 @@ function hold(host: string, port: number, { count, kind }: { count: number; kind
   let opened = 0;
   let echoes = 0;
   let settled = 0;
-  let silenceMs = 0;
-  let isOver = false;
+  let longestGapMs = 0;
+  let isFinished = false;
   const broken: Record<string, number> = {};
   const settle = (): void => {
     if (++settled === count) process.send?.('open');
   };
-  /** For how long each open connection has been waiting for an answer. */
+  /** One function per connection that returns how long it has been waiting for a response. */
   const waits: (() => number)[] = [];
   const start = (): void => {
-    /** Since when an answer is awaited; 0: none is. */
-    let askedMs = 0;
+    /** When the connection started waiting for a response, or 0 if it is not waiting. */
+    let waitingSinceMs = 0;
     let state: 'opening' | 'open' | 'over' = 'opening';
     const onData = (bytes: number): void => {
       const nowMs = performance.now();
       echoes += bytes;
-      if (state === 'open' && askedMs > 0 && !isOver) silenceMs = Math.max(silenceMs, nowMs - askedMs);
-      askedMs = kind === 'download' ? nowMs : 0;
+      if (state === 'open' && waitingSinceMs > 0 && !isFinished)
+        longestGapMs = Math.max(longestGapMs, nowMs - waitingSinceMs);
+      waitingSinceMs = kind === 'download' ? nowMs : 0;
       if (state !== 'opening') return;
       state = 'open';
       opened++;
@@ -80,28 +85,28 @@ function hold(host: string, port: number, { count, kind }: { count: number; kind
       if (state === 'over') return;
       if (state === 'opening') settle();
       state = 'over';
-      clearInterval(asking);
-      clearInterval(judging);
-      way.close();
-      if (!isOver) broken[reason] = (broken[reason] ?? 0) + 1;
+      clearInterval(sendTimer);
+      clearInterval(timeoutTimer);
+      transport.close();
+      if (!isFinished) broken[reason] = (broken[reason] ?? 0) + 1;
     };
-    const way = (kind === 'udp' ? openUdp : openTcp)(host, port, { onData, onOver });
-    const ask = (): void => {
-      if (askedMs === 0) askedMs = performance.now();
-      way.send(kind === 'download' ? DOWNLOAD : 'x');
+    const transport = (kind === 'udp' ? openUdp : openTcp)(host, port, { onData, onOver });
+    const send = (): void => {
+      if (waitingSinceMs === 0) waitingSinceMs = performance.now();
+      transport.send(kind === 'download' ? DOWNLOAD : 'x');
     };
-    ask();
-    const asking = kind === 'download' ? undefined : setInterval(ask, ASK_EVERY_MS[kind]);
-    const waitMs = (): number => (askedMs === 0 || state === 'over' ? 0 : performance.now() - askedMs);
-    const judging = setInterval(() => (waitMs() > PATIENCE_MS ? onOver('no answer') : undefined), PATIENCE_MS / 10);
+    send();
+    const sendTimer = kind === 'download' ? undefined : setInterval(send, SEND_INTERVAL_MS[kind]);
+    const waitMs = (): number => (waitingSinceMs === 0 || state === 'over' ? 0 : performance.now() - waitingSinceMs);
+    const timeoutTimer = setInterval(() => (waitMs() > TIMEOUT_MS ? onOver('timeout') : undefined), TIMEOUT_MS / 10);
     waits.push(waitMs);
   };
   for (let at = 0; at < count; at++) start();
   const end = (): void => {
-    // One that hangs would look as if it were well.
-    if (waits.some((waitMs) => waitMs() > SHORT_MS)) return void setTimeout(end, SHORT_MS);
-    isOver = true;
-    const report: StreamReport = { opened, broken, echoes, silenceMs: Math.round(silenceMs) };
+    // Wait until slow connections recover or time out. Otherwise a hung connection would be reported as healthy.
+    if (waits.some((waitMs) => waitMs() > SLOW_MS)) return void setTimeout(end, SLOW_MS);
+    isFinished = true;
+    const report: StreamReport = { opened, broken, echoes, silenceMs: Math.round(longestGapMs) };
     process.send?.(report, () => process.exit());
   };
   process.on('message', end);
@@ -115,7 +120,7 @@ function serve(socket: Socket): void {
       socket.pipe(socket);
       return;
     }
-    const timer = setInterval(() => (socket.writableNeedDrain ? undefined : socket.write(CHUNK)), CHUNK_EVERY_MS);
+    const timer = setInterval(() => (socket.writableNeedDrain ? undefined : socket.write(CHUNK)), CHUNK_INTERVAL_MS);
     socket.on('close', () => clearInterval(timer));
   });
 }
@@ -126,9 +131,9 @@ function serveUdp(port: number, host: string): void {
   socket.bind(port, host);
 }
 
-const [what, ...args] = process.argv.slice(2);
+const [mode, ...args] = process.argv.slice(2);
 process.on('disconnect', () => process.exit());
-if (what === 'serve') {
+if (mode === 'serve') {
   const [port, ...addresses] = args;
   for (const address of addresses) serveUdp(Number(port), address);
   createServer(serve).listen(Number(port), () => process.send?.('open'));

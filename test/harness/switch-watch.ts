@@ -1,15 +1,15 @@
 /**
- * Notices when a machine sends frames with the hardware address of another one. The switch then sends that machine's packets to the wrong
- * port until it speaks again, which the busy clients of a test do so soon that nothing else would show it.
+ * Detects a machine that sends frames with another machine's MAC address. The switch then misdirects that machine's
+ * traffic until it transmits again, which happens so quickly in a busy test that no other check would notice.
  */
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 
 export class SwitchWatch {
-  /** By hardware address. */
+  /** The switch ports on which each MAC address has been seen. */
   readonly #ports = new Map<string, Set<string>>();
 
-  /** Ends with the other processes of the switch's namespace. */
+  /** The monitor process is killed with the other processes in the switch's namespace. */
   constructor(namespace: string) {
     const { stdout } = spawn('bridge', ['-n', namespace, 'monitor', 'fdb'], { stdio: ['ignore', 'pipe', 'ignore'] });
     createInterface(stdout).on('line', (line) => {

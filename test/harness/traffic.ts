@@ -1,7 +1,7 @@
 /**
- * Traffic of which every request is accounted for: on kept and on fresh connections, with and without bodies, each answer
- * compared with what was sent. A request that fails is the product's fault unless its node was down while it ran. Every
- * POST carries an Idempotency-Key: without one no proxy may send it again when the backend that had received it dies.
+ * Generates HTTP traffic and verifies every response, on keep-alive and new connections, with and without bodies. A
+ * failed request counts against the product unless its node was down at the time. Every POST carries an
+ * Idempotency-Key, because otherwise a proxy must not retry it when the backend dies.
  */
 import { createHash, randomBytes, randomUUID } from 'node:crypto';
 import { Agent, request as requestHttp } from 'node:http';
@@ -11,10 +11,10 @@ import { IS_RELEASE_RUN } from '@flotilla/shared/testing';
 import { SeededRandom } from './random.ts';
 
 const BODY_MAX_BYTES = 65_536;
-/** Between two requests of a worker; each node has four workers. */
+/** The pause between two requests of a worker. Each node has four workers. */
 const PAUSE_MS = IS_RELEASE_RUN ? 25 : 60;
-const ANSWER_WITHIN_MS = 10_000;
-const FAULTS_KEPT = 20;
+const REQUEST_TIMEOUT_MS = 10_000;
+const ERRORS_MAX_COUNT = 20;
 
 export interface TrafficTarget {
   readonly id: string;
@@ -23,22 +23,22 @@ export interface TrafficTarget {
 }
 
 export interface TrafficReport {
-  /** Answered, and with exactly what was expected. */
+  /** Requests that received exactly the expected response. */
   readonly ok: number;
-  /** No answer, or an error, from a node that was up all the while. */
+  /** Requests that received an error or no response from a node that was up the whole time. */
   readonly failed: number;
-  /** Answered with something else than what was asked for. */
+  /** Requests whose response did not match the request. */
   readonly wrong: number;
-  /** Broken off because the node was killed. */
+  /** Requests that failed because their node was killed. */
   readonly excused: number;
-  readonly faults: readonly string[];
+  readonly errors: readonly string[];
   readonly okByTarget: Readonly<Record<string, number>>;
   readonly okByBackend: Readonly<Record<string, number>>;
 }
 
 type Outcome = 'ok' | 'failed' | 'wrong' | 'excused';
 
-interface Answer {
+interface TrafficResponse {
   readonly status: number;
   readonly text: string;
   readonly reason: string;
@@ -46,7 +46,7 @@ interface Answer {
 
 export interface TrafficOptions {
   readonly targets: readonly TrafficTarget[];
-  /** Of each of the four kinds, per target. */
+  /** Workers per target for each combination of GET or POST and keep-alive or new connections. */
   readonly workersPerKind?: number;
   readonly pauseMs?: number;
 }
@@ -55,10 +55,10 @@ export class Traffic {
   readonly #random = new SeededRandom();
   readonly #options: TrafficOptions;
   readonly #counts: Record<Outcome, number> = { ok: 0, failed: 0, wrong: 0, excused: 0 };
-  readonly #faults: string[] = [];
+  readonly #errors: string[] = [];
   readonly #okByTarget: Record<string, number> = {};
   readonly #okByBackend: Record<string, number> = {};
-  /** Nodes that are down, and how often each went down: a request that saw neither change has no excuse. */
+  /** The nodes that are down. `#downCount` also reveals a node that went down and came back during a request. */
   readonly #down = new Set<string>();
   readonly #withdrawn = new Set<string>();
   readonly #downCount = new Map<string, number>();
@@ -80,23 +80,25 @@ export class Traffic {
     return this;
   }
 
-  /** To be called right before the node is killed: what breaks from now on is excused. */
+  /** Call this just before killing a node. Requests to it that fail from then on are excused. */
   markDown(id: string): void {
     this.#down.add(id);
     this.#downCount.set(id, (this.#downCount.get(id) ?? 0) + 1);
   }
 
-  /** The node said that it is ready: no excuses any more. */
+  /** Call this when the node is ready again. Requests to it must succeed from then on. */
   markUp(id: string): void {
     this.#down.delete(id);
   }
 
-  /** A balancer in front has seen that the node is not ready: nothing new goes there, and what is under way has no excuse. */
+  /**
+   * Stops sending new requests to a node, as an upstream load balancer would. Requests in flight must still succeed.
+   */
   withdraw(id: string): void {
     this.#withdrawn.add(id);
   }
 
-  /** It is ready again. */
+  /** Resumes sending requests to a withdrawn node. */
   restore(id: string): void {
     this.#withdrawn.delete(id);
   }
@@ -105,7 +107,7 @@ export class Traffic {
     return this.#counts.ok;
   }
 
-  /** Lets every request finish and adds up. */
+  /** Waits for requests in flight and returns the report. */
   async stop(): Promise<TrafficReport> {
     this.#running = false;
     await Promise.all(this.#workers);
@@ -115,7 +117,7 @@ export class Traffic {
   report(): TrafficReport {
     return {
       ...this.#counts,
-      faults: this.#faults,
+      errors: this.#errors,
       okByTarget: { ...this.#okByTarget },
       okByBackend: { ...this.#okByBackend },
     };
@@ -124,59 +126,63 @@ export class Traffic {
   async #work(target: TrafficTarget, method: 'GET' | 'POST', keepAlive: boolean): Promise<void> {
     const agent = keepAlive ? new Agent({ keepAlive: true, maxSockets: 1 }) : undefined;
     while (this.#running) {
-      // Also while it is down: a node that starts is asked from the moment it listens.
-      if (!this.#withdrawn.has(target.id)) await this.#once(target, method, agent);
+      // Keep sending while the node is down, so that a starting node gets requests as soon as it listens.
+      if (!this.#withdrawn.has(target.id)) await this.#sendOne(target, method, agent);
       await sleep(this.#options.pauseMs ?? PAUSE_MS);
     }
     agent?.destroy();
   }
 
-  async #once(target: TrafficTarget, method: 'GET' | 'POST', agent: Agent | undefined): Promise<void> {
+  async #sendOne(target: TrafficTarget, method: 'GET' | 'POST', agent: Agent | undefined): Promise<void> {
     const downBefore = this.#downCount.get(target.id) ?? 0;
     const isEarly = this.#down.has(target.id);
     const path = `/t/${randomUUID()}`;
     const body = method === 'POST' ? randomBytes(1 + Math.floor(this.#random.next() ** 4 * BODY_MAX_BYTES)) : null;
-    let fault: string;
+    let problem: string;
     let outcome: Outcome;
     try {
-      const answer = await send(target, { method, path, body, agent });
-      fault = this.#judge(answer, { method, path, body }, target);
-      outcome = fault === '' ? 'ok' : answer.status === 200 ? 'wrong' : 'failed';
+      const response = await send(target, { method, path, body, agent });
+      problem = this.#verify(response, { method, path, body }, target);
+      outcome = problem === '' ? 'ok' : response.status === 200 ? 'wrong' : 'failed';
     } catch (error) {
-      fault = (error as Error).message;
+      problem = (error as Error).message;
       outcome = 'failed';
     }
-    // Whoever is down owes no answer, but a wrong one is wrong.
+    // A node that is marked down may fail requests, but must never return a wrong response.
     if (isEarly && outcome !== 'wrong') return;
     const wentDown = this.#down.has(target.id) || downBefore !== (this.#downCount.get(target.id) ?? 0);
     if (outcome === 'failed' && wentDown) outcome = 'excused';
     this.#counts[outcome] += 1;
     if (outcome === 'failed' || outcome === 'wrong')
-      this.#note(outcome, `${target.id} ${method} ${agent ? 'kept' : 'fresh'}: ${fault}`);
+      this.#recordError(outcome, `${target.id} ${method} ${agent ? 'keep-alive' : 'new connection'}: ${problem}`);
   }
 
-  #note(outcome: Outcome, fault: string): void {
-    if (this.#faults.length < FAULTS_KEPT) this.#faults.push(`${new Date().toISOString()} ${outcome} ${fault}`);
+  #recordError(outcome: Outcome, problem: string): void {
+    if (this.#errors.length < ERRORS_MAX_COUNT) this.#errors.push(`${new Date().toISOString()} ${outcome} ${problem}`);
   }
 
-  /** '' where the answer is exactly right. */
-  #judge(answer: Answer, sent: { method: string; path: string; body: Buffer | null }, target: TrafficTarget): string {
-    if (answer.status !== 200) return `status ${answer.status} ${answer.reason} ${answer.text.slice(0, 200)}`;
-    let mirror: { backend?: string; method?: string; path?: string; body?: { bytes: number; sha256: string } };
+  /** Returns a description of what is wrong with the response, or '' if it is correct. */
+  #verify(
+    response: TrafficResponse,
+    sent: { method: string; path: string; body: Buffer | null },
+    target: TrafficTarget,
+  ): string {
+    if (response.status !== 200) return `status ${response.status} ${response.reason} ${response.text.slice(0, 200)}`;
+    let echo: { backend?: string; method?: string; path?: string; body?: { bytes: number; sha256: string } };
     try {
-      mirror = JSON.parse(answer.text) as typeof mirror;
+      echo = JSON.parse(response.text) as typeof echo;
     } catch {
-      return `not JSON: ${answer.text.slice(0, 200)}`;
+      return `not JSON: ${response.text.slice(0, 200)}`;
     }
-    if (mirror.method !== sent.method || mirror.path !== sent.path) return `answer to ${mirror.method} ${mirror.path}`;
+    if (echo.method !== sent.method || echo.path !== sent.path) return `response to ${echo.method} ${echo.path}`;
     if (sent.body !== null) {
       const sha256 = createHash('sha256').update(sent.body).digest('hex');
-      if (mirror.body?.bytes !== sent.body.length || mirror.body.sha256 !== sha256) {
-        return `body of ${sent.body.length} bytes arrived as ${mirror.body?.bytes}`;
+      if (echo.body?.bytes !== sent.body.length || echo.body.sha256 !== sha256) {
+        return `body of ${sent.body.length} bytes arrived as ${echo.body?.bytes}`;
       }
     }
     this.#okByTarget[target.id] = (this.#okByTarget[target.id] ?? 0) + 1;
-    this.#okByBackend[mirror.backend ?? ''] = (this.#okByBackend[mirror.backend ?? ''] ?? 0) + 1;
+    this.#okByBackend[echo.backend ?? ''] = (this.#okByBackend[echo.backend ?? ''] ?? 0) + 1;
     return '';
   }
 }
@@ -184,10 +190,10 @@ export class Traffic {
 function send(
   target: TrafficTarget,
   options: { method: string; path: string; body: Buffer | null; agent: Agent | undefined },
-): Promise<Answer> {
+): Promise<TrafficResponse> {
   const { method, path, body, agent } = options;
-  return new Promise((settle, reject) => {
-    // Half of the bodies say their length, half come in chunks.
+  return new Promise((resolve, reject) => {
+    // Half of the bodies use Content-Length, and half use chunked encoding.
     const isChunked = body !== null && body.length % 2 === 0;
     const outgoing = requestHttp({
       host: target.host,
@@ -203,9 +209,9 @@ function send(
               ...(isChunked ? { 'transfer-encoding': 'chunked' } : { 'content-length': body.length }),
             },
     });
-    const limit = setTimeout(() => outgoing.destroy(new Error('no answer in time')), ANSWER_WITHIN_MS);
+    const timeout = setTimeout(() => outgoing.destroy(new Error('request timed out')), REQUEST_TIMEOUT_MS);
     const fail = (error: Error): void => {
-      clearTimeout(limit);
+      clearTimeout(timeout);
       reject(error);
     };
     outgoing.on('error', fail);
@@ -214,10 +220,10 @@ function send(
       incoming.on('data', (chunk: Buffer) => chunks.push(chunk));
       incoming.on('error', fail);
       incoming.on('end', () => {
-        clearTimeout(limit);
+        clearTimeout(timeout);
         const text = Buffer.concat(chunks).toString('utf8');
         const reason = String(incoming.headers['x-flotilla-error'] ?? '');
-        settle({ status: incoming.statusCode ?? 0, text, reason });
+        resolve({ status: incoming.statusCode ?? 0, text, reason });
       });
     });
     if (body === null) return void outgoing.end();

@@ -1,12 +1,11 @@
 /**
- * A writer that changes weights through random nodes without pause and remembers what it was promised: an acknowledged
- * write must be there at the end, one that was refused must not have happened, and only an unknown outcome may go either way.
+ * Continuously changes a backend's weight through random nodes and records the outcomes. An acknowledged write must
+ * persist, a rejected write must have no effect, and a write with an unknown outcome may do either.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiCall } from './api.ts';
 import { SeededRandom } from './random.ts';
 
-/** A node that can be written through. */
 export interface WriterTarget {
   readonly call: ApiCall;
   readonly isRunning: boolean;
@@ -47,7 +46,7 @@ export class Writer {
     return this.#acknowledged.length;
   }
 
-  /** What was promised so far, oldest first. */
+  /** The acknowledged writes so far, oldest first. */
   get acknowledged(): WriterReport['acknowledged'] {
     return this.#acknowledged;
   }
@@ -66,7 +65,7 @@ export class Writer {
   async #loop(): Promise<void> {
     let weight = 100;
     while (this.#running) {
-      // Each weight differs from the one before, so each acknowledged write is a revision of its own.
+      // Consecutive weights differ, so each acknowledged write creates a new revision.
       weight = 1 + ((weight + 37) % 200);
       await this.#write(weight);
       await sleep(this.#pauseMs);
@@ -85,16 +84,16 @@ export class Writer {
         this.#acknowledged.push({ revision: body.revision as number, weight });
         this.#possible = new Set([weight]);
       } else if (status === 503) this.#refused += 1;
-      else this.#leaveOpen(weight);
+      else this.#recordUnknown(weight);
     } catch (error) {
-      // A node that is still starting: the request never left.
+      // A refused connection, as from a node that is still starting, means that the request was never sent.
       const { code } = ((error as Error).cause ?? {}) as { code?: string };
       if (code === 'ECONNREFUSED') this.#refused += 1;
-      else this.#leaveOpen(weight);
+      else this.#recordUnknown(weight);
     }
   }
 
-  #leaveOpen(weight: number): void {
+  #recordUnknown(weight: number): void {
     this.#unknown += 1;
     this.#possible.add(weight);
   }

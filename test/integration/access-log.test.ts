@@ -1,4 +1,4 @@
-/** The access log on standard output: one line for each request, also after a crash of the control thread. */
+/** Tests the access log on stdout: one line per request, even after the control thread crashes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Edge } from '../strangers/edge.ts';
@@ -32,22 +32,22 @@ const lines = (): Line[] =>
     .split('\n')
     .filter((line) => line.includes('"access":{'))
     .map((line) => JSON.parse(line) as Line);
-const ask = async (path: string): Promise<void> => {
+const get = async (path: string): Promise<void> => {
   await (await fetch(`http://127.0.0.1:${edge.port('web')}${path}`)).text();
 };
 
-it('has one line of JSON for each request, from the thread that served it', async () => {
-  for (let asked = 0; asked < 20; asked++) await ask(`/${asked}`);
+it('logs one JSON line per request from the proxy thread that served it', async () => {
+  for (let index = 0; index < 20; index++) await get(`/${index}`);
   const seen = await waitFor('twenty lines', () => (lines().length >= 20 ? lines() : null));
-  expect(seen.map(({ access }) => access['target'])).toEqual(Array.from({ length: 20 }, (_, at) => `/${at}`));
+  expect(seen.map(({ access }) => access['target'])).toEqual(Array.from({ length: 20 }, (_, index) => `/${index}`));
   expect(seen[0]).toMatchObject({ thread: 'proxy-0', access: { status: 200, pool: 'app', backend: 'b1' } });
   expect(Number.isNaN(Date.parse(seen[0]?.time ?? ''))).toBe(false);
 });
 
-it('continues after a crash of the control thread', async () => {
+it('keeps writing the access log after the control thread crashes', async () => {
   expectIncidents('crash');
   edge.node.process.signal('SIGUSR2');
   await edge.node.process.waitForOutput(/thread crashed/);
-  await ask('/without-control');
+  await get('/without-control');
   await waitFor('its line', () => lines().some(({ access }) => access['target'] === '/without-control'));
 });

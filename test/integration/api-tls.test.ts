@@ -1,6 +1,6 @@
 /**
- * Story: the API of a cluster speaks https with certificates of its own CA. The command line trusts that CA; the nodes check
- * one another when they ask for something; tokens come from a file and change under SIGHUP, without a restart.
+ * Tests the API over HTTPS with a private CA: verification by the CLI, requests between nodes, and reloading tokens on
+ * SIGHUP.
  */
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ beforeAll(async () => {
   writeFileSync(tokens, 'admin@alice:alpha\nviewer:vega\n');
   cluster = await Cluster.prepare({ backends: 1, settings: { tlsCa: ca, apiTokensFile: tokens } });
   for (const { id, settingsFile } of cluster.nodes) {
-    // n2 is reached by its address, which its certificate does not name: its id is good enough for the other nodes.
+    // The certificate of n2 does not include its IP address. Peers must accept it by its node ID.
     await flotilla(['certs', 'issue', id, '--dir', directory, ...(id === 'n2' ? [] : ['--host', '127.0.0.1'])]);
     const [cert, key] = [join(directory, `${id}.pem`), join(directory, `${id}-key.pem`)];
     appendFileSync(settingsFile, `tlsCert: ${cert}\ntlsKey: ${key}\napiTlsCert: ${cert}\napiTlsKey: ${key}\n`);
@@ -47,17 +47,17 @@ afterAll(async () => {
 const run = (token: string, ...args: string[]) =>
   flotilla([...args, '--server', servers, '--ca', ca, '--token', token]);
 
-it('serves those who trust its CA, and nobody else', async () => {
+it('accepts the API certificate only if the CLI trusts the CA', async () => {
   expect((await run('alpha', 'status')).code).toBe(0);
-  const blind = await flotilla(['status', '--server', servers, '--token', 'alpha', '--retry-for', '0']);
-  expect(blind.code).toBe(69);
-  expect(blind.stderr).toMatch(/certificate/);
+  const untrusted = await flotilla(['status', '--server', servers, '--token', 'alpha', '--retry-for', '0']);
+  expect(untrusted.code).toBe(69);
+  expect(untrusted.stderr).toMatch(/certificate/);
 });
 
-it('is told by the command line with the option that was forgotten', async () => {
-  const asked = ['status', '--server', servers, '--retry-for', '0'];
-  expect((await flotilla([...asked, '--token', 'alpha'])).stderr).toContain('--ca or FLOTILLA_CA');
-  expect((await flotilla([...asked, '--ca', ca])).stderr).toContain('--token or FLOTILLA_TOKEN');
+it('suggests the missing --ca, --token or https:// in CLI errors', async () => {
+  const args = ['status', '--server', servers, '--retry-for', '0'];
+  expect((await flotilla([...args, '--token', 'alpha'])).stderr).toContain('--ca or FLOTILLA_CA');
+  expect((await flotilla([...args, '--ca', ca])).stderr).toContain('--token or FLOTILLA_TOKEN');
   const plain = await flotilla([
     'weight',
     'api/b1',
@@ -70,16 +70,16 @@ it('is told by the command line with the option that was forgotten', async () =>
   expect([plain.code, plain.stderr]).toEqual([69, expect.stringContaining('try https:// instead of http://')]);
 });
 
-it('lets nodes ask one another: all serve a change, and any hands leadership over', async () => {
-  const weighed = await run('alpha', 'weight', 'api/b1', '7');
-  expect(weighed.code, weighed.stderr).toBe(0);
+it('applies writes and transfers leadership when nodes call each other over TLS', async () => {
+  const updated = await run('alpha', 'weight', 'api/b1', '7');
+  expect(updated.code, updated.stderr).toBe(0);
   for (const to of ['n1', 'n3', 'n2']) {
     const { code, stderr } = await run('alpha', 'transfer', to);
     expect(code, stderr).toBe(0);
   }
 });
 
-it('takes tokens from the file anew when told to, keeps the old ones where the new ones are wrong', async () => {
+it('reloads tokens on SIGHUP and keeps the old ones if the new file is invalid', async () => {
   const reload = (text: string): void => {
     writeFileSync(tokens, text);
     for (const { process } of cluster.nodes) process.signal('SIGHUP');
@@ -87,7 +87,9 @@ it('takes tokens from the file anew when told to, keeps the old ones where the n
   expect((await run('beta', 'status', '--retry-for', '0')).stderr).toContain('UNAUTHENTICATED');
   reload('admin@bob:beta\n');
   await waitFor('the new token', async () => (await run('beta', 'status')).code === 0, { everyMs: 200 });
-  await waitFor('the end of the old one', async () => (await run('alpha', 'status')).code === 1, { everyMs: 200 });
+  await waitFor('the old token to be rejected', async () => (await run('alpha', 'status')).code === 1, {
+    everyMs: 200,
+  });
   expect((await run('beta', 'weight', 'api/b1', '8')).code).toBe(0);
   const audit = await run('beta', 'audit', '--output', 'json');
   expect(audit.stdout).toContain('"author": "admin@bob"');

@@ -1,7 +1,6 @@
 /**
- * Story: the authority of a running cluster is replaced, and with it every certificate of its nodes and their APIs, under
- * traffic and without a restart: both authorities are trusted for a while, SIGHUP makes each node read its files again. What
- * cannot be used is refused and changes nothing; what ends soon is told beforehand.
+ * Rotates the CA and all node and API certificates of a running cluster with SIGHUP, under traffic and without
+ * restarts. Also tests that invalid files are rejected and that expiring certificates are reported.
  */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,34 +14,35 @@ import { flotilla } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-renewal-'));
-const [former, next] = [join(directory, 'former'), join(directory, 'next')];
-const inUse = (name: string): string => join(directory, name);
+const [previous, next] = [join(directory, 'previous'), join(directory, 'next')];
+const activePath = (name: string): string => join(directory, name);
 let cluster: Cluster;
-let ca = join(former, 'ca.pem');
+let ca = join(previous, 'ca.pem');
 
 async function certs(...args: string[]): Promise<void> {
   const { code, stderr } = await flotilla(['certs', ...args]);
   expect(code, stderr).toBe(0);
 }
 
-/** Puts the certificate of a node where its settings look for it. */
+/** Copies a node's certificate and key to the paths in its settings. */
 function install(id: string, folder: string): void {
-  for (const file of [`${id}.pem`, `${id}-key.pem`]) copyFileSync(join(folder, file), inUse(file));
+  for (const file of [`${id}.pem`, `${id}-key.pem`]) copyFileSync(join(folder, file), activePath(file));
 }
 
-async function renew(node: ClusterNode): Promise<void> {
-  const seen = node.process.output.length;
+async function reload(node: ClusterNode): Promise<void> {
+  const logOffset = node.process.output.length;
   node.process.signal('SIGHUP');
-  const told = (): boolean => node.process.output.slice(seen).includes('tokens and certificates were reloaded');
-  await waitFor(`${node.id} to have read its files again`, told, { timeoutMs: 20_000 });
+  const isLogged = (): boolean =>
+    node.process.output.slice(logOffset).includes('tokens and certificates were reloaded');
+  await waitFor(`${node.id} to reload its certificates`, isLogged, { timeoutMs: 20_000 });
 }
 
-/** Fingerprint of the certificate that a port shows to one who comes with the certificate of n1. */
-function shownAt(port: number): Promise<string> {
-  const [cert, key] = [readFileSync(inUse('n1.pem')), readFileSync(inUse('n1-key.pem'))];
-  return new Promise((settle, reject) => {
+/** Returns the fingerprint of the server certificate on a port, connecting with n1's client certificate. */
+function fingerprintAt(port: number): Promise<string> {
+  const [cert, key] = [readFileSync(activePath('n1.pem')), readFileSync(activePath('n1-key.pem'))];
+  return new Promise((resolve, reject) => {
     const socket = connect({ host: '127.0.0.1', port, cert, key, rejectUnauthorized: false }, () => {
-      settle(socket.getPeerCertificate().fingerprint256);
+      resolve(socket.getPeerCertificate().fingerprint256);
       socket.destroy();
     });
     socket.on('error', reject);
@@ -73,17 +73,17 @@ const allReady = (): Promise<boolean> =>
   waitFor('three ready nodes', async () => (await readyMembers()) === 3, { timeoutMs: 75_000, everyMs: 200 });
 
 beforeAll(async () => {
-  for (const folder of [former, next]) await certs('init', '--dir', folder);
-  copyFileSync(ca, inUse('ca.pem'));
-  const settings = { tlsCa: inUse('ca.pem') };
+  for (const folder of [previous, next]) await certs('init', '--dir', folder);
+  copyFileSync(ca, activePath('ca.pem'));
+  const settings = { tlsCa: activePath('ca.pem') };
   cluster = await Cluster.prepare({ backends: 1, settings });
   for (const { id, settingsFile } of cluster.nodes) {
-    await certs('issue', id, '--dir', former, '--host', '127.0.0.1');
+    await certs('issue', id, '--dir', previous, '--host', '127.0.0.1');
     await certs('issue', id, '--dir', next, '--host', '127.0.0.1', '--days', '3');
-    install(id, former);
-    const [cert, key] = [inUse(`${id}.pem`), inUse(`${id}-key.pem`)];
-    const own = `tlsCert: ${cert}\ntlsKey: ${key}\napiTlsCert: ${cert}\napiTlsKey: ${key}\n`;
-    writeFileSync(settingsFile, `${readFileSync(settingsFile, 'utf8')}${own}`);
+    install(id, previous);
+    const [cert, key] = [activePath(`${id}.pem`), activePath(`${id}-key.pem`)];
+    const tlsSettings = `tlsCert: ${cert}\ntlsKey: ${key}\napiTlsCert: ${cert}\napiTlsKey: ${key}\n`;
+    writeFileSync(settingsFile, `${readFileSync(settingsFile, 'utf8')}${tlsSettings}`);
   }
   await Promise.all(cluster.backends.map((backend) => backend.start()));
   for (const node of cluster.nodes) node.process.start();
@@ -94,83 +94,83 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('refuses files that do not fit, says which, and goes on with what it has', async () => {
+it('logs why reloaded certificate files are invalid and keeps the current certificate', async () => {
   const node = cluster.node('n1');
-  const before = await shownAt(portOf(node.api));
+  const before = await fingerprintAt(portOf(node.api));
   const refused = async (reason: RegExp): Promise<void> => {
-    const seen = node.process.output.length;
+    const logOffset = node.process.output.length;
     node.process.signal('SIGHUP');
-    const told = (): boolean => reason.test(node.process.output.slice(seen));
-    await waitFor(String(reason), told, { timeoutMs: 20_000 });
+    const isLogged = (): boolean => reason.test(node.process.output.slice(logOffset));
+    await waitFor(String(reason), isLogged, { timeoutMs: 20_000 });
   };
-  copyFileSync(join(former, 'n2-key.pem'), inUse('n1-key.pem'));
+  copyFileSync(join(previous, 'n2-key.pem'), activePath('n1-key.pem'));
   await refused(/is not the key of the first certificate.*certificates were not reloaded/);
-  install('n1', former);
-  for (const file of ['', '-key']) copyFileSync(join(former, `n2${file}.pem`), inUse(`n1${file}.pem`));
+  install('n1', previous);
+  for (const file of ['', '-key']) copyFileSync(join(previous, `n2${file}.pem`), activePath(`n1${file}.pem`));
   await refused(/were not reloaded: the certificate is for CN=n2, not for n1/);
-  writeFileSync(inUse('n1.pem'), 'junk');
+  writeFileSync(activePath('n1.pem'), 'junk');
   await refused(/tlsCert.*has no complete PEM certificate/);
-  install('n1', former);
-  expect(await shownAt(portOf(node.api))).toBe(before);
+  install('n1', previous);
+  expect(await fingerprintAt(portOf(node.api))).toBe(before);
 });
 
-it('replaces authority and certificates of all nodes under traffic, without a restart', async () => {
+it('rotates the CA and all node certificates under traffic without a restart', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   const startedAt = await startTimes();
-  // First everybody trusts both, then each shows the new one, then the former one is trusted no more.
+  // First trust both CAs, then switch each node to its new certificate, then stop trusting the old CA.
   writeFileSync(
-    inUse('ca.pem'),
-    readFileSync(join(former, 'ca.pem'), 'utf8') + readFileSync(join(next, 'ca.pem'), 'utf8'),
+    activePath('ca.pem'),
+    readFileSync(join(previous, 'ca.pem'), 'utf8') + readFileSync(join(next, 'ca.pem'), 'utf8'),
   );
-  for (const node of cluster.nodes) await renew(node);
-  ca = inUse('ca.pem');
+  for (const node of cluster.nodes) await reload(node);
+  ca = activePath('ca.pem');
   for (const node of cluster.nodes) {
-    const before = [await shownAt(raftPortOf(node)), await shownAt(portOf(node.api))];
+    const before = [await fingerprintAt(raftPortOf(node)), await fingerprintAt(portOf(node.api))];
     install(node.id, next);
-    await renew(node);
-    const after = [await shownAt(raftPortOf(node)), await shownAt(portOf(node.api))];
+    await reload(node);
+    const after = [await fingerprintAt(raftPortOf(node)), await fingerprintAt(portOf(node.api))];
     expect(after[0]).not.toBe(before[0]);
     expect(after[1]).toBe(after[0]);
   }
-  copyFileSync(join(next, 'ca.pem'), inUse('ca.pem'));
-  for (const node of cluster.nodes) await renew(node);
+  copyFileSync(join(next, 'ca.pem'), activePath('ca.pem'));
+  for (const node of cluster.nodes) await reload(node);
   await allReady();
   expect(await startTimes()).toEqual(startedAt);
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
 });
 
-it('connects anew by the new certificates alone: a node that restarts is a member again, one with a former one is not', async () => {
+it('lets a restarted node rejoin with its new certificate but not with its old one', async () => {
   const node = cluster.node('n3');
   await node.process.end();
   node.process.start();
   await allReady();
   expect((await run('weight', 'api/b1', '9')).code).toBe(0);
   await node.process.end();
-  install('n3', former);
+  install('n3', previous);
   const first = cluster.node('n1');
-  const seen = first.process.output.length;
+  const logOffset = first.process.output.length;
   node.process.start();
-  const refused = (): boolean => first.process.output.slice(seen).includes('BAD_CERTIFICATE');
-  await waitFor('the refusal of a certificate of the former authority', refused, { timeoutMs: 20_000 });
+  const refused = (): boolean => first.process.output.slice(logOffset).includes('BAD_CERTIFICATE');
+  await waitFor('the old certificate to be rejected', refused, { timeoutMs: 20_000 });
   await node.process.end();
   install('n3', next);
   node.process.start();
   await allReady();
 });
 
-it('tells beforehand which certificates end soon: in status, in the log and as a metric', async () => {
+it('reports expiring certificates in the status, the log and a metric', async () => {
   const { stdout } = await run('status');
   expect(stdout).toMatch(/the node certificate CN=n\d expires in 2 days, on .*SIGHUP/);
   expect(stdout).toMatch(/the api certificate CN=n\d expires in 2 days/);
   expect(cluster.node('n1').process.output).toContain('the node certificate CN=n1 expires in 2 days');
-  const metrics = await new Promise<string>((settle, reject) => {
+  const metrics = await new Promise<string>((resolve, reject) => {
     const [host, port] = ['127.0.0.1', portOf(cluster.node('n1').api)];
     const socket = connect({ host, port, rejectUnauthorized: false }, () =>
       socket.write('GET /metrics HTTP/1.1\r\nhost: n1\r\nconnection: close\r\n\r\n'),
     );
     let text = '';
     socket.on('data', (chunk: Buffer) => (text += chunk.toString('utf8')));
-    socket.on('end', () => settle(text));
+    socket.on('end', () => resolve(text));
     socket.on('error', reject);
   });
   const end = /flotilla_certificate_expiry_timestamp_seconds\{use="node",name="CN=n1"\} (\d+)/.exec(metrics)?.[1];

@@ -1,6 +1,6 @@
 /**
- * Story: an operator makes a private CA and three certificates with `./flotilla certs`; three nodes trust one another by
- * them alone. A node with a certificate of another CA, or with another node's, stays outside, and both sides say why.
+ * Tests `flotilla certs` and mutual TLS between nodes. A node with a certificate from another CA, or for another node,
+ * is rejected, and both sides log why.
  */
 import { appendFileSync, mkdtempSync, rmSync, statSync, writeFileSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,8 +22,8 @@ async function certs(...args: string[]): Promise<string> {
   return stdout;
 }
 
-/** The settings as `certs issue` printed them, for the node's file. */
-function use(node: ClusterNode, base: string, folder: string, name: string): void {
+/** Rewrites the node's settings file to use the certificate `name` from `folder`. */
+function useCertificate(node: ClusterNode, base: string, folder: string, name: string): void {
   const files = {
     tlsCa: join(folder, 'ca.pem'),
     tlsCert: join(folder, `${name}.pem`),
@@ -38,15 +38,15 @@ function use(node: ClusterNode, base: string, folder: string, name: string): voi
   );
 }
 
-const bases = new Map<string, string>();
+const baseSettings = new Map<string, string>();
 
 beforeAll(async () => {
   for (const folder of [ours, theirs]) await certs('init', '--dir', folder);
   cluster = await Cluster.prepare({ backends: 1 });
   for (const node of cluster.nodes) {
     await certs('issue', node.id, '--dir', ours, '--host', '127.0.0.1');
-    bases.set(node.id, readFileSync(node.settingsFile, 'utf8'));
-    use(node, bases.get(node.id)!, ours, node.id);
+    baseSettings.set(node.id, readFileSync(node.settingsFile, 'utf8'));
+    useCertificate(node, baseSettings.get(node.id)!, ours, node.id);
   }
   await certs('issue', 'n3', '--dir', theirs);
   await Promise.all(cluster.backends.map((backend) => backend.start()));
@@ -58,7 +58,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('keeps keys to their owner and overwrites nothing unasked', async () => {
+it('creates keys with mode 0600 and does not overwrite files without --force', async () => {
   for (const name of ['ca', 'n1']) expect(statSync(join(ours, `${name}-key.pem`)).mode & 0o777).toBe(0o600);
   const again = await flotilla(['certs', 'issue', 'n1', '--dir', ours]);
   expect(again.code).toBe(1);
@@ -67,7 +67,7 @@ it('keeps keys to their owner and overwrites nothing unasked', async () => {
   expect((await flotilla(['certs', 'issue', 'n9', '--dir', join(directory, 'none')])).stderr).toContain('certs init');
 });
 
-it('prints the settings that use a certificate', async () => {
+it('prints the TLS environment variables for an issued certificate', async () => {
   const printed = await certs('issue', 'n9', '--dir', theirs, '--days', '1');
   const file = (name: string): string => join(theirs, name);
   expect(printed.trim().split('\n')).toEqual([
@@ -77,7 +77,7 @@ it('prints the settings that use a certificate', async () => {
   ]);
 });
 
-it('shows whom they name and who signed them', async () => {
+it('shows the subject, names and trust status of certificates', async () => {
   const { items } = JSON.parse(await certs('show', '--dir', ours, '--output', 'json')) as {
     items: { subject: string; names: string; isAuthority: boolean; trusted: boolean | null }[];
   };
@@ -86,41 +86,43 @@ it('shows whom they name and who signed them', async () => {
   expect(await certs('show', join(theirs, 'n3.pem'), '--dir', ours)).toContain('NOT signed by the CA');
 });
 
-it('forms a cluster and replicates', async () => {
-  const answer = await cluster.node('n2').call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 42 } });
-  expect(answer.status).toBe(200);
+it('forms a cluster over mutual TLS and replicates a write', async () => {
+  const response = await cluster
+    .node('n2')
+    .call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 42 } });
+  expect(response.status).toBe(200);
   await cluster.converge();
 });
 
-it('keeps no private key that it could not encrypt', async () => {
+it('rejects a private key if no encryption key is configured', async () => {
   const { status, body } = await cluster.node('n1').call('PUT', '/v1/certificates/site', { body: CERTIFICATE_ONE });
   expect([status, body.error.details[0].path]).toEqual([422, 'keyPem']);
   expect(body.error.details[0].message).toContain('FLOTILLA_KEY_FILE');
 });
 
 it.each([
-  ['of another CA', theirs, 'n3'],
-  ['of another node', ours, 'n2'],
-])('refuses a node with a certificate %s, and says so on both sides', async (_name, folder, name) => {
+  ['from another CA', theirs, 'n3'],
+  ['for another node', ours, 'n2'],
+])('rejects a node with a certificate %s and logs it on both sides', async (_name, folder, name) => {
   const [node, first] = [cluster.node('n3'), cluster.node('n1')];
   await node.process.end();
-  const seen = [first, node].map(({ process }) => process.output.length);
-  use(node, bases.get('n3')!, folder, name);
+  const logOffsets = [first, node].map(({ process }) => process.output.length);
+  useCertificate(node, baseSettings.get('n3')!, folder, name);
   node.process.start();
   const refusal = /BAD_CERTIFICATE[^\n]*its certificate has expired, is from another CA or is for another node/;
-  for (const [at, { id, process }] of [first, node].entries()) {
-    const told = (): boolean => refusal.test(process.output.slice(seen[at]));
-    await waitFor(`the refusal in the log of ${id}`, told, { timeoutMs: 20_000 });
+  for (const [index, { id, process }] of [first, node].entries()) {
+    const isLogged = (): boolean => refusal.test(process.output.slice(logOffsets[index]));
+    await waitFor(`the refusal in the log of ${id}`, isLogged, { timeoutMs: 20_000 });
   }
-  // Its connections are refused before it has read its state.
+  // The rejection can be logged before the node has loaded its state, so wait for the status.
   const { role, quorum } = await waitFor('its status', () => node.status());
   expect({ role, quorum }).toEqual({ role: expect.stringMatching(/follower|candidate/), quorum: false });
 });
 
-it('takes the node back with its own certificate', async () => {
+it('lets the node rejoin once it uses its own certificate', async () => {
   const node = cluster.node('n3');
   await node.process.end();
-  use(node, bases.get('n3')!, ours, 'n3');
+  useCertificate(node, baseSettings.get('n3')!, ours, 'n3');
   node.process.start();
   await node.waitReady();
   await waitFor('a quorum seen by n3', async () => (await node.status()).quorum, { timeoutMs: 20_000 });

@@ -1,4 +1,4 @@
-/** Story: two operators change the same configuration from saved files, judge what would change, and go back. */
+/** Tests two operators changing the same configuration from saved files: conflicts, merging, previews and rollback. */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,19 +27,19 @@ afterAll(async () => {
 
 const environment = () => ({ FLOTILLA_SERVER: cluster.nodes[0]!.api, FLOTILLA_TOKEN: ALICE });
 const run = (...args: string[]) => flotilla(args, { env: environment() });
-async function done(args: readonly string[]): Promise<string> {
+async function runOk(args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await run(...args);
   expect(code, `${args.join(' ')}: ${stderr}`).toBe(0);
   return stdout;
 }
 const asBob = { headers: { authorization: `Bearer ${BOB}` } };
-/** By the colleague; answers the revision. */
+/** Changes a backend as the second operator, and returns the new revision. */
 async function change(id: string, body: object): Promise<number> {
-  const answer = await cluster.nodes[0]!.call('PATCH', `/v1/pools/api/backends/${id}`, { ...asBob, body });
-  expect(answer.status, JSON.stringify(answer.body)).toBe(200);
-  return answer.body.revision as number;
+  const response = await cluster.nodes[0]!.call('PATCH', `/v1/pools/api/backends/${id}`, { ...asBob, body });
+  expect(response.status, JSON.stringify(response.body)).toBe(200);
+  return response.body.revision as number;
 }
-const save = async () => writeFileSync(file, await done(['get', 'config']));
+const save = async () => writeFileSync(file, await runOk(['get', 'config']));
 const edit = (from: string | RegExp, to: string) => {
   const text = readFileSync(file, 'utf8');
   expect(text).toMatch(from);
@@ -51,7 +51,7 @@ const backend = async (id: string) =>
     state: string;
   };
 
-it('keeps what a colleague has changed since the file was saved, or says that it would not', async () => {
+it('rejects a stale file unless --merge or --overwrite is given', async () => {
   await save();
   await change('b1', { weight: 50 });
   edit('algorithm: round-robin', 'algorithm: random');
@@ -60,113 +60,113 @@ it('keeps what a colleague has changed since the file was saved, or says that it
   expect(refused.stderr).toMatch(/--merge[^]*--overwrite/);
   expect(refused.stdout).toMatch(/by operator@bob:\n~ pools.api.backends.b1.weight: 100 → 50\n/);
   expect(refused.stdout).toContain('~ pools.api.algorithm: round-robin → random');
-  expect(await done(['apply', '--dry-run', file])).toContain('nothing was changed');
+  expect(await runOk(['apply', '--dry-run', file])).toContain('nothing was changed');
   expect((await backend('b1')).weight).toBe(50);
 
-  await done(['apply', '--yes', '--merge', file]);
-  expect((await backend('b1')).weight, 'kept').toBe(50);
-  expect(await done(['get', 'pools', 'api'])).toContain('algorithm: random');
-  expect(await done(['apply', '--yes', '--overwrite', file])).toContain('~ pools.api.backends.b1.weight: 50 → 100');
+  await runOk(['apply', '--yes', '--merge', file]);
+  expect((await backend('b1')).weight, "the other operator's change is kept").toBe(50);
+  expect(await runOk(['get', 'pools', 'api'])).toContain('algorithm: random');
+  expect(await runOk(['apply', '--yes', '--overwrite', file])).toContain('~ pools.api.backends.b1.weight: 50 → 100');
 });
 
-it('names what both have changed, and lets the file win', async () => {
+it('names conflicting fields, and prefers the file with --merge', async () => {
   await save();
   await change('b1', { weight: 60 });
   await change('b2', { weight: 61 });
   edit(/(id: b1[^]*?weight:) 100/, '$1 70');
   const refused = await run('apply', '--yes', file);
   expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('pools.api.backends.b1.weight')]);
-  await done(['apply', '--yes', '--merge', file]);
+  await runOk(['apply', '--yes', '--merge', file]);
   expect([(await backend('b1')).weight, (await backend('b2')).weight]).toEqual([70, 61]);
 });
 
-it('takes one file again and again: it names the revision that it was applied as', async () => {
+it('updates the revision header of an applied file so that it can be applied again', async () => {
   await save();
   for (const weight of [10, 20, 10]) {
     edit(/(id: b1[^]*?weight:) \d+/, `$1 ${weight}`);
-    const stdout = await done(['apply', '--yes', file]);
+    const stdout = await runOk(['apply', '--yes', file]);
     const [, revision] = /revision (\d+)\n$/.exec(stdout) ?? [];
     expect(readFileSync(file, 'utf8')).toMatch(new RegExp(`^# revision ${revision} of `));
     expect((await backend('b1')).weight).toBe(weight);
   }
 });
 
-it('writes a saved configuration back as it was, and files without a revision as ever', async () => {
+it('overwrites newer changes if the file is unedited or has no matching revision header', async () => {
   await save();
   const saved = readFileSync(file, 'utf8');
   await change('b3', { weight: 33 });
-  await done(['apply', '--yes', file]);
+  await runOk(['apply', '--yes', file]);
   expect((await backend('b3')).weight).toBe(100);
   await change('b3', { weight: 34 });
   writeFileSync(file, saved.replace(/^#.*\n/, '').replace('algorithm: random', 'algorithm: p2c'));
-  await done(['apply', '--yes', file]);
+  await runOk(['apply', '--yes', file]);
   expect((await backend('b3')).weight).toBe(100);
-  // A file from another cluster, where the revision is of another time.
+  // The header has a different timestamp, as in a file saved from another cluster.
   await change('b3', { weight: 35 });
   writeFileSync(file, saved.replace(/ of \d{4}/, ' of 2001').replace('algorithm: random', 'algorithm: ewma'));
-  await done(['apply', '--yes', file]);
+  await runOk(['apply', '--yes', file]);
   expect((await backend('b3')).weight).toBe(100);
 });
 
-it('keeps the maintenance of a colleague when an unedited file is applied, unless --exact is given', async () => {
+it("keeps another operator's maintenance state when an unedited file is applied without --exact", async () => {
   await save();
   await change('b3', { state: 'maintenance' });
   const { code, stderr } = await run('apply', '--yes', file);
   expect([code, stderr]).toEqual([0, expect.stringMatching(/--exact[^]*pools.api.backends.b3.state/)]);
   expect((await backend('b3')).state).toBe('maintenance');
-  await done(['apply', '--yes', '--exact', file]);
+  await runOk(['apply', '--yes', '--exact', file]);
   expect((await backend('b3')).state).toBe('enabled');
 });
 
-it('goes back without undoing drains, unless it is told to', async () => {
+it('keeps current backend states in a rollback unless --exact is given', async () => {
   await change('b1', { state: 'draining' });
-  const former = String(await change('b2', { weight: 5 }));
+  const previous = String(await change('b2', { weight: 5 }));
   await change('b1', { state: 'enabled' });
   await change('b3', { state: 'draining' });
   await change('b2', { weight: 6 });
-  const shown = await run('rollback', former, '--dry-run');
+  const shown = await run('rollback', previous, '--dry-run');
   expect(shown.stdout).toMatch(/^~ pools.api.backends.b2.weight: 6 → 5\n/);
   expect(shown.stderr).toMatch(/--exact[^]*b1.state: enabled → draining/);
   expect((await backend('b2')).weight).toBe(6);
-  // Without a terminal it does not ask, as ever.
-  expect(await done(['rollback', former])).toContain(`restored revision ${former}`);
+  // There is no confirmation prompt without a terminal.
+  expect(await runOk(['rollback', previous])).toContain(`restored revision ${previous}`);
   const states = async () => Promise.all(['b1', 'b2', 'b3'].map(async (id) => (await backend(id)).state));
   expect([await states(), (await backend('b2')).weight]).toEqual([['enabled', 'enabled', 'draining'], 5]);
-  await done(['rollback', former, '--exact']);
+  await runOk(['rollback', previous, '--exact']);
   expect(await states()).toEqual(['draining', 'enabled', 'enabled']);
 });
 
-it.runIf(hasScript)('asks at a terminal', async () => {
+it.runIf(hasScript)('prompts on a terminal before rollback, delete, member removal and merge', async () => {
   await save();
-  const former = await change('b2', { weight: 8 });
+  const previous = await change('b2', { weight: 8 });
   await change('b2', { weight: 9 });
-  const kept = [1, expect.stringContaining('nothing was changed')];
-  expect(await asked(`rollback ${former}`, 'Restore revision', 'n\r')).toEqual(kept);
-  expect(await asked('delete backends api/b2', 'Delete backend api/b2?', 'n\r')).toEqual(kept);
-  expect(await asked('members remove n1', 'Remove n1', '\r')).toEqual(kept);
+  const unchanged = [1, expect.stringContaining('nothing was changed')];
+  expect(await runWithPrompt(`rollback ${previous}`, 'Restore revision', 'n\r')).toEqual(unchanged);
+  expect(await runWithPrompt('delete backends api/b2', 'Delete backend api/b2?', 'n\r')).toEqual(unchanged);
+  expect(await runWithPrompt('members remove n1', 'Remove n1', '\r')).toEqual(unchanged);
   edit(/(id: b1[^]*?weight:) \d+/, '$1 11');
-  expect(await asked(`apply ${file}`, 'keep those of others?', 'y\r')).toEqual([
+  expect(await runWithPrompt(`apply ${file}`, 'keep those of others?', 'y\r')).toEqual([
     0,
     expect.stringMatching(/revision \d+/),
   ]);
   expect([(await backend('b1')).weight, (await backend('b2')).weight]).toEqual([11, 9]);
 });
 
-/** At a terminal, which `script` makes. */
-async function asked(args: string, question: string, answer: string): Promise<readonly [number, string]> {
+/** Runs a command in a pseudo-terminal and types `input` when the prompt appears. Returns the exit code and output. */
+async function runWithPrompt(args: string, prompt: string, input: string): Promise<readonly [number, string]> {
   const env = { ...process.env, ...environment() };
   const child = spawn('script', ['-qec', `${join(REPOSITORY, 'flotilla')} ${args}`, '/dev/null'], { env });
-  let told = '';
+  let output = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
-    if (!told.includes(question) && (told + text).includes(question)) child.stdin.write(answer);
-    told += text;
+    if (!output.includes(prompt) && (output + text).includes(prompt)) child.stdin.write(input);
+    output += text;
   });
-  const code = await new Promise<number>((settle) => void child.once('close', settle));
-  return [code, told];
+  const code = await new Promise<number>((resolve) => void child.once('close', resolve));
+  return [code, output];
 }
 
-it('finds changes by person and time', async () => {
-  const rows = async (...args: string[]) => (await done(args)).trim().split('\n').slice(1);
+it('filters the history and audit log by author and time', async () => {
+  const rows = async (...args: string[]) => (await runOk(args)).trim().split('\n').slice(1);
   const byBob = await rows('history', '--by', 'bob', '--since', '1h');
   expect(byBob.length).toBeGreaterThan(3);
   expect(byBob.filter((row) => !row.includes('operator@bob'))).toEqual([]);
@@ -174,15 +174,15 @@ it('finds changes by person and time', async () => {
   expect((await rows('audit', '--by', 'operator@bob', '--limit', '2')).length).toBe(2);
   expect((await run('audit', '--since', 'yesterday')).code).toBe(64);
   const [revision] = byBob.at(-1)!.split(' ');
-  expect(await done(['history', revision!])).toContain('~ pools.api.backends.b1.weight: 100 → 50');
-  expect(await done(['get', 'config', '--revision', revision!])).toMatch(/^listeners:/);
+  expect(await runOk(['history', revision!])).toContain('~ pools.api.backends.b1.weight: 100 → 50');
+  expect(await runOk(['get', 'config', '--revision', revision!])).toMatch(/^listeners:/);
   const { status, body } = await cluster.nodes[0]!.call('GET', '/v1/audit?since=then', asBob);
   expect([status, body.error.code]).toEqual([400, 'BAD_REQUEST']);
 });
 
-/** In an upgrade, the command line is the new one before the first node is. */
+/** During an upgrade, the CLI is upgraded before the first node. */
 it.skipIf(!hasRelease(RELEASES['0.1.0'].commit))(
-  'works with a node of the first release',
+  'runs the current CLI against a 0.1.0 node',
   async () => {
     await using old = await Cluster.prepare({ nodes: 1, backends: 1 });
     const [node] = old.nodes;
@@ -190,21 +190,21 @@ it.skipIf(!hasRelease(RELEASES['0.1.0'].commit))(
     await old.backends[0]!.start();
     node!.process.start();
     await node!.waitReady();
-    const ask = async (...args: string[]) => {
+    const runOnOld = async (...args: string[]) => {
       const { code, stdout, stderr } = await flotilla(args, { env: { FLOTILLA_SERVER: node!.api } });
       expect(code, `${args.join(' ')}: ${stderr}`).toBe(0);
       return { stdout, stderr };
     };
-    writeFileSync(file, (await ask('get', 'config')).stdout);
+    writeFileSync(file, (await runOnOld('get', 'config')).stdout);
     const { body } = await node!.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 50 } });
     edit('algorithm: round-robin', 'algorithm: random');
-    await ask('apply', '--yes', '--merge', file);
+    await runOnOld('apply', '--yes', '--merge', file);
     const pool = async () => (await node!.call('GET', '/v1/pools/api')).body;
     expect(await pool()).toMatchObject({ algorithm: 'random', backends: [{ weight: 50 }] });
-    expect((await ask('rollback', String(body.revision))).stderr).toContain('older version');
+    expect((await runOnOld('rollback', String(body.revision))).stderr).toContain('older version');
     expect(await pool()).toMatchObject({ algorithm: 'round-robin', backends: [{ weight: 50 }] });
     for (const args of [['status'], ['health'], ['history', String(body.revision)], ['explain', '/x']])
-      await ask(...args);
+      await runOnOld(...args);
   },
   120_000,
 );

@@ -1,4 +1,4 @@
-/** Story: an operator works with `./flotilla`: looks, changes, is refused with a reason, and fails over between servers. */
+/** Tests the CLI against a real cluster: reads, changes, error messages, exit codes and failover between servers. */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ let servers = '';
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-cli-'));
 beforeAll(async () => {
   cluster = await Cluster.start();
-  // The first address answers nobody: every command below fails over.
+  // Nothing listens on the first address, so every command below fails over.
   servers = ['127.0.0.1:9', ...cluster.nodes.map((node) => node.api)].join(',');
 });
 afterAll(async () => {
@@ -32,7 +32,7 @@ async function json<T>(...args: string[]): Promise<T> {
   return JSON.parse(stdout) as T;
 }
 
-it('shows the cluster', async () => {
+it('shows the status, leader, members and backend health', async () => {
   expect((await run('status')).stdout).toMatch(/leader +n\d at 127\.0\.0\.1/);
   const leader = await json<{ id: string }>('leader');
   expect(leader.id).toBe((await cluster.leader()).id);
@@ -48,7 +48,7 @@ it.for([
   { env: { NO_COLOR: '1' }, isTerminal: true, isColoured: false },
   { env: { FORCE_COLOR: '0' }, isTerminal: true, isColoured: false },
   { env: { TERM: 'dumb' }, isTerminal: true, isColoured: false },
-])('colours with $env, on a terminal $isTerminal: $isColoured', ({ env, isTerminal, isColoured }, { skip }) => {
+])('sets color to $isColoured for $env with terminal=$isTerminal', ({ env, isTerminal, isColoured }, { skip }) => {
   skip(isTerminal && !hasScript);
   const command = isTerminal ? "script -qec './flotilla members' /dev/null" : './flotilla members';
   const { stdout } = spawnSync('sh', ['-c', command], {
@@ -81,14 +81,14 @@ it('applies a document after showing the difference', async () => {
   const diff = await flotillaProcess(['diff', file, '--server', servers]);
   expect(diff.code).toBe(1);
   expect(diff.stdout).toContain('100 → 11');
-  expect((await run('apply', file)).code, 'nobody to ask').toBe(64);
+  expect((await run('apply', file)).code, 'cannot confirm without a terminal').toBe(64);
   const applied = await run('apply', '--yes', file);
   expect(applied.code, applied.stderr).toBe(0);
   expect(applied.stdout).toMatch(/revision \d+/);
   expect((await run('apply', '--yes', file)).stdout).toContain('no changes');
 });
 
-it('lists every fault of a document and ends with 78', async () => {
+it('reports the errors of an invalid configuration and exits with 78', async () => {
   const document = 'listeners: [{name: web, port: 99999, routes: [{match: {}, pool: none}]}]\npools: []\n';
   const { code, stderr } = await flotilla(['validate', '-'], { env: { FLOTILLA_SERVER: servers }, input: document });
   expect(code).toBe(78);
@@ -96,7 +96,7 @@ it('lists every fault of a document and ends with 78', async () => {
   expect(stderr).toContain('port');
 });
 
-it('checks a document without a node, and says what only a cluster can know', async () => {
+it('validates a configuration offline and lists the checks that need a cluster', async () => {
   const validate = (input: string, ...args: string[]) => flotilla(['validate', '-', ...args], { input });
   const { stdout: document } = await run('get', 'config');
   const valid = await validate(document);
@@ -107,10 +107,13 @@ it('checks a document without a node, and says what only a cluster can know', as
   expect([wrong.code, wrong.stdout]).toEqual([78, '']);
   expect(wrong.stderr).toMatch(/INVALID_CONFIG[^]* {2}unknown: /);
   expect((await validate('pools: [')).code).toBe(78);
-  expect((await validate(document, '--server', '127.0.0.1:9', '--retry-for', '0')).code, 'a node is named').toBe(69);
+  expect(
+    (await validate(document, '--server', '127.0.0.1:9', '--retry-for', '0')).code,
+    'an explicit --server is contacted',
+  ).toBe(69);
 });
 
-it('reads a document as Windows saves it, and names the line that would be stored garbled', async () => {
+it('reads UTF-16 files with CRLF and reports the line of invalid UTF-8', async () => {
   const file = join(directory, 'windows.yaml');
   const text = (await run('get', 'config')).stdout.replaceAll('\n', '\r\n');
   writeFileSync(file, Buffer.from(`\uFEFF${text}`, 'utf16le'));
@@ -122,28 +125,28 @@ it('reads a document as Windows saves it, and names the line that would be store
   }
 });
 
-it('takes a backend out of service and back', async () => {
+it('drains and undrains a backend', async () => {
   expect((await run('drain', 'api/b2')).code).toBe(0);
   expect((await json<{ state: string }>('get', 'backends', 'api/b2')).state).toBe('draining');
   expect((await run('undrain', 'api/b2')).code).toBe(0);
   expect((await json<{ state: string }>('get', 'backends', 'api/b2')).state).toBe('enabled');
 });
 
-it('hands leadership over', async () => {
+it('transfers leadership to a follower', async () => {
   const [follower] = await cluster.followers();
   const { code, stderr } = await run('transfer', follower!.id);
   expect(code, stderr).toBe(0);
   expect((await cluster.leader()).id).toBe(follower!.id);
 });
 
-it('deletes what it is told to and says what is not there', async () => {
+it('deletes a backend and then reports it as not found', async () => {
   expect((await run('delete', 'backends', 'api/b3')).code).toBe(0);
   const missing = await run('get', 'backends', 'api/b3');
   expect(missing.code).toBe(1);
   expect(missing.stderr).toContain('NOT_FOUND');
 });
 
-it('says where a request goes, by path or by URL', async () => {
+it('explains how a request is routed, given a path or a URL', async () => {
   const byPath = await run('explain', '/login', '--client-ip', '10.0.0.9');
   expect(byPath.stdout, byPath.stderr).toMatch(
     /route 0 of listener web \(matches everything\)\n→ pool api: round-robin/,
@@ -153,7 +156,7 @@ it('says where a request goes, by path or by URL', async () => {
   expect((await run('explain', 'http://[')).code).toBe(64);
 });
 
-it('says in one sentence what is wrong with a file, never with a stack', async () => {
+it('reports bad paths and values without a stack trace', async () => {
   const cases: readonly (readonly [number, readonly string[]])[] = [
     [74, ['backup', join(directory, 'none', 'backup.json')]],
     [64, ['status', '--ca', join(directory, 'none.pem')]],
@@ -166,7 +169,7 @@ it('says in one sentence what is wrong with a file, never with a stack', async (
   }
 });
 
-it('tells a listener, or any other server, from a node before a change is sent to it', async () => {
+it('detects a --server that is not a Flotilla API before sending a change', async () => {
   const web = `127.0.0.1:${cluster.nodes[0]!.webPort}`;
   for (const args of [['status'], ['weight', 'api/b1', '50'], ['watch'], ['top', '--once']]) {
     const { code, stdout, stderr } = await flotilla([...args, '--server', web, '--retry-for', '0']);
@@ -175,7 +178,7 @@ it('tells a listener, or any other server, from a node before a change is sent t
   }
 });
 
-it('gives programs what every change came to, as JSON and as YAML', async () => {
+it('prints the result of each change as valid JSON and YAML', async () => {
   const file = join(directory, 'again.yaml');
   writeFileSync(file, (await run('get', 'config')).stdout.replace(/weight: \d+/, 'weight: 55'));
   const { items } = await json<{ items: { revision: number }[] }>('history');
@@ -204,26 +207,26 @@ it('gives programs what every change came to, as JSON and as YAML', async () => 
   }
 });
 
-it.runIf(hasScript)('takes Ctrl-C and Ctrl-D at its question for a no', async () => {
+it.runIf(hasScript)('treats Ctrl-C and Ctrl-D at the confirmation prompt as no', async () => {
   const file = join(directory, 'asked.yaml');
   writeFileSync(file, (await run('get', 'config')).stdout.replace(/weight: \d+/, 'weight: 77'));
   for (const key of ['\u0003', '\u0004']) {
-    // `script` gives it a terminal.
+    // `script` provides a pseudo-terminal.
     const command = `${join(REPOSITORY, 'flotilla')} apply ${file} --server ${servers}`;
     const child = spawn('script', ['-qec', command, '/dev/null'], { stdio: ['pipe', 'pipe', 'inherit'] });
-    let told = '';
+    let output = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
-      if (!told.includes('Apply these changes?') && (told + text).includes('Apply these changes?'))
+      if (!output.includes('Apply these changes?') && (output + text).includes('Apply these changes?'))
         child.stdin.write(key);
-      told += text;
+      output += text;
     });
-    const code = await new Promise((settle) => void child.once('close', settle));
-    expect([code, told]).toEqual([1, expect.stringContaining('nothing was changed')]);
-    expect(told).not.toMatch(/^ +at /m);
+    const code = await new Promise((resolve) => void child.once('close', resolve));
+    expect([code, output]).toEqual([1, expect.stringContaining('nothing was changed')]);
+    expect(output).not.toMatch(/^ +at /m);
   }
 });
 
-it('ends with 64 where a value cannot be meant', async () => {
+it('exits with 64 for invalid argument values', async () => {
   for (const args of [
     ['sessions', '--limit', 'many'],
     ['watch', '--from', 'now'],
@@ -245,18 +248,18 @@ it('ends with 64 where a value cannot be meant', async () => {
   }
 });
 
-it('watches on through another node when the one that told it dies', async () => {
+it('continues watching through another node when the first one dies', async () => {
   const [first, second] = cluster.nodes;
   const watching = new FlotillaProcess(['watch', '--server', `${first!.api},${second!.api}`]);
   watching.start();
   let weight = 20;
-  const isTold = async (): Promise<boolean> => {
+  const isPrinted = async (): Promise<boolean> => {
     weight = 41 - weight;
     const { code, stderr } = await run('weight', 'api/b1', String(weight));
     if (code !== 0) throw new FatalError(stderr);
     return watching.output.includes(`→ ${weight}`);
   };
-  await waitFor('a change to be told', isTold, { timeoutMs: 20_000, everyMs: 100 });
+  await waitFor('a change to be printed', isPrinted, { timeoutMs: 20_000, everyMs: 100 });
   await first!.process.end('SIGKILL');
   await cluster.leader();
   expect((await run('weight', 'api/b1', '99')).code).toBe(0);
@@ -267,13 +270,13 @@ it('watches on through another node when the one that told it dies', async () =>
   await first!.waitReady();
 });
 
-it('ends with 69 where nobody answers', async () => {
+it('exits with 69 if no server responds', async () => {
   const { code, stderr } = await flotillaProcess(['status', '--server', '127.0.0.1:9', '--retry-for', '0']);
   expect(code).toBe(69);
   expect(stderr).toContain('no server responds');
 });
 
-it('teaches with --help and knows its version', async () => {
+it('prints examples for --help and the version for --version', async () => {
   const help = await run('weight', '--help');
   expect(help.code).toBe(0);
   expect(help.stdout).toContain('Examples:');

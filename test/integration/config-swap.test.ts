@@ -1,4 +1,4 @@
-/** Story: the whole configuration is replaced again and again, through every node, while traffic flows: nothing is lost. */
+/** Replaces the whole configuration repeatedly, through every node, and checks that no request fails. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { isFree, rounds, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
@@ -13,7 +13,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('loses no request to a change of configuration', async () => {
+it('fails no requests while the configuration is replaced repeatedly', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   await waitFor('traffic', () => traffic.okCount > 50);
   for (let swap = 0; swap < SWAPS; swap += 1) {
@@ -22,7 +22,7 @@ it('loses no request to a change of configuration', async () => {
     const { body } = current;
     body.pools[0].algorithm = ALGORITHMS[swap % ALGORITHMS.length];
     for (const [index, backend] of body.pools[0].backends.entries()) backend.weight = 50 + ((swap + index) % 3) * 50;
-    // Every other time the route goes over a second pool, which comes and goes.
+    // Every other swap adds a second pool and routes to it. The next one removes it again.
     const second = { ...body.pools[0], name: 'second', algorithm: 'round-robin' };
     body.pools = swap % 2 === 0 ? [body.pools[0], second] : [body.pools[0]];
     body.listeners[0].routes = [{ match: {}, pool: swap % 2 === 0 ? 'second' : 'api' }];
@@ -30,10 +30,10 @@ it('loses no request to a change of configuration', async () => {
     const written = await node.call('PUT', '/v1/config?wait=all', { body, headers });
     expect(written.status, JSON.stringify(written.body)).toBe(200);
   }
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
 });
 
-it('opens and closes a listener without touching the other one', async () => {
+it('adds and removes a listener without disturbing traffic on another', async () => {
   const [node] = cluster.nodes;
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   const { body: web } = await node!.call('GET', '/v1/listeners/web');
@@ -50,10 +50,10 @@ it('opens and closes a listener without touching the other one', async () => {
       () => true,
     );
   await waitFor('the listener to be closed', closed);
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
 });
 
-it('refuses a faulty configuration with the reason and changes nothing', async () => {
+it('rejects an invalid configuration with details and changes nothing', async () => {
   const [node] = cluster.nodes;
   const before = await node!.call('GET', '/v1/config');
   const body = structuredClone(before.body);
@@ -66,7 +66,7 @@ it('refuses a faulty configuration with the reason and changes nothing', async (
   expect((await node!.call('GET', '/v1/config')).headers.get('etag')).toBe(before.headers.get('etag'));
 });
 
-/** A configured port of which the place on each node, its offset added, is free. */
+/** Finds a listener port that is free on every node once its port offset is added. */
 async function sharedFreePort(webPort: number): Promise<{ extraPort: number; port: number }> {
   for (let step = 1; ; step += 1) {
     const free = await Promise.all(cluster.nodes.map((node) => isFree(node.webPort + step)));

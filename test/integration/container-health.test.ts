@@ -1,4 +1,4 @@
-/** Story: a container asks its node whether it is well, wherever the API listens, and over TLS. */
+/** Tests the container health check script against a node whose API uses TLS and a non-default address. */
 import { spawnSync } from 'node:child_process';
 import { copyFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,8 +7,8 @@ import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { flotilla, REPOSITORY } from '../harness/process.ts';
 
-/** An address of this machine that is not the usual one. */
-const INNER = '127.0.0.2';
+/** A loopback address other than the default. */
+const CUSTOM_HOST = '127.0.0.2';
 
 let cluster: Cluster;
 let address = '';
@@ -21,12 +21,12 @@ const tlsIn = (directory: string) => ({
 
 beforeAll(async () => {
   const [port = 0] = await freePorts(1);
-  address = `${INNER}:${port}`;
+  address = `${CUSTOM_HOST}:${port}`;
   cluster = await Cluster.prepare({
     nodes: 1,
     backends: 1,
     settings: { apiListen: address },
-    envOf: (_id, at) => tlsIn(at),
+    envOf: (_id, directory) => tlsIn(directory),
   });
   for (const args of [['init'], ['issue', 'n1']]) await flotilla(['certs', ...args, '--dir', cluster.directory]);
 });
@@ -37,7 +37,7 @@ function exitCode(target: string, env: Record<string, string>, cwd = cluster.dir
   return spawnSync(process.execPath, [script, target], { cwd, env: { ...process.env, ...env } }).status;
 }
 
-it('is well over TLS on an inner address, by the environment or by the settings file, and not when the node has ended', async () => {
+it('passes the health check over TLS on a custom address, and fails it after the node exits', async () => {
   const tls = tlsIn(cluster.directory);
   const env = { FLOTILLA_API_LISTEN: address, ...tls };
   const [node] = cluster.nodes;

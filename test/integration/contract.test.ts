@@ -1,6 +1,6 @@
 /**
- * The public contract, field by field, against a running cluster: what each answer of the API has, which metrics there are and
- * which labels they carry. What is here, scripts rely on; more may be there.
+ * Checks the fields of API responses, and the names and labels of metrics, against a running cluster. Scripts rely on
+ * everything listed here. Adding fields and metrics is allowed.
  */
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ import { flotilla } from '../harness/process.ts';
 const AFFINITY = { type: 'header', name: 'x-user', ttlMs: 3_600_000 };
 const HEX = expect.stringMatching(/^[0-9a-f]{16}$/);
 const ANY = expect.anything();
-const TEXT = expect.any(String);
+const STRING = expect.any(String);
 const NUMBER = expect.any(Number);
 
 let cluster: Cluster;
@@ -20,9 +20,9 @@ beforeAll(async () => {
   cluster = await Cluster.start({ pool: { affinity: AFFINITY, retry: { attempts: 2 } } });
   await cluster.countedIn();
   node = (await cluster.followers())[0] as ClusterNode;
-  for (let at = 0; at < 20; at += 1)
-    await fetch(`http://127.0.0.1:${node.webPort}/`, { headers: { 'x-user': `user-${at}`, connection: 'close' } });
-  // One error of our own, so that its family has a line.
+  for (let index = 0; index < 20; index += 1)
+    await fetch(`http://127.0.0.1:${node.webPort}/`, { headers: { 'x-user': `user-${index}`, connection: 'close' } });
+  // Provoke one proxy error, so that the error metric has a sample.
   await new Promise((done) => {
     const socket = connect(node.webPort, '127.0.0.1', () => socket.end('GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n'));
     socket.resume().once('close', done);
@@ -33,15 +33,15 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const get = async (path: string) => (await node.call('GET', path)).body;
 
-describe('what the API answers', () => {
-  it('of this node', async () => {
+describe('API responses', () => {
+  it('returns the documented fields for node status, leader and digest', async () => {
     expect(await get('/live')).toBeTruthy();
     expect(await get('/ready')).toMatchObject({ ready: true, reasons: [], stale: false });
     expect(await get('/v1/status')).toMatchObject({
-      node: { id: node.id, incarnation: TEXT, version: TEXT, startedAt: TEXT },
+      node: { id: node.id, incarnation: STRING, version: STRING, startedAt: STRING },
       role: expect.stringMatching(/^(leader|follower|candidate|learner)$/),
       term: NUMBER,
-      leader: { id: TEXT, api: TEXT },
+      leader: { id: STRING, api: STRING },
       quorum: true,
       commitIndex: NUMBER,
       appliedIndex: NUMBER,
@@ -53,35 +53,35 @@ describe('what the API answers', () => {
       eventLoopDelayMs: NUMBER,
       uptimeMs: NUMBER,
     });
-    expect(await get('/v1/leader')).toMatchObject({ id: TEXT, api: TEXT, term: NUMBER });
+    expect(await get('/v1/leader')).toMatchObject({ id: STRING, api: STRING, term: NUMBER });
     await waitFor('a recent digest', async () => (await get('/v1/digest')).recent.length > 0);
     const digest = await get('/v1/digest');
     expect(digest).toMatchObject({ appliedIndex: NUMBER, digest: HEX, recent: expect.any(Array) });
-    for (const one of digest.recent) expect(one).toEqual({ index: NUMBER, digest: HEX });
+    for (const entry of digest.recent) expect(entry).toEqual({ index: NUMBER, digest: HEX });
   });
 
-  it('of the members', async () => {
+  it('returns the documented fields for members', async () => {
     const members = await get('/v1/members');
     expect(members.revision).toEqual(NUMBER);
     for (const member of members.items)
       expect(member).toMatchObject({
-        id: TEXT,
-        incarnation: TEXT,
-        raft: TEXT,
-        api: TEXT,
+        id: STRING,
+        incarnation: STRING,
+        raft: STRING,
+        api: STRING,
         role: expect.stringMatching(/^(leader|follower)$/),
         voter: true,
         alive: true,
         ready: true,
         matchIndex: NUMBER,
         lagMs: NUMBER,
-        version: TEXT,
+        version: STRING,
         drain: null,
       });
     expect(members.items.map(({ id }: { id: string }) => id)).toEqual(['n1', 'n2', 'n3']);
   });
 
-  it('which build each node runs, as everything else that tells it', async () => {
+  it('reports the same build version in the API, the metrics and the CLI', async () => {
     const build = (await flotilla(['--version'])).stdout.trim();
     expect(build).toMatch(/^\d+\.\d+\.\d+(\+[0-9a-f]{7})?$/);
     const { version } = (await get('/v1/status')).node;
@@ -92,52 +92,52 @@ describe('what the API answers', () => {
       expect((await flotilla([command, '--server', node.api])).stdout).toContain(build);
   });
 
-  it('of the configuration and its parts', async () => {
-    const answer = await node.call('GET', '/v1/config');
-    const etag = answer.headers.get('etag');
+  it('returns the documented fields for configuration, history and audit log', async () => {
+    const response = await node.call('GET', '/v1/config');
+    const etag = response.headers.get('etag');
     expect(etag).toMatch(/^"\d+"$/);
-    expect(Object.keys(answer.body)).toEqual(['listeners', 'pools', 'certificates', 'settings', 'steering']);
+    expect(Object.keys(response.body)).toEqual(['listeners', 'pools', 'certificates', 'settings', 'steering']);
     for (const list of ['listeners', 'pools', 'certificates', 'pools/api/backends'])
       expect(await get(`/v1/${list}`)).toMatchObject({ items: expect.any(Array), revision: NUMBER });
     expect(await get('/v1/listeners/web')).toMatchObject({ name: 'web', port: 8080, protocol: 'http', routes: [ANY] });
     expect(await get('/v1/pools/api')).toMatchObject({ name: 'api', backends: [ANY, ANY, ANY] });
-    const backend = { id: 'b1', address: TEXT, weight: 100, state: 'enabled', priority: 0, tags: {} };
+    const backend = { id: 'b1', address: STRING, weight: 100, state: 'enabled', priority: 0, tags: {} };
     expect(await get('/v1/pools/api/backends/b1')).toEqual(backend);
     const written = await node.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 90 } });
     expect(written.body).toMatchObject({ revision: NUMBER });
     expect(written.headers.get('etag')).toBe(`"${written.body.revision}"`);
     const [newest] = (await get('/v1/config/history')).items;
-    expect(newest).toMatchObject({ revision: written.body.revision, at: NUMBER, author: TEXT, summary: TEXT });
+    expect(newest).toMatchObject({ revision: written.body.revision, at: NUMBER, author: STRING, summary: STRING });
     expect(await get(`/v1/config/history/${newest.revision}`)).toMatchObject({ diff: { changes: [ANY] }, config: ANY });
     const [change] = (await get('/v1/audit')).items;
-    expect(change).toMatchObject({ author: TEXT, source: TEXT, timeMs: NUMBER, revision: NUMBER, action: TEXT });
+    expect(change).toMatchObject({ author: STRING, source: STRING, timeMs: NUMBER, revision: NUMBER, action: STRING });
     const dry = await node.call('PATCH', '/v1/pools/api/backends/b1?dryRun=true', { body: { weight: 10 } });
     expect(dry.body).toMatchObject({ dryRun: true, diff: { changes: [ANY], impact: { keysMoved: [ANY] } } });
   });
 
-  it('of health, sessions and choices', async () => {
+  it('returns the documented fields for health, sessions and explain', async () => {
     const health = await get('/v1/health');
     expect(health).toMatchObject({ revision: NUMBER, items: [ANY, ANY, ANY] });
     for (const item of health.items) {
-      expect(item).toMatchObject({ pool: 'api', backend: TEXT, verdict: 'up', since: NUMBER, reason: TEXT });
+      expect(item).toMatchObject({ pool: 'api', backend: STRING, verdict: 'up', since: NUMBER, reason: STRING });
       expect(item.observers).not.toEqual([]);
-      for (const one of item.observers)
-        expect(one).toMatchObject({ node: TEXT, ok: true, at: NUMBER, latencyMs: NUMBER, detail: TEXT });
+      for (const entry of item.observers)
+        expect(entry).toMatchObject({ node: STRING, ok: true, at: NUMBER, latencyMs: NUMBER, detail: STRING });
     }
     const sessions = await get('/v1/sessions?pool=api&limit=5');
-    expect(sessions).toMatchObject({ items: [ANY, ANY, ANY, ANY, ANY], revision: NUMBER, cursor: TEXT });
-    const session = { pool: 'api', key: TEXT, backend: TEXT, expiresAt: NUMBER, revision: NUMBER };
-    for (const one of sessions.items) expect(one).toEqual(session);
+    expect(sessions).toMatchObject({ items: [ANY, ANY, ANY, ANY, ANY], revision: NUMBER, cursor: STRING });
+    const session = { pool: 'api', key: STRING, backend: STRING, expiresAt: NUMBER, revision: NUMBER };
+    for (const entry of sessions.items) expect(entry).toEqual(session);
     expect(await get('/v1/sessions/api/user-3')).toEqual({ ...session, key: 'user-3' });
     const path = '/v1/explain?listener=web&path=/&header=x-user:user-3';
     expect(await get(path)).toMatchObject({
       revision: NUMBER,
       route: 0,
-      pools: [{ pool: 'api', pin: TEXT, choice: TEXT, why: TEXT, candidates: [ANY, ANY, ANY] }],
+      pools: [{ pool: 'api', pin: STRING, choice: STRING, why: STRING, candidates: [ANY, ANY, ANY] }],
     });
   });
 
-  it('of a drain, while it lasts', async () => {
+  it('returns the state of an active drain, and NOT_FOUND after it is canceled', async () => {
     const path = `/v1/members/${node.id}/drain`;
     const began = await node.call('PUT', path, {
       body: { deadlineMs: 60_000, propagationMs: 60_000, reason: 'contract' },
@@ -150,13 +150,13 @@ describe('what the API answers', () => {
     expect((await node.call('GET', path)).body.error).toMatchObject({
       code: 'NOT_FOUND',
       retry: 'no',
-      hint: TEXT,
+      hint: STRING,
       details: [],
     });
     await node.waitReady();
   });
 
-  it('of what is wrong, with the status of the contract', async () => {
+  it('returns the documented status, code and fields for errors', async () => {
     const weigh = { body: { weight: 1 } };
     const cases: readonly (readonly [string, string, Parameters<ClusterNode['call']>[2], number, string])[] = [
       ['GET', '/v1/pools?limit=x', {}, 400, 'BAD_REQUEST'],
@@ -165,20 +165,20 @@ describe('what the API answers', () => {
       ['PATCH', '/v1/pools/api/backends/b1', { ...weigh, headers: { 'if-match': '"1"' } }, 412, 'REVISION_MISMATCH'],
       ['PUT', '/v1/config', { body: { pools: [{ name: 'x', colour: 1 }], listeners: 7 } }, 422, 'INVALID_CONFIG'],
     ];
-    for (const [method, path, send, status, code] of cases) {
-      const answer = await node.call(method, path, send);
-      expect([path, answer.status, answer.body.error?.code]).toEqual([path, status, code]);
-      const { message, hint, retry, details } = answer.body.error;
+    for (const [method, path, options, status, code] of cases) {
+      const response = await node.call(method, path, options);
+      expect([path, response.status, response.body.error?.code]).toEqual([path, status, code]);
+      const { message, hint, retry, details } = response.body.error;
       expect({ message, hint, retry, details }).toEqual({
-        message: TEXT,
-        hint: TEXT,
-        retry: TEXT,
+        message: STRING,
+        hint: STRING,
+        retry: STRING,
         details: expect.any(Array),
       });
     }
   });
 
-  it('as OpenAPI 3.1, with every path of the contract', async () => {
+  it('serves an OpenAPI 3.1 document that lists the documented paths', async () => {
     const { openapi, paths } = await get('/openapi.json');
     expect(openapi).toMatch(/^3\.1/);
     const has = (method: string, path: string) => expect(Object.keys(paths[path] ?? {}), path).toContain(method);
@@ -228,14 +228,14 @@ describe('metrics', () => {
     ['flotilla_config_propagation_seconds_bucket', 'le'],
     ['flotilla_event_loop_delay_seconds', 'quantile'],
     ['process_cpu_seconds_total', ''],
-  ])('%s{%s}', async (name, labels) => {
+  ])('exports %s with labels {%s}', async (name, labels) => {
     const text = (await get('/metrics')) as string;
-    const line = text.split('\n').find((one) => one.startsWith(`${name}{`) || one.startsWith(`${name} `));
+    const line = text.split('\n').find((entry) => entry.startsWith(`${name}{`) || entry.startsWith(`${name} `));
     expect(line, name).toBeDefined();
     expect([...(line ?? '').matchAll(/([a-z_]+)="/g)].map(([, label]) => label).join()).toBe(labels);
   });
 
-  it('has families for retries, and on the leader the lag of each peer', async () => {
+  it('exports the retry counter and per-peer lag on the leader', async () => {
     const leader = await cluster.leader();
     const text = (await leader.call('GET', '/metrics')).body as string;
     expect(text).toContain('# TYPE flotilla_retries_total counter');

@@ -1,12 +1,12 @@
-/** Story: the control thread of every node crashes in turn, at last where no other node is left; the proxy threads do not notice. */
+/** Crashes the control thread of each node, finally on a lone survivor, and checks that traffic is unaffected. */
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 
-/** Tells an answer from a hang on a busy machine. What is promised is 5 s: measured in docs/failure-modes.md. */
-const BACK_WITHIN_MS = 30_000;
+/** Only detects a hang, even on a busy machine. docs/failure-modes.md has measurements for the 5 s target. */
+const RESTART_TIMEOUT_MS = 30_000;
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -15,7 +15,7 @@ beforeAll(async () => {
 beforeEach(() => expectIncidents('crash'));
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('serves without a control thread, and starts a new one', async () => {
+it('keeps serving traffic while a crashed control thread restarts', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   for (const node of cluster.nodes) {
     const { startedAt } = (await node.call('GET', '/v1/status')).body.node;
@@ -23,22 +23,22 @@ it('serves without a control thread, and starts a new one', async () => {
     await node.process.waitForOutput('thread crashed');
     const back = async (): Promise<boolean> =>
       (await node.isReady()) && (await node.call('GET', '/v1/status')).body.node.startedAt !== startedAt;
-    await waitFor(`${node.id} to have a new control thread`, back, { timeoutMs: BACK_WITHIN_MS });
+    await waitFor(`${node.id} to have a new control thread`, back, { timeoutMs: RESTART_TIMEOUT_MS });
     const written = await node.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 55 } });
     expect(written.status).toBe(200);
   }
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   await cluster.converge();
 });
 
-it('knows what was acknowledged last, also where nobody is left to tell', async () => {
+it('keeps the last acknowledged write after a control thread crash with no peers left', async () => {
   const [survivor, ...others] = cluster.nodes as [ClusterNode, ...ClusterNode[]];
   const { startedAt } = (await survivor.call('GET', '/v1/status')).body.node;
   for (const id of ['b1', 'b2']) {
     const path = `/v1/pools/api/backends/${id}?wait=all`;
     expect((await survivor.call('PATCH', path, { body: { weight: 0 } })).status).toBe(200);
   }
-  // At once: the disk of the survivor may not have been told yet that this is committed.
+  // Crash immediately, when the survivor may not have persisted the commit index yet.
   const gone = Promise.all(others.map((node) => node.process.end('SIGKILL')));
   survivor.process.signal('SIGUSR2');
   const traffic = new Traffic({ targets: targetsOf([survivor]) }).start();
@@ -49,12 +49,12 @@ it('knows what was acknowledged last, also where nobody is left to tell', async 
     seen.add(local.body.backends.map(({ weight }: { weight: number }) => weight === 0).join());
     return (await survivor.call('GET', '/v1/status')).body.node.startedAt !== startedAt;
   };
-  await waitFor('a new control thread', isBack, { timeoutMs: BACK_WITHIN_MS, everyMs: 5 });
+  await waitFor('a new control thread', isBack, { timeoutMs: RESTART_TIMEOUT_MS, everyMs: 5 });
   expect([...seen]).toEqual(['true,true,false']);
   await gone;
   const before = traffic.okCount;
-  await waitFor('more answers', () => traffic.okCount > before + 100);
+  await waitFor('more responses', () => traffic.okCount > before + 100);
   const { okByBackend, ...report } = await traffic.stop();
-  expect(report).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   expect(Object.keys(okByBackend)).toEqual(['b3']);
 });

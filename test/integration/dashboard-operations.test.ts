@@ -1,6 +1,6 @@
 /**
- * Story: what an operator does at three in the morning, in a browser: a backend out of service, clients placed anew, a configuration
- * taken back, another leader, a machine taken out for good.
+ * Tests incident operations in the dashboard with a real browser: draining a backend, removing sessions, rolling back,
+ * transferring leadership and removing a node.
  */
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -15,18 +15,18 @@ const USERS = ['alice', 'bob', 'carol'];
 
 let cluster: Cluster;
 let browser: OpenBrowser;
-/** The page is open on `near`; `far` is the node that goes. */
+/** The dashboard is served by `near`. `far` is the node that gets removed. */
 let near: ClusterNode;
 let far: ClusterNode;
 let page: Page;
-let faults: readonly string[];
+let errors: readonly string[];
 beforeAll(async () => {
   if (!hasBrowser) return;
   cluster = await Cluster.start({ pool: { affinity: { type: 'header', name: HEADER, ttlMs: 3_600_000 } } });
   await cluster.countedIn();
   [near, far] = (await cluster.followers()) as [ClusterNode, ClusterNode];
   browser = await openBrowser();
-  ({ page, faults } = await browser.open(`http://${near.api}/`));
+  ({ page, errors } = await browser.open(`http://${near.api}/`));
 });
 afterAll(async () => {
   await browser?.close();
@@ -34,14 +34,15 @@ afterAll(async () => {
 });
 
 const go = (path: string) => page.goto(`http://${near.api}/#/${path}`);
-/** The whole word: a dialog that closes may still be there, with a button of the same beginning. */
-const press = (word: string) => page.locator('dialog button', { hasText: new RegExp(`^${word}$`) }).click();
-const counted = (what: Locator, count: number) =>
-  waitFor(`${count} of ${what}`, async () => (await what.count()) === count);
-const undo = (done: string) => page.locator('.note', { hasText: done }).locator('button', { hasText: 'Undo' }).click();
+/** Clicks a dialog button by its exact label, because a closing dialog may still have one with the same prefix. */
+const press = (label: string) => page.locator('dialog button', { hasText: new RegExp(`^${label}$`) }).click();
+const waitForCount = (locator: Locator, count: number) =>
+  waitFor(`${count} of ${locator}`, async () => (await locator.count()) === count);
+const undo = (message: string) =>
+  page.locator('.note', { hasText: message }).locator('button', { hasText: 'Undo' }).click();
 const backend = async () => (await near.call('GET', '/v1/pools/api/backends/b2')).body;
 
-it.runIf(hasBrowser)('drains a backend and takes it back, and shows who sees it how', async () => {
+it.runIf(hasBrowser)("drains a backend, undoes the drain and shows each node's observation", async () => {
   await go('backends');
   const row = page.locator('tr[data-backend="b2"]');
   await row.locator('select').selectOption('draining');
@@ -52,13 +53,13 @@ it.runIf(hasBrowser)('drains a backend and takes it back, and shows who sees it 
   await waitFor('the backend in service', async () => (await backend()).state === 'enabled');
 
   await row.locator('button', { hasText: 'b2' }).click();
-  await counted(page.locator('dialog tbody tr', { hasText: 'up' }), 3);
+  await waitForCount(page.locator('dialog tbody tr', { hasText: 'up' }), 3);
   await press('Charts');
   await page.locator('#charts button', { hasText: 'api/b2 ✕' }).click();
-  await counted(page.locator('#charts button', { hasText: '✕' }), 0);
+  await waitForCount(page.locator('#charts button', { hasText: '✕' }), 0);
 });
 
-it.runIf(hasBrowser)('finds where a client is, and places it anew', async () => {
+it.runIf(hasBrowser)("explains a client's backend, finds its session and removes sessions", async () => {
   for (const user of USERS) await fetch(`http://127.0.0.1:${far.webPort}/`, { headers: { [HEADER]: user } });
   const sessions = async () => (await near.call('GET', '/v1/sessions?pool=api')).body.items.length;
   await waitFor('their sessions', async () => (await sessions()) === USERS.length);
@@ -73,21 +74,21 @@ it.runIf(hasBrowser)('finds where a client is, and places it anew', async () => 
 
   await go('sessions');
   const rows = page.locator('main tbody tr');
-  await counted(rows, USERS.length);
+  await waitForCount(rows, USERS.length);
   await page.locator('main select').selectOption('api');
   await page.locator('main input').fill('alice');
   await page.locator('main button', { hasText: 'Find' }).click();
-  await counted(rows, 1);
+  await waitForCount(rows, 1);
   await rows.locator('button', { hasText: 'Remove' }).click();
   await press('Remove');
-  await counted(rows, USERS.length - 1);
+  await waitForCount(rows, USERS.length - 1);
   await page.locator('main button', { hasText: 'Remove all' }).click();
   await page.locator('dialog', { hasText: 'all clients of pool api' }).waitFor();
   await press('Remove all');
   await waitFor('no sessions', async () => (await sessions()) === 0);
 });
 
-it.runIf(hasBrowser)('does not overwrite what others changed, and goes back to any revision', async () => {
+it.runIf(hasBrowser)('warns about a concurrent edit and rolls back to an earlier revision', async () => {
   await go('config');
   const editor = page.locator('#document');
   await waitFor('the document', async () => (await editor.inputValue()).includes('weight: 100'));
@@ -109,16 +110,16 @@ it.runIf(hasBrowser)('does not overwrite what others changed, and goes back to a
   await revisions.nth(1).locator('button', { hasText: 'Go back' }).click();
   await page.locator('dialog li', { hasText: 'pools.api.backends.b2.weight 7 → 100' }).waitFor();
   await press('Go back');
-  await waitFor('the former weight', async () => (await backend()).weight === 100);
+  await waitFor('the previous weight', async () => (await backend()).weight === 100);
 
-  // From the list of what happened it is one step, too.
+  // The event list also offers a one-step undo.
   await go('events');
   await page.locator('.events button', { hasText: 'Undo' }).click();
   await page.locator('dialog li', { hasText: 'pools.api.backends.b2.weight 100 → 7' }).waitFor();
   await press('Cancel');
 });
 
-it.runIf(hasBrowser)('keeps a renewed certificate when it goes back to an earlier revision', async () => {
+it.runIf(hasBrowser)('keeps a renewed certificate when rolling back to an earlier revision', async () => {
   const put = (pair: object) => near.call('PUT', '/v1/certificates/shop', { body: pair });
   const { revision } = (await put(CERTIFICATE_ONE)).body;
   await near.call('PATCH', '/v1/pools/api/backends/b2', { body: { weight: 8 } });
@@ -129,23 +130,23 @@ it.runIf(hasBrowser)('keeps a renewed certificate when it goes back to an earlie
     .locator('button', { hasText: 'Go back' })
     .click();
   await press('Go back');
-  await waitFor('the former weight', async () => (await backend()).weight === 100);
+  await waitFor('the previous weight', async () => (await backend()).weight === 100);
   expect((await near.call('GET', '/v1/certificates/shop')).body.certPem).toBe(CERTIFICATE_TWO.certPem);
 });
 
-it.runIf(hasBrowser)('gives the cluster another leader, and takes a machine out for good', async () => {
-  const former = await cluster.leader();
+it.runIf(hasBrowser)('transfers leadership, then drains, restarts, stops and removes a node', async () => {
+  const previous = await cluster.leader();
   await go('nodes');
   const row = page.locator(`tr[data-node="${far.id}"]`);
-  const choose = async (word: string) => {
+  const choose = async (label: string) => {
     await row.locator('button', { hasText: 'More' }).click();
-    await press(`${word} …`);
+    await press(`${label} …`);
   };
   await row.locator('button', { hasText: 'More' }).click();
   await press('Make it the leader');
   await row.filter({ hasText: 'leader' }).waitFor();
   await undo(`${far.id} leads`);
-  await waitFor('the former leader', async () => (await cluster.leader()) === former);
+  await waitFor('the previous leader', async () => (await cluster.leader()) === previous);
 
   await row.locator('button', { hasText: 'Drain' }).click();
   await page.locator('dialog input[name="seconds"]').fill('1');
@@ -164,5 +165,5 @@ it.runIf(hasBrowser)('gives the cluster another leader, and takes a machine out 
   await page.locator('dialog', { hasText: '2 voting nodes stay, 2 of them alive' }).waitFor();
   await press('Remove');
   await row.waitFor({ state: 'detached' });
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** Story: an operator opens a node's dashboard in a real browser, sees the cluster, changes it there, and takes changes back. */
+/** Tests the dashboard in a real browser: viewing the cluster, changing it and undoing changes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
@@ -21,12 +21,12 @@ afterAll(async () => {
 const open = (path: string, node = 1): Promise<OpenPage> => browser.open(`http://${cluster.nodes[node]!.api}/${path}`);
 
 const weights = async (): Promise<number[]> => {
-  const answers = await Promise.all(cluster.nodes.map((node) => node.call('GET', '/v1/pools/api/backends/b1')));
-  return answers.map(({ body }) => body.weight);
+  const responses = await Promise.all(cluster.nodes.map((node) => node.call('GET', '/v1/pools/api/backends/b1')));
+  return responses.map(({ body }) => body.weight);
 };
 
-it.runIf(hasBrowser)('commits a weight that is typed in, and takes it back', async () => {
-  const { page, faults } = await open('#/backends');
+it.runIf(hasBrowser)('commits a weight typed into the backend table and undoes it', async () => {
+  const { page, errors } = await open('#/backends');
   await page.locator('#state.good-state', { hasText: 'Healthy: 3 nodes ready, 3 backends up' }).waitFor();
   const row = page.locator('tr[data-backend="b1"]');
   await row.locator('.badge', { hasText: 'up' }).waitFor();
@@ -38,21 +38,21 @@ it.runIf(hasBrowser)('commits a weight that is typed in, and takes it back', asy
   await page.locator('.note', { hasText: 'api/b1: weight 100 → 17' }).waitFor();
   await waitFor('the weight on every node', async () => (await weights()).every((weight) => weight === 17));
   await page.locator('.note button', { hasText: 'Undo' }).click();
-  await waitFor('the former weight', async () => (await weights()).every((weight) => weight === 100));
+  await waitFor('the previous weight', async () => (await weights()).every((weight) => weight === 100));
 
-  // What it costs is said before.
+  // The dialog shows the impact before the change is made.
   await row.locator('select').selectOption('maintenance');
   await page.locator('dialog', { hasText: '2 backends stay: b2 and b3' }).waitFor();
   await page.keyboard.press('Escape');
   expect(await row.locator('select').inputValue()).toBe('enabled');
   await page.goto(`http://${cluster.nodes[1]!.api}/#/events`);
   await page.locator('.events bdi', { hasText: 'b1: weight 100 → 17' }).waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
   await page.close();
 });
 
 it.runIf(hasBrowser)('drains a node and returns it to service', async () => {
-  const { page, faults } = await open('#/nodes');
+  const { page, errors } = await open('#/nodes');
   const row = page.locator('tr[data-node="n3"]');
   await row.locator('button', { hasText: 'Drain' }).click();
   await page.locator('dialog', { hasText: 'n1 and n2 take over' }).waitFor();
@@ -62,12 +62,12 @@ it.runIf(hasBrowser)('drains a node and returns it to service', async () => {
   await page.locator('#state.warn-state', { hasText: 'n3 is out of service' }).waitFor();
   await page.locator('.note button', { hasText: 'Undo' }).click();
   await row.locator('.badge', { hasText: /ready$/ }).waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
   await page.close();
 });
 
-it.runIf(hasBrowser)('shows what a configuration would change, applies it and goes back', async () => {
-  const { page, faults } = await open('#/config');
+it.runIf(hasBrowser)('previews a configuration change, applies it and undoes it', async () => {
+  const { page, errors } = await open('#/config');
   const editor = page.locator('#document');
   await waitFor('the document', async () => (await editor.inputValue()).includes('weight: 100'));
   const before = await editor.inputValue();
@@ -80,17 +80,17 @@ it.runIf(hasBrowser)('shows what a configuration would change, applies it and go
   await page.locator('dialog button', { hasText: 'Apply' }).click();
   await waitFor('the weight', async () => (await weights()).every((weight) => weight === 55));
   await page.locator('.note button', { hasText: 'Undo' }).click();
-  await waitFor('the former weight', async () => (await weights()).every((weight) => weight === 100));
-  expect(faults).toEqual([]);
+  await waitFor('the previous weight', async () => (await weights()).every((weight) => weight === 100));
+  expect(errors).toEqual([]);
   await page.close();
 });
 
-it.runIf(hasBrowser)('tells of lost nodes, other leaders and a lost quorum, also afterwards', async () => {
-  const { page, faults } = await open('');
+it.runIf(hasBrowser)('shows dead nodes, leader changes and quorum loss in the status and event list', async () => {
+  const { page, errors } = await open('');
   await page.locator('#nodes .card').nth(2).waitFor();
   expect(await page.locator('#nodes .card.leader').count()).toBe(1);
 
-  // Nobody can hold it here, and the page says so.
+  // No node can hold this virtual address, because the interface does not exist.
   const addresses = [{ name: 'web', address: '10.99.0.1/24', interface: 'none' }];
   const config = await cluster.nodes[0]!.call('GET', '/v1/config');
   const steered = { ...config.body, steering: { addresses } };
@@ -106,15 +106,15 @@ it.runIf(hasBrowser)('tells of lost nodes, other leaders and a lost quorum, also
   await cluster.nodes[0]!.process.end('SIGKILL');
   await page.locator('#state.bad-state', { hasText: 'No quorum: n2 cannot reach n1 and n3' }).waitFor();
   await page.locator('#events li', { hasText: 'n2 has no quorum' }).waitFor();
-  expect(faults).toEqual([]);
+  expect(errors).toEqual([]);
   await page.close();
 });
 
-it.runIf(hasBrowser)('has room for long names on a telephone, and says so when its node does not answer', async () => {
+it.runIf(hasBrowser)('fits long names on narrow screens and reports when its node stops responding', async () => {
   const name = `a${'-long-name'.repeat(6)}`;
   const [node] = cluster.nodes;
-  for (const one of cluster.nodes) if (!one.process.isRunning) one.process.start();
-  await Promise.all(cluster.nodes.map((one) => one.waitReady()));
+  for (const member of cluster.nodes) if (!member.process.isRunning) member.process.start();
+  await Promise.all(cluster.nodes.map((member) => member.waitReady()));
   const backends = [{ id: name, address: `127.0.0.1:${cluster.backends[0]!.port}` }];
   expect((await node!.call('PUT', `/v1/pools/${name}`, { body: { name, backends } })).status).toBe(200);
   const { page } = await open('#/backends', 0);
@@ -138,13 +138,13 @@ it.runIf(hasBrowser)('has room for long names on a telephone, and says so when i
   await page.locator('#state.bad-state', { hasText: 'This node does not respond' }).waitFor();
 });
 
-it.runIf(hasBrowser)('asks for a token, refuses a wrong one with advice, and keeps it out of addresses', async () => {
+it.runIf(hasBrowser)('prompts for a token, rejects a wrong one and never puts it in a URL', async () => {
   const token = 'a-token-that-is-long-enough-for-tests';
   const settings = { apiTokens: `viewer:${token}` };
   await using guarded = await Cluster.start({ nodes: 1, backends: 1, settings });
   const page = await browser.context.newPage();
-  const asked: string[] = [];
-  page.on('request', (request) => void asked.push(request.url()));
+  const requested: string[] = [];
+  page.on('request', (request) => void requested.push(request.url()));
   await page.goto(`http://${guarded.nodes[0]!.api}/`);
   await page.locator('#token').fill('wrong');
   await page.locator('#login button').click();
@@ -152,8 +152,8 @@ it.runIf(hasBrowser)('asks for a token, refuses a wrong one with advice, and kee
   await page.locator('#token').fill(token);
   await page.locator('#token').press('Enter');
   await page.locator('#state', { hasText: 'Healthy: 1 node ready' }).waitFor();
-  expect(asked.filter((url) => url.includes(token) || url.includes('wrong'))).toEqual([]);
-  // The page of the API knows who has signed in.
+  expect(requested.filter((url) => url.includes(token) || url.includes('wrong'))).toEqual([]);
+  // The API documentation page reuses the dashboard's token.
   await page.goto(`http://${guarded.nodes[0]!.api}/docs`);
   await page.locator('.topbar a.link img').waitFor();
   expect(await page.title()).toBe('Flotilla API');
@@ -163,7 +163,7 @@ it.runIf(hasBrowser)('asks for a token, refuses a wrong one with advice, and kee
   expect(await page.evaluate('sessionStorage.length')).toBe(0);
 });
 
-it.runIf(hasBrowser)('leads from an empty cluster to its first request', async () => {
+it.runIf(hasBrowser)('guides the user from an empty cluster to the first proxied request', async () => {
   await using fresh = await Cluster.prepare({ nodes: 1, backends: 1, settings: { initialConfig: undefined } });
   const [node, backend] = [fresh.nodes[0]!, fresh.backends[0]!];
   node.process.start();

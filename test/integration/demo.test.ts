@@ -1,4 +1,4 @@
-/** Story: `npm start` as a user lives it: ready, a node killed and brought back by the printed line, Ctrl-C, started again. */
+/** Tests the demo behind `npm start`: startup, killing and restarting a node, Ctrl-C, and a second run. */
 import { Resolver } from 'node:dns/promises';
 import { createServer } from 'node:net';
 import { spawn } from 'node:child_process';
@@ -12,7 +12,7 @@ import { apiOf } from '../harness/api.ts';
 import { freeDemoShift } from '../harness/demo-ports.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 
-/** Beside whatever demo a developer may have running. */
+/** Avoids the ports of a demo that the developer may be running. */
 const SHIFT = await freeDemoShift();
 const PARTS = ['n1', 'n2', 'n3', 'b1', 'b2', 'b3'];
 
@@ -22,7 +22,7 @@ const api = (number: number) => apiOf(`http://127.0.0.1:${7400 + number + SHIFT}
 
 afterAll(async () => {
   if (demo.isRunning) await demo.end('SIGKILL');
-  await noneLeft();
+  await waitAllExited();
   for (const file of globSync(join(data, 'n*.log'))) new NodeLog(file).append(readFileSync(file, 'utf8'));
   rmSync(data, { recursive: true, force: true });
 });
@@ -39,47 +39,47 @@ let pids: number[] = [];
 const rememberPids = (): void => {
   pids = PARTS.map((id) => readPidFile(join(data, `${id}.pid`)) ?? 0);
 };
-const noneLeft = (): Promise<boolean> =>
+const waitAllExited = (): Promise<boolean> =>
   waitFor('every process of the demo to be gone', () => pids.every((pid) => !isAlive(pid)), { timeoutMs: 15_000 });
 
-it('starts, says what to try, and carries traffic on three ports', async () => {
+it('starts the demo and serves traffic on three ports', async () => {
   demo.start();
   await demo.waitForOutput('Ctrl-C stops everything', 60_000);
   rememberPids();
   expect(pids.every((pid) => pid > 0 && isAlive(pid))).toBe(true);
   for (const number of [1, 2, 3]) {
     expect((await api(number)('GET', '/ready')).status).toBe(200);
-    const answer = await fetch(`http://127.0.0.1:${8080 + number + SHIFT}/hello`);
-    expect(((await answer.json()) as { path: string }).path).toBe('/hello');
+    const response = await fetch(`http://127.0.0.1:${8080 + number + SHIFT}/hello`);
+    expect(((await response.json()) as { path: string }).path).toBe('/hello');
   }
 });
 
-it('leaves a drained node out of DNS, as every node tells', async () => {
+it('leaves a drained node out of DNS answers', async () => {
   const resolver = new Resolver();
   resolver.setServers([`127.0.0.1:${5303 + SHIFT}`]);
-  const known = async () => (await resolver.resolve4('www.demo.test')).toSorted().join(' ');
-  await waitFor('all nodes in DNS', async () => (await known()) === '127.0.0.1 127.0.0.2 127.0.0.3');
-  // Refused until the log counts every node as ready.
+  const resolveAll = async () => (await resolver.resolve4('www.demo.test')).toSorted().join(' ');
+  await waitFor('all nodes in DNS', async () => (await resolveAll()) === '127.0.0.1 127.0.0.2 127.0.0.3');
+  // The drain is rejected until the replicated state lists every node as ready.
   await waitFor('the drain', async () => (await api(1)('PUT', '/v1/members/n2/drain', { body: {} })).status < 300);
-  await waitFor('n2 to be left out', async () => (await known()) === '127.0.0.1 127.0.0.3');
+  await waitFor('n2 to be left out', async () => (await resolveAll()) === '127.0.0.1 127.0.0.3');
   await api(1)('DELETE', '/v1/members/n2/drain');
-  await waitFor('n2 to be back', async () => (await known()) === '127.0.0.1 127.0.0.2 127.0.0.3');
+  await waitFor('n2 to be back', async () => (await resolveAll()) === '127.0.0.1 127.0.0.2 127.0.0.3');
 });
 
-it('goes on when a node is killed, and the printed line brings it back', async () => {
+it('survives a killed node, which the printed command restarts', async () => {
   process.kill(pids[0]!, 'SIGKILL');
   await demo.waitForOutput('n1 stopped');
   await waitFor('another leader', async () => /^n[23]$/.test((await api(2)('GET', '/v1/leader')).body.id));
   expect((await api(2)('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 33 } })).status).toBe(200);
   const line = /To start it again: (.*n1\.yaml)/.exec(demo.output)?.[1];
-  const byHand = spawn('sh', ['-c', `exec ${line}`], { cwd: REPOSITORY, stdio: 'ignore' });
-  byHand.unref();
+  const manual = spawn('sh', ['-c', `exec ${line}`], { cwd: REPOSITORY, stdio: 'ignore' });
+  manual.unref();
   await demo.waitForOutput('n1 is ready again', 30_000);
   rememberPids();
   expect((await api(1)('GET', '/v1/pools/api/backends/b1')).body.weight).toBe(33);
 });
 
-it('refuses a second demo on the same ports and data, and leaves the first one alone', async () => {
+it('refuses to start a second demo on the same ports and leaves the first running', async () => {
   const { code, stderr } = await flotilla(['demo', '--data', data, '--port-shift', String(SHIFT)]);
   expect([code, stderr]).toEqual([
     69,
@@ -90,10 +90,10 @@ it('refuses a second demo on the same ports and data, and leaves the first one a
 
 it('stops everything on Ctrl-C, including the node that was started by hand', async () => {
   expect(await demo.end('SIGINT')).toEqual({ code: 0, signal: null });
-  await noneLeft();
+  await waitAllExited();
 });
 
-it('keeps its state over a restart', async () => {
+it('keeps the demo state across a restart', async () => {
   demo.start();
   await waitFor('the state', async () => (await api(3)('GET', '/v1/pools/api/backends/b1')).body.weight === 33, {
     timeoutMs: 60_000,
@@ -104,16 +104,16 @@ it('keeps its state over a restart', async () => {
   });
 });
 
-it('leaves no process behind where the demo itself is killed', async () => {
+it('leaves no process behind if the demo is killed', async () => {
   await demo.end('SIGKILL');
-  await noneLeft();
+  await waitAllExited();
 });
 
-it('ends with 69 and names the port that is taken', async () => {
+it('exits with 69 and names the port that is in use', async () => {
   const holder = createServer();
-  await new Promise<void>((settle, reject) => {
+  await new Promise<void>((resolve, reject) => {
     holder.once('error', reject);
-    holder.listen(7402 + SHIFT, '127.0.0.1', settle);
+    holder.listen(7402 + SHIFT, '127.0.0.1', resolve);
   });
   demo.start();
   const ended = await demo.waitForEnd();

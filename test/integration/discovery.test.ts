@@ -1,4 +1,4 @@
-/** Story: instances of a service come and go in DNS, while requests run, nodes die and an operator drains one of them. */
+/** Tests DNS service discovery under traffic, with node failures and an operator's drain of a discovered backend. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -45,42 +45,42 @@ function publish(ports: readonly number[]): void {
   server.set(NAME, { srv: ports.map((port) => ({ target: 'host.test', port })) });
 }
 
-const idOf = (at: number) => `127-0-0-1-${cluster.backends[at]?.port}`;
+const idOf = (index: number) => `127-0-0-1-${cluster.backends[index]?.port}`;
 const run = (...args: string[]) =>
   flotilla(args, { env: { FLOTILLA_SERVER: cluster.nodes.map((node) => node.api).join(',') } });
 
-/** Backends that a node has, with their verdicts. */
+/** Returns the backends that a node knows, with their verdicts. */
 async function verdicts(node: ClusterNode): Promise<string[]> {
   const { body } = await node.call('GET', '/v1/health?consistency=local');
   return body.items.map((item: { backend: string; verdict: string }) => `${item.backend} ${item.verdict}`).toSorted();
 }
 
-async function whenUp(...places: readonly number[]): Promise<void> {
-  const expected = places.map((at) => `${idOf(at)} up`).toSorted();
+async function waitUntilUp(...indexes: readonly number[]): Promise<void> {
+  const expected = indexes.map((index) => `${idOf(index)} up`).toSorted();
   await waitFor(`${expected.join()} on all nodes`, async () => {
     const all = await Promise.all(cluster.nodes.map(verdicts));
     return all.every((each) => each.join() === expected.join());
   });
 }
 
-it('serves from all instances, and loses no request when one goes and the leader dies at that moment', async () => {
-  await whenUp(0, 1, 2);
+it('fails no requests when an instance leaves DNS just as the leader dies', async () => {
+  await waitUntilUp(0, 1, 2);
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   const leader = await cluster.leader();
-  publish([0, 1].map((at) => cluster.backends[at]?.port ?? 0));
+  publish([0, 1].map((index) => cluster.backends[index]?.port ?? 0));
   traffic.markDown(leader.id);
   await leader.process.end('SIGKILL');
   leader.process.start();
   await leader.waitReady();
   traffic.markUp(leader.id);
-  await whenUp(0, 1);
+  await waitUntilUp(0, 1);
   const { okByBackend, ...report } = await traffic.stop();
-  expect(report).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   expect(Object.keys(okByBackend).toSorted()).toEqual(['b1', 'b2', 'b3']);
   await cluster.converge();
 });
 
-it.runIf(hasBrowser)('has its instances in the dashboard, where their weights can be changed', async () => {
+it.runIf(hasBrowser)('shows discovered backends in the dashboard and changes their weight', async () => {
   const browser = await openBrowser();
   try {
     const page = await browser.context.newPage();
@@ -95,7 +95,7 @@ it.runIf(hasBrowser)('has its instances in the dashboard, where their weights ca
   }
 });
 
-it('obeys an operator, whatever is applied meanwhile, through a restart of all nodes without DNS', async () => {
+it('keeps a discovered backend drained across an apply and a full restart without DNS', async () => {
   const drained = `api/${idOf(0)}`;
   expect((await run('drain', drained)).stdout).toContain('gets no new sessions');
   const file = join(directory, 'cluster.yaml');
@@ -111,11 +111,11 @@ it('obeys an operator, whatever is applied meanwhile, through a restart of all n
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
   for (const node of cluster.nodes) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-  await whenUp(0, 1);
-  const answers = await Promise.all(
+  await waitUntilUp(0, 1);
+  const responses = await Promise.all(
     cluster.nodes.map(async (node) => (await fetch(`http://127.0.0.1:${node.webPort}/`)).json()),
   );
-  expect(answers).toMatchObject([{ backend: 'b2' }, { backend: 'b2' }, { backend: 'b2' }]);
+  expect(responses).toMatchObject([{ backend: 'b2' }, { backend: 'b2' }, { backend: 'b2' }]);
   const explained = await run('explain', 'http://any.test/');
   expect(explained.stdout).toContain(idOf(1));
   await waitFor('the warning', async () => (await run('status')).stdout.includes(`${NAME} has no answer`));

@@ -1,4 +1,4 @@
-/** Story: three nodes form a cluster, a write through a follower is served by all, traffic flows through each node. */
+/** Tests the basics of a three-node cluster: bootstrap, replication of writes, and traffic through each node. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
@@ -20,7 +20,7 @@ it('agrees on one leader, three voters and one digest', async () => {
   expect((await cluster.converge()).appliedIndex).toBeGreaterThan(0);
 });
 
-it('serves a write through a follower on all nodes', async () => {
+it('applies a write sent to a follower on all nodes', async () => {
   const [follower] = await cluster.followers();
   const written = await follower!.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 0 } });
   expect(written.status).toBe(200);
@@ -30,15 +30,15 @@ it('serves a write through a follower on all nodes', async () => {
     expect(read.body).toMatchObject({ id: 'b1', weight: 0 });
     const backends = new Set<string>();
     for (let count = 0; count < 12; count += 1) {
-      const answer = (await (await fetch(`http://127.0.0.1:${node.webPort}/`)).json()) as { backend: string };
-      backends.add(answer.backend);
+      const response = (await (await fetch(`http://127.0.0.1:${node.webPort}/`)).json()) as { backend: string };
+      backends.add(response.backend);
     }
     expect([...backends].sort()).toEqual(['b2', 'b3']);
   }
   await follower!.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 100 } });
 });
 
-it('refuses a write against an older revision and names the current one', async () => {
+it('rejects a write based on a stale revision and names the current one', async () => {
   const [node] = cluster.nodes;
   const current = await node!.call('GET', '/v1/config');
   const stale = await node!.call('PATCH', '/v1/pools/api/backends/b2', {
@@ -50,9 +50,9 @@ it('refuses a write against an older revision and names the current one', async 
   expect(JSON.stringify(stale.body.error)).toContain(current.headers.get('etag')!.replaceAll('"', ''));
 });
 
-it('carries traffic of all kinds through all nodes', async () => {
+it('proxies GET and POST requests through all nodes to all backends', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
-  await waitFor('1000 answers', () => traffic.okCount >= 1000, { timeoutMs: 30_000 });
+  await waitFor('1000 responses', () => traffic.okCount >= 1000, { timeoutMs: 30_000 });
   const report = await traffic.stop();
   expect(report).toMatchObject({ failed: 0, wrong: 0, excused: 0 });
   expect(Object.keys(report.okByTarget).sort()).toEqual(['n1', 'n2', 'n3']);

@@ -1,4 +1,6 @@
-/** Story: a backend says that it is not ready; all nodes come to one verdict, send it nothing, and take it back. */
+/**
+ * Tests that all nodes agree on the verdict for a failing backend, stop using it, and use it again after it recovers.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
@@ -11,8 +13,8 @@ beforeAll(async () => {
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 async function verdicts(): Promise<string[]> {
-  const answers = await Promise.all(cluster.nodes.map((node) => node.call('GET', '/v1/health?consistency=local')));
-  return answers.map(
+  const responses = await Promise.all(cluster.nodes.map((node) => node.call('GET', '/v1/health?consistency=local')));
+  return responses.map(
     ({ body }) => body.items.find((item: { backend: string }) => item.backend === 'b3').verdict as string,
   );
 }
@@ -21,14 +23,14 @@ const backendsSeen = async (): Promise<Set<string>> => {
   const seen = new Set<string>();
   for (const node of cluster.nodes) {
     for (let count = 0; count < 9; count += 1) {
-      const answer = (await (await fetch(`http://127.0.0.1:${node.webPort}/`)).json()) as { backend: string };
-      seen.add(answer.backend);
+      const response = (await (await fetch(`http://127.0.0.1:${node.webPort}/`)).json()) as { backend: string };
+      seen.add(response.backend);
     }
   }
   return seen;
 };
 
-it('takes a failing backend out on all nodes and back in, and loses nothing', async () => {
+it('marks a failing backend down on all nodes and up again without failing requests', async () => {
   const { port } = cluster.backends[2]!;
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   await fetch(`http://127.0.0.1:${port}/fail`, { method: 'POST' });
@@ -43,10 +45,10 @@ it('takes a failing backend out on all nodes and back in, and loses nothing', as
   await fetch(`http://127.0.0.1:${port}/recover`, { method: 'POST' });
   await waitFor('the verdict up everywhere', async () => (await verdicts()).every((verdict) => verdict === 'up'));
   await waitFor('traffic to it', async () => (await backendsSeen()).has('b3'));
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
 });
 
-it('puts the verdict and the counters into the metrics of every node', async () => {
+it('exports the verdict and request counters in the metrics of every node', async () => {
   for (const node of cluster.nodes) {
     const { body, status } = await node.call('GET', '/metrics');
     expect(status).toBe(200);

@@ -1,6 +1,6 @@
 /**
- * Story: a node is down while the membership moves on so far that it does not know the present leader. When it is back, the
- * leader is the only one who can tell it; it must not be refused as a stranger.
+ * A node is down while a new member joins and becomes leader. Only that leader can bring the node up to date, so the
+ * node must not reject it as an unknown peer.
  */
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('a node that slept through a replacement follows a leader of whom it never heard', async () => {
+it('follows a leader that joined while the node was down', async () => {
   const [n1, n2, n3] = cluster.nodes;
   await n3!.process.end('SIGKILL');
 

@@ -1,6 +1,6 @@
 /**
- * Story: an authority delivers a certificate in files, as openssl makes them. The operator puts it on all nodes, forgets the
- * intermediate, is told everywhere that looks, and corrects it; openssl as a client agrees each time.
+ * Tests uploading listener certificates made by openssl: the warnings about a missing intermediate, and fixing the
+ * chain. `openssl s_client` verifies the result each time.
  */
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ function openssl(...args: string[]): void {
   execFileSync('openssl', args, { cwd: directory, stdio: 'pipe' });
 }
 
-/** `name.crt` and `name.key`, signed by `issuer`, or by itself. */
+/** Creates `name.crt` and `name.key`, signed by `issuer`, or self-signed if it is null. */
 function issue(name: string, issuer: string | null, days: number, extensions: string): void {
   writeFileSync(file(`${name}.ext`), extensions);
   const key = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-keyout', `${name}.key`];
@@ -61,10 +61,10 @@ afterAll(async () => {
 
 const certs = (...args: string[]) => flotilla(['certs', ...args, '--server', cluster.node('n1').api]);
 
-/** What a client says that knows the root only. */
-async function verified(): Promise<string> {
+/** Returns the verification result of a client that trusts only the root. */
+async function verifyResult(): Promise<string> {
   const port = cluster.node('n1').webPort + 1;
-  const asked = run('openssl', [
+  const client = run('openssl', [
     's_client',
     '-connect',
     `127.0.0.1:${port}`,
@@ -73,8 +73,8 @@ async function verified(): Promise<string> {
     '-CAfile',
     file('root.crt'),
   ]);
-  asked.child.stdin?.end();
-  const { stdout } = await asked.catch((error: { stdout: string }) => error);
+  client.child.stdin?.end();
+  const { stdout } = await client.catch((error: { stdout: string }) => error);
   return /Verify return code: (.*)/.exec(stdout)?.[1] ?? stdout;
 }
 
@@ -90,7 +90,7 @@ it('warns of a missing intermediate in the command, status, list and metrics', a
   const tls = { certificates: ['shop'] };
   const listener = { name: 'secure', port: 8081, protocol: 'https', tls, routes: [{ pool: 'api' }] };
   expect((await call('PUT', '/v1/listeners/secure?wait=all', { body: listener })).status).toBe(200);
-  expect(await verified()).toContain('unable to verify the first certificate');
+  expect(await verifyResult()).toContain('unable to verify the first certificate');
 
   const advice = 'certificate of its issuer "CN=intermediate"';
   expect((await flotilla(['status', '--server', api])).stdout).toContain(
@@ -105,10 +105,10 @@ it('warns of a missing intermediate in the command, status, list and metrics', a
   expect((await flotilla(['apply', '--dry-run', saved, '--server', api])).stderr).toContain(advice);
 });
 
-it('is content with the whole chain, in any number and order of files', async () => {
+it('accepts a complete chain from several files in any order', async () => {
   const put = await certs('put', 'shop', file('shop.example.key'), file('intermediate.crt'), file('shop.example.crt'));
   expect([put.code, put.stderr]).toEqual([0, '']);
-  await waitFor('openssl to agree', async () => (await verified()) === '0 (ok)');
+  await waitFor('openssl to agree', async () => (await verifyResult()) === '0 (ok)');
   const { call } = cluster.node('n1');
   expect((await call('GET', '/metrics')).body).toContain('flotilla_certificate_chain_complete{name="shop"} 1');
   expect((await call('GET', '/v1/status')).body.warnings).toEqual([]);
@@ -123,7 +123,7 @@ it('accepts certificates of a private root that is known to the cluster', async 
   );
 });
 
-it('refuses a key that is another one, and files without a key', async () => {
+it('rejects a mismatched or missing private key', async () => {
   const other = await certs('put', 'shop', file('shop.example.crt'), file('own.example.key'));
   expect(other.code).toBe(78);
   expect(other.stderr).toContain('is not the key of the first certificate');

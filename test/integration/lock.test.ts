@@ -1,4 +1,4 @@
-/** `flotilla lock`: one command at a time, also where its machine fails or the cluster is away. */
+/** Tests that `flotilla lock` runs one command at a time, even if its holder dies or the cluster is unreachable. */
 import { existsSync, readFileSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -16,27 +16,27 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 const server = () => ({ FLOTILLA_SERVER: cluster.nodes[0]?.api ?? '' });
 const file = (name: string): string => join(cluster.directory, name);
 const tokenIn = (name: string): number => Number(readFileSync(file(name), 'utf8'));
-/** Says which token it has and stays. */
-const stay = (name: string): string[] => [
+/** Returns a command that writes its PID and lock token to files and keeps running. */
+const holdCommand = (name: string): string[] => [
   '--',
   'sh',
   '-c',
   `echo $$ > ${file(name)}.pid; printf %s "$FLOTILLA_LOCK_TOKEN" > ${file(name)}; exec sleep 600`,
 ];
 
-it('gives the answer of the command, and the lock back', async () => {
+it("passes on the command's output and exit code and releases the lock", async () => {
   const ran = await flotilla(['lock', 'job', '--', 'sh', '-c', 'echo done; exit 3'], { env: server() });
   expect(ran).toMatchObject({ code: 3, stdout: 'done\n' });
   expect(await flotilla(['lock', 'job', '--no-wait', '--', 'true'], { env: server() })).toMatchObject({ code: 0 });
 });
 
-it('runs nowhere else until its holder is gone, and then with a larger token', async () => {
-  const first = new FlotillaProcess(['lock', 'one', '--ttl', '5000', ...stay('first')], server());
+it('grants the lock to a waiter with a higher token only after the holder is gone', async () => {
+  const first = new FlotillaProcess(['lock', 'one', '--ttl', '5000', ...holdCommand('first')], server());
   first.start();
   await waitFor('the first command', () => tokenIn('first') > 0);
   const refused = await flotilla(['lock', 'one', '--no-wait', '--', 'true'], { env: server() });
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining('one is held by') });
-  const second = new FlotillaProcess(['lock', 'one', '--ttl', '5000', ...stay('second')], server());
+  const second = new FlotillaProcess(['lock', 'one', '--ttl', '5000', ...holdCommand('second')], server());
   second.start();
   await second.waitForOutput('waiting: one is held by');
   expect(existsSync(file('second'))).toBe(false);
@@ -46,7 +46,7 @@ it('runs nowhere else until its holder is gone, and then with a larger token', a
   await second.end('SIGTERM');
 });
 
-/** A second address of the node. Each connection goes to `intercept`, if that is set. */
+/** Starts a TCP relay to the node's API. If `intercept` is set, it handles new connections instead. */
 async function relay() {
   const [port] = await freePorts(1);
   const state = { api: `127.0.0.1:${port}`, intercept: null as ((socket: Socket) => void) | null };
@@ -60,7 +60,7 @@ async function relay() {
   return state;
 }
 
-it('keeps waiting while its requests get no response', async () => {
+it('keeps waiting for a lock while its requests get no response', async () => {
   const { body } = await cluster.nodes[0]!.call('POST', '/v1/leases/four', {
     body: { holder: 'test', ttlMs: 600_000 },
   });
@@ -78,9 +78,9 @@ it('keeps waiting while its requests get no response', async () => {
   expect(waiter.output).toMatch(/^ran$/m);
 });
 
-it('renews through another server when the first one hangs', async () => {
+it('renews the lock through another server when the first one hangs', async () => {
   const front = await relay();
-  const holder = new FlotillaProcess(['lock', 'five', '--ttl', '12000', ...stay('five')], {
+  const holder = new FlotillaProcess(['lock', 'five', '--ttl', '12000', ...holdCommand('five')], {
     FLOTILLA_SERVER: `${front.api},${server().FLOTILLA_SERVER}`,
   });
   holder.start();
@@ -96,19 +96,21 @@ it('renews through another server when the first one hangs', async () => {
   expect(holder.output).not.toContain('could not be kept');
 });
 
-it('ends the command before somebody else can have the lock, where the cluster is away', async () => {
-  const holder = new FlotillaProcess(['lock', 'two', '--ttl', '5000', '--retry-for', '0', ...stay('two')], server());
+it('kills the command if the lock cannot be renewed', async () => {
+  const holder = new FlotillaProcess(
+    ['lock', 'two', '--ttl', '5000', '--retry-for', '0', ...holdCommand('two')],
+    server(),
+  );
   holder.start();
   await waitFor('the command', () => existsSync(file('two')));
   cluster.nodes[0]?.process.signal('SIGSTOP');
   expect((await holder.waitForEnd()).code).toBe(69);
   expect(holder.output).toContain('the lock two could not be kept');
   cluster.nodes[0]?.process.signal('SIGCONT');
-  // What it ran is gone, too.
   expect(isRunning(tokenIn('two.pid'))).toBe(false);
 });
 
-it('ends what the command started, too', async () => {
+it("kills the command's child processes when the lock is lost", async () => {
   const script = `sh -c 'echo $$ > ${file('inner')}; exec sleep 601' ; true`;
   const holder = new FlotillaProcess(
     ['lock', 'three', '--ttl', '5000', '--retry-for', '0', '--', 'sh', '-c', script],
@@ -122,7 +124,7 @@ it('ends what the command started, too', async () => {
   expect(isRunning(tokenIn('inner'))).toBe(false);
 });
 
-/** One that has ended and was not collected yet has no command line. */
+/** Treats zombies, which have an empty command line, as not running. */
 function isRunning(pid: number): boolean {
   const commandLine = `/proc/${pid}/cmdline`;
   return existsSync(commandLine) && readFileSync(commandLine, 'utf8') !== '';

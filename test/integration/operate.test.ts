@@ -1,4 +1,4 @@
-/** Story: an operator looks at the live table, drains a node to its end, undoes it; and asks the clone to prove itself. */
+/** Tests `flotilla top`, node drains and canceling them, and the `sim` and `bench` commands. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
@@ -17,9 +17,9 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('shows the whole cluster once where there is no terminal', async () => {
+it('prints one snapshot of top if there is no terminal', async () => {
   const traffic = cluster.nodes.map((node) => fetch(`http://127.0.0.1:${node.webPort}/`));
-  for (const answer of await Promise.all(traffic)) expect(answer.status).toBe(200);
+  for (const response of await Promise.all(traffic)) expect(response.status).toBe(200);
   const { code, stdout, stderr } = await run('top', '--every', '200');
   expect(code, stderr).toBe(0);
   expect(stdout).toContain('3 of 3 nodes ready');
@@ -27,27 +27,27 @@ it('shows the whole cluster once where there is no terminal', async () => {
   for (const id of ['b1', 'b2', 'b3']) expect(stdout).toMatch(new RegExp(`api +${id} +up +100 +\\d`));
 });
 
-it('answers what any node says of itself through any other', async () => {
+it('returns the status of one node through another', async () => {
   const { body } = await cluster.node('n1').call('GET', '/v1/members/n3/status');
   expect(body.node.id).toBe('n3');
   expect((await cluster.node('n1').call('GET', '/v1/members/n7/status')).status).toBe(404);
 });
 
-it('drains a node, stops it, and takes it back when it is started again', async () => {
+it('drains and stops a node, and undrains it after a restart', async () => {
   const node = cluster.node('n2');
-  const done = await run('drain', 'n2', '--propagation', '200', '--deadline', '2000', '--then-stop');
-  expect(done.code, done.stderr).toBe(0);
-  expect(done.stdout).toContain('drained');
+  const result = await run('drain', 'n2', '--propagation', '200', '--deadline', '2000', '--then-stop');
+  expect(result.code, result.stderr).toBe(0);
+  expect(result.stdout).toContain('drained');
   expect(await node.process.waitForEnd()).toEqual({ code: 0, signal: null });
   const gone = await cluster.node('n1').call('GET', '/v1/members/n2/status');
   expect([gone.status, gone.body.error.code]).toEqual([503, 'UNREACHABLE']);
   node.process.start();
-  await waitFor('n2 to answer', async () => (await node.call('GET', '/ready')).body.reasons.join() === 'draining');
+  await waitFor('n2 to respond', async () => (await node.call('GET', '/ready')).body.reasons.join() === 'draining');
   expect((await run('undrain', 'n2')).code).toBe(0);
   await cluster.countedIn();
 });
 
-it('undoes a drain in its first phase, and one that a leader did not live to finish', async () => {
+it('cancels a drain in its first phase, and completes a drain whose leader died', async () => {
   const leader = await cluster.leader();
   const other = cluster.nodes.find((node) => node !== leader)!;
   expect((await run('drain', other.id, '--propagation', '10m', '--deadline', '30')).stderr).toContain('30 means 30 ms');
@@ -66,14 +66,14 @@ it('undoes a drain in its first phase, and one that a leader did not live to fin
   await cluster.countedIn();
 });
 
-it('undoes a drain while connections are being drained, tells how many are left, and breaks none of them', async () => {
+it('reports the remaining connections of a drain and cancels it without breaking them', async () => {
   const leader = await cluster.leader();
   const other = cluster.nodes.find((node) => node !== leader)!;
   const request = await openRequest(other);
   const path = `/v1/members/${other.id}/drain`;
   const began = await leader.call('PUT', path, { body: { propagationMs: 0, deadlineMs: 60_000 } });
   expect(began.status, JSON.stringify(began.body)).toBe(200);
-  await waitFor('what is left', async () => {
+  await waitFor('the count of remaining connections', async () => {
     const { body } = await leader.call('GET', path);
     return body.phase === 'draining' && body.connections >= 1;
   });

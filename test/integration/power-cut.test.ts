@@ -1,7 +1,7 @@
 /**
- * Story: the power is cut. All three nodes are killed at once while they are written, read and browsed through, and start
- * again while their clients go on asking; several times. Required after each: every promise is kept on every node, the states
- * are equal, and no node is quarantined.
+ * Simulates repeated power cuts: kills all three nodes at once under writes, reads and session traffic, and restarts
+ * them while the clients keep going. After each cut, every node must have all acknowledged writes, the states must be
+ * equal, and no node may be fenced.
  */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
@@ -9,32 +9,34 @@ import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf, TEST_HEALTH } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Pins } from '../harness/pins.ts';
-import { Promises } from '../harness/promises.ts';
-import type { Kept } from '../harness/promises.ts';
+import { DurabilityChecker } from '../harness/durability.ts';
+import type { Register } from '../harness/durability.ts';
 
 const CUTS = rounds(2, 10);
-/** For a machine that does much else; on an idle one each cut takes a few seconds. */
+/** Sized for a busy machine. On an idle one, each cut takes a few seconds. */
 const TIMEOUT_MS = 900_000;
-/** Each cut finds a snapshot that is new, with a log of some length behind it. */
+/** Low enough that each restart loads a recent snapshot and a log tail. */
 const SNAPSHOT_EVERY = 100;
 const CHANGES_BEFORE_CUT = 100;
 const CHANGES_AFTER_CUT = 10;
-/** Not more than the history keeps. */
+/** Must not exceed the number of revisions that the history retains. */
 const CHANGES_MAX = 900;
 const HISTORY_LIMIT = 1_000;
-/** On a busy machine; a second on an idle one. */
-const SOON = { timeoutMs: 120_000, everyMs: 10 };
-/** Written all at once, so that a busy machine, too, gets through many in one batch. */
-const WEIGHTS = Array.from({ length: 30 }, (_, at) => `w${at + 1}`);
-/** So large that reading it takes a while: requests arrive before the state is there. */
+/** Sized for a busy machine. An idle one needs about a second. */
+const WAIT_OPTIONS = { timeoutMs: 120_000, everyMs: 10 };
+/** These backends are written concurrently, so that even a busy machine commits many changes per batch. */
+const WEIGHTS = Array.from({ length: 30 }, (_, index) => `w${index + 1}`);
+/** Makes the state slow to load, so that requests arrive before it is available. */
 const BALLAST_BACKENDS = 20;
 const BALLAST_TAGS = 20;
 const BALLAST_CHARS = 1_000;
 
 const backend = (id: string, tags = {}): object => ({ id, address: '127.0.0.1:9', tags });
-const tags = Object.fromEntries(Array.from({ length: BALLAST_TAGS }, (_, at) => [`t${at}`, 'x'.repeat(BALLAST_CHARS)]));
+const tags = Object.fromEntries(
+  Array.from({ length: BALLAST_TAGS }, (_, index) => [`t${index}`, 'x'.repeat(BALLAST_CHARS)]),
+);
 
-const weight = (id: string): Kept => ({
+const weight = (id: string): Register => ({
   name: `weight of ${id}`,
   inHistory: `backend ledger/${id}`,
   valueOf: (number) => 1 + (number % 1_000),
@@ -43,7 +45,7 @@ const weight = (id: string): Kept => ({
   read: async (call) => (await local(call, `/v1/pools/ledger/backends/${id}`)).weight,
 });
 
-const KEPT: readonly Kept[] = [
+const REGISTERS: readonly Register[] = [
   ...WEIGHTS.map(weight),
   {
     name: 'failures until a verdict',
@@ -99,17 +101,19 @@ beforeAll(async () => {
     env: { FLOTILLA_SNAPSHOT_EVERY: String(SNAPSHOT_EVERY) },
   });
   ({ nodes } = cluster);
-  const silent = { health: { protocol: 'none' } };
-  const ballast = Array.from({ length: BALLAST_BACKENDS }, (_, at) => backend(`x${at}`, tags));
+  const unchecked = { health: { protocol: 'none' } };
+  const ballast = Array.from({ length: BALLAST_BACKENDS }, (_, index) => backend(`x${index}`, tags));
   const pools = { ballast, ledger: WEIGHTS.map((id) => backend(id)) };
   for (const [name, backends] of Object.entries(pools)) {
-    const { status, body } = await nodes[0]!.call('PUT', `/v1/pools/${name}`, { body: { ...silent, backends } });
+    const { status, body } = await nodes[0]!.call('PUT', `/v1/pools/${name}`, { body: { ...unchecked, backends } });
     if (status >= 300) throw new Error(`pool ${name}: ${status} ${JSON.stringify(body)}`);
   }
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-/** n3 is being drained all the while, which is the only reason that it may have. */
+/**
+ * Returns whether the node has recovered. The test keeps n3 draining, so that reason for not being ready is ignored.
+ */
 async function isBack(node: ClusterNode): Promise<boolean> {
   const { body } = await node.call('GET', '/ready', { timeoutMs: 2_000 });
   return (body.reasons as string[]).every((reason) => reason === 'draining');
@@ -117,9 +121,9 @@ async function isBack(node: ClusterNode): Promise<boolean> {
 
 const rows = new Map<number, string>();
 
-/** Every row is the same on every node and stays so; every acknowledged change has one. */
-async function checkHistory(promises: Promises): Promise<void> {
-  const promised = promises.revisions.splice(0);
+/** Checks that history rows never change or differ between nodes, and that every acknowledged change has one. */
+async function checkHistory(checker: DurabilityChecker): Promise<void> {
+  const acknowledged = checker.revisions.splice(0);
   for (const { id, call } of nodes) {
     const items = await history(call);
     const found = new Map<number, string>();
@@ -129,58 +133,58 @@ async function checkHistory(promises: Promises): Promise<void> {
       expect(text, `${id}: revision ${row.revision}`).toBe(rows.get(row.revision) ?? text);
       rows.set(row.revision, text);
     }
-    for (const { revision, inHistory } of promised) {
+    for (const { revision, inHistory } of acknowledged) {
       expect(found.get(revision), `${id}: revision ${revision}`).toContain(inHistory);
     }
   }
 }
 
-/** All at once, and again at once. Answers how long it took until all were back. */
+/** Kills and immediately restarts all nodes. Returns how many milliseconds they took to recover. */
 async function cutPower(): Promise<number> {
   const cutMs = performance.now();
   await Promise.all(nodes.map((node) => node.process.end('SIGKILL')));
   for (const node of nodes) node.process.start();
-  await Promise.all(nodes.map((node) => waitFor(`${node.id} to be back`, () => isBack(node), SOON)));
+  await Promise.all(nodes.map((node) => waitFor(`${node.id} to be back`, () => isBack(node), WAIT_OPTIONS)));
   return Math.round(performance.now() - cutMs);
 }
 
-async function checkAll(promises: Promises, pins: Pins): Promise<void> {
-  await cluster.converge(SOON.timeoutMs);
+async function checkAll(checker: DurabilityChecker, pins: Pins): Promise<void> {
+  await cluster.converge(WAIT_OPTIONS.timeoutMs);
   for (const { id, call } of nodes) {
-    await promises.check(id, call);
+    await checker.check(id, call);
     await pins.check(id, call);
     expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
   }
-  expect([...promises.faults, ...pins.faults]).toEqual([]);
-  await checkHistory(promises);
+  expect([...checker.violations, ...pins.violations]).toEqual([]);
+  await checkHistory(checker);
 }
 
 it(
-  'keeps every promise when all nodes are killed at once, repeatedly',
+  'keeps all acknowledged writes and pins when all nodes are killed at once',
   async () => {
     const calls = nodes.map(({ call }) => call);
-    const promises = new Promises(calls, KEPT);
+    const checker = new DurabilityChecker(calls, REGISTERS);
     const pins = new Pins({ header: 'x-user', pool: 'api', targets: targetsOf(nodes), calls });
     const backMs: number[] = [];
     onTestFinished(() => {
-      const kept = `${promises.acknowledged} changes and ${pins.count} pins kept, ${promises.reads} reads`;
-      console.log(`${kept}; ms from the kill until all were ready: ${backMs.join(' ')}`);
+      const summary = `${checker.acknowledged} changes and ${pins.count} pins kept, ${checker.reads} reads`;
+      console.log(`${summary}; ms from the kill until all were ready: ${backMs.join(' ')}`);
     });
     const changes = (text: string, count: number): Promise<unknown> => {
-      const until = promises.acknowledged + count;
-      return waitFor(text, () => promises.acknowledged >= until, SOON);
+      const until = checker.acknowledged + count;
+      return waitFor(text, () => checker.acknowledged >= until, WAIT_OPTIONS);
     };
     for (let cut = 0; cut < CUTS; cut += 1) {
-      promises.resume(CHANGES_MAX, '/v1/pools/ledger/backends/w1');
+      checker.resume(CHANGES_MAX, '/v1/pools/ledger/backends/w1');
       pins.resume();
       await changes('changes before the cut', CHANGES_BEFORE_CUT);
       backMs.push(await cutPower());
       await changes('changes after the cut', CHANGES_AFTER_CUT);
-      await Promise.all([promises.pause(), pins.pause()]);
-      await checkAll(promises, pins);
+      await Promise.all([checker.pause(), pins.pause()]);
+      await checkAll(checker, pins);
     }
     expect(pins.count).toBeGreaterThan(0);
-    expect(promises.reads).toBeGreaterThan(0);
+    expect(checker.reads).toBeGreaterThan(0);
   },
   TIMEOUT_MS,
 );

@@ -1,4 +1,4 @@
-/** Story: how a node process begins and ends: settings with faults, ports that are taken, signals, exit codes. */
+/** Tests startup and shutdown of a node process: invalid settings, ports in use, signals and exit codes. */
 import { createServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-it('names every fault of the settings at once and ends with 78', async () => {
+it('reports all invalid settings at once and exits with 78', async () => {
   const config = join(directory, 'flotilla.yaml');
   writeFileSync(config, 'nodeId: N1\napiListen: 0.0.0.0:7400\nraftListen: nonsense\nfoo: 1\n');
   const { code, stderr } = await flotilla(['node', '--config', config, '--port-offset', 'x']);
@@ -39,14 +39,14 @@ it('names every fault of the settings at once and ends with 78', async () => {
   }
 });
 
-it('ends with 64 where the command line is wrong', async () => {
+it('exits with 64 for an unknown flag or command', async () => {
   expect((await flotilla(['node', '--no-such-flag'])).code).toBe(64);
   expect((await flotilla(['no-such-command'])).code).toBe(64);
 });
 
-it('ends with 69 where its port is taken, and says which', async () => {
+it('exits with 69 and names the port if it is in use', async () => {
   const holder: Server = createServer();
-  await new Promise<void>((settle) => holder.listen(0, '127.0.0.1', settle));
+  await new Promise<void>((resolve) => holder.listen(0, '127.0.0.1', resolve));
   const { port } = holder.address() as AddressInfo;
   const args = ['node', '--node-id', 'n1', '--data-dir', directory, '--raft-listen', '127.0.0.1:0'];
   const { code, stderr } = await flotilla([...args, '--api-listen', `127.0.0.1:${port}`]);
@@ -55,7 +55,7 @@ it('ends with 69 where its port is taken, and says which', async () => {
   expect(stderr).toContain(String(port));
 });
 
-it('ends with 74 where the data directory cannot be used', async () => {
+it('exits with 74 if the data directory is unusable', async () => {
   const file = join(directory, 'not-a-directory');
   writeFileSync(file, '');
   const { code, stderr } = await flotilla([
@@ -80,7 +80,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('finishes requests in flight before it ends', async () => {
+it('finishes requests in flight before exiting on SIGTERM', async () => {
   const request = await openRequest(node);
   const ended = node.process.end('SIGTERM');
   await node.process.waitForOutput('stopping node');
@@ -90,18 +90,18 @@ it('finishes requests in flight before it ends', async () => {
   await node.waitReady();
 });
 
-it('ends with the second signal, without waiting for requests', async () => {
+it('exits on a second signal without waiting for requests', async () => {
   const request = await openRequest(node);
-  const seen = node.process.output.length;
+  const logOffset = node.process.output.length;
   node.process.signal('SIGINT');
-  await waitFor('the stop to begin', () => node.process.output.includes('stopping node', seen));
+  await waitFor('the stop to begin', () => node.process.output.includes('stopping node', logOffset));
   expect(await node.process.end('SIGINT')).toEqual({ code: 0, signal: null });
   await expect(request.finish()).rejects.toThrow();
   node.process.start();
   await node.waitReady();
 });
 
-it('is alone on its data directory', async () => {
+it('refuses to start on a data directory that another node is using', async () => {
   const { code, stderr } = await flotilla([
     'node',
     '--config',
@@ -115,7 +115,7 @@ it('is alone on its data directory', async () => {
   expect(await node.isReady()).toBe(true);
 });
 
-it('keeps its pid in a file while it runs', async () => {
+it('writes a PID file and removes it on exit', async () => {
   const pidFile = join(cluster.directory, 'n1.pid');
   await node.process.end('SIGTERM');
 

@@ -1,6 +1,6 @@
 /**
- * Story: an operator follows docs/production.md word for word, with the files of examples/production, on three machines. All commands
- * succeed, and the site answers on ports 80 and 443 of nodes that are not root.
+ * Runs the commands of docs/production.md verbatim on three simulated machines, with the files in examples/production.
+ * All commands must succeed, and non-root nodes must serve the site on ports 80 and 443.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,9 +13,9 @@ import { REPOSITORY } from '../harness/process.ts';
 
 const run = promisify(execFile);
 const EXAMPLE = join(REPOSITORY, 'examples/production');
-const SLOW_MS = 240_000;
+const TIMEOUT_MS = 240_000;
 
-/** Namespaces are what lets the commands run as they stand: other users and systems cannot have them. */
+/** Running the commands unmodified requires namespaces, and therefore root on Linux. */
 function canIsolate(): boolean {
   const found = spawnSync('unshare', [
     '--mount',
@@ -31,7 +31,7 @@ function canIsolate(): boolean {
     'bridge',
   ]);
   if (found.status === 0) return true;
-  console.log('docs/production.md is not tried: that needs Linux, root and the right to create namespaces');
+  console.log('skipping docs/production.md: requires Linux, root and permission to create namespaces');
   return false;
 }
 
@@ -88,7 +88,7 @@ until flotilla members remove n3; do sleep 0.5; done
 on 3 ${quoted(`cd '${work}'\n${start}`)}
 on 3 ${quoted(`cd '${work}'\n${rejoin}`)}
 until curl --fail --silent --output /dev/null --cacert ca.pem https://10.0.0.3:7400/ready; do sleep 0.5; done
-# The list of the others follows a moment after the node itself is ready.
+# The member list is updated shortly after the node itself is ready.
 for _ in $(seq 30); do flotilla members > members; grep -Eq '^n3 +[a-z]+ +yes +yes +yes' members && break; sleep 0.5; done
 echo "replaced: $(grep n3 members)"
 on 2 'for p in $(pgrep -u flotilla -f "main.ts node"); do grep -E "^(Uid|CapEff)" /proc/$p/status; done'
@@ -98,19 +98,19 @@ on 2 'for p in $(pgrep -u flotilla -f "main.ts node"); do grep -E "^(Uid|CapEff)
       join(REPOSITORY, 'test/harness/machines.sh'),
       [REPOSITORY, scratch, join(scratch, 'program.sh')],
       {
-        timeout: SLOW_MS,
+        timeout: TIMEOUT_MS,
         maxBuffer: 1 << 24,
       },
     );
     const { stdout, stderr } = await started;
     output = stdout + stderr;
-  }, SLOW_MS);
+  }, TIMEOUT_MS);
   afterAll(() => {
     for (const file of globSync(join(scratch, 'journal-*'))) new NodeLog(file).append(readFileSync(file, 'utf8'));
     rmSync(scratch, { recursive: true, force: true });
   });
 
-  it('serves the site on ports 80 and 443 of nodes that run as their own user', () => {
+  it('serves the site on ports 80 and 443 from nodes that do not run as root', () => {
     expect(output).toMatch(/"backend":"b[12]"/);
     expect(output).toContain('redirect: 308 https://shop.example.com/a');
     expect(output).toMatch(/^Uid:\s+[1-9]/m);
@@ -120,18 +120,19 @@ on 2 'for p in $(pgrep -u flotilla -f "main.ts node"); do grep -E "^(Uid|CapEff)
     expect(output).not.toMatch(/warning|"level":"(warn|error)","time":[^\n]*(secret|permission)/);
   });
 
-  it('replaces a node that is lost for good', () => {
+  it('replaces a permanently lost node', () => {
     expect(/^replaced: (.*)/m.exec(output)?.[1]).toMatch(/^n3 +(follower|leader) +yes +yes +yes/);
   });
 
-  it('has kernel settings that allow the ports without capabilities', async () => {
+  it('allows binding port 80 without capabilities after loading the example sysctl.conf', async () => {
     const listen =
       "require('node:http').createServer().listen(80, () => process.exit(0)).on('error', () => process.exit(1))";
     const file = join(EXAMPLE, 'sysctl.conf');
     const user = ['setpriv', '--reuid', '65534', '--regid', '65534', '--clear-groups', process.execPath, '-e', listen];
-    const tried = (before: string) => run('unshare', ['--net', 'sh', '-ec', `${before}; exec "$@"`, 'sh', ...user]);
-    await expect(tried('true')).rejects.toThrow();
-    await tried(`sysctl --quiet --load '${file}'`);
+    const listenAfter = (before: string) =>
+      run('unshare', ['--net', 'sh', '-ec', `${before}; exec "$@"`, 'sh', ...user]);
+    await expect(listenAfter('true')).rejects.toThrow();
+    await listenAfter(`sysctl --quiet --load '${file}'`);
   });
 });
 

@@ -1,6 +1,6 @@
 /**
- * Story: two of three disks are lost for good. The survivor refuses writes until an operator makes a new cluster of it; nothing
- * that it held is missing, the former members are strangers, and wiped they join.
+ * Tests `flotilla recover` after two of three nodes are lost. The survivor rejects writes until it is turned into a new
+ * cluster with all its state. The old members can rejoin only with empty data directories.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,10 +22,10 @@ const weight = async (node: ClusterNode): Promise<number> =>
   (await node.call('GET', '/v1/pools/api/backends/b1')).body.weight as number;
 const data = (): string => join(cluster.directory, 'n1');
 
-it('refuses without the confirmation, and a directory that is in use', async () => {
-  const asked = await flotilla(['recover', '--data', data()]);
-  expect(asked.code).toBe(64);
-  expect(asked.stderr).toContain('--yes-i-lost-the-quorum');
+it('refuses to recover without confirmation or while the data directory is in use', async () => {
+  const unconfirmed = await flotilla(['recover', '--data', data()]);
+  expect(unconfirmed.code).toBe(64);
+  expect(unconfirmed.stderr).toContain('--yes-i-lost-the-quorum');
   const used = await flotilla(['recover', '--data', data(), '--yes-i-lost-the-quorum']);
   expect(used.code, used.stderr).toBe(74);
   expect(used.stderr).toContain('in use by another process');
@@ -37,7 +37,7 @@ it('refuses without the confirmation, and a directory that is in use', async () 
   expect(await survivor.isReady()).toBe(true);
 });
 
-it('makes a new cluster of the survivor, with everything that it held', async () => {
+it('recovers a new cluster from the survivor with all its state', async () => {
   const written = await survivor.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 61 } });
   expect(written.status).toBe(200);
   const history = (await survivor.call('GET', '/v1/config/history')).body.items as object[];
@@ -52,10 +52,10 @@ it('makes a new cluster of the survivor, with everything that it held', async ()
     expect.objectContaining({ type: 'backend.set', content: expect.objectContaining({ id: 'b1', weight: 61 }) }),
   );
   expect(log.stdout).not.toContain('PRIVATE KEY');
-  const done = await flotilla(['recover', '--data', data(), '--yes-i-lost-the-quorum']);
-  expect(done.code, done.stderr).toBe(0);
-  expect(done.stdout).toContain('n1 is now a new cluster');
-  expect(done.stderr).toContain('n2, n3: stop the node, move its data directory away');
+  const result = await flotilla(['recover', '--data', data(), '--yes-i-lost-the-quorum']);
+  expect(result.code, result.stderr).toBe(0);
+  expect(result.stdout).toContain('n1 is now a new cluster');
+  expect(result.stderr).toContain('n2, n3: stop the node, move its data directory away');
   survivor.process.start();
   await survivor.waitReady();
   expect(await weight(survivor)).toBe(61);
@@ -65,16 +65,16 @@ it('makes a new cluster of the survivor, with everything that it held', async ()
   expect((await survivor.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 62 } })).status).toBe(200);
 });
 
-it('stays apart from a former member that comes back with its old disk', async () => {
-  const former = cluster.node('n2');
-  former.process.start();
-  await former.process.waitForOutput('WRONG_CLUSTER');
-  await waitFor('n2 without a quorum', async () => !(await former.status()).quorum);
+it('rejects a member of the old cluster that returns with its old data', async () => {
+  const oldMember = cluster.node('n2');
+  oldMember.process.start();
+  await oldMember.process.waitForOutput('WRONG_CLUSTER');
+  await waitFor('n2 without a quorum', async () => !(await oldMember.status()).quorum);
   expect((await survivor.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 63 } })).status).toBe(200);
-  await former.process.end('SIGKILL');
+  await oldMember.process.end('SIGKILL');
 });
 
-it('takes the former members in when they are wiped and join', async () => {
+it('lets the old members join the recovered cluster after they are wiped', async () => {
   rmSync(join(cluster.directory, 'n2'), { recursive: true });
   const joined = [await cluster.addJoining('n2', survivor), await cluster.addJoining('n3', survivor)];
   for (const node of joined) node.process.start();

@@ -1,6 +1,6 @@
 /**
- * Story: a member is removed while it is away. When it comes back with its old disk, the others tell it; it says so, with what to
- * do, and leaves the traffic. Taken in anew, it serves again.
+ * Removes a member while it is down. When it restarts with its old data, it must learn of the removal from its peers,
+ * explain what to do and stop serving traffic.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,27 +26,27 @@ const accepts = (): Promise<boolean> =>
     () => false,
   );
 
-it('one that only restarts is a member', async () => {
+it('stays a member after an ordinary restart', async () => {
   await away.process.end('SIGTERM');
   away.process.start();
   await away.waitReady();
   expect(away.process.output).not.toContain('removed from the cluster');
 });
 
-it('learns that it was removed while it was away, says what to do and closes its ports', async () => {
+it('detects that it was removed while down, logs what to do and closes its ports', async () => {
   const { api } = cluster.node('n1');
   await away.process.end('SIGTERM');
   await cluster.leader();
   const removed = await flotilla(['members', 'remove', 'n3', '--server', api]);
   expect(removed.code, removed.stderr).toBe(0);
   away.process.start();
-  await waitFor('n3 to know', async () => (await reasons()).startsWith('removed from the cluster'));
+  await waitFor('n3 to report its removal', async () => (await reasons()).startsWith('removed from the cluster'));
   expect(await reasons()).toMatch(/^removed from the cluster: stop this node\. .*FLOTILLA_JOIN=.*$/);
   await waitFor('its ports to close', async () => !(await accepts()));
   expect(away.process.output).toContain('removed from the cluster: stop this node');
 });
 
-it('joins again with an empty data directory', async () => {
+it('lets a removed node rejoin with an empty data directory', async () => {
   await away.process.end('SIGTERM');
   rmSync(join(cluster.directory, 'n3'), { recursive: true });
   away = await cluster.addJoining('n3', cluster.node('n1'));

@@ -1,7 +1,7 @@
 /**
- * Story: secrets of every kind are given to a cluster, rightly and wrongly: tokens, the secret between nodes, keys of certificates,
- * the key that encrypts those. Then everything that the cluster says and keeps is searched for them: logs at their most
- * talkative, every answer of the API, refusals, the command line, history, audit, backups, the files of the store.
+ * Checks that secrets never leak. Gives a cluster tokens, the cluster secret, private keys and the encryption key, in
+ * valid and invalid requests. Then searches for them in trace logs, API responses, errors, CLI output, history, audit
+ * log, backups and data files.
  */
 import { randomBytes } from 'node:crypto';
 import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ const TOKEN = `token-${randomBytes(12).toString('hex')}`;
 const WRONG_TOKEN = `wrong-${randomBytes(12).toString('hex')}`;
 const SECRET = `secret-${randomBytes(12).toString('hex')}`;
 const KEY = randomBytes(32);
-/** The lines between the markers: what a key is, however it is quoted. */
+/** Returns the base64 lines of a PEM block, which are recognizable however the key is quoted. */
 const linesOf = (pem: string): string[] => pem.split('\n').filter((line) => line !== '' && !line.startsWith('-----'));
 const PLANTED: readonly string[] = [
   TOKEN,
@@ -30,13 +30,13 @@ const PLANTED: readonly string[] = [
   ...linesOf(CERTIFICATE_TWO.keyPem),
 ];
 
-/** Which secrets a text or a file shows, as positions in the list: a failure must not print them either. */
-const shownIn = (content: string | Buffer): number[] => {
+/** Returns the indexes of the secrets in `content`, so that a test failure does not print the secrets. */
+const secretsIn = (content: string | Buffer): number[] => {
   const bytes = Buffer.isBuffer(content) ? content : Buffer.from(content);
-  return PLANTED.flatMap((secret, at) => (bytes.includes(secret) ? [at] : []));
+  return PLANTED.flatMap((secret, index) => (bytes.includes(secret) ? [index] : []));
 };
 
-const heard = new Map<string, string>();
+const responses = new Map<string, string>();
 let cluster: Cluster;
 
 beforeAll(async () => {
@@ -52,18 +52,21 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-async function ask(method: string, path: string, body?: unknown, token = TOKEN): Promise<number> {
-  const node = cluster.nodes[heard.size % cluster.nodes.length]!;
+async function request(method: string, path: string, body?: unknown, token = TOKEN): Promise<number> {
+  const node = cluster.nodes[responses.size % cluster.nodes.length]!;
   const call = apiOf(`http://${node.api}`, { authorization: `Bearer ${token}` });
-  const answer = await call(method, path, body === undefined ? {} : { body });
-  heard.set(`${heard.size} ${method} ${path}: ${answer.status}`, JSON.stringify([answer.body, [...answer.headers]]));
-  return answer.status;
+  const response = await call(method, path, body === undefined ? {} : { body });
+  responses.set(
+    `${responses.size} ${method} ${path}: ${response.status}`,
+    JSON.stringify([response.body, [...response.headers]]),
+  );
+  return response.status;
 }
 
-it('takes secrets rightly and refuses them wrongly given', async () => {
-  expect(await ask('PUT', '/v1/certificates/site?wait=all', CERTIFICATE_ONE)).toBe(200);
-  expect(await ask('PUT', '/v1/certificates/site?dryRun=true', CERTIFICATE_TWO)).toBe(200);
-  expect(await ask('PUT', '/v1/certificates/site', CERTIFICATE_TWO)).toBe(200);
+it('accepts secrets in valid requests and rejects them in invalid ones', async () => {
+  expect(await request('PUT', '/v1/certificates/site?wait=all', CERTIFICATE_ONE)).toBe(200);
+  expect(await request('PUT', '/v1/certificates/site?dryRun=true', CERTIFICATE_TWO)).toBe(200);
+  expect(await request('PUT', '/v1/certificates/site', CERTIFICATE_TWO)).toBe(200);
   const { certPem, keyPem } = CERTIFICATE_ONE;
   const wrong: readonly (readonly [string, string, unknown])[] = [
     ['PUT', '/v1/certificates/site', { certPem: keyPem, keyPem: certPem }],
@@ -75,12 +78,12 @@ it('takes secrets rightly and refuses them wrongly given', async () => {
     ['PATCH', '/v1/certificates/site', { keyPem: keyPem.replace('PRIVATE', 'PUBLIC') }],
     ['PUT', '/v1/pools/api', { name: 'api', hash: keyPem, backends: [{ id: 'b1', address: keyPem }] }],
   ];
-  for (const [method, path, body] of wrong) expect(await ask(method, path, body), path).toBeGreaterThanOrEqual(400);
-  expect(await ask('GET', '/v1/config', undefined, WRONG_TOKEN)).toBe(401);
-  expect(await ask('POST', '/v1/config/rollback', { revision: TOKEN })).toBe(400);
+  for (const [method, path, body] of wrong) expect(await request(method, path, body), path).toBeGreaterThanOrEqual(400);
+  expect(await request('GET', '/v1/config', undefined, WRONG_TOKEN)).toBe(401);
+  expect(await request('POST', '/v1/config/rollback', { revision: TOKEN })).toBe(400);
 });
 
-it('shows them in no answer, not even in a backup with keys, which has them encrypted', async () => {
+it('leaks no secret in any API response, including a backup with encrypted keys', async () => {
   const { paths } = (await cluster.nodes[0]!.call('GET', '/openapi.json')).body as {
     paths: Record<string, { get?: unknown }>;
   };
@@ -94,18 +97,18 @@ it('shows them in no answer, not even in a backup with keys, which has them encr
     if (path === '/v1/watch') continue;
     for (const revision of path.includes('{revision}') ? revisions : [0]) {
       const fills = { name: 'site', revision: String(revision), id: 'n1', pool: 'api' } as Record<string, string>;
-      await ask(
+      await request(
         'GET',
         path.replaceAll(/\{(\w+)\}/g, (_, name: string) => fills[name] ?? 'site'),
       );
     }
   }
-  expect(await ask('GET', '/v1/backup?secrets=true')).toBe(200);
+  expect(await request('GET', '/v1/backup?secrets=true')).toBe(200);
   expect(readable.length).toBeGreaterThan(20);
-  for (const [what, text] of heard) expect(shownIn(text), what).toEqual([]);
+  for (const [label, text] of responses) expect(secretsIn(text), label).toEqual([]);
 });
 
-it('shows them in no output of the command line', async () => {
+it('leaks no secret in CLI output', async () => {
   const server = cluster.nodes.map(({ api }) => api).join(',');
   const env = { FLOTILLA_SERVER: server, FLOTILLA_TOKEN: TOKEN };
   const file = join(directory, 'bad.yaml');
@@ -123,15 +126,15 @@ it('shows them in no output of the command line', async () => {
   for (const args of runs) {
     const { code, stdout, stderr } = await flotilla(args, { env });
     codes.push(code);
-    expect(shownIn(stdout + stderr), args[0]).toEqual([]);
+    expect(secretsIn(stdout + stderr), args[0]).toEqual([]);
   }
   expect(codes).toEqual([0, 0, 0, 1, 0, 0, 78]);
 });
 
-it('writes them to no log and no file of the store', async () => {
+it('leaks no secret to the logs or the data directory', async () => {
   for (const { id, process } of cluster.nodes) {
     expect(process.isOutputTruncated, id).toBe(false);
-    expect(shownIn(process.output), id).toEqual([]);
+    expect(secretsIn(process.output), id).toEqual([]);
   }
   await Promise.all(cluster.nodes.map(({ process }) => process.end()));
   const files = cluster.nodes.flatMap(({ id }) =>
@@ -139,14 +142,14 @@ it('writes them to no log and no file of the store', async () => {
       join(cluster.directory, id, name),
     ),
   );
-  const kept = files.filter((file) => statSync(file).isFile());
-  expect(kept.length).toBeGreaterThan(cluster.nodes.length);
-  for (const file of kept) expect(shownIn(readFileSync(file)), file).toEqual([]);
-  // The search itself: what was configured is found where it was written by hand.
-  expect(shownIn(readFileSync(cluster.nodes[0]!.settingsFile))).toEqual([0]);
+  const regularFiles = files.filter((file) => statSync(file).isFile());
+  expect(regularFiles.length).toBeGreaterThan(cluster.nodes.length);
+  for (const file of regularFiles) expect(secretsIn(readFileSync(file)), file).toEqual([]);
+  // Positive control: the search finds the token in the settings file.
+  expect(secretsIn(readFileSync(cluster.nodes[0]!.settingsFile))).toEqual([0]);
 });
 
-it('keeps its files from other users, also where they were open to them before', async () => {
+it('makes its data files private, even if other users could read them before', async () => {
   const [node] = cluster.nodes as [ClusterNode];
   const data = join(cluster.directory, node.id);
   const readableByOthers = (): string[] =>

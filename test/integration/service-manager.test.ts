@@ -1,6 +1,6 @@
 /**
- * Story: systemd, in whose place a socket listens, starts three nodes, asks them to read their settings again, and stops them. It hears
- * what it needs to know, and nothing too early. With a real systemd: test/packaging/debian-package.test.ts.
+ * Tests the sd_notify messages of nodes during start, reload and stop, with a socket in place of systemd.
+ * test/packaging/debian-package.test.ts covers a real systemd.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -10,14 +10,14 @@ import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 
 const READY = 'READY=1';
 const IN_SERVICE = 'STATUS=in service';
-/** On a machine that is busy with other tests. */
-const STARTED_WITHIN_MS = 80_000;
+/** Sized for a machine that is busy with other tests. */
+const START_TIMEOUT_MS = 80_000;
 
 describe.skipIf(!canReceive)('a node under a service manager', () => {
   let cluster: Cluster;
   let receivers: NotifyReceiver[];
   let first: ClusterNode;
-  let heard: NotifyReceiver;
+  let notifications: NotifyReceiver;
 
   beforeAll(async () => {
     const envOf = (id: string, directory: string) => ({
@@ -28,7 +28,7 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
     receivers = await Promise.all(
       cluster.nodes.map(({ id }) => NotifyReceiver.start(join(cluster.directory, `${id}.notify`))),
     );
-    [first, heard] = [cluster.nodes[0]!, receivers[0]!];
+    [first, notifications] = [cluster.nodes[0]!, receivers[0]!];
     await cluster.backends[0]!.start();
   });
   afterAll(async () => {
@@ -36,40 +36,42 @@ describe.skipIf(!canReceive)('a node under a service manager', () => {
     for (const receiver of receivers) await receiver[Symbol.asyncDispose]();
   });
 
-  it('counts as started while it waits for the other first members, which may be started after it', async () => {
+  it('sends READY=1 while waiting for the other initial members, which may be started later', async () => {
     first.process.start();
-    await heard.waitForLine(READY, STARTED_WITHIN_MS);
-    await heard.waitForLine(/^STATUS=.*waiting for n2, n3 to form the cluster/);
-    expect(heard.lines).not.toContain(IN_SERVICE);
+    await notifications.waitForLine(READY, START_TIMEOUT_MS);
+    await notifications.waitForLine(/^STATUS=.*waiting for n2, n3 to form the cluster/);
+    expect(notifications.lines).not.toContain(IN_SERVICE);
     for (const node of cluster.nodes.slice(1)) node.process.start();
-    await Promise.all(receivers.map((receiver) => receiver.waitForLine(IN_SERVICE, STARTED_WITHIN_MS)));
+    await Promise.all(receivers.map((receiver) => receiver.waitForLine(IN_SERVICE, START_TIMEOUT_MS)));
   });
 
-  it('gives signs of life', async () => {
-    const before = heard.count('WATCHDOG=1');
-    await waitFor('two more', () => heard.count('WATCHDOG=1') >= before + 2);
+  it('sends watchdog keep-alives to the service manager', async () => {
+    const before = notifications.count('WATCHDOG=1');
+    await waitFor('two more', () => notifications.count('WATCHDOG=1') >= before + 2);
   });
 
-  it('says when a reload begins and ends', async () => {
+  it('notifies the service manager when a reload begins and ends', async () => {
     first.process.signal('SIGHUP');
-    await waitFor('the end of the reload', () => heard.count(READY) === 2);
-    expect(heard.lines).toContain('RELOADING=1');
-    expect(heard.lines.findIndex((line) => line === 'RELOADING=1')).toBeLessThan(heard.lines.lastIndexOf(READY));
+    await waitFor('the end of the reload', () => notifications.count(READY) === 2);
+    expect(notifications.lines).toContain('RELOADING=1');
+    expect(notifications.lines.findIndex((line) => line === 'RELOADING=1')).toBeLessThan(
+      notifications.lines.lastIndexOf(READY),
+    );
   });
 
-  it('is ready after a restart when it is in service again, not before', async () => {
-    const before = heard.messages.length;
+  it('sends READY=1 after a restart only once the node is in service again', async () => {
+    const before = notifications.messages.length;
     await first.process.end('SIGTERM');
-    const stop = heard.messages.slice(before).find(([line]) => line === 'STOPPING=1');
+    const stop = notifications.messages.slice(before).find(([line]) => line === 'STOPPING=1');
     expect(stop).toEqual(['STOPPING=1', expect.stringMatching(/^STATUS=stopping/), expect.stringMatching(/^EXTEND/)]);
-    const count = heard.count(READY);
+    const count = notifications.count(READY);
     first.process.start();
-    await waitFor('it to be ready', () => heard.count(READY) > count, { timeoutMs: STARTED_WITHIN_MS });
+    await waitFor('it to be ready', () => notifications.count(READY) > count, { timeoutMs: START_TIMEOUT_MS });
     expect(await first.isReady()).toBe(true);
   });
 
-  it('hears of a drained node that it runs, and why it serves nobody', async () => {
+  it('reports in STATUS that a drained node is not in service', async () => {
     await first.call('PUT', `/v1/members/${first.id}/drain`, { body: {} });
-    await heard.waitForLine('STATUS=not in service: draining');
+    await notifications.waitForLine('STATUS=not in service: draining');
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Story: thousands of sessions on three nodes. Whichever node a client asks, it meets its backend, while backends come and go,
- * weights change, a node dies and returns.
+ * Tests session affinity with thousands of sessions on three nodes. Clients must reach the same backend through every
+ * node while backends, weights and nodes change.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
@@ -9,11 +9,11 @@ import type { ClusterNode } from '../harness/cluster.ts';
 import { SessionClients } from '../harness/sessions.ts';
 
 const CLIENTS = rounds(2_000, 4_000);
-const UNSEEN = 300;
+const NEW_SESSIONS = 300;
 const HEADER = 'x-user';
 const POOL = {
   affinity: { type: 'header', name: HEADER, ttlMs: 3_600_000 },
-  // Patient: a busy machine must not pass for a sick backend.
+  // Generous, so that a busy machine does not make backends look unhealthy.
   health: { intervalMs: 1_000, timeoutMs: 1_000, unhealthyAfter: 3 },
 };
 
@@ -41,18 +41,18 @@ async function skippedOf(node: ClusterNode): Promise<number> {
   return Number(/^flotilla_pins_skipped_total (\d+)$/m.exec(body as string)?.[1]);
 }
 
-/** On every node. `again`: what skipped sessions need to be pinned after all. */
-async function whenPinned(count: number, again: () => Promise<void>): Promise<void> {
-  const look = async (): Promise<boolean> => {
+/** Waits until every node has `count` pins. Calls `again` to repeat the requests if a node skipped some pins. */
+async function waitForPins(count: number, again: () => Promise<void>): Promise<void> {
+  const check = async (): Promise<boolean> => {
     const pins = await Promise.all(nodes.map(pinsOf));
     if (pins.every((each) => each === count)) return true;
     if ((await Promise.all(nodes.map(skippedOf))).some((skipped) => skipped > 0)) await again();
     throw new Error(pins.join(' '));
   };
-  await waitFor(`${count} pins on every node`, look, { timeoutMs: 60_000, everyMs: 100 });
+  await waitFor(`${count} pins on every node`, check, { timeoutMs: 60_000, everyMs: 100 });
 }
 
-/** All sessions, page by page. */
+/** Reads all pages of the session list. */
 async function sessionsOf(node: ClusterNode): Promise<{ readonly key: string; readonly backend: string }[]> {
   const all: { key: string; backend: string }[] = [];
   let cursor = '';
@@ -67,49 +67,49 @@ async function sessionsOf(node: ClusterNode): Promise<{ readonly key: string; re
 
 async function change(method: string, path: string, body?: unknown): Promise<void> {
   const [node] = nodes;
-  const answer = await node!.call(method, `/v1/pools/api/backends/${path}`, body === undefined ? {} : { body });
-  expect(answer.status, JSON.stringify(answer.body)).toBeLessThan(300);
+  const response = await node!.call(method, `/v1/pools/api/backends/${path}`, body === undefined ? {} : { body });
+  expect(response.status, JSON.stringify(response.body)).toBeLessThan(300);
 }
 
 async function verdictEverywhere(backend: string, verdict: string): Promise<void> {
   await waitFor(`${backend} to be ${verdict}`, async () => {
-    const answers = await Promise.all(nodes.map((node) => node.call('GET', '/v1/health?consistency=local')));
-    return answers.every(
+    const responses = await Promise.all(nodes.map((node) => node.call('GET', '/v1/health?consistency=local')));
+    return responses.every(
       ({ body }) => body.items.find((item: { backend: string }) => item.backend === backend)?.verdict === verdict,
     );
   });
 }
 
-const unseen = async (): Promise<void> => {
+const requestNewSessions = async (): Promise<void> => {
   const targets = targetsOf(nodes);
   const spread = new Set<string>();
-  for (let key = 0; key < UNSEEN; key += 1) {
-    const answers = await Promise.all(targets.map((target) => clients.answer(target, `unseen-${key}`)));
-    expect(new Set(answers).size, `unseen-${key}: ${answers.join(' ')}`).toBe(1);
-    spread.add(answers[0]!);
+  for (let key = 0; key < NEW_SESSIONS; key += 1) {
+    const responses = await Promise.all(targets.map((target) => clients.backendFor(target, `unseen-${key}`)));
+    expect(new Set(responses).size, `unseen-${key}: ${responses.join(' ')}`).toBe(1);
+    spread.add(responses[0]!);
   }
   expect([...spread].sort()).toEqual(['b1', 'b2', 'b3', 'b4', 'b5']);
 };
 
-it('nodes that are asked at once for a session that nobody knows give the same answer', async () => {
-  await unseen();
-  await whenPinned(UNSEEN, unseen);
+it('picks the same backend on all nodes for concurrent first requests of a session', async () => {
+  await requestNewSessions();
+  await waitForPins(NEW_SESSIONS, requestNewSessions);
 });
 
-it('no client strays while weights, backends and nodes change', async () => {
+it('keeps sessions on their backends while weights, states and pool members change', async () => {
   await clients.round(0);
-  await whenPinned(CLIENTS + UNSEEN, () => clients.round(0));
+  await waitForPins(CLIENTS + NEW_SESSIONS, () => clients.round(0));
 
-  // Weights and states, while they ask: nobody has to move.
+  // Changing weights and states under traffic must not move any session.
   const weights = clients.round(1);
   await change('PATCH', 'b1', { weight: 1 });
   await change('PATCH', 'b2', { weight: 900 });
   await change('PATCH', 'b3', { state: 'draining' });
   await change('PATCH', 'b4', { weight: 0 });
   await weights;
-  expect(clients.strays).toEqual([]);
+  expect(clients.violations).toEqual([]);
 
-  // A backend leaves and another comes: only its clients move, and once.
+  // Replace a backend. Only its own clients move, and only once.
   const gone = new Set<string>();
   const membership = clients.round(2, (backend) => gone.has(backend));
   gone.add('b5');
@@ -119,29 +119,29 @@ it('no client strays while weights, backends and nodes change', async () => {
   const { port } = cluster.backends[4]!;
   await change('PUT', 'b6', { id: 'b6', address: `127.0.0.1:${port}`, weight: 300 });
   await clients.round(4);
-  expect(clients.strays).toEqual([]);
+  expect(clients.violations).toEqual([]);
 
-  // A backend that is down gives its sessions up; when it is back, they stay where they went.
+  // Sessions leave a backend that is down, and do not return when it recovers.
   gone.add('b2');
-  const { port: sick } = cluster.backends[1]!;
-  await fetch(`http://127.0.0.1:${sick}/fail`, { method: 'POST' });
+  const { port: failingPort } = cluster.backends[1]!;
+  await fetch(`http://127.0.0.1:${failingPort}/fail`, { method: 'POST' });
   await verdictEverywhere('b2', 'down');
   await clients.round(5, (backend) => gone.has(backend));
   await waitFor('the moves in the table', async () => {
     const listed = await sessionsOf(nodes[2]!);
-    const astray = listed.filter(({ key, backend }) => key.startsWith('client-') && backend === 'b2');
-    if (astray.length > 0) throw new Error(`${astray.length} are still with b2`);
+    const remaining = listed.filter(({ key, backend }) => key.startsWith('client-') && backend === 'b2');
+    if (remaining.length > 0) throw new Error(`${remaining.length} are still with b2`);
     return true;
   });
-  await fetch(`http://127.0.0.1:${sick}/recover`, { method: 'POST' });
+  await fetch(`http://127.0.0.1:${failingPort}/recover`, { method: 'POST' });
   await verdictEverywhere('b2', 'up');
   gone.clear();
   await clients.round(6);
-  expect(clients.strays).toEqual([]);
+  expect(clients.violations).toEqual([]);
   expect(clients.failedCount).toBe(0);
 });
 
-it('nor when a node is killed and comes back', async () => {
+it('keeps sessions on their backends when the leader is killed and restarts', async () => {
   const victim = await cluster.leader();
   const others = nodes.filter((node) => node !== victim);
   const dying = clients.round(7);
@@ -157,7 +157,7 @@ it('nor when a node is killed and comes back', async () => {
   clients.targets = targetsOf(nodes);
   await clients.round(9);
   await clients.round(10);
-  expect({ strays: clients.strays, count: clients.strayCount }).toEqual({ strays: [], count: 0 });
+  expect({ violations: clients.violations, count: clients.violationCount }).toEqual({ violations: [], count: 0 });
   expect(clients.failedCount).toBe(failedCount);
   expect(await pinsOf(victim)).toBeGreaterThanOrEqual(CLIENTS);
   // Pins of the removed backend are still being swept.
@@ -167,13 +167,13 @@ it('nor when a node is killed and comes back', async () => {
 
 it('lists, explains and unpins sessions through any node', async () => {
   const [first, second, third] = nodes as [ClusterNode, ClusterNode, ClusterNode];
-  const home = clients.homes.get(42);
+  const pinned = clients.backends.get(42);
   const path = '/v1/sessions/api/client-42';
-  expect((await first.call('GET', path)).body).toMatchObject({ pool: 'api', key: 'client-42', backend: home });
+  expect((await first.call('GET', path)).body).toMatchObject({ pool: 'api', key: 'client-42', backend: pinned });
   const explained = await second.call('GET', `/v1/explain?listener=web&header=${HEADER}:client-42`);
-  expect(explained.body.pools[0]).toMatchObject({ pin: home, choice: home, deterministic: true });
+  expect(explained.body.pools[0]).toMatchObject({ pin: pinned, choice: pinned, deterministic: true });
   const listed = (await sessionsOf(third)).length;
-  // Those of the backend that was removed are dead, and swept bit by bit.
+  // Pins to the removed backend are not listed, but are counted until they have been swept.
   expect(listed).toBeGreaterThanOrEqual(CLIENTS);
   expect(listed).toBeLessThanOrEqual(await pinsOf(first));
   expect((await third.call('DELETE', path)).status).toBe(200);

@@ -1,6 +1,6 @@
 /**
- * Story: a node sends spans to a collector. What arrives is held against what the specification of OTLP requires
- * (opentelemetry.io/docs/specs/otlp, opentelemetry/proto/trace/v1/trace.proto), unknown fields included.
+ * Validates the spans that a node sends to a collector against the OTLP specification
+ * (opentelemetry.io/docs/specs/otlp, opentelemetry/proto/trace/v1/trace.proto).
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -12,7 +12,7 @@ import { Cluster } from '../harness/cluster.ts';
 type Check = (value: unknown) => boolean;
 type Fields = Readonly<Record<string, unknown>>;
 
-const isText: Check = (value) => typeof value === 'string';
+const isString: Check = (value) => typeof value === 'string';
 const isName: Check = (value) => typeof value === 'string' && value !== '';
 const isId =
   (digits: number): Check =>
@@ -28,22 +28,22 @@ const listOf =
   (value) =>
     Array.isArray(value) && value.every(check);
 
-/** Every required field is there, and none that the message does not have. */
+/** Builds a check that a message has all required fields, only valid values, and no unknown fields. */
 const message =
   (required: Readonly<Record<string, Check>>, optional: Readonly<Record<string, Check>> = {}): Check =>
   (value) => {
     const fields = value as Fields;
     const all = { ...optional, ...required };
-    const faults = [
+    const invalid = [
       ...Object.keys(required).filter((name) => fields[name] === undefined),
       ...Object.keys(fields).filter((name) => all[name]?.(fields[name]) !== true),
     ];
-    if (faults.length > 0) console.log(`wrong in ${JSON.stringify(value)}: ${faults.join(', ')}`);
-    return faults.length === 0;
+    if (invalid.length > 0) console.log(`invalid fields in ${JSON.stringify(value)}: ${invalid.join(', ')}`);
+    return invalid.length === 0;
   };
 
 const isValue = (value: unknown): boolean =>
-  Object.keys(value as Fields).length === 1 && message({}, { stringValue: isText, intValue: isInteger64 })(value);
+  Object.keys(value as Fields).length === 1 && message({}, { stringValue: isString, intValue: isInteger64 })(value);
 const hasUniqueKeys: Check = (value) => {
   const keys = (value as { key: string }[]).map(({ key }) => key);
   return new Set(keys).size === keys.length;
@@ -62,10 +62,10 @@ const isSpan = message(
     parentSpanId: isId(16),
     attributes: isAttributes,
     events: listOf(message({ timeUnixNano: isInteger64, name: isName })),
-    status: message({}, { code: isEnum(2), message: isText }),
+    status: message({}, { code: isEnum(2), message: isString }),
   },
 );
-const isScopeSpans = message({ scope: message({ name: isName }, { version: isText }), spans: listOf(isSpan) });
+const isScopeSpans = message({ scope: message({ name: isName }, { version: isString }), spans: listOf(isSpan) });
 const isRequest = message({
   resourceSpans: listOf(message({ resource: message({ attributes: isAttributes }), scopeSpans: listOf(isScopeSpans) })),
 });
@@ -82,7 +82,9 @@ interface Received {
 }
 const received: Received[] = [];
 const spans = (): Fields[] =>
-  received.flatMap(({ body }) => body.resourceSpans).flatMap((one) => one.scopeSpans.flatMap((scope) => scope.spans));
+  received
+    .flatMap(({ body }) => body.resourceSpans)
+    .flatMap((resource) => resource.scopeSpans.flatMap((scope) => scope.spans));
 
 async function receive(request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { url = '', headers } = request;
@@ -93,7 +95,7 @@ const collector = createServer((request, response) => void receive(request, resp
 let cluster: Cluster;
 
 beforeAll(async () => {
-  await new Promise<void>((settle) => collector.listen(0, '127.0.0.1', settle));
+  await new Promise<void>((resolve) => collector.listen(0, '127.0.0.1', resolve));
   const { port } = collector.address() as AddressInfo;
   cluster = await Cluster.start({
     nodes: 1,
@@ -118,15 +120,15 @@ afterAll(async () => {
   collector.close();
 });
 
-it('sends what the specification requires', async () => {
+it('exports spans that conform to the OTLP specification', async () => {
   const [node] = cluster.nodes;
-  const ask = (path: string, headers: Record<string, string> = {}) =>
+  const get = (path: string, headers: Record<string, string> = {}) =>
     fetch(`http://127.0.0.1:${node?.webPort}${path}`, { headers });
   const traceId = '4bf92f3577b34da6a3ce929d0e0e4736';
   const traceparent = `00-${traceId}-00f067aa0ba902b7-01`;
-  const answer = await ask('/hello?q=1', { traceparent });
-  const failed = await ask('/gone');
-  expect([answer.status, failed.status]).toEqual([200, 503]);
+  const response = await get('/hello?q=1', { traceparent });
+  const failed = await get('/gone');
+  expect([response.status, failed.status]).toEqual([200, 503]);
   await waitFor('both spans', () => spans().length === 2);
   expect(received.map(({ url, type }) => [url, type])).toContainEqual(['/v1/traces', 'application/json']);
   for (const { body } of received) expect(isRequest(body)).toBe(true);

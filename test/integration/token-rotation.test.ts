@@ -1,6 +1,6 @@
 /**
- * Story: an API token is replaced as docs/operations.md says, one node after the other, while others go on writing through every
- * node and wait until all nodes serve what they wrote. No write is refused or runs into its timeout.
+ * Rotates an API token node by node, as docs/operations.md describes, while clients write through every node with
+ * wait=all. No write may be rejected or time out.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,10 +10,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type ApiCall, apiOf } from '../harness/api.ts';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 
-/** Just below the time that a write waits for a node which it cannot ask. */
+/** Just below the time for which a write waits for an unreachable node. */
 const TIMED_OUT_MS = 9_000;
 const WRITES_EACH = 5;
-const FORMER = 'admin@ann:former';
+const PREVIOUS = 'admin@ann:previous';
 const NEXT = 'admin@ann:next';
 
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-tokens-'));
@@ -26,7 +26,7 @@ interface Written {
   readonly ms: number;
 }
 
-/** Writes through one node, again and again, with the token that it is told to use. */
+/** Writes through one node in a loop, with a token that can be changed. */
 class Writer {
   readonly written: Written[] = [];
   readonly #node: ClusterNode;
@@ -44,7 +44,7 @@ class Writer {
     this.#call = this.#with(token);
   }
 
-  /** Some more writes from now on. */
+  /** Waits for `WRITES_EACH` more writes. */
   async more(): Promise<void> {
     const wanted = this.written.length + WRITES_EACH;
     await waitFor('more writes', () => this.written.length >= wanted);
@@ -70,15 +70,15 @@ class Writer {
 }
 
 async function reload(node: ClusterNode, ...lines: string[]): Promise<void> {
-  const told = (): number => node.process.output.split('tokens and certificates were reloaded').length;
-  const before = told();
+  const reloadCount = (): number => node.process.output.split('tokens and certificates were reloaded').length;
+  const before = reloadCount();
   writeFileSync(fileOf(node.id), `${lines.join('\n')}\n`);
   node.process.signal('SIGHUP');
-  await waitFor(`${node.id} to have the new tokens`, () => told() > before);
+  await waitFor(`${node.id} to have the new tokens`, () => reloadCount() > before);
 }
 
 beforeAll(async () => {
-  for (const id of ['n1', 'n2', 'n3']) writeFileSync(fileOf(id), `${FORMER}\n`);
+  for (const id of ['n1', 'n2', 'n3']) writeFileSync(fileOf(id), `${PREVIOUS}\n`);
   cluster = await Cluster.start({ backends: 1, envOf: (id) => ({ FLOTILLA_API_TOKENS_FILE: fileOf(id) }) });
 });
 afterAll(async () => {
@@ -86,14 +86,14 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-it('replaces a token on one node after the other, and no write is refused or times out', async () => {
-  const writers = cluster.nodes.map((node) => new Writer(node, 'former'));
+it('rotates a token node by node without any write being rejected or timing out', async () => {
+  const writers = cluster.nodes.map((node) => new Writer(node, 'previous'));
   const more = () => Promise.all(writers.map((writer) => writer.more()));
   await more();
-  for (const [at, node] of cluster.nodes.entries()) {
-    await reload(node, NEXT, FORMER);
-    // Somebody uses the new token at once, though the other nodes do not know it yet.
-    writers[at]!.use('next');
+  for (const [index, node] of cluster.nodes.entries()) {
+    await reload(node, NEXT, PREVIOUS);
+    // Use the new token immediately, although the other nodes do not accept it yet.
+    writers[index]!.use('next');
     await more();
   }
   for (const node of cluster.nodes) {
@@ -103,6 +103,6 @@ it('replaces a token on one node after the other, and no write is refused or tim
   await Promise.all(writers.map((writer) => writer.stop()));
   const written = writers.flatMap((writer) => writer.written);
   expect(written.filter(({ status, ms }) => status !== 200 || ms > TIMED_OUT_MS)).toEqual([]);
-  const former = apiOf(`http://${cluster.nodes[0]!.api}`, { authorization: 'Bearer former' });
-  expect((await former('GET', '/v1/status')).status).toBe(401);
+  const previous = apiOf(`http://${cluster.nodes[0]!.api}`, { authorization: 'Bearer previous' });
+  expect((await previous('GET', '/v1/status')).status).toBe(401);
 });

@@ -1,6 +1,6 @@
 /**
- * A cluster runs the real code of a release, from the repository's history, and is upgraded node by node under traffic and
- * writes. Everything that it stored is there afterwards, on every node and after a restore of its backup.
+ * Upgrades a cluster from each released version, node by node, under traffic and writes. All stored state must survive,
+ * on every node and in a restored backup.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,16 +13,16 @@ import type { ApiCall } from '../harness/api.ts';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
-import { hasRelease, installCode, PRESENT_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
-import { balance, stopDrained, takeBack } from '../harness/rolling.ts';
+import { hasRelease, installCode, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { balance, stopDrained, returnToService } from '../harness/rolling.ts';
 import type { SessionClients } from '../harness/sessions.ts';
-import { recall, store, storedDocument } from '../harness/stored-state.ts';
-import type { Stored } from '../harness/stored-state.ts';
+import { readStoredState, populateState, storedDocument } from '../harness/stored-state.ts';
+import type { StoredState } from '../harness/stored-state.ts';
 import { Traffic } from '../harness/traffic.ts';
 import { Writer } from '../harness/writer.ts';
 
-const SLOW_MS = 300_000;
-const PRESENT_VERSION = withoutCommit(VERSION);
+const TIMEOUT_MS = 300_000;
+const CURRENT_VERSION = withoutCommit(VERSION);
 
 const CASES = [
   // This version saves a snapshot only after 20,000 entries.
@@ -31,15 +31,15 @@ const CASES = [
 ] as const;
 
 describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit))).each(CASES)(
-  'from $version',
+  'upgrade from $version',
   (from) => {
     const scratch = mkdtempSync(join(tmpdir(), 'flotilla-upgrade-'));
     const backup = join(scratch, 'backup.json');
-    /** The clone that n1 runs from: its code is replaced below the running node. */
+    /** The checkout that n1 runs from. Its code is replaced while the node is running. */
     const clone = join(scratch, 'clone');
     let cluster: Cluster;
     let users: SessionClients;
-    let stored: Stored;
+    let stored: StoredState;
 
     beforeAll(async () => {
       const released = await releasedCode(RELEASES[from.version].commit);
@@ -55,12 +55,12 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         process.start();
       }
       await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-      users = await store(cluster, from.writesCount);
+      users = await populateState(cluster, from.writesCount);
       const { api, call } = cluster.node('n1');
-      stored = await recall(call);
+      stored = await readStoredState(call);
       const saved = await flotilla(['backup', backup, '--secrets', '--server', api], { code: released });
       if (saved.code !== 0) throw new Error(saved.stderr);
-    }, SLOW_MS);
+    }, TIMEOUT_MS);
 
     afterAll(async () => {
       users?.close();
@@ -69,7 +69,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
     });
 
     it(
-      'node by node: no request fails, old and new nodes lead and agree, and nothing is lost',
+      'upgrades node by node without failed requests, divergence or lost state',
       async () => {
         const [n1, n2, n3] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [
           ClusterNode,
@@ -82,15 +82,15 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         traffic.start();
         const writer = new Writer(cluster.nodes, 'b1', 100).start();
 
-        // It was drained by the release, and still is.
+        // n3 was drained under the old version and must still be drained after its upgrade.
         await n3.process.end();
         n3.process.code = REPOSITORY;
         n3.process.start();
         await waitFor('n3 to follow', async () => (await n3.call('GET', '/v1/config')).status === 200, {
-          timeoutMs: SLOW_MS,
+          timeoutMs: TIMEOUT_MS,
         });
         for (const { call } of cluster.nodes) await expectStored(call, stored);
-        await takeBack(cluster, n3, traffic);
+        await returnToService(cluster, n3, traffic);
         // A node that does not respond within a second or two is reported with another error.
         const chartErrors = async (): Promise<unknown[]> =>
           (await n3.call('GET', '/v1/series')).body.nodes.map(({ error }: { error: string | null }) => error);
@@ -101,21 +101,21 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         await stopDrained(n2, traffic);
         n2.process.code = REPOSITORY;
         n2.process.start();
-        await takeBack(cluster, n2, traffic);
+        await returnToService(cluster, n2, traffic);
         await expectAgreement(cluster, [n1, n2]);
         await users.round(2);
-        expect(await versions(n1)).toEqual([from.version, PRESENT_VERSION, PRESENT_VERSION]);
+        expect(await versions(n1)).toEqual([from.version, CURRENT_VERSION, CURRENT_VERSION]);
 
-        // In place, as the manual has it: new code on the disk, then the command. The process stays.
+        // Upgrade n1 in place as documented: install the new code, then run rolling-restart. The PID does not change.
         const { pid } = n1.process;
         const balancer = balance(cluster.nodes, traffic, stop.signal);
         await installCode(REPOSITORY, clone);
         const command = ['rolling-restart', '--nodes', 'n1', '--propagation', '2000', '--server', n2.api];
-        const done = await flotilla(command);
-        expect(done.code, done.stderr + done.stdout).toBe(0);
+        const result = await flotilla(command);
+        expect(result.code, result.stderr + result.stdout).toBe(0);
         expect(n1.process.pid).toBe(pid);
         await cluster.countedIn();
-        const raised = `feature level ${PRESENT_LEVEL}`;
+        const raised = `feature level ${CURRENT_FEATURE_LEVEL}`;
         await waitFor(raised, async () => (await summaries(n1)).includes(raised));
         await expectAgreement(cluster, [n1]);
         await users.round(3);
@@ -123,26 +123,26 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         const { acknowledged, possible } = await writer.stop();
         stop.abort();
         await balancer;
-        expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, faults: [] });
-        expect([users.strays, users.failedCount]).toEqual([[], 0]);
+        expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, errors: [] });
+        expect([users.violations, users.failedCount]).toEqual([[], 0]);
         expect(acknowledged.length).toBeGreaterThan(0);
         expect([...possible]).toContain((await n1.call('GET', '/v1/pools/api/backends/b1')).body.weight);
         for (const { call } of cluster.nodes) await expectStored(call, { ...stored, drains: [] });
         for (const { id, call } of cluster.nodes)
           expect((await call('GET', '/metrics')).body, id).toContain('flotilla_members_fenced 0\n');
       },
-      SLOW_MS,
+      TIMEOUT_MS,
     );
 
     it(
-      'a backup becomes a cluster of the present code',
+      'restores a backup of the release with the current version',
       async () => {
         const data = join(scratch, 'restored');
         const restored = await flotilla(['restore', backup, '--data', data]);
         expect(restored.code, restored.stderr).toBe(0);
         const [api, raft, web = 0] = await freePorts(3);
         const addresses = ['--api-listen', `127.0.0.1:${api}`, '--raft-listen', `127.0.0.1:${raft}`];
-        const own = [
+        const flags = [
           '--node-id',
           'r1',
           '--data-dir',
@@ -151,7 +151,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
           String(web - 8080),
           '--stop-on-stdin-close',
         ];
-        const node = new FlotillaProcess(['node', ...own, ...addresses, '--bind-address', '127.0.0.1']);
+        const node = new FlotillaProcess(['node', ...flags, ...addresses, '--bind-address', '127.0.0.1']);
         node.start();
         try {
           const call = apiOf(`http://127.0.0.1:${api}`);
@@ -161,7 +161,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
           await node.end();
         }
       },
-      SLOW_MS,
+      TIMEOUT_MS,
     );
   },
 );
@@ -176,15 +176,15 @@ function withoutCommit(version: string): string {
 const summaries = async ({ call }: ClusterNode): Promise<string[]> =>
   (await call('GET', '/v1/audit?limit=1000')).body.items.map(({ summary }: { summary: string }) => summary);
 
-/** Rows that later changes pushed out are no loss; a later version may tell more than the release did. */
-async function expectStored(call: ApiCall, before: Stored): Promise<void> {
-  const now = await recall(call, before);
+/** Expects the earlier state to be intact. Old history and audit rows may have expired, and new fields are allowed. */
+async function expectStored(call: ApiCall, before: StoredState): Promise<void> {
+  const now = await readStoredState(call, before);
   const [history, audit] = [before.history.slice(0, now.history.length), before.audit.slice(0, now.audit.length)];
   expect(now).toMatchObject({ ...before, history, audit });
   expect(Math.min(history.length, audit.length)).toBeGreaterThan(0);
 }
 
-/** Each of `leaders` leads in turn, whatever the others run; writes get through every node, and all have the same digests. */
+/** Makes each of `leaders` the leader in turn, writes through every node, and checks that the digests match. */
 async function expectAgreement(cluster: Cluster, leaders: readonly ClusterNode[]): Promise<void> {
   for (const leader of leaders) {
     const isLeader = async (): Promise<boolean> => {
@@ -204,15 +204,17 @@ async function expectAgreement(cluster: Cluster, leaders: readonly ClusterNode[]
   }
 }
 
-/** At one index at least that is newer than this moment. */
+/** Waits until all nodes report the same digest for an index that has not been applied yet at the time of the call. */
 async function sameDigests({ nodes }: Cluster): Promise<void> {
-  const since = Math.max(...(await Promise.all(nodes.map((node) => node.status()))).map((at) => at.appliedIndex));
-  const known = async ({ call }: ClusterNode): Promise<Map<number, string>> => {
+  const since = Math.max(
+    ...(await Promise.all(nodes.map((node) => node.status()))).map((status) => status.appliedIndex),
+  );
+  const recentDigests = async ({ call }: ClusterNode): Promise<Map<number, string>> => {
     const { recent } = (await call('GET', '/v1/digest?consistency=local')).body as { recent: Digest[] };
     return new Map(recent.map(({ index, digest }) => [index, digest]));
   };
   await waitFor('digests of one index', async () => {
-    const [first = new Map<number, string>(), ...others] = await Promise.all(nodes.map(known));
+    const [first = new Map<number, string>(), ...others] = await Promise.all(nodes.map(recentDigests));
     const common = [...first.keys()].filter((index) => others.every((other) => other.has(index)));
     const different = common.find((index) => others.some((other) => other.get(index) !== first.get(index)));
     if (different !== undefined) throw new FatalError(`digests differ at index ${different}`);

@@ -1,6 +1,6 @@
 /**
- * Anycast addresses behind real routers that spread clients over all nodes (ECMP): FRR and BIRD as neighbors of the nodes, and BIRD
- * beside each node in place of Flotilla's own announcements.
+ * Tests anycast addresses behind real ECMP routers: FRR and BIRD as BGP neighbors of the nodes, and BIRD as a sidecar
+ * that announces the addresses instead of Flotilla.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { BgpNeighborStatus } from '@flotilla/shared';
@@ -16,9 +16,9 @@ const V6 = 'fd99::1';
 const HOPS_V4 = ['10.77.0.1', '10.77.0.2', '10.77.0.3'];
 const HOPS_V6 = ['fd77::1', 'fd77::2', 'fd77::3'];
 const STREAMS = 60;
-const PATIENCE_MS = 20_000;
+const TIMEOUT_MS = 20_000;
 const GRACEFUL_MS = 3_500;
-/** Longer than any wait of a test, so that only a closed session can explain a withdrawal. */
+/** Longer than any timeout in these tests, so only a closed session can explain a withdrawal. */
 const LONG_HOLD_MS = 90_000;
 
 const addresses = [
@@ -55,12 +55,12 @@ router id 10.77.0.4;
 protocol device {}
 protocol kernel { merge paths on; ipv4 { export all; }; }
 protocol kernel { merge paths on; ipv6 { export all; }; }
-${NODES.map((name, at) => birdSession(name, 'ipv4', HOPS_V4[at] ?? '') + birdSession(name, 'ipv6', HOPS_V6[at] ?? '')).join('')}
+${NODES.map((name, index) => birdSession(name, 'ipv4', HOPS_V4[index] ?? '') + birdSession(name, 'ipv6', HOPS_V6[index] ?? '')).join('')}
 `;
 
-/** All that a daemon beside a node needs. */
-const besideNode = (at: number): string => `
-router id ${HOPS_V4[at]};
+/** The minimal configuration for BIRD running as a sidecar of a node. */
+const sidecarConfig = (index: number): string => `
+router id ${HOPS_V4[index]};
 protocol device {}
 protocol direct { ipv4; ipv6; interface "lo"; }
 protocol bgp edge {
@@ -71,7 +71,7 @@ protocol bgp edge {
 `;
 
 const isPossible = canMakeNetworks() && hasRouters();
-if (!isPossible) console.log('no root, or no FRR and BIRD here: anycast addresses are left out');
+if (!isPossible) console.log('skipping the anycast tests: they require root, FRR and BIRD');
 
 describe.skipIf(!isPossible)('anycast addresses', () => {
   let cluster: AnycastCluster;
@@ -81,103 +81,106 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     router = new FrrRouter(cluster.router, FRR_CONFIG);
     router.start();
     await cluster.start({ addresses, bgp });
-    await spread();
+    await waitForAllHops();
   });
   afterAll(async () => {
     await router?.remove();
     cluster?.remove();
   });
 
-  function hopsAre(ip: string, wanted: readonly string[]): Promise<boolean> {
-    const are = (): boolean => router.hops(ip).join() === wanted.join();
-    return waitFor(`${ip} by ${wanted.join(' and ')}`, are, { timeoutMs: PATIENCE_MS, everyMs: 5 });
+  function waitForHops(ip: string, wanted: readonly string[]): Promise<boolean> {
+    const matches = (): boolean => router.hops(ip).join() === wanted.join();
+    return waitFor(`${ip} via ${wanted.join(' and ')}`, matches, { timeoutMs: TIMEOUT_MS, everyMs: 5 });
   }
 
-  async function spread(): Promise<void> {
-    await hopsAre(V4, HOPS_V4);
+  async function waitForAllHops(): Promise<void> {
+    await waitForHops(V4, HOPS_V4);
   }
 
-  async function withClients(deed: () => Promise<void>): Promise<void> {
+  async function withClients(action: () => Promise<void>): Promise<void> {
     const endStreams = await cluster.holdStreams(V4, STREAMS);
     await cluster.client.startTraffic(`http://${V4}/`);
-    await deed();
+    await action();
     const { answered, failed } = await cluster.client.stopTraffic();
     const { opened, broken } = await endStreams();
     expect({ failed, opened, broken }).toEqual({ failed: {}, opened: STREAMS, broken: {} });
     expect(answered).toBeGreaterThan(0);
   }
 
-  async function drained(name: string, isDrained: boolean): Promise<void> {
+  async function setDrained(name: string, isDrained: boolean): Promise<void> {
     const { status } = await cluster.call('n2', isDrained ? 'PUT' : 'DELETE', `/v1/members/${name}/drain`);
     expect(status).toBe(200);
   }
 
-  /** On all nodes, with what they have told. */
-  async function sessionsAreUp(): Promise<void> {
+  /** Waits until every node has an established session and announces both addresses. */
+  async function waitForSessions(): Promise<void> {
     const isUp = async (name: string): Promise<boolean> => {
       const { body } = await cluster.call(name, 'GET', '/v1/steering');
       const [session] = (body as { sessions: { state: string; announced: string[] }[] }).sessions;
       return session?.state === 'established' && session.announced.join() === `${V4},${V6}`;
     };
-    for (const name of NODES) await waitFor(`the session of ${name}`, () => isUp(name), { timeoutMs: PATIENCE_MS });
+    for (const name of NODES) await waitFor(`the session of ${name}`, () => isUp(name), { timeoutMs: TIMEOUT_MS });
   }
 
-  it('are announced by every node, and every node tells how its sessions are', async () => {
-    await sessionsAreUp();
-    await hopsAre(V6, HOPS_V6);
+  it('announces anycast addresses from every node and reports the BGP sessions', async () => {
+    await waitForSessions();
+    await waitForHops(V6, HOPS_V6);
     const { body } = await cluster.call('n1', 'GET', '/metrics');
     expect(body).toContain('flotilla_bgp_session_up{neighbor="10.77.0.4"} 1');
     const { within } = cluster.lan.machine('n1');
-    const shown = async () => (await flotilla(['steering', '--server', '10.77.0.1:7400'], { within })).stdout;
+    const steeringOutput = async () => (await flotilla(['steering', '--server', '10.77.0.1:7400'], { within })).stdout;
     const rows = /^n\d +10\.77\.0\.4 +65000 +established/gm;
-    await waitFor('the sessions of all nodes', async () => (await shown()).match(rows)?.length === NODES.length);
+    await waitFor(
+      'the sessions of all nodes',
+      async () => (await steeringOutput()).match(rows)?.length === NODES.length,
+    );
   });
 
-  it('lose and regain a node that drains without a request or a connection that fails', () =>
+  it('withdraws and restores the routes of a drained node without failed requests or connections', () =>
     withClients(async () => {
-      await drained('n1', true);
-      await hopsAre(V4, HOPS_V4.slice(1));
+      await setDrained('n1', true);
+      await waitForHops(V4, HOPS_V4.slice(1));
       const isOff = (): boolean => !cluster.hasAddress('n1', V4);
-      await waitFor('the address to go', isOff, { timeoutMs: PATIENCE_MS });
-      await drained('n1', false);
-      await spread();
+      await waitFor('the address to be removed', isOff, { timeoutMs: TIMEOUT_MS });
+      await setDrained('n1', false);
+      await waitForAllHops();
     }));
 
-  /** Streams that a node carries. */
+  /** Returns the number of echo connections on a node. */
   async function streamsOn(name: string): Promise<number> {
     const { body } = await cluster.call(name, 'GET', '/metrics');
     return Number(/^flotilla_connections\{listener="echo"\} (\d+)/m.exec(String(body))?.[1] ?? 0);
   }
 
-  it('lose a node that stops with its own connections, and no other one or request', async () => {
-    // Longer than a stop waits for anything else.
+  it("breaks only the stopping node's own connections and fails no request", async () => {
+    // Longer than any other wait during shutdown.
     await cluster.configure({ addresses, bgp: { ...bgp, gracefulShutdownMs: GRACEFUL_MS } });
     const endStreams = await cluster.holdStreams(V4, STREAMS);
-    const own = await streamsOn('n2');
+    const ownStreams = await streamsOn('n2');
     await cluster.client.startTraffic(`http://${V4}/`);
     const startMs = performance.now();
     const ended = cluster.node('n2').end();
-    await waitFor('the address to go', () => !cluster.hasAddress('n2', V4), { timeoutMs: PATIENCE_MS });
-    expect(performance.now() - startMs, 'routers get all their time').toBeGreaterThan(GRACEFUL_MS);
+    await waitFor('the address to be removed', () => !cluster.hasAddress('n2', V4), { timeoutMs: TIMEOUT_MS });
+    expect(performance.now() - startMs, 'the node waits for gracefulShutdownMs').toBeGreaterThan(GRACEFUL_MS);
     await ended;
     await cluster.configure({ addresses, bgp });
-    await hopsAre(V4, ['10.77.0.1', '10.77.0.3']);
+    await waitForHops(V4, ['10.77.0.1', '10.77.0.3']);
     expect((await cluster.client.stopTraffic()).failed).toEqual({});
     const { opened, broken } = await endStreams();
-    expect([opened, Object.values(broken).reduce((sum, count) => sum + count, 0)]).toEqual([STREAMS, own]);
+    expect([opened, Object.values(broken).reduce((sum, count) => sum + count, 0)]).toEqual([STREAMS, ownStreams]);
     cluster.node('n2').start();
     await cluster.ready();
-    await spread();
+    await waitForAllHops();
   });
 
-  it('are withdrawn without waiting for the hold time when a node dies', async () => {
+  it('withdraws the routes of a killed node without waiting for the hold time', async () => {
     async function killAndRestart(): Promise<void> {
       const ended = cluster.node('n3').end('SIGKILL');
-      await hopsAre(V4, HOPS_V4.slice(0, 2));
+      await waitForHops(V4, HOPS_V4.slice(0, 2));
       await ended;
       cluster.node('n3').start();
       await cluster.ready();
-      await spread();
+      await waitForAllHops();
     }
     // A session keeps the hold time with which it was opened, so the second kill hits one with the long hold time.
     await cluster.configure({ addresses, bgp: { ...bgp, holdMs: LONG_HOLD_MS } });
@@ -187,60 +190,60 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
     expect(router.hops(V4)).toEqual(HOPS_V4);
   });
 
-  it('are withdrawn when a node stands still', async () => {
+  it('withdraws the routes of a paused node', async () => {
     cluster.node('n1').signal('SIGSTOP');
-    await hopsAre(V4, HOPS_V4.slice(1));
+    await waitForHops(V4, HOPS_V4.slice(1));
     cluster.node('n1').signal('SIGCONT');
-    await spread();
+    await waitForAllHops();
   });
 
-  it('come back after the router was away, which every node tells meanwhile', async () => {
+  it('reports lost BGP sessions and announces again when the router returns', async () => {
     await router.end();
-    const told = async (): Promise<boolean> => {
+    const isReported = async (): Promise<boolean> => {
       const { body } = await cluster.call('n1', 'GET', '/v1/steering');
       const { nodes } = body as { nodes: { bgp: { established: boolean; reason: string }[] }[] };
       const down = nodes.flatMap(({ bgp }) => bgp.filter(({ established, reason }) => !established && reason !== ''));
       return down.length === NODES.length;
     };
-    await waitFor('the reasons of all nodes', told, { timeoutMs: PATIENCE_MS });
+    await waitFor('the reasons of all nodes', isReported, { timeoutMs: TIMEOUT_MS });
     const { items } = (await cluster.call('n1', 'GET', '/v1/events')).body as { items: readonly object[] };
     const summary = expect.stringMatching(/^BGP session with 10.77.0.4 ended: ./);
     for (const target of NODES) expect(items).toContainEqual(expect.objectContaining({ target, summary }));
     router.start();
-    await sessionsAreUp();
-    await spread();
+    await waitForSessions();
+    await waitForAllHops();
   });
 
-  it('reach BIRD, IPv6 in a session of its own', async () => {
+  it('announces to BIRD with a separate session for IPv6', async () => {
     await router.remove();
     router = new BirdRouter(cluster.router, BIRD_CONFIG);
     router.start();
     const neighbors = [...bgp.neighbors, { address: 'fd77::4', asn: 65_000 }];
     await cluster.configure({ addresses, bgp: { ...bgp, neighbors } });
-    await spread();
-    await hopsAre(V6, HOPS_V6);
+    await waitForAllHops();
+    await waitForHops(V6, HOPS_V6);
     await withClients(async () => {
-      await drained('n1', true);
-      await hopsAre(V4, HOPS_V4.slice(1));
-      await hopsAre(V6, HOPS_V6.slice(1));
-      await drained('n1', false);
-      await spread();
+      await setDrained('n1', true);
+      await waitForHops(V4, HOPS_V4.slice(1));
+      await waitForHops(V6, HOPS_V6.slice(1));
+      await setDrained('n1', false);
+      await waitForAllHops();
     });
   });
 
-  it('need no configuration where a daemon beside each node announces what is on the loopback interface', async () => {
+  it('works without BGP settings if a sidecar daemon announces the loopback addresses', async () => {
     await cluster.configure({ addresses });
     await router.remove();
     router = new FrrRouter(cluster.router, FRR_CONFIG);
     router.start();
-    const daemons = NODES.map((name, at) => new BirdRouter(cluster.lan.machine(name), besideNode(at)));
+    const daemons = NODES.map((name, index) => new BirdRouter(cluster.lan.machine(name), sidecarConfig(index)));
     for (const daemon of daemons) daemon.start();
-    await spread();
+    await waitForAllHops();
     await withClients(async () => {
-      await drained('n1', true);
-      await hopsAre(V4, HOPS_V4.slice(1));
-      await drained('n1', false);
-      await spread();
+      await setDrained('n1', true);
+      await waitForHops(V4, HOPS_V4.slice(1));
+      await setDrained('n1', false);
+      await waitForAllHops();
     });
     for (const daemon of daemons) await daemon.remove();
   });
@@ -259,58 +262,61 @@ describe.skipIf(!isPossible)('anycast addresses', () => {
       return (body as { sessions: BgpNeighborStatus[] }).sessions[0];
     }
 
-    async function bfdIsUp(name: string): Promise<void> {
-      await waitFor(`BFD of ${name}`, async () => (await sessionOf(name))?.bfd === 'up', { timeoutMs: PATIENCE_MS });
+    async function waitForBfd(name: string): Promise<void> {
+      await waitFor(`BFD of ${name}`, async () => (await sessionOf(name))?.bfd === 'up', { timeoutMs: TIMEOUT_MS });
     }
 
     it.each([
       { name: 'FRR', create: () => new FrrRouter(cluster.router, FRR_FABRIC), show: `show ip bgp ${V4}/32` },
       { name: 'BIRD', create: () => new BirdRouter(cluster.router, BIRD_FABRIC), show: `show route ${V4}/32 all` },
-    ])('reach $name, which drops a silent node before the hold time ends', async ({ create, show }) => {
-      await router.remove();
-      await cluster.configure({ addresses });
-      router = create();
-      router.start();
-      await waitFor('the router', () => router.isListening(), { timeoutMs: PATIENCE_MS });
-      await cluster.configure({ addresses, bgp: fabric });
-      await hopsAre(V4, FABRIC_V4);
-      for (const name of NODES) await bfdIsUp(name);
-      await waitFor('IPv6 routes of all nodes', () => router.hops(V6).length === 3, { timeoutMs: PATIENCE_MS });
-      const hasAttributes = (): boolean => /65011 65011\n[^]*(metric|BGP\.med:) 7\b/.test(router.ask(show));
-      await waitFor('the prepended path and the MED', hasAttributes, { timeoutMs: PATIENCE_MS });
+    ])(
+      'peers with $name, which drops an unreachable node through BFD before the hold time',
+      async ({ create, show }) => {
+        await router.remove();
+        await cluster.configure({ addresses });
+        router = create();
+        router.start();
+        await waitFor('the router', () => router.isListening(), { timeoutMs: TIMEOUT_MS });
+        await cluster.configure({ addresses, bgp: fabric });
+        await waitForHops(V4, FABRIC_V4);
+        for (const name of NODES) await waitForBfd(name);
+        await waitFor('IPv6 routes of all nodes', () => router.hops(V6).length === 3, { timeoutMs: TIMEOUT_MS });
+        const hasAttributes = (): boolean => /65011 65011\n[^]*(metric|BGP\.med:) 7\b/.test(router.query(show));
+        await waitFor('the prepended path and the MED', hasAttributes, { timeoutMs: TIMEOUT_MS });
 
-      // The session of n3 uses its own cable, so the cluster keeps n3 in service.
-      const firewall = (command: string) => run('ip', ['netns', 'exec', cluster.router.namespace, 'nft', command]);
-      firewall('table inet cut { chain input { type filter hook input priority 0; iifname "link0" drop; }; }');
-      await hopsAre(V4, FABRIC_V4.slice(0, 2));
-      const hasNoticed = async () => (await sessionOf('n3'))?.state !== 'established';
-      await waitFor('n3 to end its session', hasNoticed, { timeoutMs: PATIENCE_MS });
-      firewall('delete table inet cut');
-    });
+        // The BGP session of n3 uses its own link, so cutting it does not affect n3's cluster membership.
+        const firewall = (command: string) => run('ip', ['netns', 'exec', cluster.router.namespace, 'nft', command]);
+        firewall('table inet cut { chain input { type filter hook input priority 0; iifname "link0" drop; }; }');
+        await waitForHops(V4, FABRIC_V4.slice(0, 2));
+        const hasNoticed = async () => (await sessionOf('n3'))?.state !== 'established';
+        await waitFor('n3 to end its session', hasNoticed, { timeoutMs: TIMEOUT_MS });
+        firewall('delete table inet cut');
+      },
+    );
 
-    it('are announced again when a next hop changes', async () => {
+    it('announces the routes again when the next hop changes', async () => {
       cluster.ip('n1', 'addr add fd77::11/64 dev eth0 nodad');
       cluster.ip('n1', 'addr del fd77::1/64 dev eth0');
-      await waitFor('the new next hop', () => router.hops(V6).includes('fd77::11'), { timeoutMs: PATIENCE_MS });
+      await waitFor('the new next hop', () => router.hops(V6).includes('fd77::11'), { timeoutMs: TIMEOUT_MS });
     });
 
-    it('include a single address, which moves to a node with a session', async () => {
+    it('announces a single-holder address and moves it to a node that has a BGP session', async () => {
       const all = [...addresses, { name: 'db', address: `${SINGLE}/24`, prefer: ['n2', 'n1'] }];
       await cluster.configure({ addresses: all, bgp: { ...fabric, announce: ['db'] } });
-      await hopsAre(SINGLE, ['10.77.0.2']);
+      await waitForHops(SINGLE, ['10.77.0.2']);
       const neighbors = fabric.neighbors.slice(0, 1);
       await cluster.configure({ addresses: all, bgp: { ...fabric, neighbors, announce: ['db'] } });
-      await hopsAre(SINGLE, ['10.77.0.1']);
+      await waitForHops(SINGLE, ['10.77.0.1']);
     });
 
-    it('keep their last route unless the drain is forced', async () => {
+    it('refuses to drain the last node that announces an address unless forced', async () => {
       const isRefused = async (): Promise<boolean> => {
         const { status, body } = await cluster.call('n2', 'PUT', '/v1/members/n1/drain');
-        // On a starved machine, n1 can lose its routes for a moment, and then nothing speaks against the drain.
-        if (status === 200) await drained('n1', false);
+        // On a starved machine, n1 can lose its routes briefly, and the drain is then accepted.
+        if (status === 200) await setDrained('n1', false);
         return /no other node can announce 10\.99\.0\.1 \(web\).*10\.77\.0\.100 \(db\)/.test(JSON.stringify(body));
       };
-      await waitFor('the refusal', isRefused, { timeoutMs: PATIENCE_MS });
+      await waitFor('the refusal', isRefused, { timeoutMs: TIMEOUT_MS });
       expect((await cluster.call('n2', 'PUT', '/v1/members/n1/drain?force=true')).status).toBe(200);
     });
   });

@@ -1,6 +1,6 @@
 /**
- * Story: private keys are encrypted with a key file that every node should have. A node that was forgotten does not serve
- * the certificate and says which key it lacks; given the file, it does. Where nothing could encrypt, a key is not taken.
+ * Tests encryption of private keys at rest. A node without the key file does not serve the certificate and reports
+ * which key it needs. Also tests key rotation.
  */
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { flotilla } from '../harness/process.ts';
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-at-rest-'));
 const keyFile = join(directory, 'key.txt');
 /** A line from the middle of the key. */
-const MARK = (CERTIFICATE_ONE.keyPem.split('\n')[2] ?? '').slice(4, 44);
+const KEY_FRAGMENT = (CERTIFICATE_ONE.keyPem.split('\n')[2] ?? '').slice(4, 44);
 let cluster: Cluster;
 
 beforeAll(async () => {
@@ -34,26 +34,26 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Common name of the certificate that a node's listener shows; null where it shows none. */
-function shown({ webPort }: ClusterNode): Promise<string | null> {
-  return new Promise((settle) => {
+/** Returns the common name of the certificate on a node's listener, or null if the handshake fails. */
+function servedName({ webPort }: ClusterNode): Promise<string | null> {
+  return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port: webPort, rejectUnauthorized: false }, () => {
       const name = socket.getPeerCertificate().subject.CN;
       socket.destroy();
-      settle(typeof name === 'string' ? name : null);
+      resolve(typeof name === 'string' ? name : null);
     });
-    socket.on('error', () => settle(null));
+    socket.on('error', () => resolve(null));
   });
 }
 
-it('serves a certificate on the nodes that have the key, and says so on the one that has not', async () => {
-  const [first, second, forgotten] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [
+it('serves a certificate on nodes with the encryption key and reports the missing key on the other', async () => {
+  const [first, second, keyless] = ['n1', 'n2', 'n3'].map((id) => cluster.node(id)) as [
     ClusterNode,
     ClusterNode,
     ClusterNode,
   ];
-  const given = await first.call('PUT', '/v1/certificates/site', { body: CERTIFICATE_ONE });
-  expect(given.status, JSON.stringify(given.body)).toBe(200);
+  const stored = await first.call('PUT', '/v1/certificates/site', { body: CERTIFICATE_ONE });
+  expect(stored.status, JSON.stringify(stored.body)).toBe(200);
   const listener = {
     port: 8080,
     protocol: 'https',
@@ -62,34 +62,34 @@ it('serves a certificate on the nodes that have the key, and says so on the one 
   };
   expect((await second.call('PUT', '/v1/listeners/web', { body: listener })).status).toBe(200);
   for (const node of [first, second])
-    await waitFor('the certificate', async () => (await shown(node)) === 'one.example');
+    await waitFor('the certificate', async () => (await servedName(node)) === 'one.example');
   const reason = /cannot use certificate site: its private key is encrypted with key [0-9a-f]{8}; this node has no key/;
-  await waitFor('the reason', async () => reason.test(String((await forgotten.call('GET', '/ready')).body.reasons)));
-  await forgotten.process.waitForOutput(reason);
-  expect(await shown(forgotten)).toBeNull();
+  await waitFor('the reason', async () => reason.test(String((await keyless.call('GET', '/ready')).body.reasons)));
+  await keyless.process.waitForOutput(reason);
+  expect(await servedName(keyless)).toBeNull();
   await cluster.converge();
 });
 
-it('serves it there, too, once the node has the key', async () => {
-  const forgotten = cluster.node('n3');
-  await forgotten.process.end();
-  appendFileSync(forgotten.settingsFile, `keyFile: ${keyFile}\n`);
-  forgotten.process.start();
-  await forgotten.waitReady();
-  expect(await shown(forgotten)).toBe('one.example');
+it('serves the certificate once the node is given the encryption key', async () => {
+  const keyless = cluster.node('n3');
+  await keyless.process.end();
+  appendFileSync(keyless.settingsFile, `keyFile: ${keyFile}\n`);
+  keyless.process.start();
+  await keyless.waitReady();
+  expect(await servedName(keyless)).toBe('one.example');
 });
 
-it('leaves no trace of the key on any disk or in any log', () => {
+it('leaves no plaintext private key on disk or in the logs', () => {
   const files = readdirSync(cluster.directory, { recursive: true, withFileTypes: true }).filter((entry) =>
     entry.isFile(),
   );
   const texts = files.map((entry) => readFileSync(join(entry.parentPath, entry.name)).toString('latin1'));
   expect(texts.some((text) => text.includes('SEALED PRIVATE KEY'))).toBe(true);
   for (const text of [...texts, ...cluster.nodes.map(({ process }) => process.output)])
-    expect(text.includes(MARK)).toBe(false);
+    expect(text.includes(KEY_FRAGMENT)).toBe(false);
 });
 
-it('changes the key: rotate the file, restart one by one, encrypt anew, forget the old one', async () => {
+it('rotates the encryption key with a rolling restart and a reseal', async () => {
   const servers = { FLOTILLA_SERVER: cluster.nodes.map(({ api }) => api).join(',') };
   const restartAll = async (): Promise<void> => {
     for (const node of cluster.nodes) {
@@ -104,5 +104,5 @@ it('changes the key: rotate the file, restart one by one, encrypt anew, forget t
   expect(JSON.parse(reseal.stdout), reseal.stderr).toMatchObject({ resealed: ['site'] });
   writeFileSync(keyFile, `${readFileSync(keyFile, 'utf8').split('\n')[0]}\n`);
   await restartAll();
-  for (const node of cluster.nodes) expect(await shown(node)).toBe('one.example');
+  for (const node of cluster.nodes) expect(await servedName(node)).toBe('one.example');
 });

@@ -1,7 +1,7 @@
 /**
- * Story: everything dies, in turn, while traffic flows through all nodes and weights change through random ones. Required
- * at the end: no request failed on a node that was up, no answer was wrong, every acknowledged write is on every node, the
- * digests agree, and whoever was killed came back by itself.
+ * Kills the leader, followers and a backend in turn, under traffic and writes. No request may fail on a running node or
+ * get a wrong response, all nodes must have every acknowledged write and equal digests, and killed nodes must recover
+ * automatically.
  */
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
@@ -12,7 +12,7 @@ import { Writer } from '../harness/writer.ts';
 import type { WriterReport } from '../harness/writer.ts';
 
 const KILLS = rounds(3, 10);
-/** Three writers at this pace write less in a run than the 1000 revisions that the history keeps. */
+/** At this rate, three writers stay below the 1000 revisions that the history retains. */
 const WRITER_PAUSE_MS = 150;
 const HISTORY_LIMIT = 1_000;
 
@@ -30,7 +30,7 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 const acknowledged = (): number => writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0);
 
-/** Killed, then started on the same disk; it must become ready and serve by itself. */
+/** Kills a node, restarts it with the same data, and waits until it is ready. */
 async function killAndRestart(node: ClusterNode, whileDown: () => Promise<unknown>): Promise<void> {
   traffic.markDown(node.id);
   await node.process.end('SIGKILL');
@@ -47,27 +47,27 @@ async function nextWrite(): Promise<void> {
   untilNextWriteMs.push(performance.now() - startedMs);
 }
 
-function noFaults(): void {
-  const { failed, wrong, faults } = traffic.report();
-  expect({ failed, wrong, faults }).toEqual({ failed: 0, wrong: 0, faults: [] });
+function expectNoErrors(): void {
+  const { failed, wrong, errors } = traffic.report();
+  expect({ failed, wrong, errors }).toEqual({ failed: 0, wrong: 0, errors: [] });
 }
 
-it('goes on while the leader is killed repeatedly', async () => {
+it('keeps serving requests and writes while the leader is killed repeatedly', async () => {
   for (let kill = 0; kill < KILLS; kill += 1) {
     await killAndRestart(await cluster.leader(), nextWrite);
-    noFaults();
+    expectNoErrors();
   }
 });
 
-it('goes on while a follower is killed repeatedly', async () => {
+it('keeps serving requests and writes while followers are killed repeatedly', async () => {
   for (let kill = 0; kill < KILLS; kill += 1) {
     const followers = await cluster.followers();
     await killAndRestart(followers[kill % followers.length]!, nextWrite);
-    noFaults();
+    expectNoErrors();
   }
 });
 
-it('goes on while a backend is killed and comes back', async () => {
+it('keeps serving requests while a backend is killed and restarted', async () => {
   const [, backend] = cluster.backends;
   const verdict = async (): Promise<string> => {
     const { body } = await cluster.nodes[0]!.call('GET', '/v1/health');
@@ -79,15 +79,15 @@ it('goes on while a backend is killed and comes back', async () => {
   await waitFor('the verdict up', async () => (await verdict()) === 'up');
   const before = traffic.report().okByBackend[backend!.id] ?? 0;
   await waitFor('traffic to it again', () => (traffic.report().okByBackend[backend!.id] ?? 0) > before + 10);
-  noFaults();
+  expectNoErrors();
 });
 
-it('has lost nothing and agrees on everything at the end', async () => {
+it('has every acknowledged write and equal digests on all nodes after the kills', async () => {
   await waitFor('enough responses', () => traffic.okCount > 1_000);
   const reports = await Promise.all(writers.map((writer) => writer.stop()));
   const report = await traffic.stop();
-  onTestFinished(() => console.log(summary(reports), JSON.stringify({ ...report, faults: report.faults.length })));
-  expect(report).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  onTestFinished(() => console.log(summary(reports), JSON.stringify({ ...report, errors: report.errors.length })));
+  expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   expect(report.ok).toBeGreaterThan(1_000);
 
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
@@ -100,7 +100,7 @@ it('has lost nothing and agrees on everything at the end', async () => {
     const oldest = Math.min(...revisions.keys());
     for (const [index, { acknowledged: writes, possible }] of reports.entries()) {
       const id = cluster.backends[index]!.id;
-      // The history keeps so many changes and no more; the oldest of a long run are gone.
+      // In a long run, the oldest revisions have expired from the history.
       for (const { revision, weight } of writes.filter((write) => write.revision >= oldest)) {
         expect(revisions.get(revision), `${node.id}: revision ${revision}`).toContain(`api/${id}: weight`);
         expect(revisions.get(revision)).toMatch(new RegExp(`→ ${weight}$`));
@@ -109,11 +109,11 @@ it('has lost nothing and agrees on everything at the end', async () => {
       expect([...possible], `${node.id}: weight of ${id}`).toContain(backend.body.weight);
     }
   }
-  await digestsAgree();
+  await expectEqualDigests();
 });
 
-/** At every index of which two nodes remember the digest, it is the same. */
-async function digestsAgree(): Promise<void> {
+/** Checks that the nodes' recent digests match at every index they have in common. */
+async function expectEqualDigests(): Promise<void> {
   const seen = new Map<number, string>();
   const different: string[] = [];
   let compared = 0;

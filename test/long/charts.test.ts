@@ -1,6 +1,6 @@
 /**
- * Story: a node dies under traffic and comes back. Whoever asks another one sees what each node and backend carried before, the
- * gap, and who took over, also in a page that is opened only then.
+ * Tests the traffic time series and charts when a node dies and returns. Any other node must show the earlier traffic,
+ * the gap and the takeover, even in a dashboard that is opened afterwards.
  */
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -19,7 +19,7 @@ interface Figures {
   readonly p50Ms: Column;
   readonly p99Ms: Column;
 }
-interface SeriesAnswer {
+interface SeriesResponse {
   readonly stepMs: number;
   readonly firstMs: number;
   readonly lastMs: number;
@@ -29,8 +29,8 @@ interface SeriesAnswer {
   readonly others: Figures | null;
 }
 
-const WITHIN = { timeoutMs: 40_000 };
-const SEEN_WITHIN = { timeout: 20_000 };
+const WAIT_OPTIONS = { timeoutMs: 40_000 };
+const PAGE_WAIT_OPTIONS = { timeout: 20_000 };
 let cluster: Cluster;
 let traffic: Traffic;
 let browser: OpenBrowser | undefined;
@@ -45,43 +45,43 @@ afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
 });
 
-async function series(node: ClusterNode, query = ''): Promise<SeriesAnswer> {
+async function series(node: ClusterNode, query = ''): Promise<SeriesResponse> {
   const { status, body } = await node.call('GET', `/v1/series${query}`);
   expect(status, JSON.stringify(body)).toBe(200);
-  return body as SeriesAnswer;
+  return body as SeriesResponse;
 }
 
-const ofNode = ({ nodes }: SeriesAnswer, id: string) => nodes.find((node) => node.id === id)!;
-const known = (column: Column): number[] => column.filter((value) => value !== null);
+const seriesOf = ({ nodes }: SeriesResponse, id: string) => nodes.find((node) => node.id === id)!;
+const samples = (column: Column): number[] => column.filter((value) => value !== null);
 const last = (column: Column): number | null => column.at(-1) ?? null;
 
 interface OpenPage {
   readonly page: Page;
-  readonly faults: string[];
+  readonly errors: string[];
 }
 
 async function openCharts(node: ClusterNode): Promise<OpenPage> {
   const page = await browser!.context.newPage();
-  const faults: string[] = [];
-  page.on('pageerror', (error) => faults.push(error.message));
+  const errors: string[] = [];
+  page.on('pageerror', (error) => errors.push(error.message));
   page.on('console', (message) => {
-    if (message.type() === 'error') faults.push(message.text());
+    if (message.type() === 'error') errors.push(message.text());
   });
   await page.goto(`http://${node.api}/`);
-  await page.locator('#charts button', { hasText: 'n3' }).waitFor(SEEN_WITHIN);
-  return { page, faults };
+  await page.locator('#charts button', { hasText: 'n3' }).waitFor(PAGE_WAIT_OPTIONS);
+  return { page, errors };
 }
 
-let before: SeriesAnswer;
-it('knows what each node and each backend carries', async () => {
+let before: SeriesResponse;
+it('reports traffic per node and per backend', async () => {
   const [n1, n2] = cluster.nodes as [ClusterNode, ClusterNode];
   before = await waitFor(
     'two samples of all nodes',
     async () => {
-      const answer = await series(n1);
-      return answer.nodes.every(({ requests }) => known(requests.slice(-2)).length === 2) ? answer : null;
+      const result = await series(n1);
+      return result.nodes.every(({ requests }) => samples(requests.slice(-2)).length === 2) ? result : null;
     },
-    WITHIN,
+    WAIT_OPTIONS,
   );
   expect(before.nodes.map(({ id, error }) => `${id} ${error}`)).toEqual(['n1 null', 'n2 null', 'n3 null']);
   expect(before.backends.map(({ backend }) => backend).toSorted()).toEqual(['b1', 'b2', 'b3']);
@@ -96,7 +96,7 @@ it('knows what each node and each backend carries', async () => {
   expect(last(alone.total.requests)).toBeLessThan(last(before.total.requests)!);
 });
 
-it('tells what a node had carried that died, and who took over', async () => {
+it("keeps a dead node's earlier samples and shows the others taking over", async () => {
   const [n1, , n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   if (browser !== undefined) early = await openCharts(n1);
   traffic.markDown('n3');
@@ -104,59 +104,62 @@ it('tells what a node had carried that died, and who took over', async () => {
   const during = await waitFor(
     'a gap',
     async () => {
-      const answer = await series(n1);
-      return known(ofNode(answer, 'n3').requests.slice(-2)).length === 0 ? answer : null;
+      const result = await series(n1);
+      return samples(seriesOf(result, 'n3').requests.slice(-2)).length === 0 ? result : null;
     },
-    WITHIN,
+    WAIT_OPTIONS,
   );
-  const lost = ofNode(during, 'n3');
+  const lost = seriesOf(during, 'n3');
   expect([lost.error, last(lost.share)]).toEqual(['down', null]);
-  expect(known(lost.requests).length).toBeGreaterThanOrEqual(2);
-  expect(last(ofNode(during, 'n1').share)).toBeGreaterThan(0.4);
+  expect(samples(lost.requests).length).toBeGreaterThanOrEqual(2);
+  expect(last(seriesOf(during, 'n1').share)).toBeGreaterThan(0.4);
   expect(last(during.total.requests)).toBeGreaterThan(0);
 });
 
 let early: OpenPage;
-it.runIf(hasBrowser)('draws it, also for whoever comes only then, and tells it to those who do not point', async () => {
-  const late = await openCharts(cluster.nodes[1]!);
-  for (const { page } of [early, late]) {
-    await page.locator('#charts button', { hasText: /n3.*down/ }).waitFor(SEEN_WITHIN);
-    await page.locator('#charts button', { hasText: /n1 [45]\d%/ }).waitFor(SEEN_WITHIN);
-  }
-  const { page } = late;
-  await page.locator('#charts button', { hasText: 'Table' }).click();
-  const row = page.locator('.charts-table tr', { hasText: 'n3' });
-  await row.filter({ hasText: '–' }).waitFor();
-  await page.locator('.charts-grid').focus();
-  await waitFor('the moment before the loss', async () => {
-    await page.keyboard.press('ArrowLeft');
-    return /\d%/.test((await row.textContent()) ?? '');
-  });
-  await page.keyboard.press('Escape');
-  await row.filter({ hasText: '–' }).waitFor();
-  expect([...early.faults, ...late.faults]).toEqual([]);
-});
+it.runIf(hasBrowser)(
+  'shows the node failure in old and newly opened dashboards, with keyboard navigation',
+  async () => {
+    const late = await openCharts(cluster.nodes[1]!);
+    for (const { page } of [early, late]) {
+      await page.locator('#charts button', { hasText: /n3.*down/ }).waitFor(PAGE_WAIT_OPTIONS);
+      await page.locator('#charts button', { hasText: /n1 [45]\d%/ }).waitFor(PAGE_WAIT_OPTIONS);
+    }
+    const { page } = late;
+    await page.locator('#charts button', { hasText: 'Table' }).click();
+    const row = page.locator('.charts-table tr', { hasText: 'n3' });
+    await row.filter({ hasText: '–' }).waitFor();
+    await page.locator('.charts-grid').focus();
+    await waitFor('the moment before the loss', async () => {
+      await page.keyboard.press('ArrowLeft');
+      return /\d%/.test((await row.textContent()) ?? '');
+    });
+    await page.keyboard.press('Escape');
+    await row.filter({ hasText: '–' }).waitFor();
+    expect([...early.errors, ...late.errors]).toEqual([]);
+  },
+);
 
-it('a node that comes back has a gap, and no peak by counters that begin anew', async () => {
+it('shows a gap for a restarted node, and no spike from its counter reset', async () => {
   const [n1, , n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   n3.process.start();
   await n3.waitReady();
   traffic.markUp('n3');
   const after = await waitFor(
-    'its figures',
+    'samples from n3',
     async () => {
-      const answer = await series(n1);
-      return (last(ofNode(answer, 'n3').requests) ?? 0) > 0 ? answer : null;
+      const result = await series(n1);
+      return (last(seriesOf(result, 'n3').requests) ?? 0) > 0 ? result : null;
     },
-    WITHIN,
+    WAIT_OPTIONS,
   );
-  const { requests, error } = ofNode(after, 'n3');
+  const { requests, error } = seriesOf(after, 'n3');
   expect(error).toBe(null);
   expect(requests.lastIndexOf(null)).toBeGreaterThan(requests.findIndex((value) => value !== null));
-  expect(Math.max(...known(requests))).toBeLessThan(10 * Math.max(...known(before.total.requests)));
+  expect(Math.max(...samples(requests))).toBeLessThan(10 * Math.max(...samples(before.total.requests)));
 });
 
-it.runIf(hasBrowser)('marks another leader, a drain and a configuration where they happened', async () => {
+it.runIf(hasBrowser)('marks a leader change, a configuration change and a drain on the charts', async () => {
   await cluster.countedIn();
   const leader = await cluster.leader();
   const [n1, n2] = cluster.nodes as [ClusterNode, ClusterNode];
@@ -166,29 +169,29 @@ it.runIf(hasBrowser)('marks another leader, a drain and a configuration where th
     ['PATCH', '/v1/pools/api/backends/b1', { weight: 50 }],
     ['PUT', '/v1/members/n3/drain', { propagationMs: 100, deadlineMs: 1_000 }],
   ] as const) {
-    const { status, body: answer } = await n1.call(method, path, { body });
-    expect(status, JSON.stringify(answer)).toBe(200);
+    const { status, body: result } = await n1.call(method, path, { body });
+    expect(status, JSON.stringify(result)).toBe(200);
   }
   const { page } = early;
   await page.locator('.charts-grid').focus();
-  const told = page.locator('.charts-now');
+  const readout = page.locator('.charts-now');
   for (const text of [`${next.id} leads since term`, 'b1: weight 100 → 50', 'n3 drained']) {
     const isMarked = async (): Promise<boolean> => {
       await page.keyboard.press('End');
       for (let steps = 0; steps < 6; steps++) {
-        if ((await told.textContent())?.includes(text) === true) return true;
+        if ((await readout.textContent())?.includes(text) === true) return true;
         await page.keyboard.press('ArrowLeft');
       }
       return false;
     };
-    await waitFor(`"${text}" at its time`, isMarked, WITHIN);
+    await waitFor(`"${text}" at its time`, isMarked, WAIT_OPTIONS);
   }
   await n1.call('DELETE', '/v1/members/n3/drain');
 });
 
-it('still tells the same of the past', async () => {
+it('does not change past samples', async () => {
   const now = await series(cluster.nodes[0]!);
   const stepsSince = (now.lastMs - before.lastMs) / now.stepMs;
   for (const id of ['n1', 'n2'])
-    expect(ofNode(now, id).requests.slice(0, -stepsSince)).toEqual(ofNode(before, id).requests.slice(stepsSince));
+    expect(seriesOf(now, id).requests.slice(0, -stepsSince)).toEqual(seriesOf(before, id).requests.slice(stepsSince));
 });

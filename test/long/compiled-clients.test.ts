@@ -1,6 +1,6 @@
 /**
- * Clients and a server that have to be compiled first: Go's net/http on both sides and Java's two clients, through a node as through HAProxy.
- * Their compilers are large, so this is for machines that have them.
+ * Tests Go's net/http (client and server) and Java's two HTTP clients through a node, with HAProxy as the reference.
+ * The tests are skipped if the compilers are not installed.
  */
 import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -10,14 +10,16 @@ import { Beside, WEB_WAYS } from '../strangers/beside.ts';
 import { startOrigin } from '../strangers/origin.ts';
 import { ForeignServer, has, run, Scratch } from '../strangers/tools.ts';
 
-/** Closes connections after a second without a request, tells of the trailers it gets, and sends one. */
+/**
+ * A Go client and server. The server closes connections after one idle second, reports request trailers and sends one.
+ */
 const GO = `package main
 
 import ("crypto/tls"; "crypto/x509"; "fmt"; "io"; "net/http"; "os"; "strings"; "sync"; "time")
 
 func serve(address string) {
 	gone := make(chan bool, 100)
-	http.HandleFunc("/told", func(w http.ResponseWriter, r *http.Request) {
+	http.HandleFunc("/echo", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Trailer", "X-Read")
 		read, err := io.Copy(io.Discard, r.Body)
 		fmt.Fprint(w, r.Method, " ", read, " ", err, " ", r.Trailer.Get("X-Sent"))
@@ -48,42 +50,42 @@ func main() {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(authority)
 	client := &http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{ForceAttemptHTTP2: true, ExpectContinueTimeout: 5 * time.Second, TLSClientConfig: &tls.Config{RootCAs: roots}}}
-	ask := func(method, path string, body io.Reader, change func(*http.Request)) string {
+	send := func(method, path string, body io.Reader, change func(*http.Request)) string {
 		request, _ := http.NewRequest(method, base+path, body)
 		if change != nil { change(request) }
-		answer, err := client.Do(request)
+		response, err := client.Do(request)
 		if err != nil { return err.Error() }
-		defer answer.Body.Close()
-		text, err := io.ReadAll(answer.Body)
-		return fmt.Sprint(answer.StatusCode, " ", strings.TrimSpace(string(text)), " ", answer.Trailer.Get("X-Read"), " ", err != nil)
+		defer response.Body.Close()
+		text, err := io.ReadAll(response.Body)
+		return fmt.Sprint(response.StatusCode, " ", strings.TrimSpace(string(text)), " ", response.Trailer.Get("X-Read"), " ", err != nil)
 	}
 	expect := func(r *http.Request) { r.Header.Set("Expect", "100-continue") }
-	fmt.Println(ask("GET", "/told", nil, nil))
-	fmt.Println(ask("POST", "/told", io.LimitReader(letters{}, 3000000), func(r *http.Request) { r.Trailer = http.Header{"X-Sent": {"all"}} }))
-	fmt.Println(ask("PUT", "/told", strings.NewReader(strings.Repeat("x", 200000)), expect))
+	fmt.Println(send("GET", "/echo", nil, nil))
+	fmt.Println(send("POST", "/echo", io.LimitReader(letters{}, 3000000), func(r *http.Request) { r.Trailer = http.Header{"X-Sent": {"all"}} }))
+	fmt.Println(send("PUT", "/echo", strings.NewReader(strings.Repeat("x", 200000)), expect))
 	if endless, err := client.Get(base + "/endless"); err == nil { endless.Body.Read(make([]byte, 1)); endless.Body.Close() }
-	fmt.Println(ask("GET", "/gone", nil, nil))
+	fmt.Println(send("GET", "/gone", nil, nil))
 	var all sync.WaitGroup
 	var lock sync.Mutex
 	seen := map[string]int{}
-	for at := 0; at < 200; at++ {
+	for i := 0; i < 200; i++ {
 		all.Add(1)
-		go func() { defer all.Done(); told := ask("POST", "/told", strings.NewReader("12345"), nil); lock.Lock(); seen[told]++; lock.Unlock() }()
+		go func() { defer all.Done(); result := send("POST", "/echo", strings.NewReader("12345"), nil); lock.Lock(); seen[result]++; lock.Unlock() }()
 	}
 	all.Wait()
 	fmt.Println(seen)
 	for _, pause := range []int{970, 1000, 1030} {
 		time.Sleep(time.Duration(pause) * time.Millisecond)
-		fmt.Println(ask("POST", "/told", strings.NewReader("x"), nil))
+		fmt.Println(send("POST", "/echo", strings.NewReader("x"), nil))
 	}
 	if len(os.Args) > 3 {
-		fmt.Println(ask("PUT", "/denied", strings.NewReader(strings.Repeat("x", 200000)), expect))
-		fmt.Println(ask("GET", "/cut", nil, nil))
+		fmt.Println(send("PUT", "/denied", strings.NewReader(strings.Repeat("x", 200000)), expect))
+		fmt.Println(send("GET", "/cut", nil, nil))
 	}
 }
 `;
 
-const GO_SAYS = `200 GET 0 <nil> 0 false
+const GO_OUTPUT = `200 GET 0 <nil> 0 false
 200 POST 3000000 <nil> all 3000000 false
 200 PUT 200000 <nil> 200000 false
 200 gone  false
@@ -93,12 +95,12 @@ map[200 POST 5 <nil> 5 false:200]
 200 POST 1 <nil> 1 false
 `;
 
-/** The newer client offers HTTP/2 in clear text too, by an upgrade. Each answer is {@link Told}: the number of bytes is enough. */
+/** Uses both Java clients. HttpClient also attempts an h2c upgrade. Only the body size of each response is checked. */
 const JAVA = `import java.io.*; import java.net.*; import java.net.http.*; import java.net.http.HttpRequest.BodyPublishers; import java.security.*;
 import java.security.cert.CertificateFactory; import java.util.*; import java.util.stream.*; import javax.net.ssl.*;
 
 public class Client {
-  static String bytes(String told) { return told.replaceAll("(?s).*\\"bodyBytes\\":(\\\\d+).*", "$1"); }
+  static String bytes(String json) { return json.replaceAll("(?s).*\\"bodyBytes\\":(\\\\d+).*", "$1"); }
 
   public static void main(String[] args) throws Exception {
     var store = KeyStore.getInstance("PKCS12");
@@ -111,17 +113,17 @@ public class Client {
     HttpsURLConnection.setDefaultSSLSocketFactory(context.getSocketFactory());
     for (var version : HttpClient.Version.values()) {
       var client = HttpClient.newBuilder().sslContext(context).version(version).build();
-      var asked = HttpRequest.newBuilder(URI.create(args[0] + "/a%20b"));
+      var builder = HttpRequest.newBuilder(URI.create(args[0] + "/a%20b"));
       for (int size : new int[] {0, 70_000, 3_000_000})
         for (boolean expects : new boolean[] {false, size > 0}) {
-          var request = asked.copy().expectContinue(expects).POST(BodyPublishers.ofByteArray(new byte[size])).build();
+          var request = builder.copy().expectContinue(expects).POST(BodyPublishers.ofByteArray(new byte[size])).build();
           System.out.print(bytes(client.send(request, HttpResponse.BodyHandlers.ofString()).body()) + " ");
         }
-      var stream = asked.copy().POST(BodyPublishers.ofInputStream(() -> new ByteArrayInputStream(new byte[100_000]))).build();
+      var stream = builder.copy().POST(BodyPublishers.ofInputStream(() -> new ByteArrayInputStream(new byte[100_000]))).build();
       System.out.print(bytes(client.send(stream, HttpResponse.BodyHandlers.ofString()).body()) + " ");
-      var many = IntStream.range(0, 100).mapToObj(at -> client.sendAsync(asked.copy().build(), HttpResponse.BodyHandlers.ofString())).toList();
+      var many = IntStream.range(0, 100).mapToObj(at -> client.sendAsync(builder.copy().build(), HttpResponse.BodyHandlers.ofString())).toList();
       int served = 0;
-      for (var answer : many) if (answer.get().statusCode() == 200) served++;
+      for (var response : many) if (response.get().statusCode() == 200) served++;
       System.out.println(served);
     }
     for (int mode = 0; mode < 3; mode++) {
@@ -137,7 +139,7 @@ public class Client {
 }
 `;
 
-const JAVA_SAYS = `0 0 70000 70000 3000000 3000000 100000 100
+const JAVA_OUTPUT = `0 0 70000 70000 3000000 3000000 100000 100
 0 0 70000 70000 3000000 3000000 100000 100
 100000 100000 100000 `;
 
@@ -145,28 +147,29 @@ describe.skipIf(!has('go'))('Go', () => {
   const scratch = new Scratch();
   const program = `${scratch.directory}/program`;
   let server: ForeignServer;
-  let beside: Beside;
+  let proxies: Beside;
 
   beforeAll(async () => {
     const built = await run('go', ['build', '-o', program, scratch.file('main.go', GO)]);
     if (built.code !== 0) throw new Error(built.stderr);
     const [port = 0] = await freePorts(1);
     server = await ForeignServer.start(program, ['serve', `127.0.0.1:${port}`], [port]);
-    beside = await Beside.start(scratch, { go: { port } });
+    proxies = await Beside.start(scratch, { go: { port } });
   });
   afterAll(async () => {
-    await beside?.[Symbol.asyncDispose]();
+    await proxies?.[Symbol.asyncDispose]();
     await server?.end();
     scratch.remove();
   });
 
   it.concurrent.each(WEB_WAYS)(
-    '$by, $scheme: trailers, expectations, cut answers, reuse of idle connections',
-    async (way) => {
-      // HAProxy can keep the request after a denied body waiting, and passes a cut answer on as a whole one over HTTP/2.
-      const [more, says] = way.by === 'flotilla' ? [['more'], '401 no  false\n200 half  true\n'] : [[], ''];
-      const { stdout, stderr } = await run(program, [beside.url('go', way), beside.authorityFile, ...more]);
-      expect(stdout, stderr).toBe(GO_SAYS + says);
+    'passes Go trailers, 100-continue, truncated responses and idle reuse through $by over $scheme',
+    async (variant) => {
+      // Skip two cases for HAProxy: it can stall the request after a rejected body, and over HTTP/2 it forwards a
+      // truncated response as complete.
+      const [more, extraOutput] = variant.by === 'flotilla' ? [['more'], '401 no  false\n200 half  true\n'] : [[], ''];
+      const { stdout, stderr } = await run(program, [proxies.url('go', variant), proxies.authorityFile, ...more]);
+      expect(stdout, stderr).toBe(GO_OUTPUT + extraOutput);
     },
   );
 });
@@ -174,7 +177,7 @@ describe.skipIf(!has('go'))('Go', () => {
 describe.skipIf(!has('javac'))('Java', () => {
   const scratch = new Scratch();
   let origin: TestBackend;
-  let beside: Beside;
+  let proxies: Beside;
 
   beforeAll(async () => {
     writeFileSync(`${scratch.directory}/Client.java`, JAVA);
@@ -186,25 +189,28 @@ describe.skipIf(!has('javac'))('Java', () => {
     ]);
     if (built.code !== 0) throw new Error(built.stderr);
     origin = await startOrigin('origin');
-    beside = await Beside.start(scratch, { app: { port: origin.port } });
+    proxies = await Beside.start(scratch, { app: { port: origin.port } });
   });
   afterAll(async () => {
-    await beside?.[Symbol.asyncDispose]();
+    await proxies?.[Symbol.asyncDispose]();
     await origin?.close();
     scratch.remove();
   });
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: both clients, with bodies of all kinds', async (way) => {
-    // The optimizing compiler would take more time than it saves.
-    const args = [
-      '-XX:TieredStopAtLevel=1',
-      '-cp',
-      scratch.directory,
-      'Client',
-      beside.url('app', way),
-      beside.authorityFile,
-    ];
-    const { stdout, stderr } = await run('java', args);
-    expect(stdout, stderr).toBe(JAVA_SAYS);
-  });
+  it.concurrent.each(WEB_WAYS)(
+    'passes all body types from both Java clients through $by over $scheme',
+    async (variant) => {
+      // The optimizing compiler would take more time than it saves.
+      const args = [
+        '-XX:TieredStopAtLevel=1',
+        '-cp',
+        scratch.directory,
+        'Client',
+        proxies.url('app', variant),
+        proxies.authorityFile,
+      ];
+      const { stdout, stderr } = await run('java', args);
+      expect(stdout, stderr).toBe(JAVA_OUTPUT);
+    },
+  );
 });

@@ -1,6 +1,6 @@
 /**
- * Virtual addresses whose leases are in etcd or DynamoDB. They stay while the database is absent, move from a node that dies, is paused or
- * is cut off from it, and are never on two interfaces.
+ * Tests virtual addresses with leases in etcd or DynamoDB. An address stays put during a database outage, moves away
+ * from a node that dies, is paused or loses the database, and is never on two interfaces.
  */
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ import { AWS_TEST_ENVIRONMENT, SteeredCluster } from '../harness/steered-cluster
 const WEB = '10.77.0.100';
 const RENEWALS_COUNT = 15;
 const isPossible = canMakeNetworks() && spawnSync('etcd', ['--version']).status === 0;
-if (!isPossible) console.log('no root, no nftables or no etcd here: addresses with a log in etcd are left out');
+if (!isPossible) console.log('skipping the database steering tests: they require root, nftables and etcd');
 
 const STORES = {
   etcd: 'etcd://10.77.0.5',
@@ -31,7 +31,7 @@ describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addres
   });
   afterAll(() => cluster?.remove());
 
-  it('stay with their holder while the database is absent', async () => {
+  it('keeps an address on its holder during a database outage', async () => {
     const holder = await cluster.holder(WEB);
     const appliedIndex = async (): Promise<number> =>
       ((await cluster.client.call('GET', cluster.api(holder, '/v1/status'))).body as { appliedIndex: number })
@@ -42,7 +42,7 @@ describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addres
     const eventsCount = cluster.watch.events.length;
     cluster.lan.signalAll('store', 'SIGSTOP');
     try {
-      // A node reports that after 3 s or more, which is longer than a lease.
+      // A node reports the outage after at least 3 s, which is longer than a lease.
       await waitFor('the holder to report it', async () => {
         const { body } = await cluster.client.call('GET', cluster.api(holder, '/metrics'));
         return /^flotilla_store_up\S* 0$/m.test(String(body));
@@ -71,7 +71,7 @@ describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addres
 
   // CI tries only one fault with DynamoDB: it has the same lease rules as etcd, but each fault takes twice as long.
   it.each(database === 'etcd' || IS_RELEASE_RUN ? Object.keys(faults) : ['killed'])(
-    'move from a node that is %s',
+    'moves an address away from a node that is %s',
     async (name) => {
       const holder = await cluster.holder(WEB);
       const startedMs = performance.now();

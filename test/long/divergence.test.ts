@@ -1,4 +1,7 @@
-/** Story: the state of one replica becomes another one, which must never happen; it is found, fenced, and heals itself. */
+/**
+ * Corrupts the state of one replica, and checks that the divergence is detected and the node is fenced and heals
+ * itself.
+ */
 import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -6,8 +9,8 @@ import { expectIncidents, waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode, targetsOf } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 
-/** For machines that are busy with other work; by itself it takes some seconds. */
-const HEALED_WITHIN_MS = 60_000;
+/** Sized for a busy machine. Healing normally takes a few seconds. */
+const HEAL_TIMEOUT_MS = 60_000;
 
 let cluster: Cluster;
 beforeAll(async () => {
@@ -16,7 +19,7 @@ beforeAll(async () => {
     settings: { drainMs: 500 },
   });
   const [node] = cluster.nodes;
-  // Long enough to look at a fenced node.
+  // Keeps a node in the fenced state long enough to inspect it.
   const settings = { drainPropagationMs: 2_000 };
   const document = (await node!.call('GET', '/v1/config')).body as object;
   await node!.call('PUT', '/v1/config?wait=all', { body: { ...document, settings } });
@@ -27,11 +30,11 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 const reasonsOf = async (node: ClusterNode): Promise<string> =>
   ((await node.call('GET', '/ready')).body as { reasons: string[] }).reasons.join();
 
-/** Makes it differ and waits until it says so itself. */
-async function fenced(node: ClusterNode): Promise<void> {
+/** Corrupts the node's state and waits until it reports that it is quarantined. */
+async function corruptAndWait(node: ClusterNode): Promise<void> {
   node.process.signal('SIGUSR2');
   await waitFor(`${node.id} to be fenced`, async () => (await reasonsOf(node)).includes('quarantined'), {
-    timeoutMs: HEALED_WITHIN_MS,
+    timeoutMs: HEAL_TIMEOUT_MS,
     everyMs: 20,
   });
 }
@@ -45,21 +48,21 @@ interface Member {
   readonly healed: object | null;
 }
 
-async function memberOf(asked: ClusterNode, id: string): Promise<Member | undefined> {
-  const { items } = (await asked.call('GET', '/v1/members')).body as { items?: readonly Member[] };
+async function memberOf(via: ClusterNode, id: string): Promise<Member | undefined> {
+  const { items } = (await via.call('GET', '/v1/members')).body as { items?: readonly Member[] };
   return items?.find((member) => member.id === id);
 }
 
-/** Another replica than before votes and serves under this name. */
-async function healed(node: ClusterNode, former: string): Promise<void> {
-  const other = cluster.nodes.find((one) => one !== node)!;
+/** Waits until a new incarnation of the node is a ready voter. */
+async function waitUntilHealed(node: ClusterNode, oldIncarnation: string): Promise<void> {
+  const other = cluster.nodes.find((candidate) => candidate !== node)!;
   await waitFor(
     `${node.id} to be a voter again`,
     async () => {
       const member = await memberOf(other, node.id);
-      return member?.voter === true && member.ready && member.drain === null && member.incarnation !== former;
+      return member?.voter === true && member.ready && member.drain === null && member.incarnation !== oldIncarnation;
     },
-    { timeoutMs: HEALED_WITHIN_MS, everyMs: 20 },
+    { timeoutMs: HEAL_TIMEOUT_MS, everyMs: 20 },
   );
   expect((await memberOf(other, node.id))?.healed).not.toBeNull();
   expect((await fetch(`http://127.0.0.1:${node.webPort}/`)).status).toBe(200);
@@ -68,62 +71,63 @@ async function healed(node: ClusterNode, former: string): Promise<void> {
 
 const incarnationOf = async (node: ClusterNode): Promise<string> => (await node.status()).node.incarnation;
 
-it('a follower that diverges is fenced, answers nothing that could be wrong, and rejoins', async () => {
+it('fences a diverged follower, which rejects reads and writes and then rejoins', async () => {
   const leader = await cluster.leader();
-  const [odd] = (await cluster.followers()) as [ClusterNode];
-  const former = await incarnationOf(odd);
-  const others = cluster.nodes.filter((node) => node !== odd);
+  const [diverged] = (await cluster.followers()) as [ClusterNode];
+  const oldIncarnation = await incarnationOf(diverged);
+  const others = cluster.nodes.filter((node) => node !== diverged);
   const traffic = new Traffic({ targets: targetsOf(others) }).start();
   const startedMs = performance.now();
-  await fenced(odd);
-  const read = await odd.call('GET', '/v1/pools/api/backends/b1?consistency=local');
+  await corruptAndWait(diverged);
+  const read = await diverged.call('GET', '/v1/pools/api/backends/b1?consistency=local');
   expect([read.status, read.body.error.code, read.body.error.retry]).toEqual([503, 'QUARANTINED', 'other-node']);
-  const write = await odd.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 9 } });
+  const write = await diverged.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 9 } });
   expect(write.body.error.code).toBe('QUARANTINED');
-  const seen = await waitFor('the others to know', async () => {
-    const member = await memberOf(leader, odd.id);
+  const seen = await waitFor('the leader to list it as not ready', async () => {
+    const member = await memberOf(leader, diverged.id);
     return member?.ready === false ? member : null;
   });
   expect(seen.drain).toMatchObject({ reason: expect.stringContaining('fenced'), fence: { index: expect.any(Number) } });
-  const undo = await leader.call('DELETE', `/v1/members/${odd.id}/drain`);
+  const undo = await leader.call('DELETE', `/v1/members/${diverged.id}/drain`);
   expect([undo.status, undo.body.error.code]).toEqual([409, 'CONFLICT']);
-  await healed(odd, former);
+  await waitUntilHealed(diverged, oldIncarnation);
   console.log(
-    `${odd.id} was healed after ${Math.round(performance.now() - startedMs)} ms, 2,000 of them for its drain`,
+    `${diverged.id} was healed after ${Math.round(performance.now() - startedMs)} ms, 2,000 of them for its drain`,
   );
   const summaries = (await leader.call('GET', '/v1/audit')).body.items
-    .filter(({ target }: { target: string }) => target === odd.id)
+    .filter(({ target }: { target: string }) => target === diverged.id)
     .map(({ summary }: { summary: string }) => summary)
     .join('\n');
   expect(summaries).toMatch(/digest at index \d+ is \w+, not \w+/);
   expect(summaries).toContain('its state differs in: backends (api/b1)');
   expect(summaries).toContain('heals itself');
-  for (const node of [leader, odd]) expect(node.process.output).toContain('"where":"backends (api/b1)"');
-  expect(readdirSync(join(cluster.directory, odd.id)).join()).toContain('raft.fenced-');
+  for (const node of [leader, diverged]) expect(node.process.output).toContain('"where":"backends (api/b1)"');
+  expect(readdirSync(join(cluster.directory, diverged.id)).join()).toContain('raft.fenced-');
   expect((await leader.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 50 } })).status).toBe(200);
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
 });
 
-it('the second time within a day it stays out, over a restart, and is taken in again with another disk', async () => {
+it('keeps a node fenced after a second divergence in a day, until it rejoins with an empty disk', async () => {
   const leader = await cluster.leader();
-  const odd = await healedBefore(leader);
-  await fenced(odd);
-  const advice = async (): Promise<boolean> => (await reasonsOf(odd)).includes(`flotilla members remove ${odd.id}`);
+  const diverged = await healedBefore(leader);
+  await corruptAndWait(diverged);
+  const advice = async (): Promise<boolean> =>
+    (await reasonsOf(diverged)).includes(`flotilla members remove ${diverged.id}`);
   await waitFor('the advice', advice);
-  await odd.process.end();
-  odd.process.start();
-  await waitFor('the fence to hold', advice, { timeoutMs: HEALED_WITHIN_MS });
-  await odd.process.end();
-  rmSync(join(cluster.directory, odd.id), { recursive: true });
-  await waitFor('its removal', async () => (await leader.call('DELETE', `/v1/members/${odd.id}`)).status === 200);
-  const again = await cluster.addJoining(odd.id, leader);
+  await diverged.process.end();
+  diverged.process.start();
+  await waitFor('the fence to hold', advice, { timeoutMs: HEAL_TIMEOUT_MS });
+  await diverged.process.end();
+  rmSync(join(cluster.directory, diverged.id), { recursive: true });
+  await waitFor('its removal', async () => (await leader.call('DELETE', `/v1/members/${diverged.id}`)).status === 200);
+  const again = await cluster.addJoining(diverged.id, leader);
   again.process.start();
   await again.waitReady();
-  (cluster.nodes as ClusterNode[]).splice(cluster.nodes.indexOf(odd), 1);
+  (cluster.nodes as ClusterNode[]).splice(cluster.nodes.indexOf(diverged), 1);
   await cluster.converge();
 });
 
-/** What its log says at each step of its way back, the last one after its restart. */
+/** The log messages for each step of healing. The last one comes after the node's restart. */
 const STEPS = [
   'its state differs from the other nodes',
   'differences between the state of this node and the leader',
@@ -133,27 +137,27 @@ const STEPS = [
   'healed: using',
 ];
 
-it('a leader that diverges leads no longer, and heals itself though it is killed at each of its steps', async () => {
+it('deposes a diverged leader, which heals even if it is killed at every step', async () => {
   await cluster.countedIn();
   const leader = await cluster.leader();
-  const former = await incarnationOf(leader);
-  await fenced(leader);
+  const oldIncarnation = await incarnationOf(leader);
+  await corruptAndWait(leader);
   const other = cluster.nodes.find((node) => node !== leader)!;
   await waitFor('another leader', async () => {
     const { body } = await other.call('GET', '/v1/leader');
     return body.id !== undefined && body.id !== leader.id;
   });
   for (const step of STEPS) {
-    await waitFor(step, () => leader.process.output.includes(step), { timeoutMs: HEALED_WITHIN_MS, everyMs: 1 });
+    await waitFor(step, () => leader.process.output.includes(step), { timeoutMs: HEAL_TIMEOUT_MS, everyMs: 1 });
     await leader.process.end('SIGKILL');
     leader.process.start();
   }
-  await healed(leader, former);
+  await waitUntilHealed(leader, oldIncarnation);
   const written = await other.call('PATCH', '/v1/pools/api/backends/b2', { body: { weight: 60 } });
   expect(written.body.changed).toBe(true);
 });
 
-async function healedBefore(asked: ClusterNode): Promise<ClusterNode> {
-  for (const node of cluster.nodes) if ((await memberOf(asked, node.id))?.healed) return node;
+async function healedBefore(via: ClusterNode): Promise<ClusterNode> {
+  for (const node of cluster.nodes) if ((await memberOf(via, node.id))?.healed) return node;
   throw new Error('no node has healed itself');
 }

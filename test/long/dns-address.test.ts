@@ -1,6 +1,6 @@
 /**
- * DNS on port 53 of real machines (network namespaces): also virtual addresses answer, from the address that was asked, and a node
- * that may not open the port goes on without.
+ * Tests the DNS server on port 53 in network namespaces. Responses from a virtual address must have that source
+ * address, and a node that may not bind the port keeps running without DNS.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -21,9 +21,9 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
   let cluster: SteeredCluster;
   beforeAll(async () => {
     cluster = new SteeredCluster([VIRTUAL]);
-    const poor = cluster.node('n3');
-    poor.within = [...poor.within, 'setpriv', '--bounding-set', '-net_bind_service'];
-    // Port 80 of the listener is open to all there.
+    const unprivileged = cluster.node('n3');
+    unprivileged.within = [...unprivileged.within, 'setpriv', '--bounding-set', '-net_bind_service'];
+    // Let n3 bind the listener's port 80 without the capability, but not port 53.
     await within('n3', ['sysctl', '-w', 'net.ipv4.ip_unprivileged_port_start=60']);
     const records = [
       { name: 'www', nodes: true },
@@ -42,21 +42,21 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
     return (await run(program, [...args, ...command])).stdout;
   }
 
-  /** Asked on the client's machine. dig takes no answer from another address than the one that it asked. */
-  async function ask(server: string, name: string): Promise<string[]> {
+  /** Queries a server from the client machine. dig ignores responses from any other source address. */
+  async function query(server: string, name: string): Promise<string[]> {
     const stdout = await within('client', ['dig', `@${server}`, '+short', '+tries=1', '+time=1', `${name}.${ZONE}`]);
     return stdout.split('\n').filter((line) => line !== '' && !line.startsWith(';'));
   }
 
-  it('answers on the addresses of nodes and on virtual ones, wherever they are', async () => {
-    await waitFor('an answer of a node', async () => (await ask('10.77.0.1', 'www')).length === 3);
-    expect(await ask('10.77.0.1', 'vip')).toEqual([VIRTUAL]);
-    // The node that may not open the port cannot answer there either.
+  it('answers queries on node addresses and on a virtual address after failover', async () => {
+    await waitFor('an answer from a node', async () => (await query('10.77.0.1', 'www')).length === 3);
+    expect(await query('10.77.0.1', 'vip')).toEqual([VIRTUAL]);
+    // Drain n3 so that it cannot hold the virtual address, because it cannot serve DNS.
     await cluster.client.call('PUT', cluster.api('n1', '/v1/members/n3/drain?force=true'), { propagationMs: 0 });
-    await waitFor('an answer of the address', async () => (await ask(VIRTUAL, 'www')).length === 2);
+    await waitFor('an answer from the address', async () => (await query(VIRTUAL, 'www')).length === 2);
     const holder = await cluster.holder(VIRTUAL);
     await cluster.node(holder).end('SIGKILL');
-    await waitFor('another one to answer', async () => (await ask(VIRTUAL, 'vip'))[0] === VIRTUAL);
+    await waitFor('an answer from the new holder', async () => (await query(VIRTUAL, 'vip'))[0] === VIRTUAL);
     cluster.node(holder).start();
   });
 
@@ -66,25 +66,25 @@ describe.skipIf(!canMakeNetworks() || !has('dig') || !has('setpriv'))('DNS on po
       return (await Promise.all(ready)).every(({ status }) => status === 200);
     });
     const holder = await cluster.holder(VIRTUAL);
-    await waitFor('an answer of the address', async () => (await ask(VIRTUAL, 'vip'))[0] === VIRTUAL);
+    await waitFor('an answer from the address', async () => (await query(VIRTUAL, 'vip'))[0] === VIRTUAL);
     await cluster.client.startQueries(VIRTUAL, `vip.${ZONE}`);
     const drain = cluster.api(holder, `/v1/members/${holder}/drain`);
     expect((await cluster.client.call('PUT', `${drain}?force=true`, { propagationMs: 0 })).status).toBe(200);
     await waitFor('another holder', () => cluster.watch.holders(VIRTUAL).some((name) => name !== holder));
-    await waitFor('an answer of the new holder', async () => (await ask(VIRTUAL, 'vip'))[0] === VIRTUAL);
+    await waitFor('an answer from the new holder', async () => (await query(VIRTUAL, 'vip'))[0] === VIRTUAL);
     const { answered, refused } = await cluster.client.stopQueries();
     expect(refused).toBe(0);
     expect(answered).toBeGreaterThan(0);
   });
 
-  it('is reported where the right to it is missing', async () => {
-    const { nodes } = await waitFor('an answer of n1', async () => {
+  it('reports a node that lacks the capability to bind port 53', async () => {
+    const { nodes } = await waitFor('a response from n1', async () => {
       const { status, body } = await cluster.client.call('GET', cluster.api('n1', '/v1/steering'));
       return status === 200 ? (body as { nodes: readonly NodeSteering[] }) : null;
     });
-    const poor = nodes.find(({ id }) => id === 'n3');
+    const unprivileged = nodes.find(({ id }) => id === 'n3');
     const reason = 'DNS: cannot listen on port 53 of 10.77.0.3: the capability CAP_NET_BIND_SERVICE is missing';
-    expect(poor?.reasons).toContain(reason);
-    expect(poor?.can).toEqual(['web']);
+    expect(unprivileged?.reasons).toContain(reason);
+    expect(unprivileged?.can).toEqual(['web']);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Story: the log is in etcd, and everything fails, as a seed decides: nodes, members of etcd, the network between them. What clients read
- * and wrote must still be what one copy of the configuration could have answered.
+ * Checks that reads and writes are linearizable with the log in etcd, under seeded faults in the nodes, the etcd
+ * members and the network between them.
  */
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,7 +14,7 @@ import { StoreLinks } from '../harness/store-links.ts';
 import { OPERATIONS_MIN, Story } from '../linearizability/story.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
-if (!hasEtcd) console.log('a log in etcd is not tried: etcd is not installed');
+if (!hasEtcd) console.log('skipping the etcd store tests: etcd is not installed');
 const FAULTS_COUNT = rounds(8, 50);
 const NODES = ['n1', 'n2', 'n3'];
 
@@ -40,9 +40,9 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
     await etcd.stop();
   });
 
-  it('is linearizable under combined faults', async () => {
+  it('keeps reads and writes linearizable under combined node, etcd and network faults', async () => {
     const { nodes } = faulty.cluster;
-    const story = await Story.start(nodes);
+    const scenario = await Story.start(nodes);
     const counts = await runCombined(
       {
         faulty,
@@ -57,7 +57,7 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
     faulty.heal();
     links.heal();
     await faulty.cluster.leader(30_000);
-    const end = await story.end(counts, faulty.machine.missing);
+    const end = await scenario.end(counts, faulty.machine.missing);
     expect(end.faults).toEqual([]);
     expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);

@@ -1,6 +1,6 @@
 /**
- * Story: somebody takes a node away in the very moment when another one dies. The log still counts the dead one as alive; the
- * interlocks ask.
+ * Tests removing or draining a node just after another one has died. The replicated state still lists the dead node as
+ * alive, so the safety checks must probe it.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
@@ -12,7 +12,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
 /** Restarts the node that the previous test killed. */
-async function started(): Promise<readonly [leader: ClusterNode, second: ClusterNode, third: ClusterNode]> {
+async function restartAll(): Promise<readonly [leader: ClusterNode, second: ClusterNode, third: ClusterNode]> {
   for (const node of cluster.nodes) if (!node.isRunning) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
   await cluster.countedIn();
@@ -22,37 +22,38 @@ async function started(): Promise<readonly [leader: ClusterNode, second: Cluster
 }
 
 const aliveAt = async (node: ClusterNode, id: string): Promise<boolean> =>
-  (await node.call('GET', '/v1/members?consistency=local')).body.items.find((one: { id: string }) => one.id === id)
-    .alive;
+  (await node.call('GET', '/v1/members?consistency=local')).body.items.find(
+    (member: { id: string }) => member.id === id,
+  ).alive;
 
-it('a removal right after a death is refused, through the leader and through a follower', async () => {
-  const [leader, second, third] = await started();
+it('rejects a removal right after another node dies, through the leader and a follower', async () => {
+  const [leader, second, third] = await restartAll();
   await third.process.end('SIGKILL');
-  const [direct, passedOn] = await Promise.all([
+  const [direct, forwarded] = await Promise.all([
     leader.call('DELETE', `/v1/members/${second.id}`),
     second.call('DELETE', `/v1/members/${leader.id}`),
   ]);
-  for (const answer of [direct, passedOn]) {
-    expect([answer.status, answer.body.error.code]).toEqual([409, 'CONFLICT']);
-    expect(answer.body.error.message).toContain('only 1 of 2 voters would be running');
+  for (const response of [direct, forwarded]) {
+    expect([response.status, response.body.error.code]).toEqual([409, 'CONFLICT']);
+    expect(response.body.error.message).toContain('only 1 of 2 voters would be running');
   }
   expect((await leader.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 8 } })).status).toBe(200);
 });
 
-it('so it is where the other one hangs, which nobody has noticed yet', async () => {
-  const [leader, second, third] = await started();
+it('rejects a removal while another node hangs but is still listed as alive', async () => {
+  const [leader, second, third] = await restartAll();
   expect(await aliveAt(leader, third.id)).toBe(true);
   third.process.signal('SIGSTOP');
   try {
-    const answer = await leader.call('DELETE', `/v1/members/${second.id}`);
-    expect([answer.status, answer.body.error.code]).toEqual([409, 'CONFLICT']);
+    const response = await leader.call('DELETE', `/v1/members/${second.id}`);
+    expect([response.status, response.body.error.code]).toEqual([409, 'CONFLICT']);
   } finally {
     third.process.signal('SIGCONT');
   }
 });
 
-it('a drain right after a death is refused, unless forced', async () => {
-  const [leader, second, third] = await started();
+it('rejects a drain right after another node dies, unless it is forced', async () => {
+  const [leader, second, third] = await restartAll();
   await third.process.end('SIGKILL');
   const path = `/v1/members/${second.id}/drain`;
   const refused = await leader.call('PUT', path);

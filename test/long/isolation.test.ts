@@ -1,7 +1,7 @@
 /**
- * Story: nodes that stand still, that hear or are heard by nobody, whose disk is slow, whose clocks are hours apart. Each fault
- * stands for a while under sessions that move between the nodes, and is undone. None makes a verdict wrong, moves a session,
- * loses a pin or lets two nodes differ. FLOTILLA_PAUSE_SECONDS makes each last longer than the few seconds of the suite.
+ * Injects pauses, one-way partitions, slow disks and clock offsets while sessions move between nodes. No fault may
+ * change a verdict, move a session, lose a pin or cause divergence. FLOTILLA_PAUSE_SECONDS sets how long each fault
+ * lasts.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -11,12 +11,12 @@ import type { ClusterNode } from '../harness/cluster.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { SessionClients } from '../harness/sessions.ts';
 
-const LASTS_MS = Number(process.env.FLOTILLA_PAUSE_SECONDS ?? rounds(4, 20)) * 1_000;
+const FAULT_DURATION_MS = Number(process.env.FLOTILLA_PAUSE_SECONDS ?? rounds(4, 20)) * 1_000;
 const SESSIONS = 200;
 const HEADER = 'x-user';
 const HOUR_S = 3_600;
 const SLOW_SYNC_MS = 1_500;
-const RECOVERED_WITHIN_MS = 60_000;
+const RECOVERY_TIMEOUT_MS = 60_000;
 
 let faulty: FaultCluster;
 let clients: SessionClients;
@@ -27,18 +27,18 @@ beforeAll(async () => {
   faulty = await FaultCluster.start({
     pool: {
       affinity: { type: 'header', name: HEADER, ttlMs: HOUR_S * 1_000 },
-      // Patient: a busy machine must not pass for a sick backend.
+      // Generous, so that a busy machine does not make backends look unhealthy.
       health: { intervalMs: 1_000, timeoutMs: 1_000, unhealthyAfter: 3 },
     },
   });
-  for (const line of faulty.machine.missing) console.log(`left out: ${line}`);
+  for (const line of faulty.machine.missing) console.log(`cannot inject ${line}`);
   const { nodes } = faulty.cluster;
   clients = new SessionClients({ count: SESSIONS, header: HEADER, targets: targetsOf(nodes) });
   const arePinned = async (): Promise<boolean> => {
     await clients.round((round += 1));
     return (await Promise.all(nodes.map(pinsOf))).every((pins) => pins.size === SESSIONS);
   };
-  await waitFor('every session to be pinned on every node', arePinned, { timeoutMs: RECOVERED_WITHIN_MS });
+  await waitFor('every session to be pinned on every node', arePinned, { timeoutMs: RECOVERY_TIMEOUT_MS });
 });
 afterAll(async () => {
   clients?.close();
@@ -61,13 +61,13 @@ interface Health {
   readonly since: string;
 }
 
-/** Verdicts with the moment since when they hold: one that changed and changed back is seen. */
+/** Returns the verdicts with their timestamps, which reveal a verdict that changed and changed back. */
 async function verdictsOf(node: ClusterNode): Promise<readonly string[]> {
   const { body } = await node.call('GET', '/v1/health?consistency=local');
   return (body.items as Health[]).map(({ backend, verdict, since }) => `${backend} ${verdict} since ${since}`);
 }
 
-/** Some node takes a change, at the latest when a new leader was found. */
+/** Retries a write through the given nodes until one accepts it, which may require a new leader. */
 async function write(nodes: readonly ClusterNode[]): Promise<void> {
   weight = 1 + (weight % 1_000);
   const attempt = async (): Promise<boolean> => {
@@ -77,16 +77,16 @@ async function write(nodes: readonly ClusterNode[]): Promise<void> {
     }
     return false;
   };
-  await waitFor('an accepted change', attempt, { timeoutMs: RECOVERED_WITHIN_MS });
+  await waitFor('an accepted change', attempt, { timeoutMs: RECOVERY_TIMEOUT_MS });
 }
 
-interface Deed {
+interface Fault {
   readonly name: string;
   readonly on: 'leader' | 'follower';
   readonly begin: (node: ClusterNode) => void;
   readonly undo: (node: ClusterNode) => void;
-  /** Its own requests wait meanwhile, so that clients go elsewhere. */
-  readonly isSilent?: boolean;
+  /** The node does not respond during the fault, so clients must avoid it. */
+  readonly isUnresponsive?: boolean;
   readonly needs?: 'hasClocks' | 'hasSlowDisks';
 }
 
@@ -99,10 +99,10 @@ const cutOff = (from: 'itself' | 'others', kind: 'hold' | 'pass') => (node: Clus
 const pause = {
   begin: (node: ClusterNode) => node.process.signal('SIGSTOP'),
   undo: (node: ClusterNode) => node.process.signal('SIGCONT'),
-  isSilent: true,
+  isUnresponsive: true,
 };
-const mute = { begin: cutOff('itself', 'hold'), undo: cutOff('itself', 'pass') };
-const deaf = { begin: cutOff('others', 'hold'), undo: cutOff('others', 'pass') };
+const blockOutbound = { begin: cutOff('itself', 'hold'), undo: cutOff('itself', 'pass') };
+const blockInbound = { begin: cutOff('others', 'hold'), undo: cutOff('others', 'pass') };
 const clocks = (hours: number) => ({
   needs: 'hasClocks' as const,
   begin: (node: ClusterNode) => faulty.machine.stepClock(node.id, hours * HOUR_S),
@@ -114,23 +114,23 @@ const slowDisk = {
   undo: (node: ClusterNode) => faulty.machine.slowDisk(node.id, 0),
 };
 
-const DEEDS: readonly Deed[] = [
-  { name: 'the leader stands still', on: 'leader', ...pause },
-  { name: 'a follower stands still', on: 'follower', ...pause },
-  { name: 'nobody hears the leader', on: 'leader', ...mute },
-  { name: 'the leader hears nobody', on: 'leader', ...deaf },
-  { name: 'nobody hears a follower', on: 'follower', ...mute },
-  { name: 'a follower hears nobody', on: 'follower', ...deaf },
+const FAULTS: readonly Fault[] = [
+  { name: 'the leader is paused', on: 'leader', ...pause },
+  { name: 'a follower is paused', on: 'follower', ...pause },
+  { name: 'the leader cannot send', on: 'leader', ...blockOutbound },
+  { name: 'the leader cannot receive', on: 'leader', ...blockInbound },
+  { name: 'a follower cannot send', on: 'follower', ...blockOutbound },
+  { name: 'a follower cannot receive', on: 'follower', ...blockInbound },
   { name: 'the disk of the leader is slow', on: 'leader', ...slowDisk },
   { name: 'the clock of the leader is a day ahead', on: 'leader', ...clocks(26) },
   { name: 'the clock of the leader is a day behind', on: 'leader', ...clocks(-26) },
   { name: 'the clock of a follower is hours ahead', on: 'follower', ...clocks(7) },
 ];
 
-it.for(DEEDS)(
-  '$name, and is itself again: no verdict, session or pin changes, and states are equal',
-  { timeout: LASTS_MS + 4 * RECOVERED_WITHIN_MS },
-  async ({ on, begin, undo, isSilent = false, needs }, { skip }) => {
+it.for(FAULTS)(
+  'keeps verdicts, sessions and pins unchanged when $name',
+  { timeout: FAULT_DURATION_MS + 4 * RECOVERY_TIMEOUT_MS },
+  async ({ on, begin, undo, isUnresponsive = false, needs }, { skip }) => {
     skip(needs !== undefined && !faulty.machine[needs]);
     const { cluster } = faulty;
     const { nodes } = cluster;
@@ -139,26 +139,26 @@ it.for(DEEDS)(
     const verdicts = await verdictsOf(leader);
     const pins = await pinsOf(leader);
     begin(node);
-    const asked = isSilent ? nodes.filter((other) => other !== node) : nodes;
-    clients.targets = targetsOf(asked);
-    const endMs = performance.now() + LASTS_MS;
+    const responsive = isUnresponsive ? nodes.filter((other) => other !== node) : nodes;
+    clients.targets = targetsOf(responsive);
+    const endMs = performance.now() + FAULT_DURATION_MS;
     while (performance.now() < endMs) {
       await clients.round((round += 1));
-      await sleep(LASTS_MS / 50);
+      await sleep(FAULT_DURATION_MS / 50);
     }
     await write(nodes.filter((other) => other !== node));
     undo(node);
     clients.targets = targetsOf(nodes);
-    await Promise.all(nodes.map((one) => one.waitReady(RECOVERED_WITHIN_MS)));
+    await Promise.all(nodes.map((member) => member.waitReady(RECOVERY_TIMEOUT_MS)));
     await cluster.leader();
     await write([node]);
     await clients.round((round += 1));
-    await cluster.converge(RECOVERED_WITHIN_MS);
-    expect(clients.strays).toEqual([]);
+    await cluster.converge(RECOVERY_TIMEOUT_MS);
+    expect(clients.violations).toEqual([]);
     expect(clients.failedCount).toBe(0);
-    for (const one of nodes) {
-      expect(await verdictsOf(one), one.id).toEqual(verdicts);
-      expect(await pinsOf(one), one.id).toEqual(pins);
+    for (const member of nodes) {
+      expect(await verdictsOf(member), member.id).toEqual(verdicts);
+      expect(await pinsOf(member), member.id).toEqual(pins);
     }
   },
 );

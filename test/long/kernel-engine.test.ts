@@ -1,6 +1,6 @@
 /**
- * The kernel engine on machines of their own (network namespaces): connections go on when the balancer that carries them is gone, and
- * while backends come and go.
+ * Tests the kernel engine in network namespaces. Connections must survive the loss of the node that forwards them, and
+ * changes to the backends.
  */
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,7 +19,8 @@ const STREAMS = 30;
 const DOWNLOADS = 6;
 
 const steering = {
-  // A commit of a busy machine can be so late that a node stands in without need, and counts packets that the test expects elsewhere.
+  // With a shorter lease, a late commit on a busy machine could trigger an early takeover, which would count packets on
+  // the wrong node.
   leaseMs: 2_000,
   addresses: [
     { name: 'db', address: `${V4}/24` },
@@ -28,7 +29,7 @@ const steering = {
 };
 
 const isPossible = canMakeNetworks();
-if (!isPossible) console.log('no root or no nftables here: the kernel engine is left out');
+if (!isPossible) console.log('skipping the kernel engine tests: they require root and nftables');
 
 describe.skipIf(!isPossible)('connections through the kernel engine', () => {
   let cluster: SteeredCluster;
@@ -70,8 +71,13 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await once(server, 'message');
   }
 
-  /** Echoes over TCP and UDP, and downloads, by both addresses; answers what broke, and the longest silence. */
-  async function open(): Promise<() => Promise<{ broken: Record<string, number>; opened: number; silenceMs: number }>> {
+  /**
+   * Opens TCP echo, UDP echo and download streams to both addresses. The returned function reports broken streams and
+   * the longest gap.
+   */
+  async function open(): Promise<
+    () => Promise<{ broken: Record<string, number>; opened: number; longestGapMs: number }>
+  > {
     const client = cluster.lan.machine('client');
     const all = [V4, V6].flatMap((host) => [
       { host, port: PORT, count: STREAMS },
@@ -82,36 +88,36 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     return async () => {
       const reports = await Promise.all(ends.map((end) => end()));
       const broken: Record<string, number> = {};
-      for (const [reason, count] of reports.flatMap((one) => Object.entries(one.broken)))
+      for (const [reason, count] of reports.flatMap((report) => Object.entries(report.broken)))
         broken[reason] = (broken[reason] ?? 0) + count;
-      const opened = reports.reduce((sum, one) => sum + one.opened, 0);
-      return { broken, opened, silenceMs: Math.max(...reports.map((one) => one.silenceMs)) };
+      const opened = reports.reduce((sum, report) => sum + report.opened, 0);
+      return { broken, opened, longestGapMs: Math.max(...reports.map((report) => report.silenceMs)) };
     };
   }
   const opened = 2 * (STREAMS + 2 * DOWNLOADS);
 
-  async function moved(from: string): Promise<void> {
+  async function waitForMove(from: string): Promise<void> {
     const isElsewhere = (address: string): boolean => cluster.watch.holders(address).some((name) => name !== from);
-    await waitFor(`the addresses on other nodes than ${from}`, () => isElsewhere(V4) && isElsewhere(V6), {
+    await waitFor(`the addresses to move away from ${from}`, () => isElsewhere(V4) && isElsewhere(V6), {
       timeoutMs: 20_000,
     });
   }
 
-  it('go on when the process of a balancer is killed', async () => {
+  it('keeps connections open when the forwarding node is killed', async () => {
     const end = await open();
     for (const address of [V4, V6]) {
       const holder = await cluster.holder(address);
       await cluster.node(holder).end('SIGKILL');
-      await moved(holder);
+      await waitForMove(holder);
       cluster.node(holder).start();
       await cluster.settled();
     }
     const report = await end();
-    console.log(`killed: longest silence ${report.silenceMs} ms`);
+    console.log(`killed: longest gap ${report.longestGapMs} ms`);
     expectUnbroken(report, opened);
   });
 
-  it('go on when the machine of a balancer loses its power', async () => {
+  it('keeps connections open when the forwarding machine loses power', async () => {
     const end = await open();
     const holder = await cluster.holder(V4);
     const { namespace } = cluster.lan.machine('client');
@@ -120,19 +126,19 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     cluster.lan.plug(holder, false);
     cluster.node(holder).signal('SIGKILL');
     await waitFor('the client to send to another node', () => sentTo() !== before);
-    const heirs = cluster.watch.holders(V4).filter((name) => name !== holder);
-    await moved(holder);
+    const newHolders = cluster.watch.holders(V4).filter((name) => name !== holder);
+    await waitForMove(holder);
     const report = await end();
-    console.log(`without power: longest silence ${report.silenceMs} ms`);
+    console.log(`without power: longest gap ${report.longestGapMs} ms`);
     cluster.lan.plug(holder, true);
     await cluster.node(holder).waitForEnd();
     cluster.node(holder).start();
     await cluster.settled();
-    expect(heirs, 'a node stands in before any may take the address').toEqual([]);
+    expect(newHolders, 'early takeover starts before the address moves').toEqual([]);
     expectUnbroken(report, opened);
   });
 
-  /** Both families of a machine. */
+  /** Sets the state of a machine's IPv4 and IPv6 backends. */
   async function change(name: string, state: 'enabled' | 'draining' | 'maintenance', via = 'n1'): Promise<void> {
     for (const id of [name, `${name}-v6`]) {
       const url = cluster.api(via, `/v1/pools/db/backends/${id}`);
@@ -141,13 +147,13 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     }
   }
 
-  it('begin on the node itself that has the address, through its proxy', async () => {
+  it('serves connections from the address holder itself through its proxy', async () => {
     const own = cluster.lan.machine(await cluster.holder(V4));
     const end = await holdStreams(own, { host: V4, port: PORT, count: 1 });
     expectUnbroken(await end(), 1);
   });
 
-  it('are counted, and leave a drained backend when its maintenance begins', async () => {
+  it("counts connections and bytes, and resets a backend's connections when it enters maintenance", async () => {
     const client = cluster.lan.machine('client');
     const on = ({ within }: Machine, ...command: readonly string[]): string =>
       run(within[0] ?? '', [...within.slice(1), ...command]);
@@ -155,7 +161,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const chain = ['add chain ip sent out { type filter hook output priority 0; }'];
     const lines = rules.map((rule) => `add rule ip sent out ip daddr ${V4} ${rule}`);
     on(client, 'nft', ['add table ip sent', ...chain, ...lines].join('\n'));
-    /** As the client's own kernel has it: first packets, which can be sent twice, and all bytes. */
+    /** Returns the SYN packets (including retransmissions) and total bytes that the client's kernel sent. */
     const sent = (): readonly (number | undefined)[] => {
       const [first, all] = on(client, 'nft', 'list', 'table', 'ip', 'sent').matchAll(/packets (\d+) bytes (\d+)/g);
       return [Number(first?.[1]), Number(all?.[2])];
@@ -163,9 +169,9 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const holder = await cluster.holder(V4);
     const counted = async (): Promise<readonly number[]> => {
       const { body } = await cluster.client.call('GET', cluster.api(holder, '/metrics'));
-      return ['connections', 'bytes'].map((what) => {
+      return ['connections', 'bytes'].map((kind) => {
         const values = String(body).matchAll(
-          new RegExp(`^flotilla_kernel_${what}_total{listener="tcp",.*} (.+)$`, 'gm'),
+          new RegExp(`^flotilla_kernel_${kind}_total{listener="tcp",.*} (.+)$`, 'gm'),
         );
         return [...values].reduce((sum, [, value]) => sum + Number(value), 0);
       });
@@ -175,7 +181,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await (await hold())();
     const isSame = async (): Promise<boolean> => {
       const now = await counted();
-      return now.map((value, at) => value - (before[at] ?? 0)).join() === sent().join();
+      return now.map((value, index) => value - (before[index] ?? 0)).join() === sent().join();
     };
     await waitFor('everything to be counted', isSame, { timeoutMs: 20_000, everyMs: 200 });
     const isCharted = async (): Promise<boolean> => {
@@ -191,23 +197,26 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     const own = openOn(b1);
     await change('b1', 'draining');
     await change('b1', 'maintenance');
-    await waitFor('those of the backend to end', () => openOn(client) === STREAMS - own);
+    await waitFor('the connections to b1 to close', () => openOn(client) === STREAMS - own);
     const { broken } = await end();
     expect(broken).toEqual({ ECONNRESET: own });
     await change('b1', 'enabled');
   });
 
-  /** Kills `holder` and drains the third node; answers how to bring both back. */
-  async function leaveAllTo(heir: string, holder: string): Promise<() => Promise<void>> {
-    const other = [...cluster.nodes.keys()].find((name) => name !== heir && name !== holder) ?? '';
-    const drain = cluster.api(heir, `/v1/members/${other}/drain`);
+  /**
+   * Moves all addresses to `successor` by killing `holder` and draining the third node. Returns a function that undoes
+   * this.
+   */
+  async function moveAllTo(successor: string, holder: string): Promise<() => Promise<void>> {
+    const other = [...cluster.nodes.keys()].find((name) => name !== successor && name !== holder) ?? '';
+    const drain = cluster.api(successor, `/v1/members/${other}/drain`);
     const isDrained = async () => (await cluster.client.call('PUT', drain, { propagationMs: 0 })).status === 200;
     await waitFor(`${other} to drain`, isDrained);
     const holders = (): string[] => [V4, V6].flatMap((address) => cluster.watch.holders(address));
     await waitFor(`the addresses to leave ${other}`, () => !holders().includes(other));
     await cluster.node(holder).end('SIGKILL');
-    await moved(holder);
-    expect(holders()).toEqual([heir, heir]);
+    await waitForMove(holder);
+    expect(holders()).toEqual([successor, successor]);
     return async () => {
       await waitFor('the drain to end', async () => (await cluster.client.call('DELETE', drain)).status < 300);
       cluster.node(holder).start();
@@ -215,7 +224,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     };
   }
 
-  it('stay with their backends while one is drained, also on a node that was started since', async () => {
+  it('keeps connections to a draining backend after failover to a restarted node', async () => {
     const ends = [await open()];
     await change('b1', 'draining');
     ends.push(await open());
@@ -224,7 +233,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await cluster.node(next).end();
     cluster.node(next).start();
     await cluster.ready();
-    const undo = await leaveAllTo(next, holder);
+    const undo = await moveAllTo(next, holder);
     await change('b1', 'enabled', next);
     ends.push(await open());
     const reports = await Promise.all(ends.map((end) => end()));
@@ -232,13 +241,13 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await undo();
   });
 
-  it('stay with their backends on a node that was cut off while one was drained and enabled again', async () => {
+  it('syncs flows to a node that was partitioned while a backend was drained and enabled again', async () => {
     const holder = await cluster.holder(V4);
     const [absent = '', other = ''] = [...cluster.nodes.keys()].filter((name) => name !== holder);
-    const list = (name: string, what: string): string =>
-      run('ip', ['netns', 'exec', cluster.lan.machine(name).namespace, 'nft', `list ${what}`]);
-    /** Client ports of connections that have not ended. */
-    const remembered = (name: string): string[] =>
+    const list = (name: string, kind: string): string =>
+      run('ip', ['netns', 'exec', cluster.lan.machine(name).namespace, 'nft', `list ${kind}`]);
+    /** Returns the client ports of the open connections in a node's flow table. */
+    const flowPorts = (name: string): string[] =>
       list(name, `map netdev flotilla_${name}_kernel l_tcp_v4_flows`).match(
         /(?<= \. )\d+(?= [^,]*expires (1h|59m))/g,
       ) ?? [];
@@ -247,32 +256,32 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       [absent, other],
     ]);
     const status = async () => (await cluster.client.call('GET', cluster.api(absent, '/v1/status'))).body;
-    await waitFor('the node to miss the others', async () => !((await status()) as { quorum: boolean }).quorum);
+    await waitFor('the node to lose the quorum', async () => !((await status()) as { quorum: boolean }).quorum);
     await change('b1', 'draining', holder);
-    await waitFor('places to be marked as moved', () => list(holder, 'ruleset').includes(' : 0x0001'));
+    await waitFor('slots to be marked as moved', () => list(holder, 'ruleset').includes(' : 0x0001'));
     const end = await holdStreams(cluster.lan.machine('client'), { host: V4, port: PORT, count: 2 * STREAMS });
     await change('b1', 'enabled', holder);
     cluster.lan.separate([]);
-    const knowsAll = (): boolean => new Set(remembered(holder)).isSubsetOf(new Set(remembered(absent)));
-    expect(remembered(holder)).not.toEqual([]);
-    await waitFor('the node to catch up', knowsAll, { timeoutMs: 10_000, everyMs: 200 });
+    const isSynced = (): boolean => new Set(flowPorts(holder)).isSubsetOf(new Set(flowPorts(absent)));
+    expect(flowPorts(holder)).not.toEqual([]);
+    await waitFor('the node to catch up', isSynced, { timeoutMs: 10_000, everyMs: 200 });
     await cluster.ready();
-    const undo = await leaveAllTo(absent, holder);
+    const undo = await moveAllTo(absent, holder);
     const report = await end();
     await undo();
     expectUnbroken(report, 2 * STREAMS);
   });
 
-  it('are reset when their backend loses its power, also where the client only waits', async () => {
+  it('resets connections when their backend loses power, even if the client is only receiving', async () => {
     const [client, b3] = [cluster.lan.machine('client'), cluster.lan.machine('b3')];
     const openOn = ({ namespace }: Machine, filter: string): number =>
       run('ss', ['-N', namespace, '-Htn', 'state', 'established', filter]).split('\n').length - 1;
-    const ofBackend = () => [V4, `[${V6}]`].map((host) => openOn(b3, `src ${host}`));
-    const before = ofBackend();
+    const backendConnections = () => [V4, `[${V6}]`].map((host) => openOn(b3, `src ${host}`));
+    const before = backendConnections();
     const ends = await Promise.all(
       [V4, V6].map((host) => holdStreams(client, { host, port: PORT, count: STREAMS, kind: 'download' })),
     );
-    const own = ofBackend().map((count, at) => count - (before[at] ?? 0));
+    const own = backendConnections().map((count, index) => count - (before[index] ?? 0));
     cluster.lan.plug('b3', false);
     await waitFor('the first of them to end', () => openOn(client, `dport = ${PORT}`) < 2 * STREAMS, {
       timeoutMs: 20_000,
@@ -283,14 +292,14 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     expect(reports.map(({ broken }) => broken)).toEqual(own.map((count) => ({ ECONNRESET: count })));
   });
 
-  /** Of both families of a machine. */
+  /** Returns how many of a machine's IPv4 and IPv6 backends are down. */
   async function downCount(name: string): Promise<number> {
     const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/health'));
     const { items } = body as { readonly items: readonly { backend: string; verdict: string }[] };
     return items.filter(({ backend, verdict }) => backend.startsWith(name) && verdict === 'down').length;
   }
 
-  it('break with their own backend only, and begin with the others', async () => {
+  it('breaks only the connections of a dead backend and sends new ones to the others', async () => {
     const end = await open();
     servers.get('b2')?.kill('SIGKILL');
     const isDown = async (): Promise<boolean> => (await downCount('b2')) === 2;
@@ -305,14 +314,14 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await serve('b2');
     await waitFor('another verdict', async () => !(await isDown()), { timeoutMs: 20_000 });
     const { broken } = await end();
-    const count = Object.values(broken).reduce((sum, one) => sum + Number(one), 0);
-    // A third of them, as the hash will have it.
+    const count = Object.values(broken).reduce((sum, value) => sum + Number(value), 0);
+    // About a third, depending on the hash.
     expect(count).toBeGreaterThan(opened / 6);
     expect(count).toBeLessThan(opened / 2);
     expectUnbroken(await endOthers(), opened);
   });
 
-  it('go on when their node is fenced, which gives up its addresses and then its rules', async () => {
+  it('keeps connections open when a fenced node releases its addresses and then its rules', async () => {
     expectIncidents('divergence', 'quarantine');
     const end = await open();
     const holder = await cluster.holder(V4);
@@ -321,7 +330,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       run('ip', ['netns', 'exec', namespace, 'nft', 'list', 'tables']).includes('_kernel');
     expect(hasRules()).toBe(true);
     cluster.node(holder).signal('SIGUSR2');
-    await waitFor('the rules to go', () => !hasRules());
+    await waitFor('the rules to be removed', () => !hasRules());
     expect([V4, V6].flatMap((address) => cluster.watch.holders(address))).not.toContain(holder);
     expectUnbroken(await end(), opened);
   });

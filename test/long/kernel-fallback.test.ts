@@ -1,4 +1,4 @@
-/** What becomes of a listener of the kernel engine on a machine that cannot run it. */
+/** Tests kernel engine listeners on a machine that cannot run the kernel engine. */
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +14,7 @@ const PORT = 5432;
 const STREAMS = 30;
 
 const isPossible = canMakeNetworks();
-if (!isPossible) console.log('no root or no nftables here: the fallback of the kernel engine is left out');
+if (!isPossible) console.log('skipping the kernel fallback test: it requires root and nftables');
 
 describe.skipIf(!isPossible)('a node without nft', () => {
   const tools = mkdtempSync(join(tmpdir(), 'flotilla-tools-'));
@@ -43,10 +43,10 @@ describe.skipIf(!isPossible)('a node without nft', () => {
   };
   const reasons = async (): Promise<string> => {
     const { body } = await cluster.client.call('GET', cluster.api('n3', '/ready'));
-    return ((body as { reasons?: string[] }).reasons ?? ['no answer']).join();
+    return ((body as { reasons?: string[] }).reasons ?? ['no response']).join();
   };
 
-  it('gets no address whose listener is for the kernel alone, and serves it by the proxy where it may', async () => {
+  it('gives a node without nft no address for engine=kernel, and uses its proxy for engine=auto', async () => {
     const missing = 'the program nft is missing (package nftables)';
     await configure('kernel');
     await waitFor('the reason', async () => (await reasons()) === `listener db: ${missing}`, { timeoutMs: 60_000 });

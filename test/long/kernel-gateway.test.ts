@@ -1,4 +1,4 @@
-/** The kernel engine with backends that answer through the nodes, on machines of their own (network namespaces). */
+/** Tests the kernel engine with backends that route their responses through a gateway address on the nodes. */
 import { once } from 'node:events';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, it } from 'vitest';
@@ -11,11 +11,14 @@ const BACKENDS = ['b1', 'b2', 'b3'] as const;
 const STREAMS = 30;
 
 const isPossible = canMakeNetworks();
-if (!isPossible) console.log('no root or no nftables here: the kernel engine is left out');
+if (!isPossible) console.log('skipping the kernel gateway test: it requires root and nftables');
 
-describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
-  /** By family: what clients ask for, in a network that backends reach through the nodes only, and what their answers pass. */
-  const PLACES = [
+describe.skipIf(!isPossible)('the kernel engine with a gateway address', () => {
+  /**
+   * For each IP family, `outer` is the address that clients connect to and `inner` is the backends' gateway to that
+   * network.
+   */
+  const FAMILIES = [
     { name: 'db', outer: '10.78.0.100/24', inner: '10.77.0.101/24', port: PORT },
     { name: 'db-v6', outer: 'fd78::100/64', inner: 'fd77::101/64', port: PORT + 1 },
   ];
@@ -25,7 +28,7 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
 
   beforeAll(async () => {
     cluster = new SteeredCluster(
-      PLACES.flatMap(({ outer, inner }) => [hostOf(outer), hostOf(inner)]),
+      FAMILIES.flatMap(({ outer, inner }) => [hostOf(outer), hostOf(inner)]),
       () => ({}),
       BACKENDS,
     );
@@ -44,11 +47,12 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
         'sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.eth0.send_redirects=0',
       );
     for (const name of BACKENDS) {
-      // Both networks are on one cable, which nodes tell; their IPv6 cannot be told not to.
+      // Both networks share one link, so the nodes send ICMPv6 redirects. Linux cannot disable sending them, so ignore
+      // them here.
       on(name, 'sysctl -qw net.ipv6.conf.eth0.accept_redirects=0');
       on(
         name,
-        PLACES.map(({ outer, inner }) => `ip route add ${outer.replace('100', '0')} via ${hostOf(inner)}`).join(';'),
+        FAMILIES.map(({ outer, inner }) => `ip route add ${outer.replace('100', '0')} via ${hostOf(inner)}`).join(';'),
       );
       await once(streamAgent(cluster.lan.machine(name), ['serve', String(BACKEND_PORT)]), 'message');
     }
@@ -59,13 +63,13 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
     await cluster.start(
       {
         leaseMs: 2_000,
-        addresses: PLACES.flatMap(({ name, outer, inner }) => [
+        addresses: FAMILIES.flatMap(({ name, outer, inner }) => [
           { name, address: outer },
           { name: `${name}-inner`, address: inner },
         ]),
       },
       {
-        listeners: PLACES.map(({ name, port }) => ({
+        listeners: FAMILIES.map(({ name, port }) => ({
           name,
           port,
           protocol: 'tcp',
@@ -79,10 +83,10 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
   });
   afterAll(() => cluster?.remove());
 
-  it('go on when the nodes of either address are killed', async () => {
+  it('keeps connections open when the holder of the service or gateway address is killed', async () => {
     const client = cluster.lan.machine('client');
     const ends = await Promise.all(
-      PLACES.map(({ outer, port }) => holdStreams(client, { host: hostOf(outer), port, count: STREAMS })),
+      FAMILIES.map(({ outer, port }) => holdStreams(client, { host: hostOf(outer), port, count: STREAMS })),
     );
     for (const address of ['10.78.0.100', 'fd77::101']) {
       const holder = await cluster.holder(address);
@@ -94,7 +98,7 @@ describe.skipIf(!isPossible)('connections whose answers pass a gateway', () => {
     }
     for (const end of ends) {
       const report = await end();
-      console.log(`through a gateway: longest silence ${report.silenceMs} ms`);
+      console.log(`through a gateway: longest gap ${report.silenceMs} ms`);
       expectUnbroken(report, STREAMS);
     }
   });

@@ -1,4 +1,6 @@
-/** Story: nodes come back with their disks under other addresses, one, then the leader, then all at once, then one without being told. */
+/**
+ * Tests nodes that restart with their data at new Raft addresses: one at a time, all at once, and without a peer list.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parse, stringify } from 'yaml';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -6,7 +8,7 @@ import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 
-const FOUND_WITHIN_MS = 30_000;
+const READY_TIMEOUT_MS = 30_000;
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({ backends: 1 });
@@ -20,20 +22,20 @@ function set(node: ClusterNode, changed: Readonly<Settings>): void {
   writeFileSync(node.settingsFile, stringify({ ...settingsOf(node), ...changed }));
 }
 
-/** `peers` with other places for some. */
+/** Returns the `peers` setting with the addresses in `moved` replaced. */
 const withMoved = (peers: string, moved: ReadonlyMap<string, string>): string =>
   peers
     .split(',')
     .map((peer) => {
-      const [id = '', place = ''] = peer.split('=');
-      return `${id}=${moved.get(id) ?? place}`;
+      const [id = '', address = ''] = peer.split('=');
+      return `${id}=${moved.get(id) ?? address}`;
     })
     .join(',');
 
-/** Other Raft addresses for these nodes, which are stopped; only they are told. */
+/** Assigns new Raft addresses to stopped nodes. The settings of the other nodes are not updated. */
 async function move(nodes: readonly ClusterNode[]): Promise<Map<string, string>> {
   const ports = await freePorts(nodes.length);
-  const moved = new Map(nodes.map(({ id }, at) => [id, `127.0.0.1:${ports[at]}`] as const));
+  const moved = new Map(nodes.map(({ id }, index) => [id, `127.0.0.1:${ports[index]}`] as const));
   for (const node of nodes)
     set(node, { raftListen: moved.get(node.id) ?? '', peers: withMoved(settingsOf(node)['peers'] ?? '', moved) });
   return moved;
@@ -49,52 +51,52 @@ async function expectListed(moved: ReadonlyMap<string, string>): Promise<void> {
   );
 }
 
-it('a follower moves, then the leader: each is ready again, and the others list where it is', async () => {
+it('updates the member list when a follower and then the leader change address', async () => {
   const [follower] = await cluster.followers();
   for (const node of [follower, await cluster.leader()]) {
     if (node === undefined) throw new Error('no follower');
     await node.process.end('SIGTERM');
     const moved = await move([node]);
     node.process.start();
-    await node.waitReady(FOUND_WITHIN_MS);
+    await node.waitReady(READY_TIMEOUT_MS);
     await expectListed(moved);
   }
   await cluster.converge();
 });
 
-it('all three move at once: the new peers tell them where the others are', async () => {
+it('finds the other members through the peers setting when all three change address', async () => {
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
   const moved = await move(cluster.nodes);
   for (const node of cluster.nodes) node.process.start();
-  await Promise.all(cluster.nodes.map((node) => node.waitReady(FOUND_WITHIN_MS)));
+  await Promise.all(cluster.nodes.map((node) => node.waitReady(READY_TIMEOUT_MS)));
   await expectListed(moved);
   await cluster.converge();
 });
 
-it('all three move and one is told nothing but where an API is, with which it finds them', async () => {
+it('finds the moved members through a join address if it has no peer list', async () => {
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
   const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const moved = await move([n1, n2, n3]);
   for (const node of [n1, n2]) node.process.start();
-  await Promise.all([n1, n2].map((node) => node.waitReady(FOUND_WITHIN_MS)));
+  await Promise.all([n1, n2].map((node) => node.waitReady(READY_TIMEOUT_MS)));
   const { peers: _, ...rest } = settingsOf(n3);
   writeFileSync(n3.settingsFile, stringify({ ...rest, join: n1.api }));
   n3.process.start();
-  await n3.waitReady(FOUND_WITHIN_MS);
+  await n3.waitReady(READY_TIMEOUT_MS);
   await expectListed(moved);
 });
 
-it('one that cannot find the others says why, in its log and to whoever asks whether it is ready', async () => {
+it('reports in the log and in /ready why it cannot find the other members', async () => {
   const [n1, n2, n3] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   await Promise.all([n1, n2, n3].map((node) => node.process.end('SIGKILL')));
   n1.process.start();
   const reasons = async (): Promise<string> => String((await n1.call('GET', '/ready')).body.reasons);
-  await waitFor('their absence', async () => {
+  await waitFor('the connection errors in /ready', async () => {
     const text = await reasons();
     if (!['n2', 'n3'].every((id) => text.includes(`${id}: connection refused at 127`))) throw new Error(text);
     return true;
   });
-  // Written when the node looks again.
+  // The message is logged on the node's next attempt.
   await waitFor('the log line', () => n1.process.output.includes('cannot find the other members'));
   expect(n1.process.output).toContain('FLOTILLA_JOIN=<API address of a member>');
 });

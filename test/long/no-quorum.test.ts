@@ -1,12 +1,12 @@
-/** Story: the majority is gone. Writes are refused in time, reads of what is known and traffic go on, a restart needs nobody. */
+/** Tests the loss of quorum: writes fail quickly, local reads and traffic continue, and a lone node can restart. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import { Traffic } from '../harness/traffic.ts';
 
-/** Tells an answer from a hang on a busy machine. What is promised is 5 s: measured in docs/failure-modes.md. */
-const REFUSED_WITHIN_MS = 15_000;
+/** Only detects a hang, even on a busy machine. docs/failure-modes.md has measurements for the 5 s target. */
+const REJECTION_TIMEOUT_MS = 15_000;
 
 let cluster: Cluster;
 let survivor: ClusterNode;
@@ -14,7 +14,7 @@ let others: ClusterNode[];
 beforeAll(async () => {
   cluster = await Cluster.start();
   const leader = await cluster.leader();
-  // The harder case: whoever is left did not lead and knows of the loss only by silence.
+  // Use a follower as the survivor. That is the harder case, because it detects the loss only by timeout.
   survivor = cluster.nodes.find((node) => node !== leader)!;
   others = cluster.nodes.filter((node) => node !== survivor);
 });
@@ -23,13 +23,13 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 const write = (weight: number) =>
   survivor.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight }, timeoutMs: 20_000 });
 
-it('goes on without a majority', async () => {
+it('serves traffic and local reads but rejects writes without a quorum', async () => {
   const traffic = new Traffic({ targets: targetsOf([survivor]) }).start();
   await Promise.all(others.map((node) => node.process.end('SIGKILL')));
 
   const startedMs = performance.now();
   const refused = await write(1);
-  expect(performance.now() - startedMs).toBeLessThan(REFUSED_WITHIN_MS);
+  expect(performance.now() - startedMs).toBeLessThan(REJECTION_TIMEOUT_MS);
   expect(refused.status).toBe(503);
   expect(['NO_QUORUM', 'NO_LEADER']).toContain(refused.body.error.code);
   expect(Number(refused.headers.get('retry-after'))).toBeGreaterThan(0);
@@ -47,11 +47,11 @@ it('goes on without a majority', async () => {
   expect((await survivor.status()).quorum).toBe(false);
 
   const before = traffic.okCount;
-  await waitFor('more answers', () => traffic.okCount > before + 200);
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  await waitFor('more responses', () => traffic.okCount > before + 200);
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
 });
 
-it('boots from its own disk with nobody to ask, and serves', async () => {
+it('restarts from its own disk and serves traffic with no peer available', async () => {
   expect(await survivor.process.end('SIGTERM')).toEqual({ code: 0, signal: null });
   survivor.process.start();
   await waitFor('traffic', async () => (await fetch(`http://127.0.0.1:${survivor.webPort}/`)).ok, {
@@ -61,7 +61,7 @@ it('boots from its own disk with nobody to ask, and serves', async () => {
   expect(local.body.backends).toHaveLength(3);
 });
 
-it('heals without a hand when the others return', async () => {
+it('accepts writes again automatically when the other nodes return', async () => {
   for (const node of others) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
   await waitFor('an accepted write', async () => (await write(42)).status === 200, { timeoutMs: 20_000 });
@@ -71,13 +71,13 @@ it('heals without a hand when the others return', async () => {
   }
 });
 
-it('refuses the very next write where the leader is left alone, instead of taking what it cannot commit', async () => {
+it('rejects the first write on a leader that has just lost all its followers', async () => {
   const leader = await cluster.leader();
   const lost = cluster.nodes.filter((node) => node !== leader);
   await Promise.all(lost.map((node) => node.process.end('SIGKILL')));
   const startedMs = performance.now();
   const refused = await leader.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 7 }, timeoutMs: 20_000 });
-  expect(performance.now() - startedMs).toBeLessThan(REFUSED_WITHIN_MS);
+  expect(performance.now() - startedMs).toBeLessThan(REJECTION_TIMEOUT_MS);
   expect([refused.status, refused.body.error.code]).toEqual([503, 'NO_QUORUM']);
   for (const node of lost) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));

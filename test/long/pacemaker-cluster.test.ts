@@ -1,6 +1,6 @@
 /**
- * Pacemaker runs the nodes of three machines, set up by the commands of docs/pacemaker.md. One goes into standby and back without a
- * request that fails, a killed node is started again, and an address that Pacemaker and Flotilla were both given ends up with one owner.
+ * Tests three nodes managed by a real Pacemaker, set up as in docs/pacemaker.md: standby without failed requests,
+ * restart of a killed node, and an address configured in both Pacemaker and Flotilla.
  */
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { canMakeNetworks } from '../harness/lan.ts';
@@ -8,11 +8,11 @@ import { PacemakerCluster } from '../harness/pacemaker-cluster.ts';
 import { has } from '../strangers/tools.ts';
 
 const WEB = '10.77.0.100';
-/** The one that docs/pacemaker.md gives to Pacemaker. */
+/** The address that docs/pacemaker.md assigns to Pacemaker. */
 const BOTH = '10.77.0.110';
 const CONFIGURATION = {
   listeners: [{ name: 'web', port: 80, protocol: 'http', routes: [{ redirect: { path: '/there' } }] }],
-  // Time for the test to see that the process still runs after the address has left it.
+  // Leaves time to check that the process is still running after the address has moved.
   settings: { drainPropagationMs: 6_000 },
   steering: {
     // With the default lease, a saturated machine renews too late, and the address moves without a handover.
@@ -25,40 +25,40 @@ const CONFIGURATION = {
 };
 const PROGRAMS = ['pcs', 'corosync', 'pacemakerd', 'crm_mon', 'ocf-tester', 'curl'];
 const isPossible = canMakeNetworks() && PROGRAMS.every((program) => has(program));
-if (!isPossible) console.log('no root, no nftables or no Pacemaker here: nodes that Pacemaker runs are left out');
+if (!isPossible) console.log('skipping the Pacemaker cluster tests: they require root, nftables and Pacemaker');
 
-describe.skipIf(!isPossible)('nodes that Pacemaker runs', () => {
+describe.skipIf(!isPossible)('nodes managed by Pacemaker', () => {
   let cluster: PacemakerCluster;
   beforeAll(async () => {
     cluster = new PacemakerCluster([WEB, BOTH]);
     await cluster.start(CONFIGURATION);
-    await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.follow(name, 'install ')));
-    await cluster.follow('n1', 'pcs property');
+    await Promise.all(['n1', 'n2', 'n3'].map((name) => cluster.runDocumented(name, 'install ')));
+    await cluster.runDocumented('n1', 'pcs property');
     await cluster.allReady();
     await cluster.heldBy('n2', WEB);
   });
   afterEach(() => cluster.collectLogs());
   afterAll(() => cluster?.remove());
 
-  it('leave in order and return, without a request that fails', async () => {
+  it('puts a node into standby and back without failing a request', async () => {
     const drain = '/v1/members/n2/drain';
     const pid = await cluster.pid('n2');
     await cluster.client.startTraffic(`http://${WEB}/`);
     await cluster.on('n1', 'pcs node standby n2');
-    await cluster.until('clients to be led elsewhere', () => !cluster.watch.holders(WEB).includes('n2'));
+    await cluster.until('the address to leave n2', () => !cluster.watch.holders(WEB).includes('n2'));
     expect(await cluster.pid('n2')).toBe(pid);
     await cluster.until('the node to end', async () => (await cluster.pid('n2')) === '');
-    expect(await cluster.ask(drain)).toMatch(/"phase":"drained".*"reason":"stopped by Pacemaker"/);
+    expect(await cluster.get(drain)).toMatch(/"phase":"drained".*"reason":"stopped by Pacemaker"/);
     await cluster.on('n1', 'pcs node unstandby n2');
     await cluster.heldBy('n2', WEB);
-    expect(await cluster.ask(drain)).toBe('');
+    expect(await cluster.get(drain)).toBe('');
     const { answered, failed, failures } = await cluster.client.stopTraffic();
     expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(answered).toBeGreaterThan(500);
     expect(cluster.watch.overlaps).toEqual([]);
   });
 
-  it('are started again when they are killed', async () => {
+  it('restarts a killed node through Pacemaker', async () => {
     const pid = await cluster.pid('n3');
     await cluster.on('n3', `kill -9 ${pid}`);
     await cluster.until('another process', async () => !['', pid].includes(await cluster.pid('n3')));
@@ -66,11 +66,13 @@ describe.skipIf(!isPossible)('nodes that Pacemaker runs', () => {
     await cluster.heldBy('n3', BOTH);
   });
 
-  it('leave an address to Pacemaker that both were given, and take it when Pacemaker has it no more', async () => {
-    await cluster.follow('n1', 'pcs resource create web-ip');
+  it('yields an address to Pacemaker and takes it back when that resource is deleted', async () => {
+    await cluster.runDocumented('n1', 'pcs resource create web-ip');
     await cluster.on('n1', 'pcs constraint location web-ip prefers n1');
-    const why = 'another program has it on the machine of n1';
-    await cluster.until('Flotilla to say so', async () => (await cluster.ask('/v1/steering')).includes(why));
+    const reason = 'another program has it on the machine of n1';
+    await cluster.until('Flotilla to report the conflict', async () =>
+      (await cluster.get('/v1/steering')).includes(reason),
+    );
     await cluster.heldBy('n1', BOTH);
     await cluster.on('n1', 'pcs resource delete web-ip');
     await cluster.heldBy('n3', BOTH);

@@ -1,6 +1,7 @@
 /**
- * The resource agent for Pacemaker, without Pacemaker: its actions on a node of a real cluster. What a restart cannot heal is no
- * failure, and a stop always ends the node. Starts take most of the time, so each test goes on with the node as the one before left it.
+ * Tests the actions of the OCF resource agent on a node of a real cluster, without Pacemaker. Conditions that a restart
+ * cannot fix are not failures, and `stop` always ends the node. Starting is slow, so each test continues from the state
+ * that the previous one left.
  */
 import { execFile } from 'node:child_process';
 import {
@@ -26,13 +27,13 @@ import { Traffic } from '../harness/traffic.ts';
 import { has } from '../strangers/tools.ts';
 
 const SOURCE = join(REPOSITORY, 'deploy/pacemaker/flotilla-node');
-/** Where everybody may read it, which ocf-tester checks. */
+/** The agent is copied to a world-readable directory, which ocf-tester requires. */
 const INSTALLED = mkdtempSync(join(tmpdir(), 'flotilla-agent-'));
 const AGENT = join(INSTALLED, 'node');
 const INSTANCE = `flotilla-test-${process.pid}`;
 const LOG = `/var/log/${INSTANCE}.log`;
 const NOT_RUNNING = 7;
-/** Longer than the agent's pause between two looks. */
+/** Longer than the agent's polling interval. */
 const SLOW_SYNC_MS = 1_000;
 
 const document = ([backend]: readonly BackendThread[]) => ({
@@ -43,7 +44,7 @@ const document = ([backend]: readonly BackendThread[]) => ({
 
 const isPossible = process.geteuid?.() === 0 && has('ocf-tester') && has('xmllint') && has('curl');
 
-describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
+describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
   let cluster: Cluster;
   let node: ClusterNode;
   let parameters: Readonly<Record<string, string>>;
@@ -70,13 +71,13 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
     rmSync(INSTALLED, { recursive: true });
   });
 
-  /** Resolves with the exit code and all that was said. */
+  /** Runs a program and resolves with its exit code and combined output. */
   function execute(program: string, args: readonly string[], env: Readonly<Record<string, string>> = {}) {
     const path = `${process.env['PATH']}:/usr/sbin`;
     const options = { env: { ...process.env, PATH: path, HA_RSCTMP: join(cluster.directory, 'run'), ...env } };
-    return new Promise<{ readonly code: number; readonly output: string }>((settle) => {
+    return new Promise<{ readonly code: number; readonly output: string }>((resolve) => {
       const child = execFile(program, args, options, (_error, stdout, stderr) =>
-        settle({ code: child.exitCode ?? -1, output: stdout + stderr }),
+        resolve({ code: child.exitCode ?? -1, output: stdout + stderr }),
       );
     });
   }
@@ -96,32 +97,32 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
   const pidFile = (): string => join(cluster.directory, 'run', `${INSTANCE}.pid`);
   const drainOf = () => cluster.node('n1').call('GET', '/v1/members/n3/drain');
 
-  it.runIf(has('shellcheck'))('is clean shell', async () => {
+  it.runIf(has('shellcheck'))('passes shellcheck', async () => {
     expect(await execute('shellcheck', [SOURCE])).toEqual({ code: 0, output: '' });
   });
 
-  // The cluster begins with the first start of this.
-  it('is what ocf-tester expects', async () => {
+  // The cluster forms when this test first starts n3.
+  it('passes ocf-tester', async () => {
     const given = Object.entries(parameters).flatMap(([name, value]) => ['-o', `${name}=${value}`]);
     const { output } = await execute('ocf-tester', ['-n', INSTANCE, ...given, AGENT]);
     expect(output).toContain(`${AGENT} passed all tests`);
   });
 
-  it('drains the node before it stops it, and returns it to service', async () => {
+  it('drains the node on stop and undrains it on start', async () => {
     expect(await agent('start')).toMatchObject({ code: 0 });
     await cluster.countedIn();
     const traffic = new Traffic({ targets: [{ id: 'n3', host: '127.0.0.1', port: node.webPort }] }).start();
     await waitFor('traffic', () => traffic.okCount > 50);
     const stopped = agent('stop');
-    // What a balancer in front does.
-    await waitFor('the node to say so', async () => (await node.call('GET', '/ready')).status === 503);
+    // Act as an upstream load balancer that polls /ready.
+    await waitFor('the node to report not ready', async () => (await node.call('GET', '/ready')).status === 503);
     traffic.withdraw('n3');
     expect(await stopped).toMatchObject({ code: 0 });
     expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0 });
     expect((await drainOf()).body).toMatchObject({ phase: 'drained', reason: 'stopped by Pacemaker' });
     expect(await agent('monitor')).toMatchObject({ code: NOT_RUNNING });
 
-    // As with a large state, the API answers long before the store is open.
+    // Use a slow disk to simulate a large state, with which the API responds long before the store is open.
     const machine = new MachineFaults(join(cluster.directory, 'faults'));
     const slow = Object.entries(machine.forContainer('n3').environment).map((entry) => `${entry.join('=')}\n`);
     const file = join(cluster.directory, 'slow.env');
@@ -135,7 +136,7 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
     expect((await drainOf()).status).toBe(404);
   });
 
-  it('leaves a drain of somebody else as it is', async () => {
+  it("keeps an operator's drain across stop and start", async () => {
     await cluster.countedIn();
     const path = '/v1/members/n3/drain';
     await cluster.node('n1').call('PUT', path, { body: { reason: 'new disk' } });
@@ -147,7 +148,7 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
     await node.waitReady();
   });
 
-  it('takes a node without a quorum for running, also where it starts so', async () => {
+  it('reports a node without a quorum as running, even if it starts without one', async () => {
     for (const id of ['n1', 'n2']) await cluster.node(id).process.end('SIGKILL');
     expect(await agent('monitor')).toMatchObject({ code: 0 });
     expect(await agent('stop')).toMatchObject({ code: 0 });
@@ -156,19 +157,19 @@ describe.skipIf(!isPossible)('the agent for Pacemaker', () => {
     expect(await agent('monitor')).toMatchObject({ code: 0 });
   });
 
-  it('tells a silent node from a dead one, and ends it', async () => {
+  it('distinguishes an unresponsive node from a dead one, and stops it', async () => {
     const identity = readFileSync(pidFile(), 'utf8');
     process.kill(Number(identity.split(' ')[0]), 'SIGSTOP');
-    const silent = await agent('monitor', { timeoutMs: 8_000 });
-    expect(silent.code).toBe(1);
-    expect(silent.output).toContain('its API does not answer');
+    const unresponsive = await agent('monitor', { timeoutMs: 8_000 });
+    expect(unresponsive.code).toBe(1);
+    expect(unresponsive.output).toContain('its API does not answer');
     expect(await agent('stop', { timeoutMs: 9_000 })).toMatchObject({ code: 0 });
-    // As where it had died by itself.
+    // Restore the PID file to simulate a node that crashed.
     writeFileSync(pidFile(), identity);
     expect(await agent('monitor')).toMatchObject({ code: NOT_RUNNING });
   });
 
-  it('says what is wrong with its parameters', async () => {
+  it('reports a missing binary and invalid settings on start', async () => {
     const wrong = await agent('start', { binary: '/nowhere/flotilla' });
     expect(wrong).toMatchObject({ code: 5, output: expect.stringContaining('there is no command /nowhere/flotilla') });
     writeFileSync(join(cluster.directory, 'bad.yaml'), 'nodeId: n3\nproxyThreads: many\n');

@@ -1,4 +1,6 @@
-/** Servers that reload and recycle their workers while they are asked, as in any deployment: behind a node nobody who may ask again sees it. */
+/**
+ * Checks that idempotent requests through a node do not fail while nginx and gunicorn reload or recycle their workers.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from '../strangers/edge.ts';
@@ -13,27 +15,27 @@ def app(environ, start):
     return [b'ok']
 `;
 
-/** Threads with a connection each; prints the failures, and whether there were enough requests. */
+/** A client with one connection per thread. Prints the failures, and whether it sent enough requests. */
 const CLIENT = `
 import http.client, sys, threading, time
-end, asked, failed = time.time() + float(sys.argv[2]), [], []
-def ask():
+end, sent, failed = time.time() + float(sys.argv[2]), [], []
+def work():
     connection = http.client.HTTPConnection('127.0.0.1', int(sys.argv[1]), timeout=10)
     while time.time() < end:
         try:
             connection.request('GET', '/')
-            answer = connection.getresponse()
-            answer.read()
+            response = connection.getresponse()
+            response.read()
         except Exception as error:
             failed.append(repr(error))
             return
-        asked.append(1)
-        if answer.status != 200: failed.append(answer.status)
+        sent.append(1)
+        if response.status != 200: failed.append(response.status)
         time.sleep(0.003)
-threads = [threading.Thread(target=ask) for _ in range(8)]
+threads = [threading.Thread(target=work) for _ in range(8)]
 for thread in threads: thread.start()
 for thread in threads: thread.join()
-print(failed, len(asked) > 100)
+print(failed, len(sent) > 100)
 `;
 
 describe.skipIf(!has('nginx') || !has('gunicorn') || !has('python3'))('servers that reload', () => {
@@ -78,10 +80,13 @@ describe.skipIf(!has('nginx') || !has('gunicorn') || !has('python3'))('servers t
     scratch.remove();
   });
 
-  it.concurrent.each(['nginx', 'gunicorn', 'recycled'])('%s: every GET is answered', async (name) => {
-    const reloads = name === 'recycled' ? undefined : setInterval(() => servers[name]?.reload(), RELOAD_MS);
-    const { stdout, stderr } = await run('python3', ['-c', CLIENT, String(edge.port(name)), String(SECONDS)]);
-    clearInterval(reloads);
-    expect(stdout, stderr).toBe('[] True\n');
-  });
+  it.concurrent.each(['nginx', 'gunicorn', 'recycled'])(
+    'fails no GET request while backend %s replaces its workers',
+    async (name) => {
+      const reloads = name === 'recycled' ? undefined : setInterval(() => servers[name]?.reload(), RELOAD_MS);
+      const { stdout, stderr } = await run('python3', ['-c', CLIENT, String(edge.port(name)), String(SECONDS)]);
+      clearInterval(reloads);
+      expect(stdout, stderr).toBe('[] True\n');
+    },
+  );
 });

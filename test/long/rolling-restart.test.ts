@@ -1,6 +1,6 @@
 /**
- * Story: every node is drained, stopped, started and taken back in turn, while traffic flows the way a balancer in front
- * would send it: to nodes whose /ready says 200. Nothing fails and nothing needs an excuse.
+ * Drains, restarts and undrains each node in turn, while an upstream load balancer sends traffic to the ready nodes. No
+ * request may fail.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -17,18 +17,18 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-it('costs no request', async () => {
+it('fails no request during a manual rolling restart', async () => {
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
   for (const node of cluster.nodes) await restartNode(cluster, node, traffic);
   const before = traffic.report().okByTarget;
   const more = (): boolean =>
     cluster.nodes.every(({ id }) => (traffic.report().okByTarget[id] ?? 0) > (before[id] ?? 0) + 20);
   await waitFor('traffic through every node', more);
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, errors: [] });
   await cluster.converge();
 });
 
-it('costs no request and no write as one command through the API either', async () => {
+it('fails no request and loses no write during flotilla rolling-restart', async () => {
   const pids = cluster.nodes.map((node) => node.process.pid);
   const startedAt = await Promise.all(cluster.nodes.map(async (node) => (await node.status()).node.startedAt));
   const traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
@@ -36,23 +36,31 @@ it('costs no request and no write as one command through the API either', async 
   const stop = new AbortController();
   const balancer = balance(cluster.nodes, traffic, stop.signal);
   const servers = cluster.nodes.map(({ api }) => api).join(',');
-  const done = await flotilla(['rolling-restart', '--propagation', '1000', '--deadline', '10000', '--server', servers]);
-  expect(done.code, done.stderr + done.stdout).toBe(0);
-  for (const { id } of cluster.nodes) expect(done.stdout).toContain(`${id}: in service`);
+  const result = await flotilla([
+    'rolling-restart',
+    '--propagation',
+    '1000',
+    '--deadline',
+    '10000',
+    '--server',
+    servers,
+  ]);
+  expect(result.code, result.stderr + result.stdout).toBe(0);
+  for (const { id } of cluster.nodes) expect(result.stdout).toContain(`${id}: in service`);
   stop.abort();
   await balancer;
   const written = await writer.stop();
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, excused: 0, errors: [] });
   expect(cluster.nodes.map((node) => node.process.pid)).toEqual(pids);
   const now = await Promise.all(cluster.nodes.map(async (node) => (await node.status()).node.startedAt));
-  for (const [at, before] of startedAt.entries()) expect(now[at]).not.toBe(before);
+  for (const [index, before] of startedAt.entries()) expect(now[index]).not.toBe(before);
   const { body } = await cluster.node('n1').call('GET', '/v1/pools/api/backends/b1');
   expect([...written.possible]).toContain(body.weight);
   expect(written.acknowledged.length).toBeGreaterThan(0);
   await cluster.converge();
 });
 
-it('restarts no node that is in service', async () => {
+it('refuses to restart a node that is not drained', async () => {
   const [first, second] = cluster.nodes;
   const refused = await first!.call('POST', `/v1/members/${second!.id}/restart`);
   expect(refused.status, JSON.stringify(refused.body)).toBe(409);
@@ -62,8 +70,8 @@ it('restarts no node that is in service', async () => {
 it('refuses to drain the last ready node', async () => {
   const [first, second, third] = cluster.nodes;
   for (const node of [first!, second!]) {
-    const answer = await third!.call('PUT', `/v1/members/${node.id}/drain?force=true`, { body: { deadlineMs: 0 } });
-    expect(answer.status).toBe(200);
+    const response = await third!.call('PUT', `/v1/members/${node.id}/drain?force=true`, { body: { deadlineMs: 0 } });
+    expect(response.status).toBe(200);
     await waitFor(`${node.id} not to be ready`, async () => !(await node.isReady()));
   }
   const refused = await third!.call('PUT', `/v1/members/${third!.id}/drain`, { body: {} });

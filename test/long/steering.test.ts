@@ -1,6 +1,6 @@
 /**
- * Virtual addresses on real machines (network namespaces): whatever happens to their holder, clients soon reach another node, and no
- * address ever stands on two interfaces.
+ * Tests virtual address failover in network namespaces. Whatever happens to the holder, clients must soon reach another
+ * node, and no address may ever be on two interfaces.
  */
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ const BOTH = [
   { name: 'mail', address: `${MAIL}/64` },
 ];
 const LONG_LEASE_MS = 10_000;
-/** For each of three concurrent sequences of faults. */
+/** The number of faults in each of three concurrent sequences. */
 const FAULTS_COUNT = rounds(6, 40);
 
 interface Lease {
@@ -32,7 +32,7 @@ interface Lease {
 }
 
 const isPossible = canMakeNetworks();
-if (!isPossible) console.log('no root or no nftables here: virtual addresses are left out');
+if (!isPossible) console.log('skipping the virtual address tests: they require root and nftables');
 
 describe.skipIf(!isPossible)('virtual addresses', () => {
   let cluster: SteeredCluster;
@@ -55,7 +55,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   const shell = (name: string, script: string): string =>
     run('ip', ['netns', 'exec', cluster.lan.machine(name).namespace, 'sh', '-c', script]);
 
-  async function moved(from: string, address = WEB): Promise<string> {
+  async function waitForMove(from: string, address = WEB): Promise<string> {
     const elsewhere = () => cluster.watch.holders(address).find((name) => name !== from) ?? null;
     return waitFor(`${address} on another node`, elsewhere);
   }
@@ -67,7 +67,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   }
 
-  it('are on different nodes, and tell who has them since when', async () => {
+  it('spreads addresses over the nodes and reports their holders', async () => {
     const areApart = () => new Set([WEB, MAIL].flatMap((address) => cluster.watch.holders(address))).size === 2;
     await waitFor('the addresses on two nodes', areApart);
     await cluster.settled();
@@ -79,7 +79,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
       ],
       nodes: [{ reasons: [] }, { reasons: [] }, { reasons: [] }],
     });
-    // As examples/production/alerts.yaml and grafana.json ask for them.
+    // examples/production/alerts.yaml and grafana.json depend on this metric.
     const held = { [await cluster.holder(WEB)]: 1 };
     for (const name of ['n1', 'n2', 'n3']) {
       const { body: metrics } = await cluster.client.call('GET', cluster.api(name, '/metrics'));
@@ -89,13 +89,13 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     expect(explained.body).toMatchObject({ reachedBy: [{ name: 'web', holders: [await cluster.holder(WEB)] }, {}] });
   });
 
-  it.each([WEB, MAIL])('%s moves from a node that stops without a connection that fails', async (address) => {
+  it.each([WEB, MAIL])('moves %s away from a stopping node without a failed connection', async (address) => {
     await useLongLease();
     const holder = await cluster.holder(address);
     await cluster.client.startTraffic(`http://${address.includes(':') ? `[${address}]` : address}/`);
     const node = cluster.node(holder);
     await node.end();
-    await moved(holder, address);
+    await waitForMove(holder, address);
     const { answered, failed, failures } = await cluster.client.stopTraffic();
     expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(answered).toBeGreaterThan(0);
@@ -103,7 +103,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   });
 
-  it('run the hook with a growing fencing token', async () => {
+  it('runs the address hook with an increasing fencing token', async () => {
     const file = join(directory, 'web');
     const tokensOf = (name: string, event: string): number[] =>
       Array.from(
@@ -116,18 +116,18 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.configure({ addresses: [{ ...BOTH[0], prefer: [to] }], leaseMs: LONG_LEASE_MS });
     await waitFor(
       'both hooks',
-      () => tokensOf(from, 'lost').length > 0 && tokensOf(to, 'gained').some((one) => one > token),
+      () => tokensOf(from, 'lost').length > 0 && tokensOf(to, 'gained').some((other) => other > token),
     );
     expect(tokensOf(from, 'gained')).toContain(token);
   });
 
-  it('move from a node that dies at once, without waiting for its lease', async () => {
+  it('moves an address from a killed node without waiting for its lease to expire', async () => {
     await useLongLease();
     const holder = await cluster.holder(WEB);
     const node = cluster.node(holder);
     const [before] = (await leases()).filter(({ name }) => name === `address/${WEB}`);
     await node.end('SIGKILL');
-    await moved(holder);
+    await waitForMove(holder);
     const [after] = (await leases()).filter(({ name }) => name === `address/${WEB}`);
     expect(after?.since).toBeLessThan((before?.renewed ?? 0) + LONG_LEASE_MS);
     node.start();
@@ -135,20 +135,20 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   });
 
-  it('leave a node that is paused, before another one has them', async () => {
+  it('removes an address from a paused node before another node takes it', async () => {
     const holder = await cluster.holder(WEB);
     cluster.node(holder).signal('SIGSTOP');
-    await moved(holder);
+    await waitForMove(holder);
     cluster.node(holder).signal('SIGCONT');
     await cluster.settled();
     expect(cluster.watch.overlaps).toEqual([]);
   });
 
-  it('return to a node whose machine was restarted, without a pause', async () => {
+  it('returns an address to a rebooted machine without a gap in traffic', async () => {
     const holder = await cluster.holder(WEB);
     const others = [...cluster.nodes.keys()].filter((name) => name !== holder);
     const drain = cluster.api(others[0] ?? '', `/v1/members/${holder}/drain`);
-    // So long that nobody can miss it if the address is given to the run of the node that has ended.
+    // With a long lease, granting the address to the node's previous process would cause an obvious gap.
     const addresses = [{ name: 'web', address: `${WEB}/24`, prefer: [holder] }];
     await cluster.configure({ addresses, leaseMs: LONG_LEASE_MS });
     await cluster.settled();
@@ -165,14 +165,14 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     );
     await cluster.client.call('DELETE', drain);
     await waitFor('the address', () => cluster.watch.holders(WEB)[0] === holder, { timeoutMs: LONG_LEASE_MS * 3 });
-    const { failed, failures, silenceMs } = await cluster.client.stopTraffic();
+    const { failed, failures, silenceMs: longestGapMs } = await cluster.client.stopTraffic();
     expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
-    expect(silenceMs).toBeLessThan(LONG_LEASE_MS / 2);
+    expect(longestGapMs).toBeLessThan(LONG_LEASE_MS / 2);
     await cluster.configure({ addresses: BOTH });
     await cluster.settled();
   });
 
-  it('return to a node that starts before its machine has an address', async () => {
+  it('waits for the machine to get its own IP address and then starts', async () => {
     await cluster.node('n3').end('SIGKILL');
     const addresses = shell('n3', 'ip -4 -o addr show dev eth0');
     expect(addresses).toContain('10.77.0.3/24');
@@ -183,7 +183,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     await cluster.settled();
   });
 
-  it('never stand on two interfaces, whatever happens to the nodes and their machines', async () => {
+  it('never has an address on two interfaces under random node and machine faults', async () => {
     const names = [...cluster.nodes.keys()];
     const kill = async (name: string, random: SeededRandom): Promise<void> => {
       await cluster.node(name).end('SIGKILL');
@@ -247,14 +247,14 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
   });
 
   async function leases(): Promise<Lease[]> {
-    const ask = async () => {
+    const fetchLeases = async () => {
       for (const name of cluster.nodes.keys()) {
         const { status, body } = await cluster.client.call('GET', cluster.api(name, '/v1/leases'));
         if (status === 200) return (body as { items: Lease[] }).items;
       }
       return null;
     };
-    return waitFor('the leases', ask);
+    return waitFor('the leases', fetchLeases);
   }
 });
 

@@ -1,6 +1,6 @@
 /**
- * Upgrades a cluster from the real code of 0.2.0 while it holds a virtual address, answers DNS, forwards connections in the
- * kernel and keeps a lock: once with the built-in log, and once with the log in etcd.
+ * Upgrades a cluster from the real code of 0.2.0 while it holds a virtual address, serves DNS, forwards connections in
+ * the kernel and holds a lock. Runs once with the built-in log and once with the log in etcd.
  */
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks, holdStreams, streamAgent } from '../harness/lan.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
-import { hasRelease, PRESENT_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
+import { hasRelease, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
 import { has, run } from '../strangers/tools.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
@@ -120,8 +120,8 @@ describe.skipIf(!isPossible).each(['the built-in log', 'etcd'])('an upgrade from
   }
 
   /**
-   * Resolves a name at the virtual address until `signal` aborts, and returns the failures. A lookup has three tries with a
-   * pause between them, because 0.2.0 refuses queries for some milliseconds when it gives up an address.
+   * Resolves a name at the virtual address until `signal` aborts, and returns the failures. Each lookup is tried three
+   * times with a pause, because 0.2.0 refuses queries for a few milliseconds when it releases an address.
    */
   async function lookUpRepeatedly(signal: AbortSignal): Promise<string[]> {
     const dig = ['dig', `@${ADDRESS}`, '+short', '+tries=1', '+time=2', `www.${ZONE}`];
@@ -199,7 +199,7 @@ describe.skipIf(!isPossible).each(['the built-in log', 'etcd'])('an upgrade from
     expect(code, stdout + stderr).toBe(0);
     await settled();
     const isRaised = async () =>
-      (await storedState('n1')).audit.some(({ summary }) => summary === `feature level ${PRESENT_LEVEL}`);
+      (await storedState('n1')).audit.some(({ summary }) => summary === `feature level ${CURRENT_FEATURE_LEVEL}`);
     await waitFor('the new feature level', isRaised, WAIT);
     await afterStep();
 

@@ -1,4 +1,7 @@
-/** Two balancers and a witness, on machines of their own: whoever is left with it goes on; alone, a node does what it is told to do. */
+/**
+ * Tests two load balancers and a witness. Either balancer keeps a quorum with the witness, and a lone node follows
+ * `takeWithoutQuorum`.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks } from '../harness/lan.ts';
@@ -8,7 +11,7 @@ const WEB = '10.77.0.100';
 const BALANCERS = ['n1', 'n2'];
 
 const isPossible = canMakeNetworks();
-if (!isPossible) console.log('no root or no nftables here: the witness is left out');
+if (!isPossible) console.log('skipping the witness tests: they require root and nftables');
 
 describe.skipIf(!isPossible)('two balancers and a witness', () => {
   let cluster: SteeredCluster;
@@ -20,13 +23,13 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
   });
   afterAll(() => cluster?.remove());
 
-  it('show who carries no traffic', async () => {
+  it('lists the witness as not ready and gives it no address', async () => {
     const isKnown = async () => {
       const { body } = await cluster.client.call('GET', cluster.api('n1', '/v1/members'));
       const { items } = body as { items: { id: string; witness: boolean; ready: boolean }[] };
       return items.every(({ id, witness, ready }) => witness === (id === 'n3') && ready === (id !== 'n3'));
     };
-    await waitFor('the members to tell', isKnown);
+    await waitFor('the member list to show the witness', isKnown);
     expect((await cluster.client.call('GET', cluster.api('n3', '/ready'))).status).toBe(503);
     const metrics = async (name: string) => (await cluster.client.call('GET', cluster.api(name, '/metrics'))).body;
     expect(await metrics('n1')).toMatch(/^flotilla_node_ready 1$/m);
@@ -34,7 +37,7 @@ describe.skipIf(!isPossible)('two balancers and a witness', () => {
     expect(cluster.watch.holders(WEB)).not.toContain('n3');
   });
 
-  it('go on with one balancer; and with that alone, once it has looked for others', async () => {
+  it('fails over with the witness, and takes the address without a quorum if no other machine has it', async () => {
     const first = await cluster.holder(WEB);
     const second = BALANCERS.find((name) => name !== first) ?? '';
     const isOnSecond = () => cluster.watch.holders(WEB).join() === second;

@@ -1,4 +1,4 @@
-/** The container files keep to the public map of services and ports, and know every package. Whether they run is the container suite's matter. */
+/** Static checks of docker-compose.yml and the Dockerfile. The container suite tests that they run. */
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { filesBelow, packages, read, report } from './workspace.ts';
@@ -17,16 +17,16 @@ const nodes = ['n1', 'n2', 'n3'];
 const backends = ['b1', 'b2', 'b3'];
 
 describe('docker-compose.yml', () => {
-  test('has three nodes and three backends', () => {
+  test('defines three nodes and three backends', () => {
     expect(Object.keys(compose.services).toSorted()).toEqual([...backends, ...nodes]);
   });
 
-  test.each(nodes)('publishes %s on loopback only, on the ports of the map', (name) => {
+  test.each(nodes)('publishes the documented ports of %s on loopback only', (name) => {
     const number = name.slice(1);
     expect(compose.services[name]?.ports).toEqual([`127.0.0.1:740${number}:7400`, `127.0.0.1:808${number}:8080`]);
   });
 
-  test.each(nodes)('gives %s its name, a disk of its own, a token, a secret and time to drain', (name) => {
+  test.each(nodes)('gives %s a node ID, a volume, a token, a secret and time to drain', (name) => {
     const service = compose.services[name];
     const environment = service?.environment ?? {};
     expect(environment).toMatchObject({ FLOTILLA_NODE_ID: name, FLOTILLA_API_ADVERTISE: `${name}:7400` });
@@ -43,20 +43,20 @@ describe('docker-compose.yml', () => {
     expect(compose.services[name]?.command).toEqual(['backend', '--id', name, '--listen', '0.0.0.0:9100']);
   });
 
-  test('every service has a health check with a script that is in the image', () => {
-    const faults = Object.entries(compose.services).filter(([, { healthcheck }]) => {
+  test('gives every service a health check whose script is in the image', () => {
+    const problems = Object.entries(compose.services).filter(([, { healthcheck }]) => {
       const file = healthcheck.test.find((part) => part.endsWith('.mjs')) ?? '';
       return !filesBelow('deploy').includes(file.replace('/opt/flotilla/', ''));
     });
     expect(
       report(
-        faults.map(([name]) => name),
-        'ask deploy/healthcheck.mjs',
+        problems.map(([name]) => name),
+        'use deploy/healthcheck.mjs',
       ),
     ).toBe('');
   });
 
-  test('the initial configuration leads to the three backends', () => {
+  test('lists the three backends in the initial configuration', () => {
     const config = parse(read('deploy/compose/config.yaml')) as { pools: { backends: { address: string }[] }[] };
     expect(config.pools.flatMap((pool) => pool.backends.map(({ address }) => address))).toEqual(
       backends.map((name) => `${name}:9100`),
@@ -65,13 +65,13 @@ describe('docker-compose.yml', () => {
 });
 
 describe('Dockerfile', () => {
-  test('copies the manifest of every package before it installs', () => {
+  test('copies every package.json before installing dependencies', () => {
     const manifests = [...packages().map(({ name }) => `packages/${name}`), 'test', 'bench'];
-    const faults = manifests.filter((path) => !read('Dockerfile').includes(`COPY ${path}/package.json ${path}/\n`));
-    expect(report(faults, 'add COPY <folder>/package.json <folder>/ beside the others')).toBe('');
+    const problems = manifests.filter((path) => !read('Dockerfile').includes(`COPY ${path}/package.json ${path}/\n`));
+    expect(report(problems, 'add COPY <folder>/package.json <folder>/ to the Dockerfile')).toBe('');
   });
 
-  test('runs as a user without rights', () => {
+  test('runs the image as an unprivileged user', () => {
     expect(read('Dockerfile')).toMatch(/^USER node$/m);
   });
 });

@@ -1,5 +1,6 @@
 /**
- * Each way to start a process works, and Node.js can strip the types of every file, including those that no test loads.
+ * Checks that each entry point starts, and that Node.js can strip the types of every file, including those that no test
+ * loads.
  */
 import { execFile } from 'node:child_process';
 import { accessSync, constants, readFileSync } from 'node:fs';
@@ -22,7 +23,7 @@ describe('entry points', () => {
     expect(stderr).toBe('');
   });
 
-  test.each(['node', 'demo', 'backend'])('flotilla --help offers %s, which has a help of its own', async (command) => {
+  test.each(['node', 'demo', 'backend'])('flotilla --help lists %s, which has its own help', async (command) => {
     const { stdout } = await flotilla('--help');
     expect(stdout).toMatch(new RegExp(`^\\s+${command}\\b`, 'm'));
     expect((await flotilla(command, '--help')).stdout).toContain('Usage');
@@ -51,14 +52,14 @@ describe('entry points', () => {
     await expect(flotilla('no-such-command')).rejects.toMatchObject({ code: EXIT_USAGE });
   });
 
-  test('the launcher becomes the command line itself', async () => {
+  test('the launcher execs the CLI', async () => {
     const { stdout } = await run(join(root, 'flotilla'), ['--version']);
     expect(stdout).toContain('.');
     expect(read('flotilla')).toMatch(/^exec /m);
   });
 
   test('launchers and scripts are executable', () => {
-    const faults = ['flotilla', 'scripts/with-node', '.ci/run'].filter((path) => {
+    const problems = ['flotilla', 'scripts/with-node', '.ci/run'].filter((path) => {
       try {
         accessSync(join(root, path), constants.X_OK);
         return false;
@@ -66,11 +67,11 @@ describe('entry points', () => {
         return true;
       }
     });
-    expect(report(faults, 'chmod +x, and git add --chmod=+x')).toBe('');
+    expect(report(problems, 'chmod +x, and git add --chmod=+x')).toBe('');
   });
 
   test('Node can strip the types of every file', () => {
-    const faults = codeFiles()
+    const problems = codeFiles()
       .filter((path) => path.endsWith('.ts'))
       .flatMap((path) => {
         try {
@@ -80,8 +81,6 @@ describe('entry points', () => {
           return [`${path}: ${(error as Error).message.split('\n')[0]}`];
         }
       });
-    expect(
-      report(faults, 'no enum, namespace, parameter property or decorator: Node erases types, it compiles nothing'),
-    ).toBe('');
+    expect(report(problems, 'no enum, namespace, parameter property or decorator: Node.js only strips types')).toBe('');
   });
 });

@@ -1,4 +1,4 @@
-/** The set-up uses the pinned Node.js unless the user chooses another. A local registry serves stand-ins for the binary. */
+/** Tests that setup uses the pinned Node.js unless the user chooses another. A local registry serves fake binaries. */
 import { execFile, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
@@ -30,8 +30,8 @@ let served: string;
 let isDownloadCut: boolean;
 let downloadsCount: number;
 
-/** Reports a version to the set-up, and its own path to the launcher. */
-const standIn = (version: string): string => `if [ "$1" = --version ]; then echo v${version}; else echo "ran $0"; fi`;
+/** A fake `node` that prints a version for `--version`, and its own path otherwise. */
+const fakeNode = (version: string): string => `if [ "$1" = --version ]; then echo v${version}; else echo "ran $0"; fi`;
 
 function writeProgram(path: string, script: string): string {
   mkdirSync(dirname(path), { recursive: true });
@@ -52,7 +52,7 @@ beforeEach(async () => {
   installed = join(directory, '.tools/node/bin/node');
   for (const file of ['flotilla', 'package.json', 'scripts/bootstrap.mjs', 'scripts/lock.mjs'])
     cpSync(join(root, file), join(directory, file));
-  [served, isDownloadCut, downloadsCount] = [standIn(PINNED), false, 0];
+  [served, isDownloadCut, downloadsCount] = [fakeNode(PINNED), false, 0];
   registry = createServer(({ url = '' }, response) => {
     const [, name = '', file] = url.split('/');
     if (file === undefined) {
@@ -73,7 +73,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** PATH has a current Node.js, which runs the set-up but must not replace the pinned one. */
+/** Runs a program with a recent Node.js on PATH, which may run the setup but must not replace the pinned version. */
 function run(program: string, args: readonly string[], more: NodeJS.ProcessEnv = {}) {
   const env = {
     PATH: process.env['PATH'],
@@ -92,15 +92,15 @@ function run(program: string, args: readonly string[], more: NodeJS.ProcessEnv =
 const launch = (env?: NodeJS.ProcessEnv) => run(join(directory, 'flotilla'), ['status'], env);
 const setUp = () => run(process.execPath, [join(directory, 'scripts/bootstrap.mjs'), 'node']);
 
-test('downloads the pinned version once, for all users, although a current Node.js is installed', async () => {
+test('downloads the pinned Node.js once, readable by all users, although a recent one is installed', async () => {
   expect(await launch()).toEqual({ code: 0, output: expect.stringContaining(`ran ${installed}\n`) });
   expect(await setUp()).toEqual({ code: 0, output: '' });
   expect(downloadsCount).toBe(1);
   expect((statSync(join(directory, '.tools/node')).mode & 0o777).toString(8)).toBe('755');
 });
 
-test('replaces a link to another version, which earlier releases made', async () => {
-  const system = writeProgram(join(directory, 'system/node'), standIn('24.21.0'));
+test('replaces a symlink to another Node.js version left by earlier releases', async () => {
+  const system = writeProgram(join(directory, 'system/node'), fakeNode('24.21.0'));
   mkdirSync(dirname(installed), { recursive: true });
   symlinkSync(system, installed);
   expect(await setUp()).toEqual({ code: 0, output: expect.stringContaining(`${PINNED} is ready`) });
@@ -124,13 +124,13 @@ test('recovers from an interrupted download', async () => {
 });
 
 test('runs the Node.js that FLOTILLA_NODEJS names, and downloads nothing', async () => {
-  const chosen = writeProgram(join(directory, 'with space/node'), standIn('24.21.0'));
+  const chosen = writeProgram(join(directory, 'with space/node'), fakeNode('24.21.0'));
   expect(await launch({ FLOTILLA_NODEJS: chosen })).toEqual({ code: 0, output: `ran ${chosen}\n` });
   expect(downloadsCount).toBe(0);
 });
 
 test.each([
-  ['too old', () => writeProgram(join(directory, 'old/node'), standIn('22.1.0')), 'Flotilla needs 24 or later'],
+  ['too old', () => writeProgram(join(directory, 'old/node'), fakeNode('22.1.0')), 'Flotilla needs 24 or later'],
   ['missing', () => join(directory, 'missing/node'), 'does not start'],
   ['a relative path', () => 'node', 'must be an absolute path'],
   ['the launcher', () => join(directory, 'flotilla'), 'that ends in /node'],

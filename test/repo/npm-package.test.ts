@@ -1,6 +1,6 @@
 /**
- * The root package.json is that of the npm package, which npm must be able to read: no workspaces, no catalog, no tools of
- * developers. So it repeats what the packages need, and this keeps it in step.
+ * The root package.json defines the npm package, so it cannot use workspaces, the pnpm catalog or development tools. It
+ * repeats the dependencies of the workspace packages, and these tests keep the two in sync.
  */
 import { isBuiltin } from 'node:module';
 import { describe, expect, test } from 'vitest';
@@ -10,11 +10,11 @@ import type { Manifest } from './workspace.ts';
 
 const { catalog } = parse(read('pnpm-workspace.yaml')) as { catalog: Record<string, string> };
 const root = JSON.parse(read('package.json')) as Manifest;
-/** For development only: no part of the package. */
+/** Development-only packages that are not part of the npm package. */
 const NOT_PACKED = new Set(['simulator']);
 
 describe('package.json', () => {
-  test('has the dependencies of all packed packages, in the versions of the catalog', () => {
+  test('lists the dependencies of all published packages at their catalog versions', () => {
     const names = packages()
       .filter(({ name }) => !NOT_PACKED.has(name))
       .flatMap(({ manifest }) => Object.entries(manifest.dependencies ?? {}))
@@ -24,16 +24,16 @@ describe('package.json', () => {
     expect(root.dependencies, 'write these versions into "dependencies" of package.json').toEqual(wanted);
   });
 
-  test('brings no tools along', () => {
-    const fix = 'take them to test/package.json: npm installs them for everybody who installs Flotilla from git';
+  test('has no devDependencies in the root package.json', () => {
+    const fix = 'move them to test/package.json: npm installs them for anyone who installs Flotilla from git';
     expect(report(Object.keys(root.devDependencies ?? {}), fix)).toBe('');
   });
 });
 
 test('packages use the libraries that they declare', () => {
-  // knip, which finds the others, takes those of the root package.json for used.
+  // knip misses these, because it treats the dependencies of the root package.json as used.
   const sources = sourceFiles().filter((path) => !isTest(path));
-  const faults = packages().flatMap(({ name, manifest }) => {
+  const problems = packages().flatMap(({ name, manifest }) => {
     const text = sources
       .filter((path) => path.startsWith(`packages/${name}/`))
       .map(read)
@@ -41,12 +41,12 @@ test('packages use the libraries that they declare', () => {
     const libraries = Object.keys(manifest.dependencies ?? {}).filter((library) => catalog[library] !== undefined);
     return libraries.filter((library) => !text.includes(`'${library}`)).map((library) => `${name} declares ${library}`);
   });
-  expect(report(faults, 'take it out of the package.json of that package')).toBe('');
+  expect(report(problems, 'remove it from the package.json of that package')).toBe('');
 });
 
-test('packages declare the libraries that they import, which the root package has too', () => {
+test('packages declare every library that they import', () => {
   const declared = new Map(packages().map(({ name, manifest }) => [name, Object.keys(manifest.dependencies ?? {})]));
-  const faults = sourceFiles()
+  const problems = sourceFiles()
     .filter((path) => !isTest(path) && !path.includes('/testing/'))
     .flatMap((path) =>
       importsOf(path)
@@ -55,5 +55,5 @@ test('packages declare the libraries that they import, which the root package ha
         .filter((library) => !declared.get(path.split('/')[1] ?? '')?.includes(library))
         .map((library) => `${path} imports ${library}`),
     );
-  expect(report(faults, 'add it to the package.json of that package')).toBe('');
+  expect(report(problems, 'add it to the package.json of that package')).toBe('');
 });

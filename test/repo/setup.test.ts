@@ -1,4 +1,7 @@
-/** The set-up that every command begins with: its lock between processes, and its silence when all is there. */
+/**
+ * Tests the setup step that precedes every command: its cross-process lock, and that it does nothing if already
+ * complete.
+ */
 import { execFile } from 'node:child_process';
 import { existsSync, realpathSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
@@ -21,7 +24,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-/** A process that adds one to a number in a file, slowly enough to lose an update where the lock does not hold. */
+/** Starts a process that increments a counter file under the lock, slowly enough to lose an update if locking fails. */
 function increment(): Promise<unknown> {
   const file = JSON.stringify(join(directory, 'count'));
   const program = `
@@ -38,15 +41,15 @@ function increment(): Promise<unknown> {
 
 const count = async (): Promise<number> => Number(await readFile(join(directory, 'count'), 'utf8'));
 
-describe('the lock of the set-up', () => {
-  test('lets one process work at a time', async () => {
+describe('the setup lock', () => {
+  test('lets only one process hold the setup lock at a time', async () => {
     await writeFile(join(directory, 'count'), '0');
     await Promise.all([increment(), increment(), increment(), increment()]);
     expect(await count()).toBe(4);
     expect(existsSync(join(directory, 'lock'))).toBe(false);
   });
 
-  test('is taken over from a process that died', async () => {
+  test('takes over the setup lock from a dead process', async () => {
     await writeFile(join(directory, 'count'), '0');
     const { stdout } = await run(process.execPath, ['--print', 'process.pid']);
     await mkdir(join(directory, 'lock'));
@@ -57,7 +60,7 @@ describe('the lock of the set-up', () => {
 });
 
 describe('commands', () => {
-  test('a clone that is set up is not touched again, and nothing is said', async () => {
+  test('changes and prints nothing if the checkout is already set up', async () => {
     const stamp = join(root, '.tools/stamp.json');
     const before = await readFile(stamp, 'utf8');
     const { stdout, stderr } = await run(process.execPath, [script('bootstrap.mjs')]);
@@ -65,7 +68,7 @@ describe('commands', () => {
     expect(await readFile(stamp, 'utf8')).toBe(before);
   });
 
-  test('with-node runs the Node of the repository and hands its exit code on', async () => {
+  test("with-node runs the repository's Node.js and passes on its exit code", async () => {
     const { stdout } = await run(script('with-node'), ['node', '--print', 'process.execPath']);
     expect(stdout.trim()).toBe(realpathSync(process.env['FLOTILLA_NODEJS'] || join(root, '.tools/node/bin/node')));
     await expect(run(script('with-node'), ['node', '--eval', 'process.exit(7)'])).rejects.toMatchObject({ code: 7 });

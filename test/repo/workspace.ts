@@ -1,7 +1,4 @@
-/**
- * What the repository's own tests read: the files of the workspace, its packages, the imports of a source file. Knows nothing
- * of any rule.
- */
+/** Helpers for the repository checks, which read the workspace's files, packages and imports. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 
@@ -9,7 +6,7 @@ export const root = resolve(import.meta.dirname, '../..');
 
 const IGNORED = new Set(['node_modules', '.git', '.tools', '.flotilla', 'coverage', 'vendor']);
 
-/** Every file below a directory of the repository, as paths from its root with forward slashes, sorted. */
+/** Lists all files below a directory as sorted paths relative to the repository root. */
 export function filesBelow(directory: string): string[] {
   const start = join(root, directory);
   if (!existsSync(start)) return [];
@@ -28,7 +25,7 @@ export const isTest = (path: string): boolean => path.endsWith('.test.ts');
 
 export const sourceFiles = (): string[] => filesBelow('packages').filter((path) => /\/src\/.*\.ts$/.test(path));
 
-/** Sources, tests, benchmarks and scripts: all code that a person writes here. */
+/** Lists all handwritten code: sources, tests, benchmarks and scripts. */
 export const codeFiles = (): string[] => [
   ...sourceFiles(),
   ...filesBelow('test').filter((path) => path.endsWith('.ts')),
@@ -44,10 +41,10 @@ export interface Manifest {
 }
 
 export interface Package {
-  /** The folder's name below `packages/`, and the name after `@flotilla/`. */
+  /** The folder name below `packages/`, which is also the name after `@flotilla/`. */
   readonly name: string;
   readonly manifest: Manifest;
-  /** Names of our packages that its package.json declares, sorted. */
+  /** The sorted names of the workspace packages that it depends on. */
   readonly declared: readonly string[];
 }
 
@@ -59,12 +56,14 @@ export function packages(): Package[] {
     .map((name) => {
       const manifest = JSON.parse(read(`packages/${name}/package.json`)) as Manifest;
       const all = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
-      const declared = all.filter((one) => one.startsWith(SCOPE)).map((one) => one.slice(SCOPE.length));
+      const declared = all
+        .filter((dependency) => dependency.startsWith(SCOPE))
+        .map((dependency) => dependency.slice(SCOPE.length));
       return { name, manifest, declared: declared.toSorted() };
     });
 }
 
-/** Drops comments, so that prose about a banned thing is not the thing. Strings stay: a path in a string is what it says. */
+/** Removes comments, so that mentioning a banned construct does not count as using it. String literals are kept. */
 export function withoutComments(source: string): string {
   return source.replaceAll(
     /("(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*')|\/\*[\s\S]*?\*\/|(?<![:\\/])\/\/[^\n]*/g,
@@ -80,10 +79,12 @@ export function importsOf(path: string): string[] {
   return [...withoutComments(read(path)).matchAll(IMPORT)].map((match) => match[1] ?? match[2] ?? '');
 }
 
-/** A relative import as a path from the root. */
+/** Resolves a relative import to a path from the repository root. */
 export const resolveImport = (from: string, specifier: string): string =>
   relative(root, resolve(root, dirname(from), specifier));
 
-/** One failure text for a list of faults, or nothing: `expect(report(faults, fix)).toBe('')` prints both. */
-export const report = (faults: readonly string[], fix: string): string =>
-  faults.length === 0 ? '' : `${faults.join('\n')}\n→ ${fix}`;
+/**
+ * Formats problems and their fix as one message, or returns '' if there are none. Use as `expect(report(…)).toBe('')`.
+ */
+export const report = (problems: readonly string[], fix: string): string =>
+  problems.length === 0 ? '' : `${problems.join('\n')}\n→ ${fix}`;

@@ -1,24 +1,26 @@
 /**
- * Delays the start of a test file while the CPUs are saturated. Idle clusters use CPU time too, so with a fixed number of workers
- * a slow or busy machine collapses: nodes take twenty seconds to start, and tests time out.
+ * Delays the start of a test file while the CPUs are saturated. Idle clusters use CPU time too, so a fixed number of
+ * workers overloads a slow or busy machine: nodes take twenty seconds to start, and tests time out.
  */
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const SAMPLE_EVERY_MS = 50;
-/** Each further worker watches this much longer, so that it sees the load of a file that another one has just started. */
+/**
+ * Each additional worker samples this much longer, so that it sees the load of a file that another has just started.
+ */
 const WINDOW_STEP_MS = 700;
 const RUNNABLE_MAX_PER_CORE = 2;
-/** Other programs may keep the machine busy for ever. */
+/** Limits the wait, because other programs may keep the machine busy indefinitely. */
 const WAIT_MAX_MS = 900_000;
 
-/** Threads that run or wait for a CPU, without the calling one. */
+/** Returns the number of runnable threads, excluding the caller. */
 function runnableCount(): number {
   return Number.parseInt(readFileSync('/proc/loadavg', 'utf8').split(' ')[3] ?? '', 10) - 1;
 }
 
-/** `worker` counts from 1. As many workers as there are cores never wait. */
+/** Waits until the CPUs have spare capacity. `worker` counts from 1, and workers up to the core count never wait. */
 export async function waitForSpareCpu(worker: number): Promise<void> {
   const cores = availableParallelism();
   if (process.platform !== 'linux' || worker <= cores) return;

@@ -1,7 +1,7 @@
-/** The tests that may be skipped with CI=true. Any other skip fails the run, because it usually means a failed installation. */
+/** Tests that may be skipped in CI. Any other skip fails the run, because it usually means a failed installation. */
 
 export interface AllowedSkip {
-  /** The beginning of `path > suite > title`. */
+  /** A prefix of `path > suite > title`. */
   readonly prefix: string;
   readonly reason: string;
 }

@@ -1,6 +1,6 @@
 /**
- * Bundles the code of each process and thread that tests start; `use-bundles.mjs` loads it. From its 2,000 modules a node takes
- * twice as long to start, and the long tests start hundreds of nodes.
+ * Bundles the entry point of each process and thread that tests start, for `use-bundles.mjs` to load. Loading 2,000
+ * separate modules doubles a node's startup time, and the long tests start hundreds of nodes.
  */
 import { rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';

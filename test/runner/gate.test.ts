@@ -1,6 +1,4 @@
-/**
- * Runs the real runner and configuration on test files with planted faults. Each of them must turn the run red.
- */
+/** Runs the real test runner and configuration on test files with planted faults. Each fault must fail the run. */
 import { execFile } from 'node:child_process';
 import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +18,7 @@ import { expectIncidents, FatalError, NodeLog, waitFor } from '@flotilla/shared/
 const logs = (message: string): string => `new NodeLog('n1').append('{"level":"error","msg":"${message}"}\\n');`;
 const PROPERTY = `it('property', () => fc.assert(fc.property(fc.noBias(fc.noShrink(fc.integer())), () => false)));`;
 
-/** By file name: the code, and the failure that the summary must list. */
+/** Maps each file name to its code and the failure that the summary must list. */
 const FAULTS: Readonly<Record<string, readonly [code: string, failure: string]>> = {
   once: [`it('a', () => { appendFileSync('runs', 'x'); throw new Error('planted'); });`, '> a: planted'],
   divergence: [`it('a', () => { ${logs('state differs at the same index')} });`, 'unexpected divergence in n1'],
@@ -83,7 +81,7 @@ describe('a run in CI with planted faults', () => {
     result = await runSmoke(['fault-', '--no-isolate', '--maxWorkers=1'], { CI: 'true', FLOTILLA_TEST_SEED: '42' });
   });
 
-  it('fails, counts each fault once and prints the seed', () => {
+  it('fails the run, counts each fault once and prints the seed', () => {
     expect(result.code).toBe(1);
     expect(result.lines.at(-1)).toMatch(new RegExp(` passed, ${Object.keys(FAULTS).length} failed`));
     expect(result.lines.at(-2)).toContain('FLOTILLA_TEST_SEED=42');
@@ -113,9 +111,9 @@ it.each([
   ['a file filter matches nothing', ['nothing'], 'no test file matches nothing'],
   ['one of two file filters matches nothing', ['green', 'nothing', '--reporter=dot'], 'no test file matches nothing'],
   ['a name filter matches nothing', ['green', '-t', 'passes (always)'], 'no test name matches'],
-  ['a promise is rejected unnoticed', ['rejection'], 'unhandled error: late; at '],
+  ['a promise rejection is unhandled', ['rejection'], 'unhandled error: late; at '],
   ['a worker dies', ['killed'], 'unhandled error'],
-])('fails if %s', async (_case, args, failure) => {
+])('fails the run if %s', async (_case, args, failure) => {
   const { code, lines } = await runSmoke(args);
   expect([code, lines]).toEqual([1, expect.arrayContaining([expect.stringContaining(`         ${failure}`)])]);
 });

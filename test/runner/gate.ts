@@ -1,6 +1,6 @@
 /**
- * A vitest reporter that fails runs which vitest alone would pass: a filter that matches nothing, and skipped tests in CI.
- * It also prints the seed, and writes the report that scripts/test.mjs summarizes.
+ * A vitest reporter that fails runs that vitest alone would pass: a filter that matches nothing, and skipped tests in
+ * CI. It also prints the seed, and writes the report that scripts/test.mjs summarizes.
  */
 import { writeFileSync } from 'node:fs';
 import { parseCLI } from 'vitest/node';
@@ -25,11 +25,13 @@ function describeErrors(name: string, errors: readonly SerializedError[] = []): 
   return `${name}: ${text.replaceAll(/\s+/g, ' ').slice(0, MESSAGE_MAX_CHARS)}`;
 }
 
-/** An unhandled error belongs to no test, so a summary has to say where it came from. */
+/** Returns the top stack frames and the test file of an unhandled error, which belongs to no test. */
 function originOf({ stack = '', VITEST_TEST_PATH: file }: SerializedError): string {
   const frames = stack.split('\n').filter((line) => /^\s+at /.test(line));
-  const places = [...frames.slice(0, STACK_FRAMES_COUNT), ...(typeof file === 'string' ? [`during ${file}`] : [])];
-  return places.map((place) => `; ${place.trim().replace(/(file:\/\/)?\/\S*?\/(?=packages\/|test\/)/, '')}`).join('');
+  const locations = [...frames.slice(0, STACK_FRAMES_COUNT), ...(typeof file === 'string' ? [`during ${file}`] : [])];
+  return locations
+    .map((location) => `; ${location.trim().replace(/(file:\/\/)?\/\S*?\/(?=packages\/|test\/)/, '')}`)
+    .join('');
 }
 
 function failuresOf(module: TestModule): string[] {
@@ -58,7 +60,7 @@ export class Gate implements Reporter {
 
   async onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly SerializedError[]): Promise<void> {
     const pattern = this.#vitest.config.testNamePattern;
-    // vitest reports the tests that a name filter excludes as skipped. Its patterns see names joined by spaces or by ">".
+    // vitest reports tests excluded by a name filter as skipped. It matches names joined by spaces or by ">".
     const isSelected = ({ fullName }: TestCase): boolean =>
       pattern === undefined || pattern.test(fullName) || pattern.test(fullName.replaceAll(' > ', ' '));
     const tests = modules.flatMap((module) => [...module.children.allTests()]).filter(isSelected);
@@ -80,7 +82,7 @@ export class Gate implements Reporter {
     if (file !== undefined) writeFileSync(file, `${JSON.stringify(report, null, 2)}\n`);
   }
 
-  /** vitest is content if one of several filters matches. */
+  /** Reports each file filter that matches nothing. vitest itself fails only if none of them matches. */
   async #unmatchedFilters(): Promise<string[]> {
     const { filter: filters } = parseCLI(['vitest', ...process.argv.slice(2)]);
     const matches = await Promise.all(filters.map((filter) => this.#vitest.globTestSpecifications([filter])));
@@ -97,7 +99,7 @@ function forbiddenSkips(skipped: readonly TestCase[]): string[] {
 }
 
 function secondsOf(module: TestModule): number {
-  // Without the time of the setup files, in which a file may wait for its turn.
+  // Exclude the setup files, which may wait for spare CPU.
   const { collectDuration, duration } = module.diagnostic();
   return Math.round((collectDuration + duration) / 100) / 10;
 }

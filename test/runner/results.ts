@@ -1,4 +1,4 @@
-/** Where a test run leaves its results. */
+/** The directory for test reports and the logs of failed tests. */
 import { fileURLToPath } from 'node:url';
 
 export const RESULTS_DIRECTORY =

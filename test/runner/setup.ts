@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
 import { afterAll, afterEach, type RunnerTask } from 'vitest';
 import { forgetNodeLogs, type IncidentKind, takeIncidents, TEST_SEED } from '@flotilla/shared/testing';
-import { saveEvidence } from './evidence.ts';
+import { saveFailureLogs } from './failure-logs.ts';
 
 const LINE_MAX_CHARS = 2_000;
 const LINES_MAX_COUNT = 10;
@@ -11,14 +11,14 @@ const DIFF_MAX_CHARS = 4_000;
 
 fc.configureGlobal({ seed: TEST_SEED });
 
-/** Declared by the last test. Its nodes may log more of them until the file's hooks have stopped the nodes. */
+/** The incidents that the last test expected. Its nodes may log more of them until the file's hooks stop the nodes. */
 let lastExpected: readonly IncidentKind[] = [];
 
 // Hooks run in reverse order, so these two follow the test file's own.
 afterEach(async ({ task }) => {
   const errors = await incidentErrors([]);
   const all = [...errorsOf(task), ...errors];
-  if (all.length > 0) saveEvidence(task.file.name, task.name, all);
+  if (all.length > 0) saveFailureLogs(task.file.name, task.name, all);
   if (errors.length > 0) throw new Error(errors.join('\n'));
 });
 
@@ -26,7 +26,7 @@ afterEach(async ({ task }) => {
 afterAll(async ({}, file) => {
   const errors = await incidentErrors(lastExpected);
   const all = [...hookErrors(file), ...errors];
-  if (all.length > 0) saveEvidence(file.name, 'hooks', all);
+  if (all.length > 0) saveFailureLogs(file.name, 'hooks', all);
   forgetNodeLogs();
   if (errors.length > 0) throw new Error(errors.join('\n'));
 });

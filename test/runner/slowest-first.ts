@@ -1,6 +1,7 @@
 /**
- * Starts the slowest test files first, so that no worker is left alone with one of them at the end. vitest would learn the
- * order from an earlier run, but a fresh clone has none. scripts/test.mjs prints the slowest files of each run.
+ * Starts the slowest test files first, so that a run does not end with one worker busy and the others idle. vitest
+ * would learn the order from an earlier run, but a fresh clone has none. scripts/test.mjs prints the slowest files of
+ * each run.
  */
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
@@ -10,13 +11,13 @@ const SLOWEST = [
   'test/long/upgrade-steering.test.ts',
   'test/long/anycast.test.ts',
   'test/long/kernel-engine.test.ts',
-  'test/integration/outside-log.test.ts',
+  'test/integration/external-store.test.ts',
   'test/long/pacemaker.test.ts',
   'test/integration/membership.test.ts',
   'test/long/steering.test.ts',
   'test/long/rolling-restart.test.ts',
   'test/long/isolation.test.ts',
-  'test/long/month.test.ts',
+  'test/long/operations.test.ts',
   'test/linearizability/linearizability.test.ts',
   'test/integration/sessions.test.ts',
   'test/integration/dashboard.test.ts',

@@ -1,4 +1,7 @@
-/** The main functions on one cluster of three real nodes, under traffic. The other process tests run in `npm run test:long`. */
+/**
+ * Smoke test of the main features on three real nodes under traffic. The other process tests run in `npm run
+ * test:long`.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, targetsOf } from '../harness/cluster.ts';
@@ -48,10 +51,10 @@ it('accepts changes after the leader is killed, and the killed node catches up',
   await expectWeight(8);
 });
 
-it('drains and restarts a node; no request to a running node failed, and all states are equal', async () => {
+it('drains and restarts a node without failed requests or divergence', async () => {
   await cluster.countedIn();
   await restartNode(cluster, cluster.node('n2'), traffic);
-  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   await cluster.converge();
 });
 

@@ -190,7 +190,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
   it.runIf(hasBrowser)('shows on the dashboard what a name answers with, and what not', async () => {
     const browser = await openBrowser();
     try {
-      const { page, faults } = await browser.open(`http://${first.api}/`);
+      const { page, errors } = await browser.open(`http://${first.api}/`);
       const row = page.locator(`tr[data-name="www.${ZONE}"]`);
       await row.locator('.badge', { hasText: 'n1, n2' }).waitFor();
       expect(await row.locator('td[data-title="Without"]').innerText()).toBe('n3');
@@ -199,7 +199,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
       await page.locator('input[name="host"]').fill(`www.${ZONE}`);
       await page.getByRole('button', { name: 'Explain' }).click();
       await page.getByText(`DNS answers www.${ZONE} with n1, n2.`).waitFor();
-      expect(faults).toEqual([]);
+      expect(errors).toEqual([]);
     } finally {
       await browser.close();
     }

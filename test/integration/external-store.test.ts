@@ -1,6 +1,6 @@
 /**
- * Story: two balancers keep their log in etcd. It comes after them, goes, comes back; they are killed, and replaced all at once; their
- * state moves into another store, and into a cluster with a log of its own.
+ * Tests two nodes that store their log in etcd: etcd starting late and failing, replacing all nodes at once, and
+ * migrating to another store or to the built-in Raft log.
  */
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -13,18 +13,18 @@ import { flotilla } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
-if (!hasEtcd) console.log('a log in etcd is not tried: etcd is not installed');
+if (!hasEtcd) console.log('skipping the etcd store tests: etcd is not installed');
 
 const weightOf = async (node: ClusterNode, consistency = 'linearizable'): Promise<number> => {
   const { status, body } = await node.call('GET', `/v1/pools/api?consistency=${consistency}`);
-  if (status !== 200) throw new Error(`${node.id} does not read: ${JSON.stringify(body)}`);
+  if (status !== 200) throw new Error(`${node.id} failed to read: ${JSON.stringify(body)}`);
   return (body.backends as { id: string; weight: number }[]).find(({ id }) => id === 'b1')?.weight ?? -1;
 };
 
 const setWeight = (node: ClusterNode, weight: number): ReturnType<ClusterNode['call']> =>
   node.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight }, timeoutMs: 15_000 });
 
-describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
+describe.skipIf(!hasEtcd)('two nodes with their log in etcd', () => {
   const etcd = new EtcdCluster();
   let url = '';
   let cluster: Cluster;
@@ -44,7 +44,7 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     await etcd.stop();
   });
 
-  it('form one cluster as soon as it answers, whoever came first', async () => {
+  it('forms one cluster when etcd starts after the nodes', async () => {
     for (const node of cluster.nodes) node.process.start();
     await waitFor('the reason', async () => {
       const { body } = await first().call('GET', '/ready');
@@ -58,13 +58,13 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     expect(body.items).toHaveLength(2);
   });
 
-  it('serve without it, say so, and go on by themselves when it is back', async () => {
+  it('serves traffic and rejects writes during an etcd outage, then recovers automatically', async () => {
     traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
     for (const member of etcd.members.keys()) await etcd.kill(member);
-    // A write with an unknown outcome may take effect at any later time, so it has the value that is expected in the end.
+    // A write with an unknown outcome may take effect later, so it uses the value that is expected at the end.
     const refused = await setWeight(first(), 40);
     expect(refused.status).toBe(refused.body.error.code === 'UNKNOWN_OUTCOME' ? 504 : 503);
-    // By now nobody is in doubt.
+    // The node has now detected the outage, so this write fails with a definite error.
     const { status, body } = await setWeight(first(), 32);
     expect([status, body.error.code, body.error.message]).toEqual([
       503,
@@ -74,21 +74,21 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     traffic.markDown('n2');
     await second().process.end('SIGKILL');
     second().process.start();
-    await waitFor('n2 to serve what it last knew', async () => (await weightOf(second(), 'local')) === 30);
+    await waitFor('n2 to serve its last known state', async () => (await weightOf(second(), 'local')) === 30);
     await waitFor('its listener', () => fetch(`http://127.0.0.1:${second().webPort}/`).then(({ ok }) => ok));
     traffic.markUp('n2');
     for (const member of etcd.members.keys()) etcd.restart(member);
     await waitFor('a write to succeed', async () => (await setWeight(second(), 40)).status === 200);
-    // Each node finds the database again by itself. Until then it refuses to read, and its first answer must be the new one.
+    // Each node reconnects independently. Reads fail until then, and the first successful one must see the new value.
     expect(await waitFor('n1 to read again', () => weightOf(first()))).toBe(40);
     await waitFor('enough responses', () => traffic.okCount > 500);
     const report = await traffic.stop();
-    expect(report).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+    expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
     expect(report.ok).toBeGreaterThan(500);
     await cluster.converge();
   });
 
-  it('lose nothing when all of them are replaced at once', async () => {
+  it('loses no state when all nodes are replaced at once', async () => {
     const before = await first().status();
     await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
     for (const { id } of cluster.nodes) rmSync(join(cluster.directory, id), { recursive: true });
@@ -102,9 +102,9 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     expect(body.items).toHaveLength(2);
   });
 
-  it('let one of them go, though that leaves one alone, and take it back with an empty disk', async () => {
+  it('removes one of two members and lets it rejoin with an empty disk', async () => {
     expect((await first().call('DELETE', '/v1/members/n2')).status).toBeLessThan(300);
-    await waitFor('n2 to say it', async () => {
+    await waitFor('n2 to report its removal', async () => {
       const { body } = await second().call('GET', '/ready');
       return (body.reasons as string[]).some((reason) => reason.startsWith('removed from the cluster'));
     });
@@ -116,7 +116,7 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     expect(await weightOf(second())).toBe(41);
   });
 
-  it('forget a member that is away for long, which takes part again when it comes back', async () => {
+  it('expires a member that is down for long and lets it rejoin, unless it was removed', async () => {
     const settings = { store: `${url}/cloud`, forgetAfterMs: 500 };
     await using cloud = await Cluster.prepare({ nodes: 2, backends: 0, settings });
     const [stays, leaves] = cloud.nodes as [ClusterNode, ClusterNode];
@@ -129,25 +129,25 @@ describe.skipIf(!hasEtcd)('two balancers with their log in etcd', () => {
     leaves.process.start();
     await waitFor('both again', async () => (await members()) === 2);
     expect((await stays.call('DELETE', `/v1/members/${leaves.id}`)).status).toBeLessThan(300);
-    await waitFor('it to know that somebody removed it', async () => {
+    await waitFor('the node to report its removal', async () => {
       const { body } = await leaves.call('GET', '/ready');
       return (body.reasons as string[]).some((reason) => reason.startsWith('removed from the cluster'));
     });
     expect(await members()).toBe(1);
   });
 
-  it('move into another store, and into a log of their own, by a backup', async () => {
+  it('migrates to another store and to the built-in log with a backup', async () => {
     const file = join(cluster.directory, 'backup.json');
     const saved = await flotilla(['backup', file, '--server', first().api]);
     expect(saved.code, saved.stderr).toBe(0);
     await Promise.all(cluster.nodes.map((node) => node.process.end('SIGTERM')));
-    for (const [at, settings] of [{ store: `${url}/second` }, {}].entries()) {
-      const data = join(cluster.directory, `restored-${at}`);
+    for (const [index, settings] of [{ store: `${url}/second` }, {}].entries()) {
+      const data = join(cluster.directory, `restored-${index}`);
       expect((await flotilla(['restore', file, '--data', data])).code).toBe(0);
       await using moved = await Cluster.prepare({ nodes: 1, backends: 0, settings: { dataDir: data, ...settings } });
       const [node] = moved.nodes as [ClusterNode];
       node.process.start();
-      await waitFor('the state', async () => (await setWeight(node, 50 + at)).status === 200);
+      await waitFor('the state', async () => (await setWeight(node, 50 + index)).status === 200);
       const { body } = await node.call('GET', '/v1/pools/api');
       expect(body.backends).toHaveLength(3);
     }

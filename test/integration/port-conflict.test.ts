@@ -1,4 +1,4 @@
-/** Story: a port that a new listener needs is taken on one node. Nothing is committed; where it is all the same, that node says so. */
+/** Tests adding a listener whose port is in use on one node. The change is rejected, unless it is forced. */
 import { createServer, type Server } from 'node:net';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -9,26 +9,28 @@ const OTHER_PORT = 8081;
 const LISTENER = { port: OTHER_PORT, protocol: 'http', routes: [{ match: {}, pool: 'api' }] };
 
 let cluster: Cluster;
-let stranger: Server;
-let odd: ClusterNode;
+let occupant: Server;
+let blocked: ClusterNode;
 let first: ClusterNode;
 beforeAll(async () => {
   cluster = await Cluster.start({ backends: 1 });
-  [first, , odd] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-  // Somebody else's server, where n3 would have to listen.
-  stranger = createServer((socket) => socket.end());
-  await new Promise<void>((done) => stranger.listen({ host: '127.0.0.1', port: odd.webPort + 1 }, done));
+  [first, , blocked] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+  // Another program occupies the port on which n3 would listen.
+  occupant = createServer((socket) => socket.end());
+  await new Promise<void>((done) => occupant.listen({ host: '127.0.0.1', port: blocked.webPort + 1 }, done));
 });
 afterAll(async () => {
-  stranger?.close();
+  occupant?.close();
   await cluster?.[Symbol.asyncDispose]();
 });
 
-it('is refused before it is committed, with the node, the port and the path', async () => {
+it('rejects a listener whose port is in use, naming the node, the port and the field', async () => {
   const { revision } = await first.status();
   const refused = await first.call('PUT', '/v1/listeners/other', { body: LISTENER });
   expect([refused.status, refused.body.error.code], JSON.stringify(refused.body)).toEqual([409, 'CONFLICT']);
-  const message = expect.stringMatching(new RegExp(`^n3 cannot listen on 127.0.0.1:${odd.webPort + 1}: .*EADDRINUSE`));
+  const message = expect.stringMatching(
+    new RegExp(`^n3 cannot listen on 127.0.0.1:${blocked.webPort + 1}: .*EADDRINUSE`),
+  );
   expect(refused.body.error.details).toEqual([{ path: 'port', message }]);
   const document = (await first.call('GET', '/v1/config')).body as { listeners: object[] };
   const whole = { ...document, listeners: [...document.listeners, { name: 'other', ...LISTENER }] };
@@ -37,33 +39,35 @@ it('is refused before it is committed, with the node, the port and the path', as
   const dry = await first.call('PUT', '/v1/listeners/other?dryRun=true', { body: LISTENER });
   expect([dry.status, dry.body.warnings]).toEqual([200, [{ path: 'port', message }]]);
   expect((await first.status()).revision).toBe(revision);
-  // Everything else goes on as before.
+  // Other writes still work.
   expect((await first.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 40 } })).status).toBe(200);
 });
 
-it('insisted upon, is reported at once by the node that cannot follow, and heals without a hand', async () => {
+it('reports a forced listener that a node cannot open, and recovers when the port is free', async () => {
   const forced = await first.call('PUT', '/v1/listeners/other?force=true&wait=all&timeoutMs=60000', { body: LISTENER });
   expect([forced.status, forced.body.error.code], JSON.stringify(forced.body)).toEqual([504, 'NOT_SERVED']);
   expect(forced.body.error.details).toEqual([{ path: 'n3', message: expect.stringContaining('EADDRINUSE') }]);
   expect(forced.body.error.hint).toContain('rollback');
   expect((await fetch(`http://127.0.0.1:${first.webPort + 1}/`)).status).toBe(200);
-  const reasons = async (): Promise<string> => (await odd.call('GET', '/ready')).body.reasons.join();
-  expect(await reasons()).toContain(`cannot open port ${odd.webPort + 1}`);
-  await waitFor('all nodes to know', async () => {
+  const reasons = async (): Promise<string> => (await blocked.call('GET', '/ready')).body.reasons.join();
+  expect(await reasons()).toContain(`cannot open port ${blocked.webPort + 1}`);
+  await waitFor('n3 to be listed as not ready', async () => {
     const { items } = (await first.call('GET', '/v1/members')).body;
     return items.find(({ id }: { id: string }) => id === 'n3').ready === false;
   });
-  // What has nothing to do with that listener is served and says so.
+  // Changes unrelated to that listener still succeed with wait=all.
   expect((await first.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 30 } })).status).toBe(200);
-  expect((await odd.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 31 } })).status).toBe(200);
-  await new Promise((done) => stranger.close(done));
-  await odd.waitReady();
-  expect((await fetch(`http://127.0.0.1:${odd.webPort + 1}/`)).status).toBe(200);
+  expect((await blocked.call('PATCH', '/v1/pools/api/backends/b1?wait=all', { body: { weight: 31 } })).status).toBe(
+    200,
+  );
+  await new Promise((done) => occupant.close(done));
+  await blocked.waitReady();
+  expect((await fetch(`http://127.0.0.1:${blocked.webPort + 1}/`)).status).toBe(200);
 });
 
-it('checks only the addresses of a listener, and explains which listener has an address', async () => {
+it("checks only a listener's own addresses for conflicts, and explains requests by address", async () => {
   const other = createServer((socket) => socket.end());
-  await new Promise<void>((done) => other.listen({ host: '127.0.0.2', port: odd.webPort + 1 }, done));
+  await new Promise<void>((done) => other.listen({ host: '127.0.0.2', port: blocked.webPort + 1 }, done));
   onTestFinished(() => void other.close());
   expect((await first.call('DELETE', '/v1/listeners/other?wait=all')).status).toBe(200);
   const put = (name: string, address: string) =>
@@ -71,7 +75,7 @@ it('checks only the addresses of a listener, and explains which listener has an 
   const message = expect.stringMatching(/^n3 cannot listen on 127.0.0.2:\d+: .*EADDRINUSE/);
   expect((await put('two', '127.0.0.2')).body.error.details).toEqual([{ path: 'port', message }]);
   expect([(await put('three', '127.0.0.3')).status, (await put('four', '127.0.0.4')).status]).toEqual([200, 200]);
-  expect((await fetch(`http://127.0.0.4:${odd.webPort + 1}/`)).status).toBe(200);
+  expect((await fetch(`http://127.0.0.4:${blocked.webPort + 1}/`)).status).toBe(200);
   const explain = (host: string) =>
     flotilla(['explain', `http://${host}:${OTHER_PORT}/`], { env: { FLOTILLA_SERVER: first.api } });
   expect((await explain('127.0.0.4')).stdout).toContain('of listener four');

@@ -1,4 +1,4 @@
-/** Story: an operator finds out why nobody is served, takes a backend out, and still gets answers when a majority is gone. */
+/** Tests the CLI's diagnostics: failing health checks, explain, maintenance, backups, and reads without a quorum. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -11,9 +11,9 @@ import { Cluster } from '../harness/cluster.ts';
 import { flotilla } from '../harness/process.ts';
 
 let cluster: Cluster;
-const directory = mkdtempSync(join(tmpdir(), 'flotilla-judging-'));
+const directory = mkdtempSync(join(tmpdir(), 'flotilla-diagnostics-'));
 const file = join(directory, 'cluster.yaml');
-/** An ordinary web server: it has a page, and nothing at `/ready`. */
+/** An ordinary web server that serves `/` but has no `/ready`. */
 const plain = createServer((request, response) => void response.writeHead(request.url === '/' ? 200 : 404).end());
 
 const documentOf = (health: object) => ({
@@ -42,7 +42,7 @@ async function run(...args: string[]) {
   return done;
 }
 
-it('says at once that the health checks fail on an ordinary web server, and what to change', async () => {
+it('warns immediately that health checks fail and suggests changing health.path', async () => {
   const apply = async (health: object) => {
     writeFileSync(file, stringify(documentOf(health)));
     return (await run('apply', '--yes', file)).stderr;
@@ -56,15 +56,15 @@ it('says at once that the health checks fail on an ordinary web server, and what
   expect((await fetch(`http://127.0.0.1:${node!.webPort}/`)).status).toBe(200);
 });
 
-it('finds the listener of a request by itself', async () => {
+it('picks the listener for explain, or asks for --listener if it is ambiguous', async () => {
   expect((await run('explain', '/x')).stdout).toContain('route 0 of listener shop');
   writeFileSync(
     file,
     stringify({
       ...documentOf({ path: '/' }),
-      listeners: ['shop', 'office'].map((name, at) => ({
+      listeners: ['shop', 'office'].map((name, index) => ({
         name,
-        port: 8080 + at,
+        port: 8080 + index,
         protocol: 'http',
         routes: [{ pool: 'plain' }],
       })),
@@ -76,7 +76,7 @@ it('finds the listener of a request by itself', async () => {
   expect([open.code, open.stderr]).toEqual([64, expect.stringContaining('--listener with one of: shop, office')]);
 });
 
-it('takes a backend into maintenance and back', async () => {
+it('puts a backend into maintenance and ends the maintenance', async () => {
   expect((await run('maintenance', 'plain/b1')).stdout).toContain('--end');
   expect((await run('health')).stdout).toMatch(/STATE[^]*plain +b1 +up +maintenance/);
   expect((await run('status')).stdout).toContain('b1: maintenance');
@@ -84,7 +84,7 @@ it('takes a backend into maintenance and back', async () => {
   expect((await run('health')).stdout).not.toContain('STATE');
 });
 
-it('says one thing of a backup: whether it can be restored', async () => {
+it('reports whether a saved backup can be restored', async () => {
   const backup = join(directory, 'backup.json');
   expect((await run('backup', backup)).stderr).toMatch(/^saved to .*; to restore it: /);
   const { certPem, keyPem } = CERTIFICATE_ONE;
@@ -96,16 +96,16 @@ it('says one thing of a backup: whether it can be restored', async () => {
   expect((await run('backup', backup, '--secrets')).stderr).toContain('to restore it: ');
 });
 
-it('explains and saves what it knows when a majority is gone, and says how old that is', async () => {
+it('serves explain, backup and history without a quorum and reports the age of the state', async () => {
   const [survivor, ...others] = cluster.nodes;
   await Promise.all(others.map((node) => node.process.end('SIGKILL')));
   await waitFor('no quorum', async () => !(await survivor!.status()).quorum);
-  const told = /^There is no quorum\. This is the state of 127\.0\.0\.1:\d+ as of \d/;
+  const staleNotice = /^There is no quorum\. This is the state of 127\.0\.0\.1:\d+ as of \d/;
   const explained = await run('explain', 'http://example.com:8080/x');
   expect([explained.stdout, explained.stderr]).toEqual([
     expect.stringContaining('route 0 of listener shop'),
-    expect.stringMatching(told),
+    expect.stringMatching(staleNotice),
   ]);
-  expect((await run('backup', join(directory, 'late.json'), '--secrets')).stderr).toMatch(told);
+  expect((await run('backup', join(directory, 'late.json'), '--secrets')).stderr).toMatch(staleNotice);
   expect((await run('history', '--local')).stdout).toContain('pool plain');
 });

@@ -1,13 +1,13 @@
 /**
- * Prints what the code of a clone offers beside its API: commands with their options, settings, error and exit codes, and
- * the functions of the Raft library. A
- * process of its own, because the clone may be that of another version: its argument is the clone.
+ * Prints the public interface of a checkout other than its API: commands and options, settings, error and exit codes,
+ * and the exports of the Raft library. Takes the checkout path as its argument. Runs as a separate process because it
+ * may load another version's code.
  */
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Facts } from './facts.ts';
 
-/** What commander knows of a command. */
+/** The parts of commander's `Command` that are used here. */
 interface Command {
   name(): string;
   aliases(): string[];
@@ -27,15 +27,15 @@ interface Command {
 const BUILT_IN_MEMBERS = new Set(['length', 'name', 'prototype', 'constructor']);
 
 const clone = process.argv[2] ?? '';
-// oxlint-disable-next-line typescript/no-explicit-any -- modules of any version, checked by what is read of them
+// oxlint-disable-next-line typescript/no-explicit-any -- the modules come from any version
 const load = (path: string): Promise<any> => import(pathToFileURL(join(clone, 'packages', path)).href);
 
-function addCommand(facts: Facts, command: Command, above: string): void {
-  const path = `${above}${command.name()}`;
+function addCommand(facts: Facts, command: Command, prefix: string): void {
+  const path = `${prefix}${command.name()}`;
   facts[path] = {};
-  for (const alias of command.aliases()) facts[`${above}${alias}`] = {};
-  for (const [at, { required, variadic }] of command.registeredArguments.entries())
-    facts[`${path} <${at + 1}>`] = { types: [variadic ? 'list' : 'text'], ...(required ? { required: true } : {}) };
+  for (const alias of command.aliases()) facts[`${prefix}${alias}`] = {};
+  for (const [index, { required, variadic }] of command.registeredArguments.entries())
+    facts[`${path} <${index + 1}>`] = { types: [variadic ? 'list' : 'text'], ...(required ? { required: true } : {}) };
   for (const option of command.options) {
     const types = option.required ? ['text'] : option.optional ? ['switch', 'text'] : ['switch'];
     const fact = {
@@ -46,17 +46,17 @@ function addCommand(facts: Facts, command: Command, above: string): void {
     };
     for (const name of [option.long, option.short]) if (name !== undefined) facts[`${path} ${name}`] = fact;
   }
-  for (const below of command.commands) addCommand(facts, below, `${path} `);
+  for (const subcommand of command.commands) addCommand(facts, subcommand, `${path} `);
 }
 
 async function settings(): Promise<Facts> {
   const { SETTING_KEYS, environmentName, flagName, isSwitch, resolveSettings } = await load('node/src/index.ts');
-  const least = resolveSettings({ environment: {}, flags: { nodeId: 'n1', dataDir: '/data' } });
+  const minimal = resolveSettings({ environment: {}, flags: { nodeId: 'n1', dataDir: '/data' } });
   const facts: Facts = {};
   for (const key of SETTING_KEYS) {
-    const value = least.settings[key];
+    const value = minimal.settings[key];
     const types = [isSwitch(key) ? 'switch' : 'text'];
-    // As many as the machine has cores.
+    // Skip defaults that are not fixed: proxyThreads depends on the CPU count, and the other two are set above.
     const isFixed =
       value !== undefined && value !== null && key !== 'proxyThreads' && key !== 'nodeId' && key !== 'dataDir';
     for (const name of [key, environmentName(key), flagName(key)])

@@ -1,6 +1,7 @@
 /**
- * What a running cluster offers: routes with what they take, fields of answers and events, metrics with their labels, the access
- * log. Asked the same way of every version, so that two lists differ only where the versions do.
+ * Collects the public interface of a running cluster: routes and their parameters, response and event fields, metrics
+ * and labels, and access log fields. Every version gets the same requests, so the results differ only if the versions
+ * do.
  */
 import { connect } from 'node:net';
 import type { BackendThread } from '@flotilla/cli/testing';
@@ -8,19 +9,19 @@ import { errorText } from '@flotilla/shared';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
-import { accessLogFacts, addAnswer, metricFacts, requestFacts } from './facts.ts';
+import { accessLogFacts, addResponse, metricFacts, requestFacts } from './facts.ts';
 import type { Facts } from './facts.ts';
-import { QUESTIONS } from './questions.ts';
+import { REQUESTS } from './requests.ts';
 
 const USERS = 5;
-/** For each question: some wait for a node that restarts. */
-const ANSWER_MS = 15_000;
-/** Until then it has told everything: a member is removed last. */
+/** The timeout for each request. Some have to wait for a node to restart. */
+const REQUEST_TIMEOUT_MS = 15_000;
+/** The events to wait for. Removing a member is the last step, so all other events have arrived by then. */
 const EVENTS = ['config', 'drain', 'leader', 'session', 'verdict', 'member.removed'];
 
 export type ClusterFacts = Record<'requests' | 'answers' | 'events' | 'metrics' | 'access-log', Facts>;
 
-/** Starts a cluster of the code of `clone`, asks it everything, and ends it. */
+/** Starts a cluster from the checkout `clone`, collects its facts and stops it. */
 export async function clusterFacts(clone: string): Promise<ClusterFacts> {
   const [deadPort = 0] = await freePorts(1);
   await using cluster = await Cluster.prepare({
@@ -44,7 +45,7 @@ export async function clusterFacts(clone: string): Promise<ClusterFacts> {
   const requests = requestFacts((await leader.call('GET', '/openapi.json')).body);
   if (requests['GET /v1/steering'] !== undefined) await addSteering(leader);
   const { body: metrics } = await leader.call('GET', '/metrics');
-  const answers = await ask(leader, other?.id ?? '', requests);
+  const answers = await responseFacts(leader, other?.id ?? '', requests);
   await waitFor('the last event', () => EVENTS.every((name) => events[name] !== undefined));
   watcher.abort();
   await watching;
@@ -63,7 +64,7 @@ function document(backends: readonly BackendThread[], deadPort: number): object 
     ],
     pools: [
       { name: 'api', health, affinity: { type: 'header', name: 'x-user' }, outlier: {}, backends: all },
-      // Every second request is tried again: some metrics have their labels from what happened.
+      // A dead backend causes retries. Some metrics show their labels only after such an event.
       {
         name: 'half',
         health: { protocol: 'none' },
@@ -74,12 +75,12 @@ function document(backends: readonly BackendThread[], deadPort: number): object 
   };
 }
 
-/** Sessions, retries, and errors of our own. */
+/** Sends traffic that creates sessions, retries and a proxy error. */
 async function traffic({ webPort, call }: ClusterNode): Promise<void> {
   const get = (path: string, user: string): Promise<Response> =>
     fetch(`http://127.0.0.1:${webPort}${path}`, { headers: { 'x-user': user, connection: 'close' } });
-  for (let at = 0; at < USERS; at += 1) {
-    await get('/', `user-${at}`);
+  for (let index = 0; index < USERS; index += 1) {
+    await get('/', `user-${index}`);
     await get('/retried', '');
   }
   await new Promise((done) => {
@@ -89,7 +90,7 @@ async function traffic({ webPort, call }: ClusterNode): Promise<void> {
   await waitFor('pins', async () => (await call('GET', '/v1/sessions')).body.items.length === USERS);
 }
 
-/** No machine is on the network of the address, so nothing on this machine changes. */
+/** Configures steering with an address outside any local network, so this machine's interfaces are not changed. */
 async function addSteering({ call }: ClusterNode): Promise<void> {
   const steering = {
     addresses: [{ name: 'web', address: '198.51.100.1/24' }],
@@ -102,8 +103,8 @@ async function addSteering({ call }: ClusterNode): Promise<void> {
   await waitFor('the steering reports', hasReported);
 }
 
-async function ask({ id, call }: ClusterNode, other: string, requests: Facts): Promise<Facts> {
-  const answers: Facts = {};
+async function responseFacts({ id, call }: ClusterNode, other: string, requests: Facts): Promise<Facts> {
+  const facts: Facts = {};
   const revision = (await call('GET', '/v1/config/history')).body.items.at(-1).revision as number;
   const names: Record<string, string> = { leader: id, other, revision: String(revision) };
   const fill = (text: string): string =>
@@ -111,31 +112,32 @@ async function ask({ id, call }: ClusterNode, other: string, requests: Facts): P
       /":(revision|token)"|:(leader|other|revision|token)\b/g,
       (_, quoted, bare) => names[quoted ?? bare] ?? '',
     );
-  const faults: string[] = [];
-  for (const [method, path, status, send = {}] of QUESTIONS) {
-    const question = `${method} ${path}`;
-    const route = question.split('?')[0]?.replace(/\{[^}]+\}/g, '{}') ?? '';
+  const errors: string[] = [];
+  for (const [method, path, status, options = {}] of REQUESTS) {
+    const label = `${method} ${path}`;
+    const route = label.split('?')[0]?.replace(/\{[^}]+\}/g, '{}') ?? '';
     if (requests[route] === undefined) continue;
-    const filled = send.body === undefined ? send : { ...send, body: JSON.parse(fill(JSON.stringify(send.body))) };
-    const asked = async (): Promise<void> => {
-      const reply = await call(method, fill(path).replace(/[{}]/g, ''), filled);
-      if (reply.status !== status) throw new Error(`${reply.status} ${JSON.stringify(reply.body)}`);
-      // Of the parameters nothing is told; what differs by them has its status or its fields.
-      addAnswer(answers, `${route} ${status}`, reply.body);
-      if (route === 'POST /v1/leases/{}' && status === 200) names['token'] = String(reply.body.token);
+    const filled =
+      options.body === undefined ? options : { ...options, body: JSON.parse(fill(JSON.stringify(options.body))) };
+    const attempt = async (): Promise<void> => {
+      const response = await call(method, fill(path).replace(/[{}]/g, ''), filled);
+      if (response.status !== status) throw new Error(`${response.status} ${JSON.stringify(response.body)}`);
+      // Key by route and status only. The query string is not part of the name.
+      addResponse(facts, `${route} ${status}`, response.body);
+      if (route === 'POST /v1/leases/{}' && status === 200) names['token'] = String(response.body.token);
     };
-    const hasAnswer = (): Promise<boolean> => asked().then(() => true);
-    await waitFor(`${status}`, hasAnswer, { everyMs: 100, timeoutMs: ANSWER_MS }).catch((error: unknown) => {
-      faults.push(`${question}: ${errorText(error)}`);
+    const succeeds = (): Promise<boolean> => attempt().then(() => true);
+    await waitFor(`${status}`, succeeds, { everyMs: 100, timeoutMs: REQUEST_TIMEOUT_MS }).catch((error: unknown) => {
+      errors.push(`${label}: ${errorText(error)}`);
     });
   }
-  // What is in a backup is for `restore` alone, which the upgrade test holds to it.
-  for (const name of Object.keys(answers)) if (/^GET \/v1\/backup \d+\.\w+[.[]/.test(name)) delete answers[name];
-  if (faults.length > 0) throw new Error(faults.join('\n'));
-  return answers;
+  // The contents of a backup are private to `restore`, which the upgrade test covers.
+  for (const name of Object.keys(facts)) if (/^GET \/v1\/backup \d+\.\w+[.[]/.test(name)) delete facts[name];
+  if (errors.length > 0) throw new Error(errors.join('\n'));
+  return facts;
 }
 
-/** Everything since the cluster was formed, until told to stop. */
+/** Records the fields of all events since the cluster was formed, until `signal` aborts. */
 async function watch({ api }: ClusterNode, events: Facts, signal: AbortSignal): Promise<void> {
   const stream = await fetch(`http://${api}/v1/watch?from=0&sessions=true`, { signal });
   let text = '';
@@ -146,10 +148,10 @@ async function watch({ api }: ClusterNode, events: Facts, signal: AbortSignal): 
       text = whole.pop() ?? '';
       for (const event of whole) {
         const [, type, data] = /event: (\w+)\ndata: (.*)/.exec(event) ?? [];
-        if (type !== undefined) addAnswer(events, type, JSON.parse(data ?? 'null'));
+        if (type !== undefined) addResponse(events, type, JSON.parse(data ?? 'null'));
       }
     }
   } catch {
-    // It was told to stop, or its node has ended: whoever waits for events names those that are missing.
+    // The stream was aborted or the node exited. The caller detects missing events.
   }
 }

@@ -1,13 +1,13 @@
 /**
- * What a cluster is asked for its answers, in this order: some need what those before them did. Of a path, what stands in braces is
- * a value and not part of the route; `:leader` and `:other` are nodes, `:revision` is the oldest of the history, and
- * `:token` is that of the last lease. A version is not asked for routes that it does not have.
+ * The API requests whose responses are recorded. Order matters, because some depend on earlier ones. Braces in a path
+ * mark a parameter value. `:leader` and `:other` stand for nodes, `:revision` for the oldest revision in the history,
+ * and `:token` for the token of the last lease. Routes that a version does not have are skipped.
  */
 import { CERTIFICATE_TWO } from '@flotilla/shared/testing';
 import type { ApiSend } from '../harness/api.ts';
 
-/** Asked again until it has this status. */
-export type Question = readonly [method: string, path: string, status: number, send?: ApiSend];
+/** A request that is repeated until it returns `status`. */
+export type RecordedRequest = readonly [method: string, path: string, status: number, options?: ApiSend];
 
 const BACKEND = '/v1/pools/{api}/backends/{b1}';
 const drain = (ms: number): ApiSend => ({ body: { deadlineMs: ms, propagationMs: ms, reason: 'recorded' } });
@@ -17,7 +17,7 @@ const NEW_BACKEND = { address: '127.0.0.1:9' };
 const lists = 'status leader digest members config listeners pools certificates health audit config/history sessions';
 const TRACE = '0123abcd';
 
-export const QUESTIONS: readonly Question[] = [
+export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/live', 200],
   ['GET', '/ready', 200],
   ...lists.split(' ').map((name) => ['GET', `/v1/${name}`, 200] as const),

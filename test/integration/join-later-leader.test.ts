@@ -1,4 +1,4 @@
-/** Story: a lost node is replaced while a node leads that joined later itself. */
+/** Replaces a lost node while the leader is a node that itself joined after bootstrap. */
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -11,10 +11,10 @@ beforeAll(async () => {
 });
 afterAll(() => faulty?.[Symbol.asyncDispose]());
 
-/** Removed, wiped, joined again through another node, until it votes. */
+/** Kills, removes and wipes a node, rejoins it through another node, and waits until it is a voter. */
 async function replace(node: ClusterNode, through: ClusterNode): Promise<void> {
   await node.process.end('SIGKILL');
-  // Where it led, its successor first has to hear from who is left: until then a removal could cost the quorum.
+  // If the node was the leader, removal is rejected until the new leader has confirmed that it keeps the quorum.
   const removed = async (): Promise<boolean> => (await through.call('DELETE', `/v1/members/${node.id}`)).status === 200;
   await waitFor(`the removal of ${node.id}`, removed, { timeoutMs: 20_000, everyMs: 100 });
   rmSync(`${faulty.dataOf(node)}/raft`, { recursive: true, force: true });
@@ -28,7 +28,7 @@ async function replace(node: ClusterNode, through: ClusterNode): Promise<void> {
   await waitFor(`the vote of ${node.id}`, votes, { timeoutMs: 30_000, everyMs: 50 });
 }
 
-it('joins a leader that is not one of the first members', async () => {
+it('joins a cluster whose leader is not one of the initial members', async () => {
   const [n1, n2, n3] = faulty.cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   await replace(n2, n1);
   const handOver = async (): Promise<boolean> =>

@@ -1,4 +1,4 @@
-/** Everything that a version offers to programs, in lists by kind. */
+/** Collects the whole public interface of a version, grouped by kind. */
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -11,22 +11,22 @@ const CODE_FACTS = fileURLToPath(new URL('./code-facts.ts', import.meta.url));
 const OUTPUT_MAX_BYTES = 16 * 1024 * 1024;
 
 type CodeFacts = Record<'commands' | 'settings' | 'codes' | 'library', Facts>;
-export type Offered = ClusterFacts & CodeFacts;
+export type PublicInterface = ClusterFacts & CodeFacts;
 
-/** Each list, and who gives what is in it. */
-export const DIRECTIONS: Readonly<Record<keyof Offered, Direction>> = {
-  requests: 'taken',
-  answers: 'given',
-  events: 'given',
-  metrics: 'given',
-  'access-log': 'given',
-  commands: 'taken',
-  settings: 'taken',
-  codes: 'given',
-  library: 'given',
+/** Whether each group is an input or an output of Flotilla. */
+export const DIRECTIONS: Readonly<Record<keyof PublicInterface, Direction>> = {
+  requests: 'input',
+  answers: 'output',
+  events: 'output',
+  metrics: 'output',
+  'access-log': 'output',
+  commands: 'input',
+  settings: 'input',
+  codes: 'output',
+  library: 'output',
 };
 
-export async function offered(clone: string): Promise<Offered> {
+export async function collectInterface(clone: string): Promise<PublicInterface> {
   const args = [CODE_FACTS, clone];
   const { stdout } = await promisify(execFile)(process.execPath, args, { maxBuffer: OUTPUT_MAX_BYTES });
   return { ...(JSON.parse(stdout) as CodeFacts), ...(await clusterFacts(clone)) };

@@ -1,6 +1,6 @@
 /**
- * Story: the node runs as a user of its own, and its operator is root. What `recover` and `restore` leave belongs to that user,
- * so the node can open it. Only root can try this.
+ * Checks that files written by `recover` and `restore` belong to the node's user when root runs the commands. Requires
+ * root.
  */
 import { chownSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,19 +11,19 @@ import { flotilla } from '../harness/process.ts';
 
 const [UID, GID] = [12_345, 23_456];
 
-/** Everything below the directory, itself included, that is not the user's. */
+/** Lists the paths at or below `path` that the node's user does not own. */
 function foreign(path: string): string[] {
   const stats = lstatSync(path);
   const below = stats.isDirectory() ? readdirSync(path).flatMap((name) => foreign(join(path, name))) : [];
   return [...(stats.uid === UID && stats.gid === GID ? [] : [path]), ...below];
 }
 
-function give(path: string): void {
+function chownRecursive(path: string): void {
   chownSync(path, UID, GID);
-  if (lstatSync(path).isDirectory()) for (const name of readdirSync(path)) give(join(path, name));
+  if (lstatSync(path).isDirectory()) for (const name of readdirSync(path)) chownRecursive(join(path, name));
 }
 
-describe.runIf(process.geteuid?.() === 0)('as root, for another user', () => {
+describe.runIf(process.geteuid?.() === 0)('commands run by root for a node with its own user', () => {
   const scratch = mkdtempSync(join(tmpdir(), 'flotilla-foreign-'));
   const backup = join(scratch, 'backup.json');
   const data = join(scratch, 'n1');
@@ -38,32 +38,32 @@ describe.runIf(process.geteuid?.() === 0)('as root, for another user', () => {
       await cluster[Symbol.asyncDispose]();
     }
     chownSync(scratch, UID, GID);
-    give(data);
+    chownRecursive(data);
   });
   afterAll(() => rmSync(scratch, { recursive: true, force: true }));
 
   it('recover keeps the owner of the data directory', async () => {
-    const done = await flotilla(['recover', '--data', data, '--yes-i-lost-the-quorum']);
-    expect(done.code, done.stderr).toBe(0);
+    const result = await flotilla(['recover', '--data', data, '--yes-i-lost-the-quorum']);
+    expect(result.code, result.stderr).toBe(0);
     expect(readdirSync(data).length).toBeGreaterThan(1);
     expect(foreign(data)).toEqual([]);
   });
 
-  it('recover says what to do about files that are not his', async () => {
+  it('recover suggests chown if the data directory has files of another owner', async () => {
     chownSync(join(data, 'raft'), 0, 0);
     const refused = await flotilla(['recover', '--data', data, '--yes-i-lost-the-quorum']);
     expect(refused.code).toBe(74);
     expect(refused.stderr).toContain(`chown -R ${UID}:${GID} ${data}`);
   });
 
-  it.each(['empty', 'missing'])('restore gives its files to the owner of the directory: %s', async (name) => {
+  it.each(['empty', 'missing'])('restore sets the owner of its files when the target directory is %s', async (name) => {
     const target = join(scratch, name);
     if (name === 'empty') {
       mkdirSync(target);
-      give(target);
+      chownRecursive(target);
     }
-    const done = await flotilla(['restore', backup, '--data', target]);
-    expect(done.code, done.stderr).toBe(0);
+    const result = await flotilla(['restore', backup, '--data', target]);
+    expect(result.code, result.stderr).toBe(0);
     expect(foreign(target)).toEqual([]);
   });
 });

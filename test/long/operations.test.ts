@@ -1,7 +1,7 @@
 /**
- * Story: a month on call in fast motion, with the commands that an operator types. Two people change things at once, a backend rests, a
- * mistake is taken back, nodes are restarted, replaced, added and removed, and the power fails. Planned work costs no request, what
- * breaks costs only requests that it broke, and nothing that was acknowledged is lost.
+ * Runs a typical month of operations through the CLI: concurrent edits, maintenance, a rollback, a restore, restarts,
+ * membership changes and a power cut. Planned work must fail no request, failures may affect only the failed node's
+ * requests, and no acknowledged write may be lost.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,11 +13,11 @@ import { flotilla, FlotillaProcess } from '../harness/process.ts';
 import { balance } from '../harness/rolling.ts';
 import { Traffic } from '../harness/traffic.ts';
 
-const STEP_MS = 60_000;
-/** No node takes it here: all have a portOffset. */
+const STEP_TIMEOUT_MS = 60_000;
+/** No node takes this address, because all of them have a portOffset. */
 const VIP = '10.255.0.100';
 
-interface SteeringAnswer {
+interface SteeringResponse {
   readonly nodes: readonly { readonly reasons: readonly string[] }[];
   readonly addresses: readonly { readonly holders: readonly string[] }[];
 }
@@ -25,7 +25,7 @@ interface SteeringAnswer {
 let cluster: Cluster;
 let traffic: Traffic;
 let balancer: Promise<void>;
-/** Those that clients use from the beginning. */
+/** The initial nodes, which receive the traffic. */
 let served: readonly ClusterNode[];
 const stop = new AbortController();
 
@@ -42,7 +42,7 @@ afterAll(async () => {
   await cluster?.[Symbol.asyncDispose]();
 });
 
-/** As the operator types it, to any node that runs; resolves with what it prints. */
+/** Runs a command against the running nodes, expects success and returns its output. */
 async function run(...args: string[]): Promise<string> {
   const servers = cluster.nodes.filter((node) => node.isRunning).map(({ api }) => api);
   const { code, stdout, stderr } = await flotilla(args, { env: { FLOTILLA_SERVER: servers.join(',') } });
@@ -50,19 +50,19 @@ async function run(...args: string[]): Promise<string> {
   return stdout + (args[0] === 'restore' ? stderr : '');
 }
 
-async function expectNoFault(): Promise<void> {
+async function expectNoErrors(): Promise<void> {
   const { okByTarget } = traffic.report();
   const busy = served.filter(({ isRunning }) => isRunning);
-  const goesOn = () => busy.every(({ id }) => (traffic.report().okByTarget[id] ?? 0) > (okByTarget[id] ?? 0));
-  await waitFor('traffic through every node', goesOn, { timeoutMs: STEP_MS });
-  expect(traffic.report()).toMatchObject({ failed: 0, wrong: 0, faults: [] });
+  const hasProgressed = () => busy.every(({ id }) => (traffic.report().okByTarget[id] ?? 0) > (okByTarget[id] ?? 0));
+  await waitFor('traffic through every node', hasProgressed, { timeoutMs: STEP_TIMEOUT_MS });
+  expect(traffic.report()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
 }
 
 async function weightOf(node: ClusterNode, backend: string): Promise<number> {
   return (await node.call('GET', `/v1/pools/api/backends/${backend}`)).body.weight as number;
 }
 
-it('changes of two people are both kept, and a mistake is taken back', async () => {
+it('merges concurrent changes and rolls back a mistake', async () => {
   const file = join(cluster.directory, 'mine.yaml');
   writeFileSync(file, await run('get', 'config'));
   await run('weight', 'api/b1', '40');
@@ -82,10 +82,10 @@ it('changes of two people are both kept, and a mistake is taken back', async () 
   await run('weight', 'api/b1', '0');
   await run('rollback', String(revision));
   expect(await weightOf(node!, 'b1')).toBe(40);
-  await expectNoFault();
+  await expectNoErrors();
 });
 
-it('a nightly backup starts beside the cluster, and leaves it its virtual addresses', async () => {
+it('restores a backup next to the cluster without taking its virtual addresses', async () => {
   const file = join(cluster.directory, 'nightly.json');
   const data = join(cluster.directory, 'elsewhere');
   await run('backup', file, '--secrets');
@@ -97,24 +97,24 @@ it('a nightly backup starts beside the cluster, and leaves it its virtual addres
   other.start();
   const call = apiOf(`http://127.0.0.1:${api}`);
   const weight = async () => (await call('GET', '/v1/pools/api/backends/b1')).body.weight as number;
-  await waitFor('the restored weight', async () => (await weight()) === 40, { timeoutMs: STEP_MS });
-  const steering = async () => (await call('GET', '/v1/steering')).body as SteeringAnswer;
+  await waitFor('the restored weight', async () => (await weight()) === 40, { timeoutMs: STEP_TIMEOUT_MS });
+  const steering = async () => (await call('GET', '/v1/steering')).body as SteeringResponse;
   const reason = async () =>
     (await steering()).nodes
       .flatMap(({ reasons }) => reasons)
       .join()
       .includes('portOffset');
-  await waitFor('the reason why it holds no address', reason, { timeoutMs: STEP_MS });
+  await waitFor('the reason why it holds no address', reason, { timeoutMs: STEP_TIMEOUT_MS });
   expect((await steering()).addresses).toMatchObject([{ name: 'vip', holders: [] }]);
   await other.end('SIGKILL');
 });
 
-it('an upgrade restarts all nodes', async () => {
+it('restarts all nodes with rolling-restart without failing a request', async () => {
   await run('rolling-restart', '--propagation', '2000', '--deadline', '10000');
-  await expectNoFault();
+  await expectNoErrors();
 });
 
-it('a lost node is replaced, two are added, and one leaves', async () => {
+it('replaces a lost node, adds two and removes one without failing a request', async () => {
   const lost = cluster.node('n3');
   traffic.markDown('n3');
   await lost.process.end('SIGKILL');
@@ -130,11 +130,11 @@ it('a lost node is replaced, two are added, and one leaves', async () => {
   await run('members', 'remove', 'n2');
   expect((await leaving.process.end('SIGTERM')).code).toBe(0);
   (cluster.nodes as ClusterNode[]).splice(cluster.nodes.indexOf(leaving), 1);
-  await expectNoFault();
+  await expectNoErrors();
   await cluster.converge();
 });
 
-it('all machines lose power, and all is as it was', async () => {
+it('keeps the configuration when all machines lose power', async () => {
   for (const { id } of cluster.nodes) traffic.markDown(id);
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
   for (const node of cluster.nodes) node.process.start();
@@ -142,6 +142,6 @@ it('all machines lose power, and all is as it was', async () => {
   traffic.markUp('n1');
   await cluster.countedIn();
   for (const node of cluster.nodes) expect(await weightOf(node, 'b1')).toBe(40);
-  await expectNoFault();
+  await expectNoErrors();
   await cluster.converge();
 });

@@ -1,6 +1,6 @@
 /**
- * Story: a new version is installed beside the old one and a link is switched to it, as with `/opt/flotilla -> flotilla-0.2.0`.
- * A restart in place runs the new one, or says that it does not.
+ * Tests upgrading by switching a symlink such as `/opt/flotilla -> flotilla-0.2.0`. An in-place restart must run the
+ * new version, or report that it could not.
  */
 import { cpSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-/** A copy of the present code that calls itself another version. */
+/** Installs a copy of the current code with a different version number. */
 function install(version: string): string {
   const root = join(cluster.directory, `flotilla-${version}`);
   mkdirSync(root);
@@ -42,29 +42,29 @@ function switchTo(root: string): string {
   return link;
 }
 
-async function restart(): Promise<{ readonly version: string; readonly said: string }> {
+async function restart(): Promise<{ readonly version: string; readonly stderr: string }> {
   const server = cluster.node('n1').api;
-  const done = await flotilla(['rolling-restart', '--nodes', 'n2', '--propagation', '0', '--server', server]);
-  expect(done.code, done.stderr + done.stdout).toBe(0);
+  const result = await flotilla(['rolling-restart', '--nodes', 'n2', '--propagation', '0', '--server', server]);
+  expect(result.code, result.stderr + result.stdout).toBe(0);
   await cluster.countedIn();
-  return { version: (await node.status()).node.version, said: done.stderr };
+  return { version: (await node.status()).node.version, stderr: result.stderr };
 }
 
-it('runs the version that the link leads to, in the same process', async () => {
+it('runs the version that the symlink points to after an in-place restart', async () => {
   const { pid } = node.process;
   expect((await node.status()).node.version).toBe('1.1.1');
   switchTo(install('1.1.2'));
-  expect(await restart()).toEqual({ version: '1.1.2', said: '' });
+  expect(await restart()).toEqual({ version: '1.1.2', stderr: '' });
   expect(node.process.pid).toBe(pid);
 });
 
-it('says that the former version runs where the new one cannot', async () => {
+it('falls back to the previous version and reports it if the new one cannot start', async () => {
   const bare = join(cluster.directory, 'flotilla-1.1.3');
   mkdirSync(bare);
   switchTo(bare);
-  const { version, said } = await restart();
+  const { version, stderr } = await restart();
   expect(version).toBe('1.1.2');
-  expect(said).toContain('n2 runs 1.1.2');
-  expect(said).toContain('--then-stop');
+  expect(stderr).toContain('n2 runs 1.1.2');
+  expect(stderr).toContain('--then-stop');
   expect(node.process.output).toContain('starting the former code again');
 });

@@ -14,7 +14,7 @@ const NAME_MAX_CHARS = 80;
 
 const fileName = (text: string): string => text.replaceAll(/[^\w.]+/g, '-').slice(0, NAME_MAX_CHARS);
 
-export function saveEvidence(file: string, test: string, errors: readonly string[]): void {
+export function saveFailureLogs(file: string, test: string, errors: readonly string[]): void {
   const logs = nodeLogs().filter(({ text }) => text !== '');
   if (logs.length === 0) return console.error(errors.join('\n'));
   const directory = join(RESULTS_DIRECTORY, 'logs', fileName(file), fileName(test));

@@ -1,13 +1,12 @@
 /**
- * What programs rely on, as flat facts: one name for each route, parameter, field, option or metric, and beside it what is true of
- * it. Flat, so that a person can read the list and a test can hold a later version against it.
+ * Describes a public interface as flat facts: one entry per route, parameter, field, option or metric. The flat form is
+ * easy to read and to compare between versions.
  */
 
 export interface Fact {
   readonly types?: readonly string[];
-  /** The only values that it has, or takes. */
+  /** The allowed values. */
   readonly values?: readonly unknown[];
-  /** Must be given. */
   readonly required?: true;
   readonly default?: unknown;
   readonly pattern?: string;
@@ -17,13 +16,13 @@ export interface Fact {
   readonly maxLength?: number;
   readonly minItems?: number;
   readonly maxItems?: number;
-  /** Of a metric. */
+  /** The label names of a metric. */
   readonly labels?: readonly string[];
 }
 
 export type Facts = Record<string, Fact>;
 
-/** Part of JSON Schema that the API uses. */
+/** The subset of JSON Schema that the API uses. */
 export interface Schema extends Omit<Fact, 'required' | 'types' | 'values' | 'labels'> {
   readonly type?: string;
   readonly enum?: readonly unknown[];
@@ -36,19 +35,19 @@ export interface Schema extends Omit<Fact, 'required' | 'types' | 'values' | 'la
 
 const BOUNDS = ['pattern', 'minimum', 'maximum', 'minLength', 'maxLength', 'minItems', 'maxItems'] as const;
 
-/** Every field below a schema, each under its path: `listeners[].timeouts.idleMs`. */
+/** Adds a fact for every field of a schema, named by its path, such as `listeners[].timeouts.idleMs`. */
 function addSchema(facts: Facts, name: string, schema: Schema, required = false): void {
   const alternatives = schema.anyOf ?? [schema];
   const types = new Set<string>();
   const values = new Set<unknown>();
   const bounds: Record<string, unknown> = {};
-  for (const one of alternatives) {
-    if (one.type !== undefined) types.add(one.type);
-    for (const value of one.enum ?? (one.const === undefined ? [] : [one.const])) values.add(value);
-    for (const bound of BOUNDS) if (one[bound] !== undefined) bounds[bound] = one[bound];
-    if (one.items !== undefined) addSchema(facts, `${name}[]`, one.items);
-    for (const [field, below] of Object.entries(one.properties ?? {}))
-      addSchema(facts, `${name}.${field}`, below, one.required?.includes(field));
+  for (const variant of alternatives) {
+    if (variant.type !== undefined) types.add(variant.type);
+    for (const value of variant.enum ?? (variant.const === undefined ? [] : [variant.const])) values.add(value);
+    for (const bound of BOUNDS) if (variant[bound] !== undefined) bounds[bound] = variant[bound];
+    if (variant.items !== undefined) addSchema(facts, `${name}[]`, variant.items);
+    for (const [field, child] of Object.entries(variant.properties ?? {}))
+      addSchema(facts, `${name}.${field}`, child, variant.required?.includes(field));
   }
   facts[name] = {
     ...(types.size === 0 ? {} : { types: [...types].sort() }),
@@ -59,13 +58,13 @@ function addSchema(facts: Facts, name: string, schema: Schema, required = false)
   };
 }
 
-/** Every field of an answer with the types that it had. Called again, it adds what other answers show. */
-export function addAnswer(facts: Facts, name: string, value: unknown): void {
+/** Adds every field of a response with its type. Repeated calls merge the types seen in different responses. */
+export function addResponse(facts: Facts, name: string, value: unknown): void {
   const type = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
   facts[name] = { types: [...new Set([...(facts[name]?.types ?? []), type])].sort() };
-  if (Array.isArray(value)) for (const one of value) addAnswer(facts, `${name}[]`, one);
+  if (Array.isArray(value)) for (const item of value) addResponse(facts, `${name}[]`, item);
   else if (value !== null && typeof value === 'object')
-    for (const [field, below] of Object.entries(value)) addAnswer(facts, `${name}.${field}`, below);
+    for (const [field, child] of Object.entries(value)) addResponse(facts, `${name}.${field}`, child);
 }
 
 interface Operation {
@@ -76,14 +75,14 @@ interface Operation {
   };
 }
 
-/** Routes of an OpenAPI document with their parameters and bodies. */
+/** Returns the routes of an OpenAPI document with their parameters and bodies. */
 export function requestFacts(description: {
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }): Facts {
   const facts: Facts = {};
   for (const [path, operations] of Object.entries(description.paths)) {
     for (const [method, { parameters = [], requestBody }] of Object.entries(operations)) {
-      // How a part of the path is called is nobody's business.
+      // The names of path parameters are not visible to clients.
       const name = `${method.toUpperCase()} ${path.replace(/\{\w+\}/g, '{}')}`;
       facts[name] = {};
       for (const parameter of parameters)
@@ -96,7 +95,10 @@ export function requestFacts(description: {
   return facts;
 }
 
-/** Families of ours; those of Node.js depend on its version and on the system. Labels are known where there is a sample. */
+/**
+ * Returns the flotilla_* metric families, with labels if there is a sample. Node.js metrics vary by version and
+ * platform.
+ */
 export function metricFacts(text: string): Facts {
   const labels = new Map<string, Set<string>>();
   for (const [, name = '', inner = ''] of text.matchAll(/^(\w+?)(?:_bucket|_sum|_count)?(?:\{(.*)\})? \S+$/gm)) {
@@ -113,10 +115,10 @@ export function metricFacts(text: string): Facts {
   );
 }
 
-/** Fields of its lines in what a node printed; null while there is none. */
+/** Returns the access log fields in a node's output, or null if it has no access log line yet. */
 export function accessLogFacts(output: string): Facts | null {
   const facts: Facts = {};
   for (const line of output.split('\n'))
-    if (line.startsWith('{') && line.includes('"access":{')) addAnswer(facts, 'line', JSON.parse(line));
+    if (line.startsWith('{') && line.includes('"access":{')) addResponse(facts, 'line', JSON.parse(line));
   return Object.keys(facts).length === 0 ? null : facts;
 }

@@ -1,0 +1,58 @@
+/**
+ * Checks that this version keeps the public interface of every release: routes, parameters, response fields, metrics,
+ * commands, options and settings. The records in test/compatibility were generated from each release's code. Additions
+ * are allowed.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { REPOSITORY } from '../harness/process.ts';
+import { RELEASES } from '../harness/released-code.ts';
+import { breakingChanges } from '../compatibility/compare.ts';
+import { DIRECTIONS, collectInterface } from '../compatibility/public-interface.ts';
+import type { PublicInterface } from '../compatibility/public-interface.ts';
+
+const RECORDS = join(REPOSITORY, 'test/compatibility');
+
+it('keeps the public interface of every release', async () => {
+  const current = await collectInterface(REPOSITORY);
+  const releases = readdirSync(RECORDS).filter((name) => name.endsWith('.json'));
+  expect(releases).toEqual(Object.keys(RELEASES).map((version) => `${version}.json`));
+  const broken = releases.flatMap((release) => {
+    const recorded = JSON.parse(readFileSync(join(RECORDS, release), 'utf8')) as Partial<PublicInterface>;
+    return Object.entries(DIRECTIONS).flatMap(([name, direction]) => {
+      const list = name as keyof PublicInterface;
+      return breakingChanges(recorded[list] ?? {}, current[list], direction).map(
+        (problem) => `${release}, ${list}: ${problem}`,
+      );
+    });
+  });
+  expect(broken.join('\n')).toBe('');
+});
+
+it.each([
+  ['input', { types: ['text'] }, undefined, 'x: was removed'],
+  ['input', { types: ['integer'] }, { types: ['string'] }, 'x: no longer accepts integer'],
+  ['input', { values: ['a', 'b'] }, { values: ['a'] }, 'x: no longer accepts "b"'],
+  ['input', { maximum: 9 }, { maximum: 8 }, 'x: maximum 9 → 8'],
+  ['input', {}, { required: true }, 'x: is now required'],
+  ['input', { default: 1 }, { default: 2 }, 'x: default 1 → 2'],
+  ['output', { types: ['number'] }, { types: ['string'] }, 'x: was number, is string'],
+  ['output', { labels: ['pool'] }, { labels: [] }, 'x: label pool was removed'],
+  ['input', { types: ['integer'], maximum: 8 }, { types: ['integer', 'null'], maximum: 9 }, ''],
+  ['output', { types: ['number'], labels: ['a'] }, { types: ['number'], labels: ['a', 'b'] }, ''],
+] as const)('compares an interface (%s) %j with %j and reports "%s"', (direction, before, now, problem) => {
+  expect(breakingChanges({ x: before }, now === undefined ? {} : { x: now }, direction).join()).toBe(problem);
+});
+
+it('allows required fields in new objects but not in existing ones', () => {
+  const recorded = { 'PUT /a': {}, 'PUT /a body': { types: ['object'] }, 'PUT /a body.old': { types: ['object'] } };
+  const required = { required: true } as const;
+  const current = { ...recorded, 'PUT /a body.new': {}, 'PUT /a body.new.name': required };
+  expect(breakingChanges(recorded, current, 'input')).toEqual([]);
+  const stricter = { ...current, 'PUT /a body.old.name': required, 'PUT /a body.more': required };
+  expect(breakingChanges(recorded, stricter, 'input')).toEqual([
+    'PUT /a body.old.name: is new and required',
+    'PUT /a body.more: is new and required',
+  ]);
+});
