@@ -1,35 +1,35 @@
 /**
- * The agreement between a listener and whoever speaks its protocol: what a protocol is given for an accepted connection, and
- * what the listener may ask of it. Listeners count, age and drain; protocols move bytes.
+ * The interface between a listener and its protocol handler. The listener counts connections, limits their age and
+ * drains them; the handler moves the bytes.
  */
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import type { ListenerTable } from '../routing/table.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { DataplaneContext } from './context.ts';
 
-/** Identity of the two ends: of the socket, or of the PROXY header that a trusted peer sent. */
+/** The addresses of a connection, taken from the socket or from the PROXY header of a trusted peer. */
 export interface Endpoints {
   readonly clientIp: string;
   readonly clientPort: number;
   readonly localIp: string;
   readonly localPort: number;
-  /** Extensions (TLVs) of the PROXY header, as they came; empty without any. */
+  /** The raw extensions (TLVs) of the PROXY header. Empty if there are none. */
   readonly extensions: Buffer;
 }
 
 export const NO_EXTENSIONS: Buffer = Buffer.alloc(0);
 
-/** Who the PROXY protocol header tells about. */
+/** The addresses carried in a PROXY protocol header. */
 export interface ProxiedAddresses {
   readonly sourceAddress: string;
   readonly sourcePort: number;
   readonly destinationAddress: string;
   readonly destinationPort: number;
-  /** Extensions (TLVs) that came with a PROXY header of a trusted peer; version 2 passes them on. */
+  /** Extensions (TLVs) from the PROXY header of a trusted peer. Only version 2 forwards them. */
   readonly extensions: Buffer;
 }
 
-/** As the PROXY protocol tells a backend. */
+/** Returns the addresses to send to a backend in a PROXY header. */
 export function proxiedAddresses(endpoints: Endpoints): ProxiedAddresses {
   return {
     sourceAddress: endpoints.clientIp,
@@ -42,28 +42,30 @@ export function proxiedAddresses(endpoints: Endpoints): ProxiedAddresses {
 
 export interface TlsIdentity {
   readonly serverName: string;
-  /** '' where none was negotiated. */
+  /** The negotiated ALPN protocol, or '' if there is none. */
   readonly alpn: string;
   readonly protocol: string;
   readonly cipher: string;
-  /** Subject of a verified client certificate; '' without one. */
+  /** The subject of the verified client certificate, or '' if there is none. */
   readonly clientSubject: string;
-  /** SHA-256 over the DER form, lower-case hex; '' without one. */
+  /** SHA-256 of the DER-encoded client certificate in lower-case hex, or '' if there is none. */
   readonly clientFingerprint: string;
 }
 
-/** A bound listener, for as long as it has connections: it survives table swaps, and its own removal until they end. */
+/**
+ * A bound listener. The handle stays valid across routing table swaps, and after removal until its connections close.
+ */
 export interface ListenerHandle {
   readonly name: string;
   readonly stats: ListenerStats;
-  /** By the newest table; by the last one that had it, once it is removed. */
+  /** Returns the listener's current configuration, or its last one if it has been removed. */
   table(): ListenerTable;
-  /** The listener was removed or the node drains: the connection ends after what is under way. */
+  /** True if the listener was removed or the node is draining. Connections close after their in-flight requests. */
   closing(): boolean;
 }
 
 export interface Accepted {
-  /** Plain or TLS. Nothing has been read, no listener is attached except for errors. */
+  /** A plain or TLS socket. Nothing has been read from it, and only an error handler is attached. */
   readonly socket: Wire;
   readonly listener: ListenerHandle;
   readonly endpoints: Endpoints;
@@ -72,15 +74,18 @@ export interface Accepted {
 }
 
 export interface ClientConnection {
-  /** No request or stream is under way. */
+  /** True if no request or stream is in flight. */
   idle(): boolean;
-  /** End after what is under way; at once where it is idle. Also called for age, so not only when `closing()`. */
+  /**
+   * Closes gracefully after the in-flight requests, or immediately if idle. Also called at the maximum connection age,
+   * so `closing()` may be false.
+   */
   close(): void;
-  /** maxConnectionAgeMs has passed, where that should do something else than `close`. */
+  /** If defined, called instead of `close` when the connection reaches maxConnectionAgeMs. */
   expire?(): void;
-  /** End now. */
+  /** Closes the connection immediately. */
   destroy(): void;
 }
 
-/** Takes a connection over. The listener learns of its end from the socket's `close`. */
+/** Takes ownership of an accepted connection. The listener detects its end from the socket's `close` event. */
 export type ProtocolHandler = (accepted: Accepted) => ClientConnection;

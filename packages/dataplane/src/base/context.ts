@@ -1,5 +1,6 @@
 /**
- * What every connection on a proxy thread may use: the current table, counters, time, and nothing of the control plane.
+ * Services available to every connection on a proxy thread: the routing table, counters and clocks. The control plane
+ * is deliberately not reachable from here.
  */
 import type { Logger } from '@flotilla/shared/runtime';
 import type { PinTable } from '../affinity/pin-table.ts';
@@ -11,43 +12,46 @@ import type { Traces } from './traces.ts';
 export interface SpanIds {
   readonly traceId: string;
   readonly spanId: string;
-  /** '' where the trace begins here. */
+  /** The parent span ID, or '' for a root span. */
   readonly parentId: string;
 }
 
-/** Takes requests as spans of OpenTelemetry, which the node sends on. */
+/** Collects OpenTelemetry spans for the node to export. */
 export interface Spans {
-  /** Whether one more is taken: clients may ask for very many. To be asked when a request begins, since backends are told of its span. */
+  /**
+   * Returns whether another span may start. Spans are limited because clients can request sampling. Call this at the
+   * start of a request, since the span ID is sent to the backend.
+   */
   mayBegin(): boolean;
-  /** As OTLP has them in JSON. */
+  /** Records a finished span in the OTLP JSON format. */
   add(span: object): void;
 }
 
 export interface DataplaneContext {
-  /** The newest table. A request takes it once and keeps it. */
+  /** Returns the current routing table. A request reads it once and uses that version throughout. */
   table(): RoutingTable;
   readonly stats: StatsRecorder;
-  /** Keep-alive ends, idle connections close. */
+  /** True while the node is draining, which disables keep-alive and closes idle connections. */
   draining(): boolean;
   random(): number;
-  /** Share of new requests to refuse because this thread is behind; 0 nearly always. */
+  /** The fraction of new requests to reject because this thread is overloaded. Normally 0. */
   shedRatio(): number;
-  /** Monotonic, from `performance.now`: coarse users may take {@link Timers.nowMs}. */
+  /** Monotonic time from `performance.now`. Use {@link Timers.nowMs} if coarse time is enough. */
   nowMs(): number;
   readonly timers: Timers;
   viaName(): string;
-  /** Where sessions are pinned; absent: nowhere but in this thread. */
+  /** The table of session pins. If absent, pins are local to this thread. */
   readonly pins?: PinTable;
-  /** Signs affinity cookies. */
+  /** Returns the key that signs affinity cookies. */
   affinityKey(): string;
   readonly log: Logger;
-  /** One line of the access log. */
+  /** Writes one access log entry. */
   accessLog(access: object): void;
-  /** The same line for a request with a status of 500 or more, which the node keeps for a while. */
+  /** Reports the access log entry of a 5xx response. The node retains recent ones. */
   reportFailure(access: object): void;
   readonly traces: Traces;
-  /** Absent: nobody wants any. */
+  /** Absent if span export is disabled. */
   readonly spans?: Spans;
-  /** Enough errors in a row for the pool's outlier policy: proposed to the cluster, not decided here. */
+  /** Reports a backend whose consecutive errors reached the pool's outlier limit. The cluster decides on ejection. */
   reportOutlier(backend: Backend): void;
 }

@@ -1,4 +1,4 @@
-/** Allows something a number of times in each second. */
+/** A rate limiter with a fixed one-second window. */
 
 const SECOND_MS = 1_000;
 

@@ -1,4 +1,4 @@
-/** Who is there, whatever comes and goes between. */
+/** Tests Roster membership as items are added and removed. */
 import { expect, test } from 'vitest';
 import { Roster } from './roster.ts';
 import type { Placed } from './roster.ts';
@@ -11,7 +11,7 @@ function named(...names: string[]): Named[] {
   return names.map((name) => ({ name, position: -1 }));
 }
 
-test('has what was added and not removed, from any place', () => {
+test('holds the remaining items after removals from any position', () => {
   const roster = new Roster<Named>();
   const all = named('first', 'middle', 'last', 'later');
   for (const one of all.slice(0, 3)) roster.add(one);
@@ -23,7 +23,7 @@ test('has what was added and not removed, from any place', () => {
   expect(roster.count).toBe(0);
 });
 
-test('removes nothing twice', () => {
+test('returns false when an item is removed twice', () => {
   const roster = new Roster<Named>();
   const [one, other] = named('one', 'other') as [Named, Named];
   roster.add(one);
@@ -32,7 +32,7 @@ test('removes nothing twice', () => {
   expect(roster.all()).toEqual([other]);
 });
 
-test('leaves alone who is in another one', () => {
+test('does not remove an item that belongs to another roster', () => {
   const [roster, other] = [new Roster<Named>(), new Roster<Named>()];
   const [here, there] = named('here', 'there') as [Named, Named];
   roster.add(here);
@@ -41,7 +41,7 @@ test('leaves alone who is in another one', () => {
   expect([roster.all(), other.all()]).toEqual([[here], [there]]);
 });
 
-test('can lose some while they are gone through', () => {
+test('allows removal during iteration', () => {
   const roster = new Roster<Named>();
   for (const one of named('a', 'b', 'c')) roster.add(one);
   const seen: string[] = [];

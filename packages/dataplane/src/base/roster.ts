@@ -1,14 +1,14 @@
 /**
- * Who is there, among many that come and go: an array in which each knows its place.
+ * An unordered collection for short-lived items: an array in which each item stores its own index.
  *
- * Not a Set: where many come and go a Set makes a new table again and again, and each former table refers to the next one and to
- * those who were there then. As soon as the garbage collector counts one of them among the old, whatever came later survives
- * until the next full collection, and is copied on the way.
+ * A Set is avoided on purpose. Under high churn, V8 rehashes it repeatedly, and each old hash table references its
+ * successor and its items. Once one of those tables is promoted to the old generation, all later items survive, and are
+ * copied, until the next full garbage collection.
  */
 
-/** What is kept in an array of its kind. */
+/** An item that can be stored in a {@link Roster}. */
 export interface Placed {
-  /** Where it is; -1: nowhere. */
+  /** The item's index in the roster, or -1 if it is not in one. */
   position: number;
 }
 
@@ -24,7 +24,7 @@ export class Roster<T extends Placed> {
     this.#present.push(one);
   }
 
-  /** False: it was not there. */
+  /** Returns false if the item was not in this roster. */
   remove(one: T): boolean {
     const { position } = one;
     if (this.#present[position] !== one) return false;
@@ -36,7 +36,7 @@ export class Roster<T extends Placed> {
     return true;
   }
 
-  /** Those who are there now, in no order, however many leave while they are gone through. */
+  /** Returns an unordered copy of the items, so that the caller can remove items while iterating. */
   all(): T[] {
     return [...this.#present];
   }

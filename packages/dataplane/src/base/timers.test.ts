@@ -1,4 +1,4 @@
-/** The wheel with a clock of the test: never early, a tick late at most, restarts in both directions, long pauses. */
+/** Tests the timer wheel with a fake clock: accuracy, restarts, cancellation and long pauses. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { waitFor } from '@flotilla/shared/testing';
@@ -15,7 +15,7 @@ function wheel() {
   return {
     timers,
     now: () => nowMs,
-    /** In steps, as the interval would. */
+    /** Advances the clock in steps, as the real interval would. */
     pass(ms: number, stepMs = 20) {
       for (const end = nowMs + ms; nowMs < end; ) {
         nowMs = Math.min(end, nowMs + stepMs);
@@ -25,7 +25,7 @@ function wheel() {
   };
 }
 
-test('fires once, not early, at most one tick and one step late', () => {
+test('fires a timer once, never early and at most one tick plus one step late', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 40_000 }), fc.integer({ min: 1, max: 25_000 }), (delayMs, stepMs) => {
       const { timers, now, pass } = wheel();
@@ -40,7 +40,7 @@ test('fires once, not early, at most one tick and one step late', () => {
   );
 });
 
-test('restarted later, earlier, after firing and after being cancelled', () => {
+test('restarts a timer with a later or earlier deadline, after firing and after cancellation', () => {
   const { timers, pass } = wheel();
   let count = 0;
   const timer = timers.after(100, () => count++);
@@ -63,7 +63,7 @@ test('restarted later, earlier, after firing and after being cancelled', () => {
   expect(count).toBe(3);
 });
 
-test('a callback may set timers, also for now', () => {
+test('lets a callback schedule another timer with zero delay', () => {
   const { timers, pass } = wheel();
   const fired: string[] = [];
   timers.after(40, () => {
@@ -75,13 +75,13 @@ test('a callback may set timers, also for now', () => {
   expect(fired).toEqual(['first', 'second']);
 });
 
-test('a timer that is cancelled while its slot runs does not fire, and its neighbours do', () => {
+test('skips a timer that is cancelled by another timer in the same slot', () => {
   const { timers, pass } = wheel();
   const fired: number[] = [];
   const all = [0, 1, 2, 3, 4].map((number) =>
     timers.after(100, () => {
       fired.push(number);
-      // Whichever of the two comes first keeps the other from firing.
+      // Whichever of these two timers fires first cancels the other.
       if (number === 0) all[4]?.cancel();
       if (number === 4) all[0]?.cancel();
     }),
@@ -91,7 +91,7 @@ test('a timer that is cancelled while its slot runs does not fire, and its neigh
   expect(fired).toEqual(expect.arrayContaining([1, 2, 3]));
 });
 
-test('a timer that was cancelled is held no longer', async () => {
+test('releases the callback of a cancelled timer for garbage collection', async () => {
   const { timers } = wheel();
   const gone = new Set<string>();
   const registry = new FinalizationRegistry((name: string) => gone.add(name));
@@ -106,7 +106,7 @@ test('a timer that was cancelled is held no longer', async () => {
   });
 });
 
-test('a timer may be cancelled after its wheel was closed', () => {
+test('allows cancelling a timer after the wheel is closed', () => {
   const { timers } = wheel();
   const timer = timers.after(60, () => {});
   timers.close();

@@ -1,19 +1,20 @@
 /**
- * A hashed timer wheel for the request path: one interval for all timeouts of a thread, no allocation to restart one.
+ * A hashed timer wheel for the request path. One interval drives all timeouts of a thread, and restarting a timer does
+ * not allocate.
  *
- * Coarse on purpose: a timer fires up to one tick late, never early. Restarting it later only moves the deadline; the entry
- * is put into its new slot when the wheel comes by its old one. So keep one timer per purpose (one for idle, one for the
- * head …): each then only ever moves later, which is free.
+ * A timer fires up to one tick late, never early. Extending a timer only updates its deadline; it moves to its new slot
+ * when the wheel reaches the old one. Use one timer per purpose (idle, request head and so on), so that deadlines only
+ * move forward, which is the cheap case.
  */
 
 const TICK_MS = 20;
 const SLOT_COUNT = 512;
 
 export class Timer {
-  /** Infinity: cancelled. */
+  /** When the timer is due, or Infinity if it has fired or was cancelled. */
   deadlineMs: number;
   readonly callback: () => void;
-  /** Tick of the slot that holds it; Infinity: in no slot. */
+  /** The tick of the slot that holds this timer, or Infinity if it is not queued. */
   queuedTick = Infinity;
   slot: Timer[] | null = null;
   position = 0;
@@ -23,13 +24,13 @@ export class Timer {
     this.callback = callback;
   }
 
-  /** It leaves its slot at once: what its callback refers to may be a whole connection. */
+  /** Removes the timer from its slot immediately, because its callback may retain a whole connection. */
   cancel(): void {
     this.deadlineMs = Infinity;
     this.leaveSlot();
   }
 
-  /** Its slot is gone. */
+  /** Marks the timer as not queued, without modifying the slot. */
   forget(): void {
     this.queuedTick = Infinity;
     this.slot = null;
@@ -54,7 +55,7 @@ export class Timers {
   #tick: number;
   #nowMs: number;
 
-  /** `late` is told at every turn by how much it came too late. */
+  /** `onLag` is called on every tick with the number of milliseconds by which the tick was late. */
   constructor(now: () => number = () => performance.now(), late: (delayMs: number) => void = () => {}) {
     this.#now = now;
     this.#late = late;
@@ -62,7 +63,7 @@ export class Timers {
     this.#tick = Math.floor(this.#nowMs / TICK_MS);
   }
 
-  /** Time of the last tick: up to one tick old, free of charge. */
+  /** The time of the last tick. Up to one tick old, but avoids reading the clock. */
   get nowMs(): number {
     return this.#nowMs;
   }
@@ -88,22 +89,22 @@ export class Timers {
   /** Gives a timer (running, fired or cancelled) a new deadline. */
   restart(timer: Timer, delayMs: number): void {
     timer.deadlineMs = this.#now() + delayMs;
-    // In a slot that comes no later than needed: the wheel finds it there and moves it on.
+    // If the current slot is due before the new deadline, the wheel will requeue the timer from there.
     if (timer.queuedTick * TICK_MS <= timer.deadlineMs) return;
     timer.leaveSlot();
     this.#put(timer);
   }
 
-  /** Runs what is due. The interval calls it; tests call it with a clock of their own. */
+  /** Runs the timers that are due. Called by the interval, or directly by tests with a fake clock. */
   advance(): void {
     const beforeMs = this.#nowMs;
     this.#nowMs = this.#now();
     this.#late(Math.max(0, this.#nowMs - beforeMs - TICK_MS));
     const target = Math.floor(this.#nowMs / TICK_MS);
-    // After a pause longer than a turn of the wheel one full turn visits every slot.
+    // After a pause longer than one revolution, a single revolution is enough to visit every slot.
     let tick = Math.max(this.#tick, target - SLOT_COUNT);
     for (; tick < target; tick++) {
-      // First, so that what the callbacks put is never put into the slot that is being emptied.
+      // Advance first, so that callbacks cannot add timers to the slot that is being emptied.
       this.#tick = tick + 1;
       this.#runSlot(tick);
     }
@@ -122,7 +123,7 @@ export class Timers {
     const due = this.#slots[index] as Timer[];
     if (due.length === 0) return;
     this.#slots[index] = [];
-    // From its end, as whoever is cancelled meanwhile leaves it.
+    // Take timers from the end, because a callback may cancel other timers in this slot.
     for (let timer = due.at(-1); timer !== undefined; timer = due.at(-1)) {
       timer.leaveSlot();
       if (timer.deadlineMs <= this.#nowMs) {

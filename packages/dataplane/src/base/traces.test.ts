@@ -1,11 +1,11 @@
-/** Requests that are followed: by client, path and id, within bounds, until their time is over. */
+/** Tests request traces: filters by client, path and ID, the rate limit, and expiry. */
 import { expect, test } from 'vitest';
 import { bed, get } from '../testing/http-bed.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 
 const ANY = { client: null, path: null, requestId: null, leftMs: 60_000 };
 
-test('reports what matches, with its phases, and logs it although the listener logs nothing', async () => {
+test('reports and logs matching requests even if the access log is disabled', async () => {
   const { proxy, port } = await bed();
   await rawRequest(port, get('', '/shop/before'));
   proxy.traces.replace([
@@ -25,14 +25,14 @@ test('reports what matches, with its phases, and logs it although the listener l
   expect(proxy.accessLines.map(({ target }) => target)).toEqual(['/shop/1?a=b', '/']);
 });
 
-test('reports requests that are none by their client', async () => {
+test('matches malformed requests by client address', async () => {
   const { proxy, port } = await bed();
   proxy.traces.replace([{ ...ANY, id: 'client', client: '127.0.0.1' }]);
   await rawRequest(port, 'GET / HTTP/1.1\r\nBad Header: x\r\n\r\n');
   expect(proxy.traced[0]?.line).toMatchObject({ status: 400, client: '127.0.0.1', reason: 'space-before-colon' });
 });
 
-test('takes so many lines a second, counts the others, and ends by itself', async () => {
+test('rate-limits a trace, counts skipped entries and stops when it expires', async () => {
   const { proxy, port } = await bed();
   const many = (count: number): string => 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(count) + get();
   proxy.traces.replace([{ ...ANY, id: 'all' }]);

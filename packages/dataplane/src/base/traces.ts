@@ -1,18 +1,19 @@
 /**
- * Requests that somebody follows for some minutes, by client, path or id. Each is reported to the control thread, which keeps them
- * for whoever asks. Ends by itself, also without a control thread, and takes no more than so many lines a second.
+ * Temporary request traces that an operator starts, filtered by client, path or request ID. Matching requests are
+ * reported to the control thread, which stores them. Traces are rate-limited, and expire even if the control thread is
+ * gone.
  */
 import type { TraceSpec } from '@flotilla/shared';
 import { CidrSet } from '../routing/cidr.ts';
 import { PerSecond } from './per-second.ts';
 
-/** Of one trace, by this thread. */
+/** The rate limit for each trace on each thread. */
 const LINES_PER_SECOND_COUNT = 50;
 
 export interface TracedRequest {
   readonly client: string;
   readonly path: string;
-  /** Every id that it goes by. */
+  /** The request's IDs: ours and the one that the client sent. */
   readonly ids: readonly string[];
 }
 
@@ -30,7 +31,7 @@ export class Traces {
   readonly #nowMs: () => number;
   readonly #send: SendTraced;
   #traces: readonly Trace[] = [];
-  /** Looked at for every request. */
+  /** Whether any trace is running. Checked for every request. */
   isActive = false;
 
   constructor(nowMs: () => number, send: SendTraced) {
@@ -50,7 +51,7 @@ export class Traces {
     this.isActive = this.#traces.length > 0;
   }
 
-  /** True where somebody follows it; `line` is made only then. */
+  /** Returns true if the request was reported to at least one trace. `line` is called only in that case. */
   report(request: TracedRequest, line: () => object): boolean {
     const nowMs = this.#nowMs();
     if (this.#traces.some(({ untilMs }) => nowMs >= untilMs)) this.#expire(nowMs);
@@ -74,7 +75,7 @@ export class Traces {
   }
 }
 
-/** Whatever the trace names must be so. */
+/** Returns true if the request passes every filter of the trace. */
 function matches({ spec, clients }: Trace, { client, path, ids }: TracedRequest): boolean {
   if (clients !== null && !clients.has(client)) return false;
   if (spec.path !== null && !path.startsWith(spec.path)) return false;

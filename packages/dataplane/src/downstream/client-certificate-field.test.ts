@@ -1,10 +1,10 @@
-/** The field of a verified client, and that no subject breaks out of it. */
+/** Tests the X-Forwarded-Client-Cert header and the escaping of certificate subjects. */
 import { expect, test } from 'vitest';
 import { clientCertificateField } from './client-certificate-field.ts';
 
 const identity = { serverName: '', alpn: '', protocol: '', cipher: '', clientSubject: '', clientFingerprint: '' };
 
-test('nobody, nothing', () => {
+test('returns no header without a client certificate', () => {
   expect(clientCertificateField(null)).toBe('');
   expect(clientCertificateField(identity)).toBe('');
 });
@@ -14,7 +14,7 @@ test.each([
   ['CN=a"b\\c', 'CN=a\\"b\\\\c'],
   ['CN=a\rX-Evil: 1', 'CN=a\\u{d}X-Evil: 1'],
   ['CN=grün', 'CN=gr\\u{fc}n'],
-])('%j', (clientSubject, expected) => {
+])('escapes the certificate subject %j', (clientSubject, expected) => {
   const line = clientCertificateField({ ...identity, clientSubject, clientFingerprint: 'ab12' });
   expect(line).toBe(`X-Forwarded-Client-Cert: Hash=ab12;Subject="${expected}"\r\n`);
 });

@@ -1,18 +1,18 @@
 /**
- * Who a mutually authenticated client is, for the backend: `X-Forwarded-Client-Cert` in the form that Envoy made common.
+ * Builds the `X-Forwarded-Client-Cert` header, in Envoy's format, which identifies a mutual TLS client to the backend.
  *
- * Only for certificates that the listener's CA vouched for. What a subject contains was chosen by whoever asked for the certificate,
- * so nothing of it may end the quotes or the line.
+ * Only certificates verified by the listener's CA are reported. The certificate's requester chose the subject, so it is
+ * escaped to prevent header injection.
  */
 import type { TlsIdentity } from '../base/connection.ts';
 
-/** The field line with its end; '' where the client showed no certificate. */
+/** Returns the header line including CRLF, or '' if the client presented no certificate. */
 export function clientCertificateField(tls: TlsIdentity | null): string {
   if (tls === null || tls.clientFingerprint === '') return '';
   return `X-Forwarded-Client-Cert: Hash=${tls.clientFingerprint};Subject="${quoted(tls.clientSubject)}"\r\n`;
 }
 
-/** Node gives one attribute per line; here they stand side by side. */
+/** Escapes a subject for use in quotes. Node puts one attribute on each line; they are joined with commas. */
 function quoted(subject: string): string {
   let text = '';
   for (const character of subject.replaceAll('\n', ',')) {

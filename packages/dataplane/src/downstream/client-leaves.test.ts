@@ -1,4 +1,4 @@
-/** Clients that close their connection, or only its sending side, before the response is complete. */
+/** Tests clients that close or half-close their connection before the response is complete. */
 import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
@@ -9,7 +9,7 @@ import { getFields, headers, RawHttp2 } from '../testing/raw-http2.ts';
 import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 
-test('the requests of an HTTP/2 connection end with it', async () => {
+test('cancels in-flight requests when an HTTP/2 client closes its connection', async () => {
   const { backend, port } = await bed(() => null);
   const client = await RawHttp2.connect(port);
   client.send(headers(1, getFields()));
@@ -26,10 +26,10 @@ describe('HTTP/1.1', () => {
   const EVENTS =
     'HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nevent\r\n';
 
-  /** The short one makes the proxy look at the connection often. */
+  /** The short tunnel timeout makes the proxy check the connection frequently. */
   const timeouts = { headerMs: NEVER_MS, idleMs: NEVER_MS, requestMs: NEVER_MS, tunnelMs: 20, udpIdleMs: NEVER_MS };
 
-  /** Returns when the backend has the request. */
+  /** Sends a request and waits until the backend has received it. */
   async function request(text: string, listener: HttpBedOptions['listener'] = {}) {
     const { backend, port } = await bed(() => null, { listener: { timeouts, ...listener } });
     const client = await rawClient(port);
@@ -41,14 +41,14 @@ describe('HTTP/1.1', () => {
 
   const cancelled = (peer: RawPeer) => waitFor('the end at the backend', () => peer.ended || peer.closed);
 
-  test('a GET without a response is cancelled when its client closes', async () => {
+  test('cancels a pending GET when its client disconnects', async () => {
     const { client, peer, backend } = await request(get());
     client.socket.destroy();
     await cancelled(peer);
     expect(backend.peers).toHaveLength(1);
   });
 
-  test.each([get(), POST])('a silent event stream is cancelled when its client closes: %j', async (text) => {
+  test.each([get(), POST])('cancels an idle event stream when its client disconnects: %j', async (text) => {
     const { client, peer, backend } = await request(text);
     peer.send(EVENTS);
     await client.contains('event\r\n');
@@ -57,7 +57,7 @@ describe('HTTP/1.1', () => {
     expect(backend.peers).toHaveLength(1);
   });
 
-  test.each(['', EVENTS])('a request over TLS is cancelled too, after the response %j', async (response) => {
+  test.each(['', EVENTS])('cancels a request when its TLS client disconnects after the response %j', async (response) => {
     const tls = { cert: CERTIFICATE_ONE.certPem, key: CERTIFICATE_ONE.keyPem };
     const { backend, port } = await bed(() => null, { listener: { timeouts }, tls });
     const client = connect({ port, host: '127.0.0.1', rejectUnauthorized: false });
@@ -91,7 +91,7 @@ describe('HTTP/1.1', () => {
   test('a POST is carried out although its client has closed', async () => {
     const { client, peer, backend, port } = await request(POST);
     client.socket.destroy();
-    // A GET that is cancelled later shows that the proxy has had the time to cancel the POST too.
+    // Once a later GET has been cancelled, the proxy has had enough time to cancel the POST too.
     const later = await rawClient(port);
     later.send(get());
     const laterPeer = await backend.peer(1);

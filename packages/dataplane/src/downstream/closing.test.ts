@@ -1,4 +1,4 @@
-/** How connections end: at once where nothing can be lost, else only when the client has had its answer. */
+/** Tests that connections close immediately if no data can be lost, and otherwise linger until the response is read. */
 import { expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { bed } from '../testing/http-bed.ts';
@@ -7,7 +7,7 @@ import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n';
 
-test('a client that says close is let go with its answer, before it says FIN', async () => {
+test('closes after the response to Connection: close without waiting for FIN', async () => {
   const { proxy, port } = await bed();
   const client = await rawClient(port);
   client.send(`${GET}Connection: close\r\n\r\n`);
@@ -19,20 +19,20 @@ test('a client that says close is let go with its answer, before it says FIN', a
   client.socket.destroy();
 });
 
-test('a client that sends more after it said close still gets the answer, not a reset', async () => {
+test('delivers the response without a reset if the client keeps sending after Connection: close', async () => {
   const { backend, proxy, port } = await bed();
   const client = await rawClient(port);
   client.send(`${GET}Connection: close\r\n\r\n${GET}\r\n${'x'.repeat(50_000)}`);
   expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 200 [^]*Connection: close\r\n/);
   expect(client.error).toBe(null);
-  // It lingers for the client's FIN.
+  // The proxy lingers until the client sends FIN.
   expect(proxy.connections.size).toBe(1);
   client.socket.end();
   await waitFor('the connection to be gone', () => proxy.connections.size === 0);
   expect(backend.received.match(/GET/g)).toHaveLength(1);
 });
 
-test('a client that sends all of a body that is too large before it reads gets the answer, not a reset', async () => {
+test('delivers 413 without a reset to a client that sends an oversized body before reading', async () => {
   const { port } = await bed(() => OK_RESPONSE, { listener: { maxRequestBodyBytes: 1_000 } });
   const client = await rawClient(port);
   client.socket.pause();
@@ -47,7 +47,7 @@ test('a client that sends all of a body that is too large before it reads gets t
   client.socket.destroy();
 });
 
-test('an answer that the client is slow to take arrives whole before the connection ends', async () => {
+test('delivers the whole response to a slow client before closing', async () => {
   const body = 'b'.repeat(3_000_000);
   const { port } = await bed(() => `HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
   const client = await rawClient(port);
@@ -59,8 +59,9 @@ test('an answer that the client is slow to take arrives whole before the connect
   client.socket.destroy();
 });
 
-test('a client that takes its last answer for longer than a connection lingers gets all of it', async () => {
-  // Of which of them a part is with the proxy and not with the kernel depends on the machine: one step is what a proxy holds back.
+test('delivers the whole response to a client that reads it after the linger timeout', async () => {
+  // Kernel buffer sizes vary, so try many lengths. For at least one, the end of the response is still in the proxy's
+  // buffer.
   const lengths = Array.from({ length: 32 }, (_, at) => (at + 1) * 200_000);
   const { port } = await bed((_request, peer) => {
     const length = Number(/.*GET \/(\d+)/s.exec(peer.received)?.[1]);

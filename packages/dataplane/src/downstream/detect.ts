@@ -1,6 +1,6 @@
 /**
- * Which HTTP a client speaks: by ALPN under TLS, else by its first bytes, as HTTP/2 by prior knowledge begins with a preface that no
- * request of HTTP/1.1 begins with. Until they differ from it nothing is answered.
+ * Detects a client's HTTP version: from ALPN with TLS, otherwise from the first bytes. HTTP/2 with prior knowledge
+ * starts with a preface that is not a valid HTTP/1.1 request. No response is sent while the input matches the preface.
  */
 import type { Accepted, ClientConnection } from '../base/connection.ts';
 import { PREFACE } from '../http2/protocol.ts';
@@ -8,7 +8,7 @@ import { receive } from '../wire/wire.ts';
 import { Http1Connection } from './http1-connection.ts';
 import { Http2Connection } from './http2-connection.ts';
 
-/** `PRI * HTTP/2.0`: enough to tell. */
+/** `PRI * HTTP/2.0`, the part of the preface that is enough to identify HTTP/2. */
 const SIGNATURE = Buffer.from(PREFACE.slice(0, 14), 'latin1');
 
 export function acceptHttp(accepted: Accepted): ClientConnection {
@@ -17,15 +17,15 @@ export function acceptHttp(accepted: Accepted): ClientConnection {
 }
 
 /**
- * A connection of HTTP/1.1 until its first bytes have turned out to be a preface: the beginning of one is also that of a request,
- * and a client that stops there has the time of a request's head.
+ * Treats the connection as HTTP/1.1 until the preface is recognized. A partial preface could also be the start of a
+ * request, so the header timeout applies to it.
  */
 class UndecidedConnection implements ClientConnection {
   readonly #accepted: Accepted;
   readonly #http1: Http1Connection;
   #http2: Http2Connection | null = null;
   #isEnding = false;
-  /** Bytes of the signature that came. */
+  /** The number of signature bytes received so far. */
   #seen = 0;
 
   constructor(accepted: Accepted) {

@@ -1,6 +1,7 @@
 /**
- * Which of a request's timeouts has passed, if any. While bytes may still come, only silence counts: uploads, downloads and event streams
- * last as long as they move. Between the end of the request and the head of its answer it is the backend's turn.
+ * Evaluates the timeouts of a request. While a body is in transit, only the idle timeout applies, so uploads, downloads
+ * and event streams can run as long as they make progress. The request timeout applies from the end of the request to
+ * the response head.
  */
 import type { ListenerSpec } from '@flotilla/shared';
 import { FAULT } from '../http1/faults.ts';
@@ -9,11 +10,11 @@ import type { Exchange } from '../request/exchange.ts';
 
 export interface ExchangeWait {
   readonly nowMs: number;
-  /** The client's last byte, or the last time that it took some of ours. */
+  /** When the client last sent or read data. */
   readonly clientSinceMs: number;
-  /** The backend's last byte. */
+  /** When the backend last sent data. */
   readonly backendSinceMs: number;
-  /** More of the body is expected and nothing keeps the client from sending it. */
+  /** True if more of the request body is expected and reading is not paused. */
   readonly readsBody: boolean;
 }
 
@@ -22,7 +23,7 @@ export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): Fault |
   const { nowMs, clientSinceMs, backendSinceMs, readsBody } = wait;
   const silenceMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
   if (exchange.responseSent) return silenceMs >= idleMs ? FAULT.upstreamTimeout : null;
-  // A client that waits for 100 (Continue) has said all that it will say so far.
+  // A client that is waiting for 100 (Continue) sends nothing more until the backend responds.
   const awaitsContinue = exchange.head.expectContinue && exchange.bytesIn === exchange.head.end;
   if (exchange.requestDone || awaitsContinue)
     return nowMs - exchange.requestDoneMs >= requestMs ? FAULT.upstreamTimeout : null;
@@ -30,7 +31,7 @@ export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): Fault |
   return readsBody ? FAULT.timeout : FAULT.upstreamTimeout;
 }
 
-/** How often a connection is looked at, at most: one timer per connection, none per request. */
+/** The maximum interval between timeout checks. There is one timer per connection and none per request. */
 export const WATCH_MAX_MS = 1_000;
 
 export function watchMs({ headerMs, idleMs, requestMs, tunnelMs }: ListenerSpec['timeouts']): number {

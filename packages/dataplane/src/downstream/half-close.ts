@@ -1,19 +1,22 @@
 /**
- * Finds out whether a client that sent FIN during a request has closed the connection, or only its sending side. TCP shows the
- * difference only when something is sent: a closed socket responds with a reset. So this sends the next byte of the response ahead
- * of time, where that byte is known. A client that is still there receives the same response as otherwise.
+ * Detects whether a client that sent FIN during a request has closed the connection or only half-closed it. TCP reveals
+ * the difference only on a write, which a closed socket answers with a reset. So the next byte of the response is sent
+ * early, if it is known. A client that is still reading receives an unchanged response.
  */
 import type { SocketWriter } from '../http1/socket-writer.ts';
 import type { Exchange } from '../request/exchange.ts';
 
-/** A client may send any other request and leave, and still expect it to be carried out. */
+/** Only these methods are probed. With other methods, a client may disconnect and still expect the request to run. */
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE']);
 
-/** Every response begins so. With TLS, only a later probe shows that an earlier one was reset: an empty write reports no errors. */
+/**
+ * The first bytes of every response. TLS needs several probes, because an empty write does not report that an earlier
+ * probe was reset.
+ */
 const PROBES = 'HTTP';
 
 export function probeClient(exchange: Exchange, out: SocketWriter, isBetweenChunks: boolean): void {
-  // Fails if the reset has arrived. After the end of the stream, nothing reads from the socket any more.
+  // This write fails if a reset has arrived. No read would detect it, because reading stops at end of stream.
   out.writeNothing();
   const next = PROBES[exchange.clientProbesCount];
   if (next === undefined || !out.isEmpty) return;

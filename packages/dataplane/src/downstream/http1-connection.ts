@@ -1,9 +1,9 @@
 /**
- * One client connection of HTTP/1.0 or 1.1: finds requests in its bytes, gives them to the pipeline one after the other, and
- * ends the connection so that the last answer arrives.
+ * An HTTP/1.0 or 1.1 client connection. Parses requests, passes them to the pipeline one at a time, and closes the
+ * connection without losing the last response.
  *
- * Strict (a malformed request ends the connection, nothing of it is forwarded) and cheap: no timer, closure or stream per
- * request. Listening, TLS and the PROXY header are done before; the frame hands over a socket with `allowHalfOpen`.
+ * A malformed request is never forwarded and closes the connection. No timer, closure or stream is allocated per
+ * request. The listener has already handled TLS and the PROXY header, and provides a socket with `allowHalfOpen`.
  */
 import { proxiedAddresses } from '../base/connection.ts';
 import type { Accepted, ClientConnection, ProxiedAddresses } from '../base/connection.ts';
@@ -48,15 +48,15 @@ export class Http1Connection implements ClientSide, ClientConnection {
   #head: RequestHead | null = null;
   #bodyLeft = 0;
   #chunked: ChunkedDecoder | null = null;
-  /** Bytes behind the running request. */
+  /** Buffered bytes that follow the current request. */
   #rest: Buffer | null = null;
   #processing = false;
   #paused = false;
   #draining = false;
   #clientEnded = false;
-  /** Bytes stood behind the request that was read last. */
+  /** True if more bytes followed the most recently read request. */
   #isPipelined = false;
-  /** Coarse time at which the present wait began: of the state, or of the last byte where bytes end the wait. */
+  /** Coarse start time of the current wait: the last state change, or the last activity for idle timeouts. */
   #sinceMs: number;
   #linger: Linger | null = null;
 
@@ -89,12 +89,11 @@ export class Http1Connection implements ClientSide, ClientConnection {
   }
 
   get isEnding(): boolean {
-    // What a client sent before it said that it sends no more is still answered.
+    // Requests that the client sent before its FIN still get responses.
     const clientIsDone = this.#clientEnded && this.#rest === null && !this.#isPipelined;
     return this.#draining || clientIsDone || this.#accepted.listener.closing();
   }
 
-  /** No request is running or being read. */
   idle(): boolean {
     return this.#state === STATE.head && this.#head === null;
   }
@@ -103,13 +102,12 @@ export class Http1Connection implements ClientSide, ClientConnection {
     return proxiedAddresses(this.#accepted.endpoints);
   }
 
-  /** Ends after the running request, at once where there is none. */
   close(): void {
     this.#draining = true;
     if (this.idle()) this.#startClosing();
   }
 
-  /** Of age: the next answer is the last; without one it ends as an idle connection of a drain does. */
+  /** Makes the next response the last. If no request arrives, the connection closes as it would in a drain. */
   expire(): void {
     this.#draining = true;
   }
@@ -118,7 +116,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
     this.#socket.destroy();
   }
 
-  // ---- the pipeline's wishes ----
+  // ---- calls from the pipeline ----
 
   pauseReading(): void {
     if (this.#paused) return;
@@ -134,7 +132,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
   }
 
   exchangeDone(keepAlive: boolean): void {
-    // RFC 9112 §9.6: who says `close` sends nothing after that request.
+    // RFC 9112 §9.6: a client that sends `Connection: close` sends no further requests.
     const saidLast = this.#state === STATE.response && this.#rest === null && this.#head?.connectionClose === true;
     this.#giveHead();
     this.#sinceMs = this.#context.timers.nowMs;
@@ -152,7 +150,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
 
   abort(): void {
     this.#giveHead();
-    // A reset, not an orderly end: a body without a length would look complete.
+    // Use a reset, because after a FIN a close-delimited body would look complete.
     this.out.handOver();
     if (this.scheme === 'http') this.#socket.resetAndDestroy();
     else this.#socket.destroy();
@@ -171,9 +169,9 @@ export class Http1Connection implements ClientSide, ClientConnection {
     this.#startClosing();
   }
 
-  // ---- events of the socket ----
+  // ---- socket events ----
 
-  /** Lent for the call. */
+  /** `buffer` is valid only during the call. */
   received(buffer: Buffer, length: number): void {
     if (this.#state === STATE.response || this.#state === STATE.tunnel) {
       this.#keep(buffer, 0, length);
@@ -239,7 +237,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
     }
     if (head.chunked) (this.#chunked ??= new ChunkedDecoder()).reset(true);
     this.#bodyLeft = head.contentLength;
-    // Before the pipeline runs: it may answer, and so end the request, at once.
+    // Set the state first, because the pipeline may respond and finish the request synchronously.
     this.#state = head.chunked || head.contentLength > 0 ? STATE.body : STATE.response;
     const end = start + head.end - before;
     this.#isPipelined = end < length;
@@ -267,7 +265,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
     return this.#state === STATE.response || this.#state === STATE.head ? at : length;
   }
 
-  /** From the decoder: a span of the chunked body. */
+  /** Receives a span of the chunked body from the decoder. */
   bodyBytes(buffer: Buffer, start: number, end: number): void {
     this.#pipeline.requestBytes(buffer, start, end);
   }
@@ -282,7 +280,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
     this.#startClosing();
   }
 
-  /** No more will come: whatever is only half there never will be whole. */
+  /** Handles the client's FIN once all buffered input has been processed. A partial request is an error. */
   #cutOff(): void {
     if (this.#rest !== null) return;
     if (this.#state === STATE.response && this.listener().spec.abortOnClose) this.destroy();
@@ -300,7 +298,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
     if (this.#state === STATE.head) this.#processRest();
   }
 
-  /** The socket is gone, or another protocol has it now. */
+  /** Releases all state after the socket has closed or has been handed to the HTTP/2 handler. */
   left(): void {
     if (this.#state === STATE.closed) return;
     this.#state = STATE.closed;
@@ -311,16 +309,18 @@ export class Http1Connection implements ClientSide, ClientConnection {
     this.#giveHead();
   }
 
-  // ---- ends ----
+  // ---- closing ----
 
-  /** A request that is none: answered, never forwarded, and the last on this connection. */
+  /** Responds to a malformed request with an error and closes the connection. */
   #reject(fault: Fault): void {
     refuse(this, fault, engineOf(this.#context));
     this.#giveHead();
     this.#startClosing();
   }
 
-  /** Says FIN, then reads on for a while: closing with unread bytes would reset the connection and lose the answer. */
+  /**
+   * Sends FIN and keeps reading for a while. Closing with unread data would cause a reset and could lose the response.
+   */
   #startClosing(): void {
     if (this.#state >= STATE.closing) return;
     this.#state = STATE.closing;
@@ -335,7 +335,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
     }
   }
 
-  /** Nothing is left to be read that would turn the close into a reset; false where something is left to be written. */
+  /** Closes without lingering, which is safe if no more input is expected. Returns false with TLS or unsent output. */
   #closeAtOnce(): boolean {
     this.out.flush();
     this.out.handOver();
@@ -366,7 +366,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
     switch (this.#state) {
       case STATE.head:
         if (this.#head === null) {
-          // Not at once: a request that is on its way gets its answer, with `Connection: close`.
+          // Wait briefly when closing, so that a request in transit still gets a response with `Connection: close`.
           if (waitedMs >= idleMs || (this.isEnding && waitedMs >= WATCH_MAX_MS)) this.#startClosing();
         } else if (waitedMs >= headerMs) this.#reject(FAULT.timeout);
         break;
@@ -378,7 +378,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
         if (nowMs - Math.max(this.#sinceMs, this.#pipeline.lastByteMs) >= tunnelMs) this.destroy();
         break;
       default:
-        // What the client has not taken yet is still its answer.
+        // The linger period starts only after the whole response has been written.
         if (!this.out.isDelivered ? waitedMs >= idleMs : (this.#linger ??= new Linger(nowMs)).isOver(nowMs))
           this.destroy();
     }

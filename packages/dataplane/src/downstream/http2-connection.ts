@@ -1,6 +1,6 @@
 /**
- * One client connection of HTTP/2: admits streams, watches their time, and ends with GOAWAY, so that what is under way is
- * finished and the client knows what was not begun.
+ * An HTTP/2 client connection. Admits streams, enforces their timeouts, and closes with GOAWAY, so that in-flight
+ * streams finish and the client knows which ones were not processed.
  */
 import { proxiedAddresses } from '../base/connection.ts';
 import type { Accepted, ClientConnection, ProxiedAddresses } from '../base/connection.ts';
@@ -30,9 +30,9 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
   readonly #socket: Wire;
   readonly #session: Http2Session;
   readonly #watch: Timer;
-  /** Since when no stream is open, by the coarse clock. */
+  /** Coarse time at which the last open stream closed. */
   #idleSinceMs: number;
-  /** The stream whose head is on its way, 0 for none, and since when. */
+  /** The stream whose header block is partly received (0 if none), and when that block started. */
   #headOf = 0;
   #headSinceMs = 0;
 
@@ -49,7 +49,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     this.#session = new Http2Session(socket, 'server', { owner: this, nowMs: context.nowMs });
     this.#watch = context.timers.after(this.#watchMs(), () => this.#check());
     receive(socket, this);
-    // A client that says no more has no use for what it did not finish; what it finished is still answered.
+    // Treat the client's FIN as the end of the whole connection, which cancels its open streams.
     socket.on('end', () => this.#session.peerEnded());
     // An error is always followed by `close`.
     socket.on('error', () => {});
@@ -68,7 +68,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     return proxiedAddresses(this.#accepted.endpoints);
   }
 
-  /** Bytes of the client, lent for the call. */
+  /** Handles bytes from the client. `buffer` is valid only during the call. */
   received(buffer: Buffer, length: number): void {
     this.#session.receive(length === buffer.length ? buffer : buffer.subarray(0, length));
     const { unfinishedHead } = this.#session;
@@ -77,7 +77,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     this.#headSinceMs = this.#accepted.context.timers.nowMs;
   }
 
-  // ---- the listener's wishes ----
+  // ---- calls from the listener ----
 
   idle(): boolean {
     return this.#session.streams.size === 0;
@@ -95,7 +95,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     this.#socket.destroy();
   }
 
-  // ---- the session's events ----
+  // ---- session events ----
 
   opened(stream: Http2Stream): StreamUser | null {
     if (this.#session.streams.size >= CONCURRENT_STREAMS_MAX_COUNT) {
@@ -120,11 +120,12 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     else if (code !== CODE.noError) this.stats.error('http2-protocol-error');
   }
 
-  // ---- time ----
+  // ---- timeouts ----
 
   /**
-   * Nothing else can be said on a connection while a head is on its way, and what came of it is needed to read the next one (RFC 9113
-   * §4.3). So it gets its 408, and the connection ends with the streams before it. Slow trailers are part of a body.
+   * An incomplete header block stalls the whole connection and cannot be skipped, because HPACK state depends on it
+   * (RFC 9113 §4.3). So the stream gets a 408, and the connection closes after the earlier streams finish. Slow
+   * trailers count as a slow body instead.
    */
   #headTimedOut(): void {
     const session = this.#session;
@@ -149,7 +150,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     const { headerMs, idleMs } = this.listener().spec.timeouts;
     if (this.#headOf !== 0 && nowMs - this.#headSinceMs >= headerMs) this.#headTimedOut();
     const isIdle = session.streams.size === 0 && nowMs - this.#idleSinceMs >= idleMs;
-    // A drain is said early: what the client sent before it knew is answered, what it sends after goes elsewhere.
+    // Announce a drain early. Requests already in transit are served, and the client sends later ones elsewhere.
     if (isIdle || this.#accepted.listener.closing()) session.goaway();
     if (!session.isEnded) timers.restart(this.#watch, this.#watchMs());
   }

@@ -1,4 +1,4 @@
-/** HTTP/2 on real proxy threads and listeners: ALPN, changes under load, connection age, drain. */
+/** Tests HTTP/2 on real proxy threads: ALPN, configuration changes under load, connection age and draining. */
 import type { ClientHttp2Session } from 'node:http2';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
@@ -46,21 +46,21 @@ async function start(maxConnectionAgeMs = 0) {
   return { threads, snapshot, backend, connect };
 }
 
-/** One request after another, on another connection once the last was told to go away; answers how many were served. */
+/** Sends sequential requests, reconnecting after each GOAWAY. Returns the number of requests served. */
 async function serve(connect: () => Promise<ClientHttp2Session>, until: (served: number) => boolean): Promise<number> {
   let served = 0;
   let session = await connect();
   for (; !until(served); served++) {
     if (session.closed || session.destroyed) session = await connect();
     const answer = await http2Get(session, { ':path': '/' });
-    // Unprocessed, as GOAWAY says, is no failure: the client sends it again.
+    // A request that GOAWAY reports as unprocessed is retried rather than counted as a failure.
     if (answer.headers[':status'] === undefined && session.closed) served--;
     else if (answer.body !== 'https') throw new Error(`${answer.headers[':status']}, ended with ${answer.code}`);
   }
   return served;
 }
 
-it('speaks h2 by ALPN, through a hundred changes of the configuration', async () => {
+it('keeps serving HTTP/2 over ALPN through 100 configuration changes', async () => {
   const { threads, snapshot, connect, backend } = await start();
   const load = serve(connect, () => threads.threads[0]?.of('active').some((message) => message.index >= 101) ?? false);
   for (let index = 2; index <= 101; index++) await threads.follow({ ...snapshot, index, revision: index });
@@ -68,7 +68,7 @@ it('speaks h2 by ALPN, through a hundred changes of the configuration', async ()
   expect(backend.sessions.length).toBe(1);
 });
 
-it('ends connections of age by GOAWAY, losing nothing', async () => {
+it('sends GOAWAY at the maximum connection age without losing requests', async () => {
   const { connect } = await start(150);
   let connections = 0;
   const counting = async () => {
@@ -79,7 +79,7 @@ it('ends connections of age by GOAWAY, losing nothing', async () => {
   expect(connections).toBe(4);
 });
 
-it('says GOAWAY on drain, waits for what is under way, and cuts it at the deadline', async () => {
+it('sends GOAWAY on drain and waits for in-flight requests until the deadline', async () => {
   const { threads, connect, backend } = await start();
   const session = await connect();
   const held = http2Get(session, { ':path': '/held' });

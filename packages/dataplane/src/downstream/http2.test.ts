@@ -1,4 +1,4 @@
-/** Clients of HTTP/2 before backends of HTTP/1.1: Node's own client judges what we speak. */
+/** Tests HTTP/2 clients with HTTP/1.1 backends, using Node's HTTP/2 client. */
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -39,13 +39,13 @@ it('serves HTTP/2 by prior knowledge and HTTP/1.1 on one port', async () => {
   expect(backend.received).toContain('Via: 2 flotilla\r\n');
 });
 
-it('serves many streams of one connection at once', async () => {
+it('serves many concurrent streams on one connection', async () => {
   const { session } = await h2Bed((request) => `HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n${100 + (request % 900)}`);
   const answers = await Promise.all(Array.from({ length: 100 }, () => http2Get(session, { ':path': '/' })));
   expect(answers.every((answer) => answer.headers[':status'] === 200 && answer.body.length === 3)).toBe(true);
 });
 
-it('frames a body of unknown length as chunks, and one of known length by it', async () => {
+it('forwards a request body as chunks unless it has a Content-Length', async () => {
   const { session, backend } = await h2Bed();
   await http2Get(session, { ':path': '/chunked', ':method': 'POST' }, 'hello');
   await http2Get(session, { ':path': '/length', ':method': 'POST', 'content-length': '5' }, 'hello');
@@ -56,7 +56,7 @@ it('frames a body of unknown length as chunks, and one of known length by it', a
   expect(length).not.toContain('chunked');
 });
 
-it('passes trailers on, both ways', async () => {
+it('forwards trailers in both directions', async () => {
   const { session, backend } = await h2Bed(
     () => 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\nX-End: yes\r\n\r\n',
   );
@@ -72,14 +72,14 @@ it('passes trailers on, both ways', async () => {
   expect(backend.received).toContain('0\r\nx-sum: 42\r\n\r\n');
 });
 
-it('passes interim responses on', async () => {
+it('forwards interim responses', async () => {
   const { session } = await h2Bed(() => `HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n${OK_RESPONSE}`);
   const answer = await http2Get(session, { ':path': '/' });
   expect(answer.interim).toEqual([103]);
   expect(answer.headers[':status']).toBe(200);
 });
 
-it('answers HEAD, 204 and 304 without a body', async () => {
+it('sends no body in HEAD, 204 and 304 responses', async () => {
   const heads = ['200 OK\r\nContent-Length: 7', '204 No Content', '304 Not Modified\r\nContent-Length: 9'];
   const { session } = await h2Bed((request) => `HTTP/1.1 ${heads[request]}\r\n\r\n`, {});
   const head = await http2Get(session, { ':path': '/', ':method': 'HEAD' });
@@ -93,7 +93,7 @@ it('answers HEAD, 204 and 304 without a body', async () => {
     });
 });
 
-it('sends events as they come', async () => {
+it('streams server-sent events without buffering', async () => {
   const { session, backend } = await h2Bed(() => null);
   const stream = session.request({ ':path': '/events' });
   let body = '';
@@ -108,7 +108,7 @@ it('sends events as they come', async () => {
   stream.close();
 });
 
-it('carries large bodies both ways within its windows', async () => {
+it('transfers large bodies in both directions under flow control', async () => {
   const size = 3_000_000;
   const { session, backend } = await h2Bed(
     () => `HTTP/1.1 200 OK\r\nContent-Length: ${size}\r\n\r\n${'x'.repeat(size)}`,
@@ -118,7 +118,7 @@ it('carries large bodies both ways within its windows', async () => {
   expect(backend.received.length).toBeGreaterThan(size);
 });
 
-it('stops reading a backend whose client does not read', async () => {
+it('stops reading from a backend if its client does not read', async () => {
   const size = 16_000_000;
   const { session, backend } = await h2Bed(() => null);
   const stream = session.request({ ':path': '/' });
@@ -132,7 +132,7 @@ it('stops reading a backend whose client does not read', async () => {
     () => peer.socket.writableLength > 4_000_000 && peer.socket.writableNeedDrain,
   );
   const held = peer.socket.writableLength;
-  // Another stream of the same connection is not held up.
+  // Other streams on the same connection are not blocked.
   expect(
     (await http2Get(session, { ':path': '/no-such', ':method': 'OPTIONS', 'max-forwards': '0' })).headers[':status'],
   ).toBe(200);
@@ -142,7 +142,7 @@ it('stops reading a backend whose client does not read', async () => {
   await waitFor('all of it', () => bytes === size);
 });
 
-it('tells the backend when a client takes its request back', async () => {
+it('closes the backend connection when the client resets its stream', async () => {
   const { session, backend, proxy } = await h2Bed(() => null);
   const stream = session.request({ ':path': '/' });
   stream.on('error', () => {});
@@ -153,7 +153,7 @@ it('tells the backend when a client takes its request back', async () => {
   await waitFor('nothing in flight', () => proxy.backend('app', 'b1').runtime.inFlight() === 0);
 });
 
-it('resets a stream whose backend breaks off in the body', async () => {
+it('resets the stream if the backend disconnects in the middle of the body', async () => {
   const { session, backend } = await h2Bed(() => 'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npart');
   const stream = session.request({ ':path': '/' });
   const answer = answerOf(stream);
@@ -165,7 +165,7 @@ it('resets a stream whose backend breaks off in the body', async () => {
   ).toBe(200);
 });
 
-it('answers with errors of its own and goes on', async () => {
+it('keeps the connection open after a proxy error response', async () => {
   const proxy = await startProxy([1]);
   const session = await http2Client(proxy.port);
   sessions.push(session);
@@ -177,7 +177,7 @@ it('answers with errors of its own and goes on', async () => {
   }
 });
 
-it('says GOAWAY when it drains, finishes what is under way, and ends', async () => {
+it('sends GOAWAY on drain, finishes in-flight requests and closes', async () => {
   const { session, backend, proxy } = await h2Bed(() => null);
   const answer = http2Get(session, { ':path': '/' });
   const peer = await backend.peer();
@@ -190,8 +190,8 @@ it('says GOAWAY when it drains, finishes what is under way, and ends', async () 
   await waitFor('the end of the connection', () => session.destroyed);
 });
 
-describe('a request that was sent before the client knew of the drain is answered', () => {
-  it.each([true, false])('client answers the PING: %s', async (answersPing) => {
+describe('two-phase GOAWAY on drain', () => {
+  it.each([true, false])('serves a request sent before the client saw GOAWAY (client acknowledges the PING: %s)', async (answersPing) => {
     const { port, proxy, backend } = await bed(() => null);
     const client = await RawHttp2.connect(port);
     client.send(headers(1, getFields()));
@@ -204,7 +204,7 @@ describe('a request that was sent before the client knew of the drain is answere
     if (answersPing) client.send(frame(FRAME.ping, FLAG.ack, 0, Buffer.alloc(8)));
     await waitFor('the last GOAWAY', () => lastIds().length > 1);
     expect(lastIds()).toEqual([STREAM_ID_MAX, 3]);
-    // One that knew.
+    // This request is sent after the final GOAWAY.
     client.send(headers(5, getFields()));
     await waitFor('both requests', () => backend.received.match(/GET/g)?.length === 2);
     for (const one of backend.peers) one.send(OK_RESPONSE);
@@ -215,8 +215,9 @@ describe('a request that was sent before the client knew of the drain is answere
   });
 });
 
-it('a slow client gets the whole of the last answer before a drain', async () => {
-  // As over HTTP/1.1: of some of them a part is with the proxy, and not with the kernel, when the stream is over.
+it('delivers the whole last response to a slow client during a drain', async () => {
+  // Kernel buffer sizes vary, so try many lengths. For at least one, the end of the response is still in the proxy's
+  // buffer.
   const lengths = Array.from({ length: 32 }, (_, at) => (at + 1) * 200_000);
   const { port, proxy, backend } = await bed((_request, peer) => {
     const length = Number(/.*GET \/(\d+)/s.exec(peer.received)?.[1]);
@@ -244,12 +245,12 @@ it('a slow client gets the whole of the last answer before a drain', async () =>
   expect(await Promise.all(taken)).toEqual(lengths);
 }, 60_000);
 
-it('ends idle connections', async () => {
+it('closes idle connections', async () => {
   const timeouts = { headerMs: 500, idleMs: 500, requestMs: 5_000, tunnelMs: 5_000, udpIdleMs: 5_000 };
   const { session, port } = await h2Bed(() => OK_RESPONSE, { listener: { timeouts } });
   expect((await http2Get(session, { ':path': '/' })).headers[':status']).toBe(200);
   await waitFor('the end of the connection', () => session.destroyed);
-  // And one that never says which protocol it speaks.
+  // A connection that sends only part of the preface is closed too.
   const silent = connect(port, '127.0.0.1');
   silent.write('PRI * HT');
   let closed = false;

@@ -1,6 +1,6 @@
 /**
- * How long a client may go on with a request that is answered already. Begins when the client has the whole answer, and is looked at
- * now and then.
+ * Limits how long, and how much, a client may keep sending after its request has been answered. The period starts once
+ * the whole response is written, and the owner polls for its end.
  */
 import { LINGER_MAX_BYTES, LINGER_MAX_MS, LINGER_TOTAL_MAX_MS } from '../limits.ts';
 
@@ -15,7 +15,7 @@ export class Linger {
     this.#lastMs = nowMs;
   }
 
-  /** Bytes that came and were thrown away. False: too many. */
+  /** Counts discarded bytes. Returns false if the limit is exceeded. */
   took(bytes: number): boolean {
     this.#bytes += bytes;
     return this.#bytes <= LINGER_MAX_BYTES;

@@ -1,6 +1,6 @@
 /**
- * What the pipeline says to a client, as a stream of HTTP/2: heads become HEADERS, content becomes DATA, and the end of the message
- * the end of the stream. A message whose length is not known ends with {@link trailers}, as there is no connection to close.
+ * Translates the pipeline's HTTP/1.1 output into an HTTP/2 stream: heads become HEADERS, and content becomes DATA. A
+ * message of unknown length is ended by {@link trailers}, because there is no connection close to delimit it.
  */
 import { giveResponseHead, takeResponseHead } from '../http1/head.ts';
 import type { ResponseHead } from '../http1/head.ts';
@@ -22,22 +22,22 @@ interface Span {
   readonly isBorrowed: boolean;
 }
 
-/** What the writer must know of the request that it answers. */
+/** The properties of the request that affect how its response is written. */
 export interface AnsweredRequest {
   readonly isHead: boolean;
-  /** Sec-WebSocket-Key that we made for it; '' where it is no WebSocket. */
+  /** The Sec-WebSocket-Key generated for this request, or '' if it is not a WebSocket request. */
   readonly tunnelKey: string;
 }
 
 export class ResponseWriter implements MessageWriter {
-  /** Bodies of unknown length need no coding here. */
+  /** HTTP/2 frames delimit the body, so chunked encoding is not needed. */
   readonly framesBodies = true;
   readonly #stream: Http2Stream;
   readonly #request: AnsweredRequest;
   #state: number = STATE.head;
   #items: (string | Span)[] = [];
   #trailers: string | null = null;
-  /** Of the body; UNKNOWN: until the trailers. */
+  /** Remaining body bytes, or UNKNOWN if the body runs until the trailers. */
   #left = UNKNOWN;
   #bytes = 0;
 
@@ -66,7 +66,7 @@ export class ResponseWriter implements MessageWriter {
     this.#items.push({ buffer, start, end, isBorrowed: true });
   }
 
-  /** The message ends after what was collected; `lines` with the empty line after them. */
+  /** Ends the message after the buffered data. `lines` includes the final empty line. */
   trailers(lines: string): void {
     this.#trailers = lines;
   }
@@ -134,7 +134,7 @@ export class ResponseWriter implements MessageWriter {
       this.#stream.headers(responseFields(head, status), false);
       return;
     }
-    // To a client that opens a tunnel any 2xx says that it stands (RFC 8441 §5): the body would be taken for bytes of the tunnel.
+    // The client would treat any 2xx as an established tunnel (RFC 8441 §5) and read the body as tunnel data.
     if (this.#request.tunnelKey !== '' && status < 300) {
       this.#broken();
       return;
@@ -145,7 +145,7 @@ export class ResponseWriter implements MessageWriter {
     this.#left = head.contentLength >= 0 ? head.contentLength : UNKNOWN;
   }
 
-  /** RFC 8441 §5: a 101 becomes a 200; what proved it to us is nothing to the client. */
+  /** Verifies Sec-WebSocket-Accept, removes it, and converts the 101 to a 200 (RFC 8441 §5). */
   #switched(head: ResponseHead): void {
     if (!acceptsKey(this.#request.tunnelKey, head.field('sec-websocket-accept') ?? '')) {
       this.#broken();
@@ -158,7 +158,7 @@ export class ResponseWriter implements MessageWriter {
     this.#state = STATE.tunnel;
   }
 
-  /** The backend's answer is none: whatever follows must not be taken for content. */
+  /** Replaces an invalid backend response with a 502, and discards everything that follows. */
   #broken(): void {
     const fields = [':status', '502', 'x-flotilla-error', 'upstream-invalid-response', 'content-length', '0'];
     this.#stream.headers(fields, true);

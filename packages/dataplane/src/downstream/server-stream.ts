@@ -1,6 +1,6 @@
 /**
- * One request of an HTTP/2 client: turned into the head that the request pipeline knows, its body handed on within the stream's
- * window, its answer written by `response-writer.ts`. Everything between is the same pipeline as for HTTP/1.1.
+ * One request from an HTTP/2 client. Converts its headers to an HTTP/1.1 head and feeds the body, under flow control,
+ * to the same pipeline that HTTP/1.1 uses. `response-writer.ts` writes the response.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { FAULT } from '../http1/faults.ts';
@@ -28,7 +28,7 @@ import type { AnsweredRequest } from './response-writer.ts';
 const CRLF = Buffer.from('\r\n');
 const LAST_CHUNK = Buffer.from('0\r\n');
 
-/** The connection, as its streams see it. */
+/** The part of the client connection that its streams use. */
 export interface StreamClient {
   readonly remoteAddress: string;
   readonly scheme: 'http' | 'https';
@@ -45,7 +45,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
   readonly scheme: 'http' | 'https';
   readonly certificateField: string;
   readonly stats: ListenerStats;
-  /** The connection's end is said by GOAWAY, not by its answers. */
+  /** Always false, because HTTP/2 announces a close with GOAWAY rather than in a response. */
   readonly isEnding = false;
   isHead = false;
   tunnelKey = '';
@@ -53,16 +53,16 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
   readonly #stream: Http2Stream;
   readonly #pipeline: RequestPipeline;
   #head: RequestHead | null = null;
-  /** Of a body with a Content-Length: what its DATA frames must still bring. */
+  /** Bytes of the declared Content-Length that have not arrived yet. */
   #bodyLeft = 0;
   #bodyBytes = 0;
   #isTunnel = false;
   #isPaused = false;
-  /** Answered before its head was complete. */
+  /** True if a 408 was sent before the headers were complete. */
   #isOverdue = false;
-  /** Its client broke the rules. */
+  /** True if the client violated the protocol on this stream. */
   #isCondemned = false;
-  /** Coarse time of the client's last byte, or of the last time that it took some of ours. */
+  /** Coarse time at which the client last sent or read data. */
   #sinceMs: number;
   #linger: Linger | null = null;
 
@@ -86,7 +86,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     return this.#client.addresses();
   }
 
-  // ---- the stream's side ----
+  // ---- stream events ----
 
   fields(fields: string[], endStream: boolean, tooLarge: boolean): void {
     this.#sinceMs = this.#client.engine.context.timers.nowMs;
@@ -104,7 +104,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     }
     const head = takeRequestHead();
     head.feedText(text);
-    // What was checked field by field is now read as a whole, by the parser that reads HTTP/1.1: one line more or less is no request.
+    // Validate the assembled head again with the HTTP/1.1 parser, which must consume exactly this text.
     if (parseRequest(head) !== DONE || head.end !== text.length) {
       const fault = head.fault ?? FAULT.headTooLarge;
       giveRequestHead(head);
@@ -117,7 +117,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     this.#pipeline.begin(head);
   }
 
-  /** The rest of it, should it come, changes nothing. */
+  /** Responds with 408. Headers that arrive later are ignored. */
   headTimedOut(): void {
     this.#isOverdue = true;
     this.#reject(FAULT.timeout);
@@ -146,7 +146,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
       return;
     }
     this.#bodyLeft -= length;
-    // More than its length: passed on, the rest would be another request to somebody.
+    // Forwarding more than Content-Length would let the client smuggle a second request to the backend.
     if (this.#bodyLeft < 0) this.#violation();
     else this.#pipeline.requestBytes(buffer, start, end);
   }
@@ -189,7 +189,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     this.#pipeline.clientDrain();
   }
 
-  /** A message that contradicts itself: answered where that is still possible, and taken back in any case. */
+  /** Handles a malformed message: sends an error response if still possible, and always resets the stream. */
   #violation(): void {
     this.#isCondemned = true;
     this.#pipeline.fail(FAULT.badContentLength);
@@ -198,12 +198,12 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
 
   #reject(fault: Fault): void {
     refuse(this, fault, this.#client.engine);
-    // A head that is too large or too slow breaks no rule: reset for it, clients forget the answer.
+    // Oversized or slow headers are not protocol errors, and a reset would make clients discard the response.
     if (fault.status === 431 || fault.status === 408) this.#stream.linger((bytes) => this.#lingering().took(bytes));
     else this.#stream.condemn();
   }
 
-  // ---- the pipeline's wishes ----
+  // ---- calls from the pipeline ----
 
   pauseReading(): void {
     this.#isPaused = true;
@@ -244,14 +244,14 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     if (head !== null) giveRequestHead(head);
   }
 
-  // ---- time ----
+  // ---- timeouts ----
 
-  /** Called about once a second. */
+  /** Enforces the stream's timeouts. Called about once a second. */
   checkTimeouts(nowMs: number): void {
     const pipeline = this.#pipeline;
     const { idleMs, tunnelMs } = this.listener().spec.timeouts;
     if (!pipeline.isActive) {
-      // All is said. The client does not take it, or has not finished a request that its answer overtook.
+      // The response is complete, but the client is not reading it or is still sending its request.
       if (!this.#stream.localEnded) {
         if (nowMs - this.#sinceMs >= idleMs) this.#stream.reset(CODE.cancel);
       } else if (this.#lingering().isOver(nowMs)) this.#stream.reset(CODE.noError);
@@ -260,13 +260,13 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     const { exchange, lastByteMs } = pipeline;
     const deadlineMs = grpcDeadlineMs(exchange.head);
     if (this.#isTunnel || (isGrpc(exchange.head) && (exchange.responseSent || deadlineMs === 0))) {
-      // Streams of gRPC may be silent for long, as tunnels may, and a call without a deadline has none.
+      // Like tunnels, gRPC streams may be idle for a long time, and calls without a deadline have no request timeout.
       if (nowMs - Math.max(this.#sinceMs, lastByteMs) < tunnelMs) return;
       pipeline.cancel();
       this.#stream.reset(CODE.cancel);
       return;
     }
-    // A deadline of the client's own counts where it is later.
+    // The client's gRPC deadline applies if it is later than our timeout.
     if (!exchange.responseSent && nowMs - exchange.startedCoarseMs < deadlineMs) return;
     const readsBody = !exchange.requestDone && !this.#isPaused;
     const fault = exchangeTimeout(exchange, {

@@ -1,4 +1,4 @@
-/** Clients and backends that are too slow, each cut by its own timeout. */
+/** Tests the timeouts for slow clients and slow backends. */
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { CODE, FLAG, FRAME } from '../http2/protocol.ts';
@@ -21,7 +21,7 @@ const timeouts = (some: object) => ({
 });
 const H = 'Host: a\r\n';
 
-test('a head that does not come to its end: 408', async () => {
+test('responds with 408 to an incomplete request head', async () => {
   const { backend, port } = await bed(undefined, timeouts({ headerMs: 60 }));
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}`);
@@ -31,7 +31,7 @@ test('a head that does not come to its end: 408', async () => {
   expect(backend.received).toBe('');
 });
 
-test('a body that stops coming: 408, and the backend is dropped', async () => {
+test('responds with 408 and closes the backend connection if the request body stalls', async () => {
   const { backend, port } = await bed(() => null, timeouts({ idleMs: 60 }));
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 10\r\n\r\nabc`);
@@ -40,7 +40,7 @@ test('a body that stops coming: 408, and the backend is dropped', async () => {
   await waitFor('the backend to be dropped', () => peer.ended || peer.closed);
 });
 
-test('a body that moves may take longer than any timeout, and one that pauses longer than a head', async () => {
+test('lets a slow upload outlast the header and request timeouts', async () => {
   const { port } = await bed(() => OK_RESPONSE, timeouts({ headerMs: 250, requestMs: 250, idleMs: 5_000 }));
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 4\r\n\r\n`);
@@ -53,7 +53,7 @@ test('a body that moves may take longer than any timeout, and one that pauses lo
   expect(await client.contains('ok')).toMatch(/^HTTP\/1\.1 200 /);
 });
 
-test('a backend has its time from the end of the request on', async () => {
+test('starts the response timeout at the end of the request', async () => {
   const options = { ...timeouts({ requestMs: 5_000 }), upstream: { responseTimeoutMs: 300 } };
   const { port } = await bed(() => null, options);
   const client = await rawClient(port);
@@ -66,14 +66,14 @@ test('a backend has its time from the end of the request on', async () => {
   expect(performance.now() - sentMs).toBeGreaterThan(850);
 });
 
-test('an expectation that the backend does not meet: 504', async () => {
+test('responds with 504 if the backend never sends 100 Continue', async () => {
   const { port } = await bed(() => null, timeouts({ requestMs: 60 }));
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 2\r\nExpect: 100-continue\r\n\r\n`);
   expect(await client.contains('\r\n\r\n')).toMatch(/^HTTP\/1\.1 504 /);
 });
 
-test('a request as a whole: 504', async () => {
+test('responds with 504 when the request timeout expires', async () => {
   const { port } = await bed(() => null, timeouts({ requestMs: 60 }));
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}\r\n`);
@@ -81,7 +81,7 @@ test('a request as a whole: 504', async () => {
   expect(client.received).toMatch(/^HTTP\/1\.1 504 [^]*X-Flotilla-Error: upstream-timeout/);
 });
 
-test('a connection without requests ends silently', async () => {
+test('closes an idle connection without sending a response', async () => {
   const { port } = await bed(undefined, timeouts({ idleMs: 400 }));
   const fresh = await rawClient(port);
   expect(await fresh.toEnd()).toBe('');
@@ -90,7 +90,7 @@ test('a connection without requests ends silently', async () => {
   expect(await used.toEnd()).toMatch(/\r\n\r\nok$/);
 });
 
-test('a response that stops within its body is cut', async () => {
+test('closes the connection if the response body stalls', async () => {
   const { port } = await bed(() => 'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc', timeouts({ idleMs: 400 }));
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}\r\n`);
@@ -98,7 +98,7 @@ test('a response that stops within its body is cut', async () => {
   expect(client.received).toMatch(/abc$/);
 });
 
-test('a quiet tunnel ends', async () => {
+test('closes an idle tunnel', async () => {
   const { backend, port } = await bed(
     () => 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n',
     timeouts({ tunnelMs: 60 }),
@@ -111,7 +111,7 @@ test('a quiet tunnel ends', async () => {
   await waitFor('its end at the backend', () => peer.ended || peer.closed);
 });
 
-test('a client that does not close after the last answer is closed', async () => {
+test('closes the connection if the client leaves it open after the last response', async () => {
   const { port, proxy } = await bed(() => OK_RESPONSE);
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}Connection: close\r\n\r\n`);
@@ -120,7 +120,7 @@ test('a client that does not close after the last answer is closed', async () =>
   await waitFor('the connection to be gone', () => proxy.connections.size === 0);
 });
 
-describe('a head over HTTP/2 that does not come to its end', () => {
+describe('incomplete HTTP/2 header block', () => {
   const fields = getFields(['x-long', 'x'.repeat(200)]);
   const whole = headers(1, fields);
   const halves = [block(fields).subarray(0, 100), block(fields).subarray(100)] as const;
@@ -128,7 +128,7 @@ describe('a head over HTTP/2 that does not come to its end', () => {
   test.each([
     ['CONTINUATION frames', frame(FRAME.headers, FLAG.endStream, 1, halves[0]), frame(FRAME.continuation, 0, 1)],
     ['a HEADERS frame', whole.subarray(0, 40), whole.subarray(40, 41)],
-  ])('%s: 408, and the connection ends', async (_name, beginning, drop) => {
+  ])('responds with 408 and closes the connection if a client trickles %s', async (_name, beginning, drop) => {
     const { backend, port, proxy } = await bed(undefined, timeouts({ headerMs: 60 }));
     const client = await RawHttp2.connect(port);
     client.send(beginning);
@@ -143,13 +143,13 @@ describe('a head over HTTP/2 that does not come to its end', () => {
     expect(proxy.stats.snapshot().errors).toContainEqual(['web', 'client-timeout', 1]);
   });
 
-  test('what was asked before is still answered, and the rest of the head changes nothing', async () => {
+  test('finishes earlier streams and ignores the rest of a timed-out header block', async () => {
     const { backend, port } = await bed(() => null, timeouts({ headerMs: 60 }));
     const client = await RawHttp2.connect(port);
     client.send(headers(1, getFields()), frame(FRAME.headers, FLAG.endStream, 3, halves[0]));
     await waitFor('the 408', () => client.of(FRAME.headers).some(({ streamId }) => streamId === 3));
     client.send(frame(FRAME.continuation, FLAG.endHeaders, 3, halves[1]));
-    await waitFor('the last words', () => client.of(FRAME.goaway).length > 1);
+    await waitFor('the final GOAWAY', () => client.of(FRAME.goaway).length > 1);
     (await backend.peer()).send(OK_RESPONSE);
     await client.peer.toEnd();
     expect(

@@ -1,4 +1,4 @@
-/** Explain against what a proxy thread's table does, for every kind of decision. */
+/** Tests every kind of explanation, and checks that it agrees with the routing table of a proxy thread. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Algorithm, ExplainRequest, PoolSpec, RoutingSnapshot } from '@flotilla/shared';
@@ -27,12 +27,12 @@ const request: ExplainRequest = {
   headers: [],
 };
 
-test('no such listener, no such route', () => {
+test('reports an unknown listener and an unmatched route', () => {
   expect(explain(snapshotWith({}), { ...request, listener: 'other' })).toBeNull();
   expect(explain(snapshotWith({}), { ...request, host: 'other' })).toMatchObject({ index: 12, route: -1, pools: [] });
 });
 
-test('a local algorithm gives shares, not a choice', () => {
+test('reports traffic shares instead of a backend for a non-deterministic algorithm', () => {
   const backends = [
     backendSpec('b1', { weight: 300 }),
     backendSpec('b2', { verdict: 'unknown' }),
@@ -51,22 +51,22 @@ test('a local algorithm gives shares, not a choice', () => {
   ]);
 });
 
-test('the kernel decides by a port that nobody knows here', () => {
+test('names no backend for a kernel listener because the client port is unknown', () => {
   const snapshot = snapshotWith({});
   const listeners = [listenerSpec('db', { protocol: 'tcp', engine: 'kernel' })];
   const [pool] = explain({ ...snapshot, listeners }, { ...request, listener: 'db', host: '' })!.pools;
   expect(pool).toMatchObject({ choice: null, why: expect.stringContaining('kernel') as string });
 });
 
-test('the choice of the proxy is not given as certain where the kernel may serve the listener', () => {
+test('marks the result as non-deterministic if the kernel may serve the listener', () => {
   const snapshot = snapshotWith({ algorithm: 'maglev' });
   const listeners = [listenerSpec('db', { protocol: 'tcp', engine: 'auto' })];
   const [pool] = explain({ ...snapshot, listeners }, { ...request, listener: 'db', host: '' })!.pools;
   expect(pool).toMatchObject({ choice: null, deterministic: false });
-  expect(pool?.why).toMatch(/client's address, with these shares; where the proxy serves it instead: b\d, maglev/);
+  expect(pool?.why).toMatch(/client's address, with these shares; if the proxy serves the listener instead: b\d, maglev/);
 });
 
-test('an empty pool says so', () => {
+test('reports that an empty pool has no available backend', () => {
   const [pool] = explain(snapshotWith({ backends: [] }), request)!.pools;
   expect(pool).toMatchObject({ choice: null, deterministic: true, why: 'no backend is available' });
 });
@@ -90,7 +90,7 @@ describe.each(['rendezvous', 'maglev'] as Algorithm[])('%s', (algorithm) => {
 describe('sessions', () => {
   const affinity = affinitySpec({ ttlMs: 1_000 });
 
-  test('a cookie of ours pins, an expired or forged one does not', () => {
+  test('honors a valid affinity cookie and ignores an expired or forged one', () => {
     const snapshot = snapshotWith({ affinity });
     const scope = { key: snapshot.settings.affinityKey, pool: 'app' };
     const ask = (value: string) =>
@@ -101,7 +101,7 @@ describe('sessions', () => {
     expect(ask(live.replace('b2', 'b3'))?.pin).toBeNull();
   });
 
-  test('a pin of the table holds; without one the first choice is named', () => {
+  test('reports the pinned backend, or the initial choice for a new session', () => {
     const snapshot = snapshotWith({ affinity: { ...affinity, type: 'source-ip' } });
     const pinned = explain(snapshot, { ...request, pinOf: (_pool, key) => (key === '192.0.2.1' ? 'b3' : null) });
     expect(pinned?.pools[0]).toMatchObject({ choice: 'b3', pin: 'b3', key: '192.0.2.1' });
@@ -110,7 +110,7 @@ describe('sessions', () => {
     expect(first?.choice).toMatch(/^b[123]$/);
   });
 
-  test('strictly pinned to the dead, nobody serves', () => {
+  test('selects no backend if a strict session is pinned to one that is down', () => {
     const backends = [backendSpec('b1', { verdict: 'down' }), backendSpec('b2', { slot: 1 })];
     const snapshot = snapshotWith({ backends, affinity: { ...affinity, type: 'source-ip', strict: true } });
     const [pool] = explain(snapshot, { ...request, pinOf: () => 'b1' })!.pools;
@@ -118,7 +118,7 @@ describe('sessions', () => {
   });
 });
 
-test('a split names every pool with its part', () => {
+test('lists every pool of a traffic split with its ratio', () => {
   const snapshot = snapshotWith({});
   const split = [
     { pool: 'app', weight: 90 },

@@ -1,8 +1,9 @@
 /**
- * Why a request goes where it goes: the same code as the proxy threads run, over one snapshot, without loads, suspicion or chance.
+ * Explains how a request would be routed. Runs the same code as the proxy threads on one snapshot, but without load,
+ * local failure state or randomness.
  *
- * Pure: equal snapshot and request, equal answer, on every node. Where the choice is local by nature (round-robin, load, random)
- * it says so and gives the shares instead of a choice.
+ * The function is pure, so every node gives the same result for the same snapshot and request. If the choice depends on
+ * local state (round-robin, load, random), the result lists traffic shares instead of one backend.
  */
 import type {
   ExplainRequest,
@@ -30,24 +31,24 @@ export interface Candidate {
   readonly weight: number;
   readonly state: string;
   readonly verdict: string;
-  /** Part of the pool's new work that it gets, 0–1. */
+  /** The fraction of the pool's new requests that this backend receives, from 0 to 1. */
   readonly shareRatio: number;
-  /** Why it gets none; '' where it gets some. */
+  /** Why the backend receives no traffic, or '' if it receives some. */
   readonly reason: string;
 }
 
 export interface PoolExplanation {
   readonly pool: string;
-  /** Part of the route's requests that this pool gets, 0–1. */
+  /** The fraction of the route's requests that this pool receives, from 0 to 1. */
   readonly splitRatio: number;
   readonly algorithm: string;
-  /** What is hashed or pinned by, '' where nothing is. */
+  /** The hash or session key, or '' if none is used. */
   readonly key: string;
   readonly pin: string | null;
   readonly candidates: readonly Candidate[];
-  /** null: nobody can serve it, or every node decides for itself by the shares. */
+  /** The selected backend. Null if none is available, or if each node chooses locally according to the shares. */
   readonly choice: string | null;
-  /** Every node and thread gives this answer. */
+  /** True if every node and thread makes the same choice. */
   readonly deterministic: boolean;
   readonly why: string;
 }
@@ -55,16 +56,16 @@ export interface PoolExplanation {
 export interface Explanation {
   readonly index: number;
   readonly revision: number;
-  /** Position in the listener's routes; -1: none takes it. */
+  /** The index of the matching route in the listener, or -1 if none matches. */
   readonly route: number;
-  /** What a client is told where no route takes it, as in X-Flotilla-Error; '' where one does. */
+  /** The X-Flotilla-Error reason that the client gets if no route matches, otherwise ''. */
   readonly refusal: string;
   readonly match: RouteSpec['match'] | null;
   readonly action: RouteSpec['action'] | null;
   readonly pools: readonly PoolExplanation[];
 }
 
-/** null: there is no such listener. */
+/** Returns null if the listener does not exist. */
 export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Explanation | null {
   const listeners = snapshot.listeners.filter((listener) => listener.name === request.listener);
   const inputs = { nowMs: () => 0, logNowMs: () => snapshot.logTimeMs, random: () => 0 };
@@ -96,7 +97,7 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Exp
   return { index, revision, route: position, refusal: '', match, action, pools };
 }
 
-/** Else routes see the server name alone. */
+/** Returns whether routes can match on HTTP requests. For other protocols they see only the server name. */
 function readsRequests(protocol: ListenerProtocol): boolean {
   switch (protocol) {
     case 'http':
@@ -141,9 +142,9 @@ function decide(pool: BackendPool, asked: Asked): Decision {
   const byProxy = decideByProxy(pool, asked);
   if (asked.engine === 'proxy' || pool.plan().tiers.length === 0) return byProxy;
   const hashed = pool.kind.hashes || pool.spec.affinity?.type === 'source-ip' ? 'address' : 'address and port';
-  const byKernel = `by the kernel of any node, from a hash of the client's ${hashed}, with these shares`;
+  const byKernel = `chosen in the kernel by a hash of the client's ${hashed}, with these shares`;
   const otherwise = byProxy.choice === null ? byProxy.why : `${byProxy.choice}, ${byProxy.why}`;
-  const why = asked.engine === 'auto' ? `${byKernel}; where the proxy serves it instead: ${otherwise}` : byKernel;
+  const why = asked.engine === 'auto' ? `${byKernel}; if the proxy serves the listener instead: ${otherwise}` : byKernel;
   return { key: '', pin: null, choice: null, deterministic: false, why };
 }
 
@@ -164,7 +165,7 @@ function decideByProxy(pool: BackendPool, asked: Asked): Decision {
     return { ...session, choice: null, deterministic: true, why: 'no backend is available' };
   if (session.key !== '' && spec.affinity?.type !== 'cookie') {
     const choice = pool.pickByKey(session.key, asked.context)?.id ?? null;
-    return { ...session, choice, deterministic: true, why: 'new session, placed by rendezvous hash' };
+    return { ...session, choice, deterministic: true, why: 'new session, assigned by rendezvous hash' };
   }
   if (pool.kind.hashes) {
     const choice = pool.pick(asked.context)?.id ?? null;

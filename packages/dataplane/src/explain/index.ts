@@ -1,3 +1,3 @@
-/** The pure part of the data plane: where a request goes by a snapshot, and why. For explain and the simulator. */
+/** The side-effect-free part of the data plane, which explains routing decisions. Used by the API and the simulator. */
 export { explain } from './explain.ts';
 export type { Candidate, Explanation, PoolExplanation } from './explain.ts';

@@ -1,7 +1,8 @@
 /**
- * What each byte may be in HTTP/1.1, as one table: RFC 9110 §5.6.2 (token), §5.5 (field value), RFC 9112 §3.2 (target).
+ * A lookup table of HTTP/1.1 character classes: token (RFC 9110 §5.6.2), field value (§5.5) and request target (RFC
+ * 9112 §3.2).
  *
- * Stricter than the URI grammar nowhere that real clients need, laxer nowhere that parsers have disagreed.
+ * The classes accept what real clients send, and reject characters on which parsers have disagreed.
  */
 
 export const HTAB = 0x09;
@@ -21,9 +22,9 @@ export const TARGET = 4;
 export const DIGIT = 8;
 export const HOST = 16;
 
-/** Indexed by byte. Reads beyond it give undefined, and `undefined & bit` is 0: such a character is nothing valid. */
+/** Class bits, indexed by byte. A code above 255 belongs to no class, because `undefined & bit` is 0. */
 export const BYTE_CLASS: Uint8Array = new Uint8Array(256);
-/** Hexadecimal value by byte, 255 for what is no such digit. */
+/** The value of each hexadecimal digit, indexed by byte. Other bytes map to 255. */
 export const HEX_VALUE: Uint8Array = new Uint8Array(256).fill(255);
 
 function mark(characters: string, bit: number): void {
@@ -37,11 +38,11 @@ const DIGITS = '0123456789';
 const LETTERS = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ';
 mark(`!#$%&'*+-.^_\`|~${DIGITS}${LETTERS}`, TOKEN);
 mark(DIGITS, DIGIT);
-// reg-name of RFC 3986 without the comma, which would let two hosts look like one; brackets are the caller's business.
+// RFC 3986 reg-name, except the comma, which could join two hosts in one value. The caller handles IPv6 brackets.
 mark(`-._~%!$&'()*+;=${DIGITS}${LETTERS}`, HOST);
 for (let code = 0; code < 256; code++) {
   if (code === HTAB || (code >= 0x20 && code !== 0x7f)) BYTE_CLASS[code] = (BYTE_CLASS[code] as number) | VALUE;
-  // No fragment: it is the client's own business and never part of a request.
+  // Exclude `#`, because a fragment is never part of a request.
   if (code > 0x20 && code < 0x7f && code !== 0x23) BYTE_CLASS[code] = (BYTE_CLASS[code] as number) | TARGET;
 }
 for (let value = 0; value < 16; value++) {
@@ -49,7 +50,7 @@ for (let value = 0; value < 16; value++) {
   HEX_VALUE['0123456789ABCDEF'.charCodeAt(value)] = value;
 }
 
-/** Whether `text` from `start` to `end` is `lower` (which is lower case ASCII), letter case aside. */
+/** Compares `text` from `start` to `end` case-insensitively with `lower`, which must be lower-case ASCII. */
 export function equalsIgnoreCase(text: string, start: number, end: number, lower: string): boolean {
   if (end - start !== lower.length) return false;
   for (let at = 0; at < lower.length; at++) {

@@ -1,7 +1,7 @@
 /**
- * The grammar of chunk extensions (RFC 9112 §7.1.1), one byte at a time: `;name`, `;name=token` or `;name="quoted"`, any number of
- * them, with the blanks that the RFC calls bad and wants read. They are read to be dropped, and still exactly: a reader that skips whatever
- * stands between `;` and CR agrees with others on well-formed chunks only.
+ * A byte-by-byte state machine for chunk extensions (RFC 9112 §7.1.1): any number of `;name`, `;name=token` or
+ * `;name="quoted"`, with optional whitespace (BWS). Extensions are discarded but still validated, because a parser that
+ * just skips to the next CR can disagree with others about malformed chunks.
  */
 import { BYTE_CLASS, HTAB, SEMICOLON, SP, TOKEN, VALUE } from './bytes.ts';
 
@@ -17,19 +17,19 @@ const STATE = {
   quoted: 4,
   escaped: 5,
   unquoted: 6,
-  /** Blanks after a name: `=` or `;` must follow. */
+  /** Whitespace after a name. `=` or `;` must follow. */
   named: 7,
-  /** Blanks after a size or a value: only `;` may follow. */
+  /** Whitespace after a size or a value. Only `;` may follow. */
   blank: 8,
 } as const;
 
-/** Where an extension begins, after its `;`. */
+/** The state after the `;` that starts an extension. */
 export const EXTENSION_START: number = STATE.nameFirst;
-/** After a blank that stands where an extension could. */
+/** The state after whitespace that may precede an extension. */
 export const EXTENSION_BLANK: number = STATE.blank;
 export const EXTENSION_FAULT = -1;
 
-/** The state after one more byte, {@link EXTENSION_FAULT} where the byte cannot stand here. */
+/** Returns the state after one more byte, or {@link EXTENSION_ERROR} if the byte is not allowed. */
 export function nextExtensionState(state: number, code: number): number {
   const kind = BYTE_CLASS[code] as number;
   if (isBlank(code) && state !== STATE.quoted && state !== STATE.escaped) return afterBlank(state);
@@ -57,7 +57,7 @@ export function nextExtensionState(state: number, code: number): number {
   }
 }
 
-/** Whether the line may end here. */
+/** Returns whether the chunk size line may end in this state. */
 export function mayExtensionEnd(state: number): boolean {
   return state === STATE.name || state === STATE.value || state === STATE.unquoted;
 }

@@ -1,8 +1,9 @@
 /**
- * The chunked coding (RFC 9112 §7.1), strict: hexadecimal digits only, CRLF only, extensions and trailers bounded.
+ * A strict decoder for the chunked transfer coding (RFC 9112 §7.1). It accepts only hexadecimal sizes and CRLF line
+ * endings, and limits the size of extensions and trailers.
  *
- * It finds spans of the input that can be passed on: in `raw` form the chunks with their framing as they are (each byte of it
- * was checked), in `data` form the content alone. Extensions are never passed on. Trailers are collected and handed over at the end.
+ * The decoder emits spans of its input: the chunks with their validated framing in `raw` mode, otherwise only the
+ * content. Extensions are dropped. Trailers are collected and made available at the end.
  */
 import { CHUNK_EXTENSIONS_MAX_BYTES, CHUNK_SIZE_MAX_DIGITS, TRAILERS_MAX_BYTES } from '../limits.ts';
 import { CR, HEX_VALUE, LF, SEMICOLON } from './bytes.ts';
@@ -18,7 +19,7 @@ import { FAULT } from './faults.ts';
 import type { Fault } from './faults.ts';
 
 export interface BodySink {
-  /** Valid only during the call: the buffer may be reused. */
+  /** `buffer` is valid only during the call. */
   bodyBytes(buffer: Buffer, start: number, end: number): void;
 }
 
@@ -46,15 +47,15 @@ export class ChunkedDecoder {
   #left = 0;
   #extensionBytes = 0;
   #extension: number = EXTENSION_START;
-  /** The last four bytes of the trailers: where they are CR LF CR LF, the body ends. */
+  /** The last four bytes of the trailers, used to detect the final CRLF CRLF. */
   #tail = 0;
-  /** Content bytes so far, framing aside. */
+  /** Content bytes decoded so far, excluding framing. */
   contentBytes = 0;
   fault: Fault | null = null;
-  /** Trailer lines with the final empty line, to be parsed as fields; '' where there are none. */
+  /** The unparsed trailer lines including the final empty line, or '' if there are none. */
   trailers = '';
 
-  /** `allowsPadding`: blanks between a size and the end of its line, as some servers of old write them. */
+  /** `allowsPadding` accepts whitespace between a chunk size and the line ending, which some old servers send. */
   constructor(allowsPadding = false) {
     this.#allowsPadding = allowsPadding;
   }
@@ -78,8 +79,8 @@ export class ChunkedDecoder {
   }
 
   /**
-   * Reads from `start`, gives spans to `sink`, returns where it stopped: at `end`, after the body, or at a fault. In raw
-   * form the spans end before the empty line that ends the body: whoever writes the trailers writes that too.
+   * Decodes from `start` and passes spans to `sink`. Returns the position at which it stopped: `end`, the end of the
+   * body, or an error. In raw mode the final empty line is not emitted; the caller writes it with the trailers.
    */
   decode(buffer: Buffer, start: number, end: number, sink: BodySink): number {
     let at = start;
@@ -97,7 +98,7 @@ export class ChunkedDecoder {
       const before = this.#state;
       this.#step(buffer[at] as number);
       if (this.fault !== null) return at;
-      // An extension and the trailers are not part of a span.
+      // Leave extensions and trailers out of the emitted spans.
       if (this.#raw && before !== this.#state) {
         if (this.#state === STATE.extension || before === STATE.trailerStart) {
           if (at > span) sink.bodyBytes(buffer, span, at);

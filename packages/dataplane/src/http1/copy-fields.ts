@@ -1,8 +1,8 @@
 /**
- * Field lines from one side to the other: kept lines go on byte for byte and in order, as runs of the original text.
+ * Copies header lines to a forwarded message, byte for byte and in order.
  *
- * Each line was checked when it was parsed, so a run of kept lines is what writing them one by one would give. Lines in an
- * unusual form (no space after the colon, several, some at the end) are written anew.
+ * The parser has validated each line, so consecutive lines can be copied as one slice of the original text. Lines with
+ * unusual whitespace are rewritten as `name: value`.
  */
 import { foldName, isFoldedName } from './field-names.ts';
 import type { MessageHead } from './head.ts';
@@ -16,7 +16,7 @@ export function fieldMask(...ids: readonly number[]): Uint8Array {
   return mask;
 }
 
-/** RFC 9110 §7.6.1, with those that were hop-by-hop before there was the Connection field. */
+/** The hop-by-hop fields of RFC 9110 §7.6.1, including legacy ones that Connection does not have to list. */
 export const HOP_BY_HOP = [
   FIELD.connection,
   FIELD.keepAlive,
@@ -28,8 +28,8 @@ export const HOP_BY_HOP = [
 ] as const;
 
 /**
- * Names that Connection cannot take away, because without them the message would be another one: naming them is how
- * clients have stripped what a proxy or a backend relies on.
+ * Fields that are kept even if Connection lists them. Otherwise a client could strip headers that the proxy or the
+ * backend relies on.
  */
 const NOT_NOMINATED = new Set([
   'host',
@@ -47,7 +47,7 @@ const NOT_NOMINATED = new Set([
   'x-real-ip',
 ]);
 
-/** Names, folded, to drop beside the mask: those that Connection lists and those that the route removes. */
+/** Returns the folded names to drop in addition to the mask: those listed in Connection and those the route removes. */
 export function droppedNames(head: MessageHead, routeDrops: readonly string[]): readonly string[] {
   const listed = head.connectionNames;
   if (listed === null) return routeDrops;
@@ -55,7 +55,7 @@ export function droppedNames(head: MessageHead, routeDrops: readonly string[]): 
   return nominated.length === 0 ? routeDrops : [...routeDrops, ...nominated];
 }
 
-/** The text of `head.raw` from `from` to the end of the last field, without what `mask` or `names` (folded) drops. */
+/** Returns `head.raw` from `from` to the end of the last field, without the fields in `mask` or `names` (folded). */
 export function copyFields(head: MessageHead, from: number, mask: Uint8Array, names: readonly string[]): string {
   const { raw, ids, nameStart, canonical, fieldCount } = head;
   let out = '';
@@ -65,7 +65,7 @@ export function copyFields(head: MessageHead, from: number, mask: Uint8Array, na
     if (!dropped && canonical[index] === 1) continue;
     const lineStart = nameStart[index] as number;
     if (lineStart > runStart) out += raw.slice(runStart, lineStart);
-    // The next line begins where this one ends; after the last stands the empty line.
+    // This also works for the last field, because `nameStart` has an extra entry for the empty line.
     runStart = nameStart[index + 1] as number;
     if (!dropped) out += `${head.name(index)}: ${head.value(index)}\r\n`;
   }

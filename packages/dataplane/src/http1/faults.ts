@@ -1,5 +1,5 @@
 /**
- * Everything that can be wrong with a message, with the status that says so and the reason that logs and metrics carry.
+ * The errors that the proxy reports for a request, each with its HTTP status and the reason used in logs and metrics.
  */
 
 export interface Fault {
@@ -9,7 +9,7 @@ export interface Fault {
 
 const fault = (status: number, reason: string): Fault => ({ status, reason });
 
-/** A message that breaks the grammar or its limits. Toward a backend each of them is a 502. */
+/** The statuses apply to client requests. A syntax or limit error in a backend response is always reported as 502. */
 export const FAULT = {
   badRequestLine: fault(400, 'bad-request-line'),
   badMethod: fault(400, 'bad-method'),
@@ -47,7 +47,7 @@ export const FAULT = {
   connectUnsupported: fault(501, 'connect-unsupported'),
   unknownTransferCoding: fault(501, 'unknown-transfer-coding'),
   version: fault(505, 'http-version'),
-  // 417 is the one status that RFC 9110 §10.1.1 names for an expectation that cannot be met.
+  // RFC 9110 §10.1.1 specifies 417 for an expectation that cannot be met.
   expectation: fault(417, 'expectation-failed'),
   loop: fault(502, 'loop-detected'),
   noRoute: fault(503, 'no-route'),

@@ -1,9 +1,7 @@
-/**
- * Comma lists of tokens, as in Connection and Transfer-Encoding, read without regular expressions.
- */
+/** Parses comma-separated token lists, such as Connection and Transfer-Encoding, without regular expressions. */
 import { BYTE_CLASS, TOKEN } from './bytes.ts';
 
-/** Lower-case members of a list of tokens; null where a member is no token. Empty members are allowed by RFC 9110 §5.6.1. */
+/** Returns the tokens in lower case, or null if one is invalid. Empty elements are skipped (RFC 9110 §5.6.1). */
 export function tokenList(value: string): string[] | null {
   const members: string[] = [];
   for (const part of value.split(',')) {
@@ -21,7 +19,7 @@ function isToken(text: string): boolean {
   return text !== '';
 }
 
-/** Spaces and tabs only: `trim` would take other bytes for blank. */
+/** Trims only spaces and tabs. `String.trim` would also remove other characters. */
 export function trimBlanks(text: string): string {
   let start = 0;
   let end = text.length;

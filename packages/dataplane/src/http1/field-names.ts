@@ -1,10 +1,10 @@
 /**
- * Names of fields as applications see them: CGI, WSGI and PHP make variables of them in which `X-User`, `X_User` and `X.User` are
- * one name. Whoever sets or removes a field means all that arrive as it.
+ * Header name folding. CGI, WSGI and PHP map `X-User`, `X_User` and `X.User` to the same variable, so setting or
+ * removing a header must cover all of these spellings.
  */
 
 const DASH = 0x2d;
-/** By byte: letters in lower case, digits as they are, everything else a dash. */
+/** Maps each byte to its folded form: letters to lower case, digits to themselves, and everything else to a dash. */
 export const FOLDED: Uint8Array = new Uint8Array(256).fill(DASH);
 for (let code = 0x30; code <= 0x39; code++) FOLDED[code] = code;
 for (let code = 0x61; code <= 0x7a; code++) FOLDED[code] = FOLDED[code - 0x20] = code;
@@ -13,7 +13,7 @@ export function foldName(name: string): string {
   return name.toLowerCase().replace(/[^0-9a-z]/g, '-');
 }
 
-/** Whether `text` from `start` to `end` arrives as the name that `folded` is of. */
+/** Returns whether `text` from `start` to `end` folds to `folded`. */
 export function isFoldedName(text: string, start: number, end: number, folded: string): boolean {
   if (end - start !== folded.length) return false;
   for (let at = 0; at < folded.length; at++)

@@ -1,6 +1,4 @@
-/**
- * The fields that decide where a message ends, the same for both directions: Content-Length, Transfer-Encoding, Connection.
- */
+/** Parses the framing headers of requests and responses: Content-Length, Transfer-Encoding and Connection. */
 import { CONTENT_LENGTH_MAX_DIGITS } from '../limits.ts';
 import { BYTE_CLASS, DIGIT, equalsIgnoreCase } from './bytes.ts';
 import { FAULT } from './faults.ts';
@@ -11,7 +9,9 @@ import type { MessageHead } from './head.ts';
 const ZERO = 0x30;
 const KNOWN_CODINGS = ['gzip', 'x-gzip', 'deflate', 'compress', 'x-compress', 'identity'];
 
-/** Digits only: `42, 42`, `+42` and `0x2a` are refused. Zeros before a length are not passed on: not every parser reads them. */
+/**
+ * Accepts only digits, so `42, 42`, `+42` and `0x2a` are rejected. Strips leading zeros, which some parsers mishandle.
+ */
 export function readContentLength(head: MessageHead, index: number): Fault | null {
   if (head.contentLength !== -1) return FAULT.duplicateContentLength;
   const end = head.valueEnd[index] as number;
@@ -32,7 +32,7 @@ export function readContentLength(head: MessageHead, index: number): Fault | nul
   return null;
 }
 
-/** `chunked`, alone and once, is the only coding that we speak. */
+/** The only supported transfer coding is a single `chunked`. */
 export function readTransferEncoding(head: MessageHead, index: number): Fault | null {
   if (head.chunked) return FAULT.badTransferEncoding;
   if (equalsIgnoreCase(head.raw, head.valueStart[index] as number, head.valueEnd[index] as number, 'chunked')) {
@@ -52,7 +52,7 @@ export function readTransferEncoding(head: MessageHead, index: number): Fault | 
 export function readConnection(head: MessageHead, index: number): Fault | null {
   const start = head.valueStart[index] as number;
   const end = head.valueEnd[index] as number;
-  // The three that nearly every message has, without an array.
+  // Fast path for the three most common values, which avoids allocating an array.
   if (equalsIgnoreCase(head.raw, start, end, 'keep-alive')) head.connectionKeepAlive = true;
   else if (equalsIgnoreCase(head.raw, start, end, 'close')) head.connectionClose = true;
   else if (equalsIgnoreCase(head.raw, start, end, 'upgrade')) head.connectionUpgrade = true;

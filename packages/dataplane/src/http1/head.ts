@@ -1,56 +1,55 @@
 /**
- * A message head while it is read and after: the bytes as one Latin-1 string, and where each field lies in it.
+ * The head of an HTTP/1.1 message, stored as one Latin-1 string plus the offsets of each field.
  *
- * No field becomes a string of its own until somebody asks for it. Heads are borrowed from a free list for as long as a
- * message needs one, so that an idle connection holds none.
+ * Field strings are created only on demand. Heads come from a free list and are returned after each message, so an idle
+ * connection holds none.
  */
 import { FIELDS_MAX_COUNT } from '../limits.ts';
 import { equalsIgnoreCase } from './bytes.ts';
 import type { Fault } from './faults.ts';
 
-/** Heads are short: the first look takes this many bytes of a read, so that a large body is not turned into text. */
+/** How much of the first read is converted to text. Most heads fit, and a large body is not converted needlessly. */
 export const FIRST_LOOK_BYTES = 2_048;
 const NO_BYTES = new Uint8Array(0);
 
 export class MessageHead {
-  /** All bytes seen so far from the first of the message on; may run past the head. */
+  /** All bytes received since the start of the message. May extend past the head. */
   raw = '';
-  /** The same bytes for the parser, from {@link base} on. Lent: not there after it has run. */
+  /** The bytes of `raw`, starting at {@link base}. The buffer is borrowed and valid only while parsing. */
   bytes: Uint8Array = NO_BYTES;
   base = 0;
-  /** Start of the line that is parsed next. */
+  /** The offset of the next line to parse. */
   position = 0;
-  /** False while the start line is not complete. */
   startLineDone = false;
-  /** Set where parsing failed. */
+  /** Why parsing failed, or null if it has not. */
   fault: Fault | null = null;
-  /** Where the start line begins: after the empty line that a client may send first. */
+  /** The offset of the start line. Nonzero if the client sent an empty line first. */
   startLine = 0;
   fieldsStart = 0;
-  /** End of the last field line; the empty line follows. */
+  /** The offset of the empty line after the last field. */
   fieldsEnd = 0;
-  /** First byte after the head. */
+  /** The offset of the first byte after the head. */
   end = 0;
   fieldCount = 0;
-  /** Lines that went on with the value before them. */
+  /** The number of continuation lines (obs-fold). */
   foldCount = 0;
   readonly ids: Uint8Array = new Uint8Array(FIELDS_MAX_COUNT);
   readonly nameStart: Int32Array = new Int32Array(FIELDS_MAX_COUNT + 1);
   readonly nameEnd: Int32Array = new Int32Array(FIELDS_MAX_COUNT);
   readonly valueStart: Int32Array = new Int32Array(FIELDS_MAX_COUNT);
   readonly valueEnd: Int32Array = new Int32Array(FIELDS_MAX_COUNT);
-  /** 1 where the line is exactly `name: value` and can be passed on as it is. */
+  /** 1 for each line that has the exact form `name: value` and can be forwarded unchanged. */
   readonly canonical: Uint8Array = new Uint8Array(FIELDS_MAX_COUNT);
 
-  /** 0 or 1. Later minor versions count as 1. */
+  /** The HTTP minor version, 0 or 1. Higher versions are treated as 1. */
   minorVersion = 1;
-  /** -1: none. */
+  /** The Content-Length, or -1 if the header is absent. */
   contentLength = -1;
   chunked = false;
   connectionClose = false;
   connectionKeepAlive = false;
   connectionUpgrade = false;
-  /** Lower-case names that Connection lists beside the three above; null: none. */
+  /** Lower-case Connection options other than close, keep-alive and upgrade, or null if there are none. */
   connectionNames: string[] | null = null;
 
   reset(): void {
@@ -79,14 +78,14 @@ export class MessageHead {
     } else this.feedText(text);
   }
 
-  /** As {@link feed}, Latin-1. */
+  /** Like {@link feed}, but takes a Latin-1 string. */
   feedText(text: string): void {
     this.raw += text;
     this.bytes = Buffer.from(this.raw, 'latin1');
     this.base = 0;
   }
 
-  /** Byte at a position of {@link raw}, while it is parsed. */
+  /** Returns the byte at an offset of {@link raw}. Valid only while parsing. */
   at(position: number): number {
     return this.bytes[this.base + position] as number;
   }
@@ -103,7 +102,7 @@ export class MessageHead {
     return equalsIgnoreCase(this.raw, this.nameStart[index] as number, this.nameEnd[index] as number, lowerName);
   }
 
-  /** Lines of the same name joined as RFC 9110 §5.3 joins them; undefined: there is none. */
+  /** Returns a field's value with repeated lines combined (RFC 9110 §5.3), or undefined if it is absent. */
   field(lowerName: string): string | undefined {
     let found: string | undefined;
     for (let index = 0; index < this.fieldCount; index++) {
@@ -114,7 +113,7 @@ export class MessageHead {
     return found;
   }
 
-  /** Index of the first field with this id, -1: there is none. */
+  /** Returns the index of the first field with this ID, or -1. */
   indexOf(id: number): number {
     for (let index = 0; index < this.fieldCount; index++) if (this.ids[index] === id) return index;
     return -1;
@@ -123,20 +122,20 @@ export class MessageHead {
 
 export class RequestHead extends MessageHead {
   method = '';
-  /** As it goes to the backend: origin-form or `*`. */
+  /** The request target to send to the backend: origin-form or `*`. */
   target = '';
-  /** Whether `target` is what stands in `raw`. */
+  /** True if `target` is unchanged from the request line. */
   targetAsSent = true;
   path = '';
   query = '';
-  /** As sent, with port; from the target where that is absolute. '': the client named none. */
+  /** The host and port from an absolute-form target or the Host header, or '' if the client sent none. */
   host = '';
-  /** Whether `host` is what the Host field says. */
+  /** True if the Host header can be forwarded unchanged. */
   hostAsSent = true;
   expectContinue = false;
-  /** Authorization is of a kind that logs in the connection. */
+  /** True if Authorization uses a scheme that authenticates the whole connection (NTLM or Negotiate). */
   logsIn = false;
-  /** -1: none. */
+  /** The Max-Forwards value of a TRACE or OPTIONS request, otherwise -1. */
   maxForwards = -1;
 
   override reset(): void {

@@ -1,4 +1,4 @@
-/** Hosts with and without a port, whoever wrote them. */
+/** Tests port removal and host name normalization. */
 import { expect, test } from 'vitest';
 import { hostName, withoutPort } from './host.ts';
 
@@ -10,10 +10,10 @@ test.each([
   ['[2001:db8::1]', '[2001:db8::1]'],
   ['2001:db8::1', '2001:db8::1'],
   ['', ''],
-])('%s without its port is %s', (host, expected) => {
+])('removes any port from %s, leaving %s', (host, expected) => {
   expect(withoutPort(host)).toBe(expected);
 });
 
-test('a fully qualified name in capitals is the same name', () => {
+test('normalizes the case, trailing dot and port of a host name', () => {
   expect(hostName('Example.COM.:8080')).toBe('example.com');
 });

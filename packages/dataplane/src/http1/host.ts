@@ -1,11 +1,9 @@
-/**
- * Host values: what is a valid one, and what of it routes are matched against.
- */
+/** Validates Host values and normalizes them for route matching. */
 import { BYTE_CLASS, COLON, DIGIT, HEX_VALUE, HOST } from './bytes.ts';
 
 const PORT_MAX = 65_535;
 
-/** `host`, `host:port`, `[v6]` or `[v6]:port`; never empty, never with user information. */
+/** Accepts `host`, `host:port`, `[v6]` and `[v6]:port`. Rejects empty values and user information. */
 export function isValidHost(host: string): boolean {
   let at = 0;
   if (host.charCodeAt(0) === 0x5b /* [ */) {
@@ -25,7 +23,7 @@ export function isValidHost(host: string): boolean {
 }
 
 function isPort(host: string, start: number): boolean {
-  // None is a valid one (RFC 3986 §3.2.3).
+  // An empty port is valid (RFC 3986 §3.2.3).
   if (host.length - start > 5) return false;
   let port = 0;
   for (let at = start; at < host.length; at++) {
@@ -36,7 +34,7 @@ function isPort(host: string, start: number): boolean {
   return port <= PORT_MAX;
 }
 
-/** `[v6]` keeps its brackets; without them an IPv6 address has no port. */
+/** Removes the port. Brackets are kept, and an IPv6 address without brackets is returned unchanged. */
 export function withoutPort(host: string): string {
   const bracket = host.charCodeAt(0) === 0x5b ? host.indexOf(']') : -1;
   if (bracket > 0) return host.slice(0, bracket + 1);
@@ -44,7 +42,7 @@ export function withoutPort(host: string): string {
   return colon > 0 && colon === host.lastIndexOf(':') ? host.slice(0, colon) : host;
 }
 
-/** Lower case, without port and without the dot of a fully qualified name. */
+/** Returns the host in lower case, without the port or a trailing dot. */
 export function hostName(host: string): string {
   const name = withoutPort(host);
   return (name.length > 1 && name.endsWith('.') ? name.slice(0, -1) : name).toLowerCase();

@@ -1,6 +1,4 @@
-/**
- * The field names that a proxy must know, as small numbers found without making a string of the name.
- */
+/** Maps the header names that the proxy handles to small integer IDs, without allocating a string for the name. */
 import { FOLDED, foldName } from './field-names.ts';
 
 export const FIELD = {
@@ -21,12 +19,12 @@ export const FIELD = {
   forwardedFor: 14,
   forwardedProto: 15,
   forwardedHost: 16,
-  /** Forwarding fields that we neither write nor read, only drop where the peer is not trusted. */
+  /** Other forwarding headers, which are dropped unless the peer is trusted. */
   forwardedOther: 17,
   http2Settings: 18,
   cookie: 19,
   trailer: 20,
-  /** A forwarding field in a spelling that nobody writes but who means to deceive. */
+  /** A spoofed spelling of a forwarding header, such as `X_Forwarded_For`. */
   forwardedLookalike: 21,
   authorization: 22,
 } as const;
@@ -56,7 +54,7 @@ const NAMES: readonly (readonly [string, number])[] = [
   ['x-forwarded-by', FIELD.forwardedOther],
   ['forwarded', FIELD.forwardedOther],
   ['x-real-ip', FIELD.forwardedOther],
-  // CGI makes HTTP_PROXY of it, which libraries take for the proxy of their own requests.
+  // CGI exposes this as HTTP_PROXY, which libraries use as their outbound proxy (httpoxy).
   ['proxy', FIELD.forwardedOther],
   ['http2-settings', FIELD.http2Settings],
   ['cookie', FIELD.cookie],
@@ -69,7 +67,7 @@ interface Known {
   readonly id: number;
 }
 
-/** By length of the name: few candidates, most lengths none. */
+/** Known names indexed by length. Most lengths have few candidates or none. */
 const BY_LENGTH: (readonly Known[] | undefined)[] = [];
 for (const [name] of NAMES)
   BY_LENGTH[name.length] = NAMES.filter(([other]) => other.length === name.length).map(([known, id]) => ({
@@ -81,17 +79,20 @@ const LOWER = 0x20;
 const LETTER_X = 0x78;
 const DASH = 0x2d;
 
-/** Of a name that was found to be a token. */
+/** Returns the ID of a header name, which must already be a valid token. */
 export function fieldId(bytes: Uint8Array, start: number, end: number): number {
   const candidates = BY_LENGTH[end - start];
   if (candidates === undefined) return FIELD.other;
   const first = (bytes[start] as number) | LOWER;
   for (const { name, id } of candidates) if (name[0] === first && isName(bytes, start, name)) return id;
-  // A forwarding field must not slip in under a spelling that applications take for the same.
+  // Catch alternative spellings that applications would treat as a forwarding header.
   return first === LETTER_X ? lookalikeId(bytes, start, end) : FIELD.other;
 }
 
-/** Among the bytes of tokens only letters change with the bit, but for `_` and others that are in no name here. */
+/**
+ * Compares case-insensitively by setting bit 0x20. This also changes `^` and `_`, but never into a character of a known
+ * name.
+ */
 function isName(bytes: Uint8Array, start: number, name: Uint8Array): boolean {
   for (let at = 0; at < name.length; at++) if (((bytes[start + at] as number) | LOWER) !== name[at]) return false;
   return true;

@@ -1,25 +1,25 @@
 /**
- * Where the request pipeline writes messages to: a socket of HTTP/1.1, or a stream of HTTP/2. The pipeline speaks HTTP/1.1 text to
- * both; a stream's writer translates.
+ * The output of the request pipeline: an HTTP/1.1 socket or an HTTP/2 stream. The pipeline always writes HTTP/1.1 text,
+ * and the HTTP/2 writers translate it.
  */
 
 export interface MessageWriter {
-  /** Frames of its own end a message: bodies of unknown length need no coding. */
+  /** True if the transport delimits bodies itself (HTTP/2), so that chunked encoding is not needed. */
   readonly framesBodies: boolean;
   readonly isEmpty: boolean;
-  /** More is waiting than a source should be allowed to add to. */
+  /** True if so much output is buffered that the source should pause. */
   readonly isCongested: boolean;
   text(latin1: string): void;
   bytes(buffer: Buffer, start: number, end: number): void;
-  /** As {@link bytes}, of a buffer that is read into again after this event. */
+  /** Like {@link bytes}, for a buffer that will be reused after the current event. */
   copy(buffer: Buffer, start: number, end: number): void;
-  /** The end of a body of unknown length: trailer lines and the empty line. */
+  /** Ends a body of unknown length. `lines` holds any trailers and the final empty line. */
   trailers(lines: string): void;
   flush(): void;
-  /** No more from this side, after what was collected. */
+  /** Flushes the buffered data and closes the sending side. */
   end(): void;
-  /** What was not handed over yet is forgotten. */
+  /** Drops the data that has not been flushed. */
   discard(): void;
-  /** Bytes handed over since the last call. */
+  /** Returns the number of bytes flushed since the last call. */
   takeBytes(): number;
 }

@@ -1,8 +1,8 @@
 /**
- * Field lines, from the first to the empty line that ends a head. Used for requests, responses and trailers.
+ * Parses the field lines of a request, a response or trailers, up to the empty line.
  *
- * Incremental by line: what is incomplete is read again from its line's start when more bytes are there. Every decision
- * depends on bytes and their positions only, never on how they were split, so any split gives the same message.
+ * An incomplete line is parsed again from its start when more bytes arrive. The result never depends on how the input
+ * was split into reads.
  */
 import { FIELDS_MAX_COUNT, HEAD_MAX_BYTES } from '../limits.ts';
 import { BYTE_CLASS, COLON, CR, DEL, HTAB, LF, SP, TOKEN } from './bytes.ts';
@@ -21,20 +21,21 @@ export function fail(head: MessageHead, fault: Fault): typeof FAILED {
   return FAILED;
 }
 
-/** Bytes that may be looked at: nothing past the limit decides anything. */
+/** Returns the end of the parsable input. Bytes beyond the head size limit are ignored. */
 export function readableEnd(head: MessageHead): number {
   return Math.min(head.raw.length, head.startLine + HEAD_MAX_BYTES);
 }
 
-/** What `MORE` means once the limit is reached. */
+/** Saves the position and returns `MORE`, or fails if the head has reached its size limit. */
 export function needMore(head: MessageHead, position: number): ParseResult {
   head.position = position;
   return head.raw.length >= head.startLine + HEAD_MAX_BYTES ? fail(head, FAULT.headTooLarge) : MORE;
 }
 
 /**
- * `lenient`: for responses. Space before a colon is stripped (RFC 9112 §5.1), a value may go on in the next line (§5.2), and lines may end with
- * LF alone (§2.2) where the first one does. In any other head a bare LF was smuggled into a value.
+ * `lenient` is for responses. It strips whitespace before a colon (RFC 9112 §5.1), unfolds continuation lines (§5.2),
+ * and accepts bare LF line endings (§2.2) if the status line uses one. In any other head, a bare LF is treated as
+ * header injection.
  */
 export function parseFields(head: MessageHead, lenient: boolean): ParseResult {
   const end = readableEnd(head);
@@ -60,7 +61,7 @@ export function parseFields(head: MessageHead, lenient: boolean): ParseResult {
   }
 }
 
-/** The line break before this line becomes blanks, and the value that goes on here is read again from its start. */
+/** Replaces the line break before a continuation line with spaces, and rewinds to parse the field again. */
 function unfold(head: MessageHead): void {
   const { raw, position } = head;
   const lineEnd = position - (raw.charCodeAt(position - 2) === CR ? 2 : 1);
@@ -71,7 +72,7 @@ function unfold(head: MessageHead): void {
   head.position = head.nameStart[head.fieldCount] as number;
 }
 
-/** Positions in here are of `bytes`; the head keeps those of `raw`. */
+/** Parses one field line. Local offsets refer to `bytes`, while offsets stored in the head refer to `raw`. */
 function parseLine(head: MessageHead, readable: number, lenient: boolean, bareLf: boolean): ParseResult {
   const { bytes, base, position: lineStart } = head;
   const start = base + lineStart;
@@ -115,7 +116,7 @@ function parseLine(head: MessageHead, readable: number, lenient: boolean, bareLf
   return DONE;
 }
 
-/** The class VALUE of the table, without the table: most bytes of a head are looked at here. */
+/** Equivalent to the VALUE class, but avoids the table lookup because this runs for most bytes of a head. */
 function isValueByte(code: number): boolean {
   return code >= SP ? code !== DEL : code === HTAB;
 }

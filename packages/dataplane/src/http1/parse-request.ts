@@ -1,5 +1,5 @@
 /**
- * A request head: request line (RFC 9112 §3), then the fields. Grammar and limits only; what the fields mean together is
+ * Parses a request line (RFC 9112 §3) and its headers, checking syntax and limits. Semantic checks are in
  * `request-rules.ts`.
  */
 import { METHOD_MAX_BYTES, TARGET_MAX_BYTES } from '../limits.ts';
@@ -12,7 +12,7 @@ import { applyRequestRules } from './request-rules.ts';
 
 const VERSION = 'HTTP/1.1';
 
-/** Goes on with whatever `head.feed` added. */
+/** Continues parsing with the bytes added by `head.feed`. */
 export function parseRequest(head: RequestHead): ParseResult {
   if (!head.startLineDone) {
     const result = parseRequestLine(head);
@@ -27,7 +27,7 @@ export function parseRequest(head: RequestHead): ParseResult {
 
 function parseRequestLine(head: RequestHead): ParseResult {
   const { raw } = head;
-  // RFC 9112 §2.2: one empty line before the request is ignored; clients of old sent it after a body.
+  // RFC 9112 §2.2: ignore one empty line before the request. Old clients send one after a body.
   if (head.startLine === 0 && head.at(0) === CR) {
     if (raw.length < 2) return needMore(head, 0);
     if (head.at(1) !== LF) return fail(head, FAULT.bareCr);
@@ -54,7 +54,7 @@ function parseRequestLine(head: RequestHead): ParseResult {
   if (at >= end) return needMore(head, start);
   if (at === targetStart) return fail(head, FAULT.badTarget);
   if (head.at(at) !== SP) {
-    // `GET /\r\n` is HTTP/0.9; everything else here is a byte that no target has.
+    // A line ending here indicates HTTP/0.9. Any other byte is invalid in a target.
     return fail(head, head.at(at) === CR || head.at(at) === LF ? FAULT.badRequestLine : FAULT.badTarget);
   }
   head.target = raw.slice(targetStart, at);

@@ -1,6 +1,4 @@
-/**
- * A response head: status line (RFC 9112 §4), then the fields, then what they mean for the body's framing.
- */
+/** Parses a status line (RFC 9112 §4) and its headers, and determines the framing of the response body. */
 import { BYTE_CLASS, CR, DIGIT, LF, SP, VALUE } from './bytes.ts';
 import { FAULT } from './faults.ts';
 import type { ResponseHead } from './head.ts';
@@ -28,7 +26,7 @@ function parseStatusLine(head: ResponseHead): ParseResult {
     if (index >= end) return needMore(head, 0);
     if (head.at(index) !== VERSION.charCodeAt(index)) return fail(head, FAULT.badStatusLine);
   }
-  // `HTTP/1.x nnn`, then a space and a reason that may be empty; some servers leave out even the space.
+  // `HTTP/1.x nnn` is followed by a space and an optional reason phrase. Some servers omit the space too.
   let status = 0;
   for (let index = 7; index < 12; index++) {
     if (index >= end) return needMore(head, 0);
@@ -40,7 +38,7 @@ function parseStatusLine(head: ResponseHead): ParseResult {
       if (index > 8) status = status * 10 + code - 0x30;
     }
   }
-  // Above 599 there is no meaning, but there are servers that answer so: to be taken for a 5xx (RFC 9110 §15).
+  // Statuses above 599 are undefined, but some servers send them. They are treated as 5xx (RFC 9110 §15).
   if (status < 100) return fail(head, FAULT.badStatusLine);
   let at = 12;
   if (at >= end) return needMore(head, 0);

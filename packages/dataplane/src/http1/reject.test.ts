@@ -1,4 +1,4 @@
-/** Requests that are none: the right status and reason, the connection ended, nothing forwarded. */
+/** Tests that a malformed request gets the right status and reason, closes the connection and is not forwarded. */
 import { describe, expect, test } from 'vitest';
 import { bed } from '../testing/http-bed.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
@@ -6,7 +6,7 @@ import { rawRequest } from '../testing/raw-tcp.ts';
 const H = 'Host: a\r\n';
 const long = (count: number) => 'a'.repeat(count);
 
-/** what is wrong, the bytes, the status, the reason */
+/** Each case is a description, the request bytes, the expected status and the expected reason. */
 const CASES: readonly (readonly [string, string, number, string])[] = [
   [
     'TE and CL',
@@ -166,8 +166,8 @@ const BODIES: readonly (readonly [string, string, number, string])[] = [
   ['long trailers', `0\r\nX: ${long(20_000)}\r\n\r\n`, 431, 'trailers-too-large'],
 ];
 
-describe('a malformed request is refused', () => {
-  test.each(CASES)('%s', async (_, bytes, status, reason) => {
+describe('malformed requests', () => {
+  test.each(CASES)('rejects a malformed request: %s', async (_, bytes, status, reason) => {
     const { backend, port } = await bed();
     const answer = await rawRequest(port, `${bytes}GET /second HTTP/1.1\r\n${H}\r\n`);
     expect(answer).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
@@ -178,7 +178,7 @@ describe('a malformed request is refused', () => {
     expect(backend.received).toBe('');
   });
 
-  test.each(BODIES)('chunked: %s', async (_, body, status, reason) => {
+  test.each(BODIES)('rejects a malformed chunked body: %s', async (_, body, status, reason) => {
     const { backend, port } = await bed(() => null);
     const answer = await rawRequest(port, CHUNKED + body);
     expect(answer).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
@@ -187,7 +187,7 @@ describe('a malformed request is refused', () => {
     expect(backend.received).not.toContain('\r\n0\r\n');
   });
 
-  test('a body larger than the listener allows is 413, by its length or by its chunks', async () => {
+  test('responds with 413 if a fixed-length or chunked body exceeds the listener limit', async () => {
     const { backend, port } = await bed(() => null, { listener: { maxRequestBodyBytes: 10 } });
     const byLength = await rawRequest(port, `POST / HTTP/1.1\r\n${H}Content-Length: 11\r\n\r\n`);
     expect(byLength).toMatch(/^HTTP\/1\.1 413 /);

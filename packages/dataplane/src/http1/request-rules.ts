@@ -1,7 +1,7 @@
 /**
- * What the fields of a request mean together (RFC 9112 §3.2, §6): one length, one host, one target form, or no request.
+ * Semantic checks of a request head (RFC 9112 §3.2, §6): its length, host and target must be unambiguous.
  *
- * Each rule refuses where parsers have disagreed; nothing is repaired, because a repaired message is a guess.
+ * Requests on which parsers have disagreed are rejected rather than repaired, because a repair would be a guess.
  */
 import { equalsIgnoreCase, QUESTION, SLASH } from './bytes.ts';
 import { FAULT } from './faults.ts';
@@ -36,7 +36,10 @@ export function applyRequestRules(head: RequestHead): Fault | null {
 }
 
 const KNOWN_HOST_MAX_BYTES = 256;
-/** The host of the request before, valid: nearly always that of the next, which then gets the same string and compares for free. */
+/**
+ * Caches the last valid Host. The next request usually has the same one, and reusing the string makes comparisons
+ * cheap.
+ */
 let knownHost = '';
 const knownHostBytes = new Uint8Array(KNOWN_HOST_MAX_BYTES);
 
@@ -49,7 +52,8 @@ function readHost(head: RequestHead, index: number): boolean {
   const host = head.value(index);
   head.host = host;
   if (host === '') {
-    // From whoever knows no name, such as a balancer that checks us (RFC 9112 §3.2): the backend gets its own address, as in HTTP/1.0.
+    // An empty Host is valid (RFC 9112 §3.2), and some health checkers send it. The backend gets its own address as
+    // Host.
     head.hostAsSent = false;
     return true;
   }
@@ -76,7 +80,7 @@ function framing(head: RequestHead): Fault | null {
 }
 
 function readExpect(head: RequestHead, index: number): Fault | null {
-  // RFC 9110 §10.1.1: an expectation in HTTP/1.0 is ignored, an empty list of them is none; one that we do not know cannot be met.
+  // RFC 9110 §10.1.1: ignore Expect in HTTP/1.0 or if it is empty, and reject unknown expectations.
   if (head.minorVersion === 0 || head.value(index) === '') return null;
   if (!equalsIgnoreCase(head.raw, head.valueStart[index] as number, head.valueEnd[index] as number, '100-continue'))
     return FAULT.expectation;
@@ -84,7 +88,7 @@ function readExpect(head: RequestHead, index: number): Fault | null {
   return null;
 }
 
-/** NTLM and Negotiate: whoever proves a name so is taken for it on the connection, also without proving it again. */
+/** Detects NTLM and Negotiate, which authenticate all later requests on the same connection. */
 function isLoginOfConnection({ raw, valueStart }: RequestHead, index: number): boolean {
   const start = valueStart[index] as number;
   return equalsIgnoreCase(raw, start, start + 5, 'ntlm ') || equalsIgnoreCase(raw, start, start + 10, 'negotiate ');
@@ -105,9 +109,9 @@ function readMaxForwards(head: RequestHead, index: number): Fault | null {
 }
 
 function target(head: RequestHead): Fault | null {
-  // Refused before its authority-form is looked at: a balancer that opened tunnels would be an open proxy.
+  // Reject CONNECT regardless of its target, because supporting it would create an open proxy.
   if (head.method === 'CONNECT') return FAULT.connectUnsupported;
-  // The first line of HTTP/2 in the form of a request: no client means it as one (RFC 9113 §11.6).
+  // PRI is reserved for the HTTP/2 connection preface (RFC 9113 §11.6).
   if (head.method === 'PRI') return FAULT.badMethod;
   if (head.target.charCodeAt(0) !== SLASH) {
     if (head.target === '*') {
@@ -123,7 +127,7 @@ function target(head: RequestHead): Fault | null {
   return null;
 }
 
-/** RFC 9112 §3.2.2: the target's authority replaces Host, and goes on as origin-form. */
+/** RFC 9112 §3.2.2: the authority of an absolute-form target replaces Host, and the target becomes origin-form. */
 function absoluteForm(head: RequestHead): Fault | null {
   const text = head.target;
   let start = 0;

@@ -1,6 +1,6 @@
 /**
- * What the fields of a response mean together (RFC 9112 §6.3). Whether there is a body at all also depends on the request
- * and is decided by `response-framing` of the upstream connection.
+ * Semantic checks of a response head (RFC 9112 §6.3). Whether the response has a body also depends on the request, so
+ * the upstream connection decides that.
  */
 import { FAULT } from './faults.ts';
 import type { Fault } from './faults.ts';
@@ -21,12 +21,12 @@ export function applyResponseRules(head: ResponseHead): Fault | null {
   }
   if (!head.chunked) return null;
   if (head.status < 200 || head.status === 204) {
-    // They have no body, whatever they promise; whether one follows all the same cannot be told, so that nothing else may (RFC 9112 §6.1).
+    // These statuses have no body, but the backend may send one anyway, so do not reuse the connection (RFC 9112 §6.1).
     head.chunked = false;
     head.connectionClose = true;
     return null;
   }
-  // The chunks say where it ends, whatever else claims to: the client hears of nothing else, and nothing follows (RFC 9112 §6.1, §6.3).
+  // Chunked framing wins over Content-Length, which is dropped. The connection is not reused (RFC 9112 §6.1, §6.3).
   if (head.contentLength !== -1 || head.minorVersion === 0) head.connectionClose = true;
   if (head.contentLength !== -1) {
     head.contentLength = -1;
@@ -36,7 +36,7 @@ export function applyResponseRules(head: ResponseHead): Fault | null {
   return null;
 }
 
-/** A length that is said again is said once to the client (RFC 9112 §6.3). */
+/** Accepts repeated Content-Length lines with equal values, and forwards only the first (RFC 9112 §6.3). */
 function readLength(head: ResponseHead, index: number): Fault | null {
   const { contentLength } = head;
   if (!saysOneLength(head, index)) return FAULT.badContentLength;
@@ -45,12 +45,12 @@ function readLength(head: ResponseHead, index: number): Fault | null {
   const fault = readContentLength(head, index);
   if (fault !== null) return fault;
   if (head.contentLength !== contentLength) return FAULT.duplicateContentLength;
-  // Lines of a connection are not passed on.
+  // Mark the duplicate as hop-by-hop so that it is not forwarded.
   head.ids[index] = FIELD.connection;
   return null;
 }
 
-/** `42, 42` is 42: somebody has joined two equal lines (RFC 9110 §8.6). */
+/** Collapses a list of equal lengths, such as `42, 42` (RFC 9110 §8.6). Returns false if they differ. */
 function saysOneLength(head: ResponseHead, index: number): boolean {
   const start = head.valueStart[index] as number;
   const comma = head.raw.indexOf(',', start);

@@ -1,4 +1,4 @@
-/** What a writer hands over, in which order, and what it forgets. */
+/** Tests the ordering, batching and discarding of writes in SocketWriter. */
 import { createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -27,7 +27,7 @@ afterEach(() => {
   server.unref();
 });
 
-test('small and large things of many flushes arrive in their order', async () => {
+test('preserves the order of small and large writes across flushes', async () => {
   const large = Buffer.alloc(100_000, 'L');
   out.text('one ');
   out.flush();
@@ -41,7 +41,7 @@ test('small and large things of many flushes arrive in their order', async () =>
   expect(out.takeBytes()).toBe(100_014);
 });
 
-test('one turn is one write', async () => {
+test('defers flushed text to the end of the event loop turn', async () => {
   for (let count = 0; count < 10; count++) {
     out.text(`${count}`);
     out.flush();
@@ -51,7 +51,7 @@ test('one turn is one write', async () => {
   expect(out.takeBytes()).toBe(10);
 });
 
-test('what was flushed is delivered whatever is forgotten after it', async () => {
+test('discards only data that has not been flushed', async () => {
   out.text('kept');
   out.flush();
   out.text(' forgotten');
@@ -67,7 +67,7 @@ test('what was flushed is delivered whatever is forgotten after it', async () =>
   expect(await far.toEnd()).toBe('kept kept');
 });
 
-test('more writers than one turn holds back are all served', async () => {
+test('serves all writers when there are more than fit in one batch', async () => {
   const writers = Array.from({ length: 200 }, () => new SocketWriter(near));
   for (const [index, writer] of writers.entries()) {
     writer.text(`<${index}>`);
@@ -76,7 +76,7 @@ test('more writers than one turn holds back are all served', async () => {
   await waitFor('all', () => far.received.split('<').length === 201);
 });
 
-test('a socket that is gone is left alone', async () => {
+test('writes nothing to a destroyed socket', async () => {
   out.text('x');
   out.flush();
   near.destroy();

@@ -1,8 +1,8 @@
 /**
- * Collects what one event has for a socket and hands it over in one write: a head and the body that came with it leave in
- * one system call. Small things travel as one Latin-1 string, large ones as the buffers that they came in.
+ * Coalesces the output of one event into one socket write, so that a head and its body need only one system call. Small
+ * pieces are joined into a Latin-1 string, and large ones stay buffers.
  *
- * Text that was flushed leaves when the turn of the event loop has read what is there (`write-turn.ts`), large parts at once.
+ * Flushed text is written at the end of the event loop turn (see `write-turn.ts`). Large parts are written immediately.
  */
 import { BACKPRESSURE_BYTES, COALESCE_MAX_BYTES, SPAN_AS_TEXT_MAX_BYTES } from '../limits.ts';
 import { HandleWire } from '../wire/handle-wire.ts';
@@ -12,7 +12,7 @@ import type { MessageWriter } from './message-writer.ts';
 import { atEndOfTurn } from './write-turn.ts';
 import type { TurnWriter } from './write-turn.ts';
 
-/** As much as one read can bring. */
+/** The size of a pooled transfer buffer, which matches the largest possible read. */
 const TRANSFER_BYTES = 65_536;
 const FREE_TRANSFERS_MAX_COUNT = 64;
 const freeTransfers: Buffer[] = [];
@@ -24,17 +24,17 @@ function free(transfers: readonly Buffer[]): void {
 export class SocketWriter implements MessageWriter, TurnWriter {
   readonly framesBodies = false;
   readonly #wire: Wire;
-  /** Past the streams of a socket, where its handle is known. */
+  /** Writes directly to the socket's handle, bypassing Node streams. Null if the handle is not available. */
   #writes: DirectWrites | null;
   #text = '';
-  /** How much of the text was flushed and leaves with this turn; the rest still waits for its flush. */
+  /** The length of the prefix of `#text` that has been flushed and will be written at the end of this turn. */
   #flushedLength = 0;
   #isQueued = false;
   #parts: (string | Buffer)[] | null = null;
   #transfers: Buffer[] | null = null;
-  /** Bytes handed over since {@link takeBytes}. */
+  /** Bytes flushed since the last call to {@link takeBytes}. */
   #bytes = 0;
-  /** The next write begins with this many bytes that were already sent. */
+  /** The number of bytes at the start of the next write that {@link sendAhead} has already sent. */
   #aheadBytes = 0;
 
   constructor(wire: Wire) {
@@ -42,17 +42,20 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     this.#writes = wire instanceof HandleWire ? wire.writes : null;
   }
 
-  /** From now on, with nothing written before. */
+  /** Switches to direct writes. Must be called before anything is written. */
   writeThrough(writes: DirectWrites | null): void {
     this.#writes = writes;
   }
 
-  /** Bytes that the kernel did not take yet. */
+  /** Bytes that the kernel has not accepted yet. */
   get #queuedBytes(): number {
     return this.#writes === null ? this.#wire.writableLength : this.#writes.queuedBytes;
   }
 
-  /** Flushed text that waits for the end of the turn is not among them. For writers whose bytes nobody takes by {@link takeBytes}. */
+  /**
+   * Total bytes passed to the socket, excluding text that waits for the end of the turn. Only valid if {@link
+   * takeBytes} is never called.
+   */
   get handedOverBytes(): number {
     return this.#bytes - this.#flushedLength;
   }
@@ -61,12 +64,11 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     return this.#text.length === this.#flushedLength && this.#parts === null;
   }
 
-  /** The kernel has all of it. */
+  /** True if the kernel has accepted everything that was passed to the socket. */
   get isDelivered(): boolean {
     return this.#queuedBytes === 0;
   }
 
-  /** More is waiting in the process than a source should be allowed to add to. */
   get isCongested(): boolean {
     return this.#queuedBytes > BACKPRESSURE_BYTES;
   }
@@ -89,7 +91,6 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     this.#parts.push(start === 0 && end === buffer.length ? buffer : buffer.subarray(start, end));
   }
 
-  /** As {@link bytes}, of a buffer that is read into again after this event. */
   copy(buffer: Buffer, start: number, end: number): void {
     if (this.#parts === null && this.#isSmall(end - start)) this.#text += buffer.toString('latin1', start, end);
     else this.#transfer(buffer, start, end);
@@ -100,8 +101,8 @@ export class SocketWriter implements MessageWriter, TurnWriter {
   }
 
   /**
-   * Through a buffer that serves again once the kernel has taken its bytes, which is nearly always at once. A buffer of its own
-   * for each read of a large body kept V8 in full collections: half of the CPU time of 1 MiB bodies.
+   * Copies the bytes into a pooled buffer, which is reused once the kernel has accepted them. Allocating a buffer per
+   * read caused constant full garbage collections, which took half of the CPU time with 1 MiB bodies.
    */
   #transfer(buffer: Buffer, start: number, end: number): void {
     const length = end - start;
@@ -140,7 +141,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     }
   }
 
-  /** Text that was flushed goes to the socket now. */
+  /** Writes the flushed text to the socket now, without waiting for the end of the turn. */
   handOver(): void {
     const length = this.#flushedLength;
     if (length === 0) return;
@@ -156,7 +157,6 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     this.handOver();
   }
 
-  /** No more from this side, after what was collected. */
   end(): void {
     this.flush();
     this.handOver();
@@ -170,7 +170,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     this.#aheadBytes += latin1.length;
   }
 
-  /** Sends no byte, but closes the connection if the peer has reset it. */
+  /** Performs an empty write, which closes the connection if the peer has reset it. */
   writeNothing(): void {
     if (this.isDelivered) this.#write('');
   }
@@ -181,7 +181,6 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     return rest;
   }
 
-  /** What was not flushed yet is forgotten. */
   discard(): void {
     this.#text = this.#text.slice(0, this.#flushedLength);
     this.#parts = null;
@@ -217,7 +216,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
       if (typeof part === 'string') wire.write(part, 'latin1');
       else wire.write(part);
     wire.uncork?.();
-    // What the kernel did not take yet, the socket still refers to.
+    // The buffers cannot be reused while the socket still has them queued.
     if (wire.writableLength === 0) done?.();
   }
 

@@ -1,6 +1,4 @@
-/**
- * Any split of the bytes gives the same messages: the same heads, the same bodies, and the same fault at the same place.
- */
+/** Property tests: however the input is split, the parsers produce the same heads, bodies and errors. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ChunkedDecoder } from './chunked-decoder.ts';
@@ -30,7 +28,7 @@ const BODIES = [
   '0001\r\na\r\n000;a;b="c"\r\n\r\n',
 ];
 
-/** Real messages, with some bytes changed, dropped or doubled. */
+/** Generates valid messages with up to three bytes replaced, removed or inserted. */
 const mutated = (messages: readonly string[]) =>
   fc
     .record({
@@ -107,12 +105,12 @@ function readBody(parts: readonly string[], raw: boolean): object {
     consumed += decoder.decode(buffer, 0, buffer.length, sink);
     if (decoder.done || decoder.fault !== null) break;
   }
-  // What was passed on before a fault may differ by what was at hand; that there is a fault, and where, may not.
+  // The output before an error may depend on the split, but the error and its position must not.
   if (decoder.fault !== null) return { fault: decoder.fault, consumed };
   return { out, consumed, done: decoder.done, trailers: decoder.trailers, contentBytes: decoder.contentBytes };
 }
 
-test('request heads', () => {
+test('parses a request head identically however it is split', () => {
   fc.assert(
     fc.property(mutated(REQUESTS), cuts, (text, at) => {
       const whole = readHead(
@@ -126,7 +124,7 @@ test('request heads', () => {
   );
 });
 
-test('response heads', () => {
+test('parses a response head identically however it is split', () => {
   fc.assert(
     fc.property(mutated(RESPONSES), cuts, (text, at) => {
       const whole = readHead(
@@ -140,7 +138,7 @@ test('response heads', () => {
   );
 });
 
-test.each([true, false])('chunked bodies, raw form %s', (raw) => {
+test.each([true, false])('decodes a chunked body identically however it is split (raw mode: %s)', (raw) => {
   fc.assert(
     fc.property(mutated(BODIES), cuts, (text, at) => {
       expect(readBody(pieces(text, at), raw)).toEqual(
@@ -154,7 +152,7 @@ test.each([true, false])('chunked bodies, raw form %s', (raw) => {
   );
 });
 
-test('the content of a chunked body is what its chunks hold, without extensions', () => {
+test('returns the content of a chunked body without its extensions', () => {
   const chunks = fc.array(
     fc.record({
       data: fc.string({ minLength: 1, maxLength: 40, unit: 'binary-ascii' }),

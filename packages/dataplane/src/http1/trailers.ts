@@ -1,12 +1,13 @@
 /**
- * Trailer fields: checked like any fields, passed on as trailers, never merged into the head (RFC 9110 §6.5.1).
+ * Validates and filters trailer fields. They are forwarded as trailers and never merged into the head (RFC 9110
+ * §6.5.1).
  */
 import { copyFields, fieldMask, HOP_BY_HOP } from './copy-fields.ts';
 import { MessageHead } from './head.ts';
 import { FIELD } from './known-fields.ts';
 import { DONE, parseFields } from './parse-fields.ts';
 
-/** What must not come after the body: routing, and whatever says where a request came from. Framing there is a fault. */
+/** Fields removed from request trailers because they affect routing or identify the client. */
 const FORBIDDEN = fieldMask(
   ...HOP_BY_HOP,
   FIELD.host,
@@ -23,20 +24,23 @@ const FORBIDDEN = fieldMask(
   FIELD.cookie,
 );
 const FORBIDDEN_NAMES = ['authorization', 'content-encoding', 'content-type', 'content-range', 'set-cookie'];
-/** To a client the others say nothing by which anybody decides: servers of gRPC put whatever they like there. */
+/**
+ * Response trailers are filtered less. Clients do not act on the other fields, and gRPC servers put arbitrary metadata
+ * there.
+ */
 const FORBIDDEN_IN_RESPONSE = fieldMask(...HOP_BY_HOP, FIELD.trailer);
 const FORBIDDEN_NAMES_IN_RESPONSE = FORBIDDEN_NAMES.slice(1);
 
 /**
- * The trailers to pass on with the empty line that ends the message; null where they are malformed. `dropped`: folded names that
- * the head went without, by its Connection field or by the route.
+ * Returns the trailers to forward, including the final empty line, or null if they are malformed. `dropped` lists the
+ * folded names that Connection or the route removed from the head.
  */
 export function forwardableTrailers(text: string, dropped: readonly string[], isResponse = false): string | null {
   if (text === '') return '\r\n';
   const lines = new MessageHead();
   lines.feedText(text);
   if (parseFields(lines, false) !== DONE) return null;
-  // A second framing, behind the body that the first one ended: readers have taken it for that of the next message.
+  // Reject framing fields, because some parsers have applied them to the next message.
   if (lines.indexOf(FIELD.contentLength) >= 0 || lines.indexOf(FIELD.transferEncoding) >= 0) return null;
   const mask = isResponse ? FORBIDDEN_IN_RESPONSE : FORBIDDEN;
   const names = isResponse ? FORBIDDEN_NAMES_IN_RESPONSE : FORBIDDEN_NAMES;

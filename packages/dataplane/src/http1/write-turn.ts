@@ -1,12 +1,11 @@
 /**
- * Writes of one turn of the event loop, together at its end: first everything that can be read is read and decided on, then it is
- * written.
+ * Batches socket writes at the end of an event loop turn, after all pending reads have been processed.
  *
- * A write wakes its receiver. Spread between reads, each write wakes a process that has slept since the last one; close together
- * they find it awake, and the CPU time of the kernel per request goes down by some percent.
+ * A write wakes the receiving process. If writes are spread between reads, the receiver goes back to sleep each time.
+ * Batching them saves a few percent of kernel CPU time per request.
  */
 
-/** A turn that has this much to write does not wait for its end: the first receivers should not wait for all the reads. */
+/** A batch of this size is written immediately, so that the first receivers do not wait for every read. */
 const WRITES_MAX_COUNT = 64;
 
 export interface TurnWriter {
@@ -17,7 +16,7 @@ let waiting: TurnWriter[] = [];
 let spare: TurnWriter[] = [];
 let scheduled = false;
 
-/** `turnEnded` is called once, after the events that are being read. */
+/** Schedules one call to `writer.turnEnded` after the current I/O events. */
 export function atEndOfTurn(writer: TurnWriter): void {
   waiting.push(writer);
   if (waiting.length >= WRITES_MAX_COUNT) writeAll();

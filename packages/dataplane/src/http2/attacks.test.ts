@@ -1,4 +1,4 @@
-/** Peers that break the protocol or flood it: frames written by hand, what they may cost and how the connection ends. */
+/** Tests protocol violations and floods with handwritten frames, and checks how the connection is closed. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { bed } from '../testing/http-bed.ts';
@@ -20,26 +20,26 @@ async function rawBed() {
   return { ...parts, client };
 }
 
-describe('a violation of the protocol ends the connection', () => {
+describe('protocol violations', () => {
   const cases: [string, Buffer[], number][] = [
-    ['no SETTINGS first', [], CODE.protocolError],
+    ['a missing initial SETTINGS', [], CODE.protocolError],
     ['DATA on stream 0', [frame(FRAME.data, 0, 0, 'x')], CODE.protocolError],
     ['DATA on an idle stream', [frame(FRAME.data, 0, 1, 'x')], CODE.protocolError],
-    ['an even stream', [headers(2, getFields())], CODE.protocolError],
-    ['a frame too large', [frame(FRAME.data, 0, 1, Buffer.alloc(16_385))], CODE.frameSizeError],
+    ['an even stream ID', [headers(2, getFields())], CODE.protocolError],
+    ['an oversized frame', [frame(FRAME.data, 0, 1, Buffer.alloc(16_385))], CODE.frameSizeError],
     ['PUSH_PROMISE', [frame(FRAME.pushPromise, FLAG.endHeaders, 1, word(2))], CODE.protocolError],
     ['SETTINGS on a stream', [frame(FRAME.settings, 0, 1)], CODE.protocolError],
-    ['SETTINGS of odd length', [frame(FRAME.settings, 0, 0, 'abc')], CODE.frameSizeError],
+    ['SETTINGS of invalid length', [frame(FRAME.settings, 0, 0, 'abc')], CODE.frameSizeError],
     [
-      'a window too large in SETTINGS',
+      'an oversized window in SETTINGS',
       [frame(FRAME.settings, 0, 0, Buffer.from([0, 4, 0x80, 0, 0, 0]))],
       CODE.flowControlError,
     ],
-    ['PING of odd length', [frame(FRAME.ping, 0, 0, 'abc')], CODE.frameSizeError],
-    ['WINDOW_UPDATE of nothing', [frame(FRAME.windowUpdate, 0, 0, word(0))], CODE.protocolError],
+    ['PING of invalid length', [frame(FRAME.ping, 0, 0, 'abc')], CODE.frameSizeError],
+    ['a zero WINDOW_UPDATE', [frame(FRAME.windowUpdate, 0, 0, word(0))], CODE.protocolError],
     ['a window that overflows', [frame(FRAME.windowUpdate, 0, 0, word(0x7fffffff))], CODE.flowControlError],
-    ['RST_STREAM of an idle stream', [frame(FRAME.rstStream, 0, 1, word(8))], CODE.protocolError],
-    ['CONTINUATION from nowhere', [frame(FRAME.continuation, FLAG.endHeaders, 1)], CODE.protocolError],
+    ['RST_STREAM on an idle stream', [frame(FRAME.rstStream, 0, 1, word(8))], CODE.protocolError],
+    ['CONTINUATION without HEADERS', [frame(FRAME.continuation, FLAG.endHeaders, 1)], CODE.protocolError],
     [
       'a frame within a header block',
       [headers(1, getFields(), 0), frame(FRAME.ping, 0, 0, Buffer.alloc(8))],
@@ -47,7 +47,7 @@ describe('a violation of the protocol ends the connection', () => {
     ],
     ['padding longer than its frame', [frame(FRAME.headers, END | FLAG.padded, 1, '\xff')], CODE.protocolError],
     [
-      'a header block that is none',
+      'an invalid header block',
       [frame(FRAME.headers, END, 1, '\xff\xff\xff\xff\xff\xff\xff')],
       CODE.compressionError,
     ],
@@ -58,10 +58,10 @@ describe('a violation of the protocol ends the connection', () => {
       CODE.compressionError,
     ],
   ];
-  it.each(cases)('%s', async (name, frames, code) => {
+  it.each(cases)('closes the connection on %s', async (name, frames, code) => {
     const { port, backend } = await bed();
     const greeting =
-      name === 'no SETTINGS first' ? frame(FRAME.ping, 0, 0, Buffer.alloc(8)) : frame(FRAME.settings, 0, 0);
+      name === 'a missing initial SETTINGS' ? frame(FRAME.ping, 0, 0, Buffer.alloc(8)) : frame(FRAME.settings, 0, 0);
     const client = await RawHttp2.connect(port, greeting);
     closers.push(() => client.close());
     client.send(...frames);
@@ -71,7 +71,7 @@ describe('a violation of the protocol ends the connection', () => {
     expect(backend.received).toBe('');
   });
 
-  it('a wrong preface is no HTTP/2', async () => {
+  it('sends no HTTP/1.1 response to a corrupt HTTP/2 preface', async () => {
     const { port } = await bed();
     expect(await rawRequest(port, 'PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n')).not.toContain('HTTP/1.1');
   });
@@ -93,19 +93,19 @@ describe('floods', () => {
     ['PING', () => frame(FRAME.ping, 0, 0, Buffer.alloc(8))],
     ['SETTINGS', () => frame(FRAME.settings, 0, 0)],
     ['PRIORITY', () => frame(FRAME.priority, 0, 1, Buffer.alloc(5))],
-    ['unknown frames', () => frame(0xbe, 0, 0, 'x')],
-  ])('%s', async (_name, make) => {
+    ['unknown', () => frame(0xbe, 0, 0, 'x')],
+  ])('closes the connection on a flood of %s frames', async (_name, make) => {
     const { client } = await rawBed();
     await flood(client, () => many(50, make));
   });
 
-  it('empty DATA', async () => {
+  it('closes the connection on a flood of empty DATA frames', async () => {
     const { client } = await rawBed();
     client.send(headers(1, [[':method', 'POST'], ...getFields().slice(1)], FLAG.endHeaders));
     await flood(client, () => many(50, () => frame(FRAME.data, 0, 1)));
   });
 
-  it('rapid reset: streams that are opened and taken back', async () => {
+  it('closes the connection on a Rapid Reset attack', async () => {
     const { client, proxy } = await rawBed();
     await flood(client, (round) =>
       many(10, (at) => {
@@ -118,17 +118,17 @@ describe('floods', () => {
     expect(stats.errors.get('http2-flood')).toBe(1);
   });
 
-  describe('made you reset: streams that are opened and broken, for us to take back', () => {
+  describe('MadeYouReset attack', () => {
     const short = [[':method', 'POST'], ...getFields(['content-length', '1']).slice(1)] as const;
     const breaks: [string, (id: number) => Buffer[]][] = [
-      ['WINDOW_UPDATE of nothing', (id) => [headers(id, getFields()), frame(FRAME.windowUpdate, 0, id, word(0))]],
-      ['a window too large', (id) => [headers(id, getFields()), frame(FRAME.windowUpdate, 0, id, word(0x7fffffff))]],
-      ['DATA after the end', (id) => [headers(id, getFields()), frame(FRAME.data, 0, id, 'x')]],
-      ['HEADERS after the end', (id) => [headers(id, getFields()), headers(id, getFields())]],
-      ['a body longer than its length', (id) => [headers(id, short, FLAG.endHeaders), frame(FRAME.data, 0, id, 'xyz')]],
-      ['fields that are none', (id) => [headers(id, getFields(['connection', 'x']))]],
+      ['a zero WINDOW_UPDATE', (id) => [headers(id, getFields()), frame(FRAME.windowUpdate, 0, id, word(0))]],
+      ['a window overflow', (id) => [headers(id, getFields()), frame(FRAME.windowUpdate, 0, id, word(0x7fffffff))]],
+      ['DATA after END_STREAM', (id) => [headers(id, getFields()), frame(FRAME.data, 0, id, 'x')]],
+      ['HEADERS after END_STREAM', (id) => [headers(id, getFields()), headers(id, getFields())]],
+      ['excess body data', (id) => [headers(id, short, FLAG.endHeaders), frame(FRAME.data, 0, id, 'xyz')]],
+      ['invalid headers', (id) => [headers(id, getFields(['connection', 'x']))]],
     ];
-    it.each(breaks)('%s', async (_name, make) => {
+    it.each(breaks)('closes the connection if the client keeps provoking resets with %s', async (_name, make) => {
       const { port } = await bed(() => null);
       const client = await RawHttp2.connect(port);
       closers.push(() => client.close());
@@ -136,7 +136,7 @@ describe('floods', () => {
     });
   });
 
-  it('CONTINUATION without end, by count and by size', async () => {
+  it('limits the count and total size of CONTINUATION frames', async () => {
     for (const payload of ['', 'x'.repeat(16_000)]) {
       const { client, backend } = await rawBed();
       client.send(headers(1, getFields(), 0));
@@ -145,9 +145,9 @@ describe('floods', () => {
     }
   });
 
-  it('a header bomb is read to its end, dropped, and answered 431', async () => {
+  it('responds with 431 to an HPACK bomb and keeps the connection usable', async () => {
     const { client, backend } = await rawBed();
-    // One field of 3,000 bytes into the table, then 8,000 times its index: 24 MB in 11 KB.
+    // Add a 3,000-byte field to the table and reference it 8,000 times, so that 11 KB expand to 24 MB.
     const entry = Buffer.concat([Buffer.from([0x40, 1, 0x62, 127, 57 | 0x80, 22]), Buffer.alloc(3_000, 'x')]);
     client.send(frame(FRAME.headers, END, 1, Buffer.concat([block(getFields()), entry, Buffer.alloc(8_000, 0xbe)])));
     await waitFor('an answer', () => client.of(FRAME.headers).length > 0 || client.goawayCode >= 0);
@@ -156,7 +156,7 @@ describe('floods', () => {
     expect(backend.received.match(/ HTTP\/1\.1\r\n/g)?.length).toBe(1);
   });
 
-  it('more streams than allowed are refused, not queued', async () => {
+  it('refuses streams beyond the concurrency limit instead of queuing them', async () => {
     const { backend, port } = await bed(() => null);
     const client = await RawHttp2.connect(port);
     closers.push(() => client.close());
@@ -166,7 +166,7 @@ describe('floods', () => {
     await waitFor('the others', () => backend.peers.length === 128);
   });
 
-  it('a client that sends beyond its window is reset', async () => {
+  it('resets a client that exceeds its flow control window', async () => {
     const { client } = await rawBed();
     const silent = await bed(() => null);
     const other = await RawHttp2.connect(silent.port);
@@ -185,7 +185,7 @@ describe('floods', () => {
   });
 });
 
-it('limits and settings are said up front', async () => {
+it('advertises its limits in the initial SETTINGS frame', async () => {
   const { client } = await rawBed();
   await waitFor('SETTINGS', () => client.of(FRAME.settings).length > 0);
   const payload = client.of(FRAME.settings)[0]?.payload ?? Buffer.alloc(0);
@@ -196,7 +196,7 @@ it('limits and settings are said up front', async () => {
   expect(said.get(SETTING.enableConnectProtocol)).toBe(1);
 });
 
-it('a body limit counts DATA', async () => {
+it('applies the request body limit to DATA frames', async () => {
   const { port } = await bed(() => null, { listener: { maxRequestBodyBytes: 10 } });
   const session = await http2Client(port);
   closers.push(() => session.destroy());

@@ -1,24 +1,24 @@
 /**
- * How the streams that closed last have ended: it decides what a frame means that still comes for one of them (RFC 9113 §5.1).
+ * Remembers how recent streams were closed, which determines how to handle late frames for them (RFC 9113 §5.1).
  *
- * Bounded, as late frames are: of an older stream only its number is known to be used.
+ * The history is bounded. For older streams, only the fact that the ID has been used is known.
  */
 import { CLOSED_STREAMS_COUNT } from './limits.ts';
 
 export const ENDING = {
-  /** Long ago, or never opened although a higher one was. */
+  /** The stream closed long ago, or its ID was skipped. */
   unknown: 0,
-  /** We reset it, and the peer may not have known: nothing wrong. */
+  /** We reset the stream. Late frames are expected, because the peer may not have seen the reset yet. */
   byUs: 1,
-  /** The peer reset it, and goes on all the same. */
+  /** The peer reset the stream, so further frames are a stream error. */
   byPeer: 2,
-  /** The peer said that it ends, and goes on all the same. */
+  /** The peer sent END_STREAM, so further frames are a connection error. */
   complete: 3,
 } as const;
 export type Ending = (typeof ENDING)[keyof typeof ENDING];
 
 export class ClosedStreams {
-  /** Each kind by itself, so that those that end well do not crowd out the others. */
+  /** One list per kind of ending, so that normally closed streams do not evict the reset ones. */
   readonly #ids: Record<Exclude<Ending, 0>, number[]> = { 1: [], 2: [], 3: [] };
 
   add(id: number, ending: Exclude<Ending, 0>): void {

@@ -1,4 +1,4 @@
-/** What can be wrong with a message of HTTP/2 beside what can be wrong with any (RFC 9113 §8). */
+/** Request errors that are specific to HTTP/2 (RFC 9113 §8). */
 import type { Fault } from '../http1/faults.ts';
 
 const fault = (status: number, reason: string): Fault => ({ status, reason });

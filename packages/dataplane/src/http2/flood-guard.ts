@@ -1,6 +1,7 @@
 /**
- * How much a peer may make us do for nothing: frames that carry no work, and streams that are reset before they are answered, by
- * the peer or by us for what it did (CVE-2019-9512 and its siblings, CVE-2023-44487, CVE-2025-8671). Token buckets, refilled by time and, for control frames, by real messages.
+ * Limits the useless work that a peer can cause: control frames, and streams that the peer resets or provokes us to
+ * reset (CVE-2019-9512 and related attacks, CVE-2023-44487, CVE-2025-8671). Both limits are token buckets that refill
+ * over time. Real messages also refill the control frame bucket.
  */
 import {
   CONTROL_BURST_COUNT,
@@ -23,21 +24,21 @@ export class FloodGuard {
     this.#sinceMs = now();
   }
 
-  /** A frame without work of its own. False: too many. */
+  /** Counts a control frame. Returns false if the limit is exceeded. */
   control(): boolean {
     if (--this.#control >= 0) return true;
     this.#refill();
     return this.#control >= 0;
   }
 
-  /** A stream that the peer took back, or made us take back. False: too many. */
+  /** Counts a stream that the peer reset or caused us to reset. Returns false if the limit is exceeded. */
   reset(): boolean {
     if (--this.#resets >= 0) return true;
     this.#refill();
     return this.#resets >= 0;
   }
 
-  /** A message, or a part of one with content. */
+  /** Grants control frame credit for a header block or a non-empty DATA frame. */
   message(): void {
     this.#control = Math.min(CONTROL_BURST_COUNT, this.#control + CONTROL_PER_MESSAGE_COUNT);
   }

@@ -1,7 +1,4 @@
-/**
- * Frames on their way to a socket: collected in one buffer and written once per turn of the event loop, so that the answers to
- * many streams, or the requests of many clients, leave in one system call.
- */
+/** Buffers outgoing frames and writes them once per event loop turn, so that many streams share one system call. */
 import type { Wire } from '../wire/wire.ts';
 import { FRAME_HEADER_BYTES } from './protocol.ts';
 
@@ -20,17 +17,17 @@ export class FrameOutput {
     this.#socket = socket;
   }
 
-  /** Collected, or with the socket and not yet with the kernel. */
+  /** Bytes that are buffered here or in the socket and have not reached the kernel. */
   get pendingBytes(): number {
     return this.#used + this.#socket.writableLength;
   }
 
-  /** Where the payload goes; valid until the next call. */
+  /** The buffer to write a payload into. Valid until the next call to `frame` or `flush`. */
   get slab(): Buffer {
     return this.#slab as Buffer;
   }
 
-  /** Writes a frame's header and answers where in {@link slab} its payload begins. */
+  /** Writes a frame header and returns the offset of the payload in {@link slab}. */
   frame(type: number, flags: number, streamId: number, length: number): number {
     if (this.#used + FRAME_HEADER_BYTES + length > SLAB_BYTES) this.flush();
     const slab = (this.#slab ??= freeSlabs.pop() ?? Buffer.allocUnsafeSlow(SLAB_BYTES));
@@ -49,7 +46,7 @@ export class FrameOutput {
     return at + FRAME_HEADER_BYTES;
   }
 
-  /** Bytes that are no frame: what stands before the first one. */
+  /** Writes unframed bytes. Used for the connection preface. */
   raw(latin1: string): void {
     this.flush();
     if (!this.#socket.destroyed) this.#socket.write(latin1, 'latin1');
@@ -63,7 +60,7 @@ export class FrameOutput {
     this.#slab = null;
     this.#used = 0;
     if (this.#socket.destroyed || this.#socket.writableEnded) return;
-    // The kernel, or the cipher, may need the bytes for longer than this call.
+    // The socket or TLS layer may hold the slab after this call, so recycle it in the callback.
     this.#socket.write(slab.subarray(0, bytes), () => {
       if (freeSlabs.length < FREE_MAX_COUNT) freeSlabs.push(slab);
     });

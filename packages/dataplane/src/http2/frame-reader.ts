@@ -1,11 +1,9 @@
-/**
- * Finds frames in the bytes of a socket. It knows their headers and their greatest length, not their meaning.
- */
+/** Splits a byte stream into HTTP/2 frames and enforces the maximum frame size. It does not interpret the frames. */
 import { FRAME_MAX_BYTES } from './limits.ts';
 import { FRAME, FRAME_HEADER_BYTES, STREAM_ID_MAX } from './protocol.ts';
 
 export interface FrameSink {
-  /** The payload is valid only during the call. False: read no further. */
+  /** The payload is valid only during the call. Return false to stop reading. */
   frame(header: FrameHeader, buffer: Buffer, start: number, end: number): boolean;
   frameTooLarge(): void;
 }
@@ -19,14 +17,14 @@ export interface FrameHeader {
 export class FrameReader {
   readonly #sink: FrameSink;
   readonly #header: FrameHeader = { type: 0, flags: 0, streamId: 0 };
-  /** Start of a frame whose end is not there yet: less than a frame's greatest length. */
+  /** The start of an incomplete frame, bounded by the maximum frame size. */
   #rest: Buffer | null = null;
 
   constructor(sink: FrameSink) {
     this.#sink = sink;
   }
 
-  /** The stream of a HEADERS frame of which a part is there; 0: none. */
+  /** The stream ID of a partly received HEADERS frame, or 0 if there is none. */
   get unfinishedHeaders(): number {
     const rest = this.#rest;
     const hasBegun = rest !== null && rest.length >= FRAME_HEADER_BYTES && rest[3] === FRAME.headers;
@@ -53,7 +51,7 @@ export class FrameReader {
       at = start + length;
       if (!this.#sink.frame(header, buffer, start, at)) return;
     }
-    // A copy: a few bytes should not keep a whole read alive.
+    // Copy the remainder, so that a few bytes do not retain the whole read buffer.
     if (at < buffer.length) this.#rest = Buffer.from(buffer.subarray(at));
   }
 }

@@ -1,4 +1,6 @@
-/** gRPC end to end with the client and the server of grpc-js on both sides: the four kinds, deadlines, cancellation, statuses. */
+/**
+ * End-to-end gRPC tests with a grpc-js client and server: the four call types, deadlines, cancellation and statuses.
+ */
 import { credentials, makeGenericClientConstructor, Metadata, Server, ServerCredentials, status } from '@grpc/grpc-js';
 import type { Client, ServiceDefinition, ServiceError, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -8,7 +10,7 @@ import type { HttpBedOptions } from '../testing/http-bed.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { grpcDeadlineMs } from './grpc.ts';
 
-/** Messages are their own bytes: what is under test is the way, not the cargo. */
+/** Messages are raw buffers, because these tests cover the transport and not serialization. */
 const same = (value: Buffer): Buffer => value;
 const method = (name: string, requestStream: boolean, responseStream: boolean) => ({
   path: `/test.Echo/${name}`,
@@ -32,7 +34,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-// grpc-js makes the methods of a generic client at run time.
+// grpc-js creates the methods of a generic client at run time.
 type EchoClient = Client & Record<string, (...args: unknown[]) => never>;
 
 async function echoBed(calls: Record<string, (call: never, callback: never) => void>, options: HttpBedOptions = {}) {
@@ -59,7 +61,7 @@ interface Call {
 }
 
 describe('gRPC through the proxy', () => {
-  it('unary, with metadata both ways and a status in the trailers', async () => {
+  it('proxies a unary call with metadata and trailers', async () => {
     const { client } = await echoBed({
       unary: (call: never, callback: never) => {
         const { request, metadata } = call as { request: Buffer; metadata: Metadata };
@@ -84,7 +86,7 @@ describe('gRPC through the proxy', () => {
     await waitFor('the status', () => seen === 'secret,theirs');
   });
 
-  it('a failed call keeps its code and message', async () => {
+  it('preserves the code and message of a failed call', async () => {
     const { client } = await echoBed({
       unary: (_call: never, callback: never) =>
         (callback as (error: unknown) => void)({ code: status.FAILED_PRECONDITION, details: 'not today' }),
@@ -96,7 +98,7 @@ describe('gRPC through the proxy', () => {
     expect(error.details).toBe('not today');
   });
 
-  it('client streaming', async () => {
+  it('proxies a client streaming call', async () => {
     const { client } = await echoBed({
       upload: (call: never, callback: never) => {
         const parts: string[] = [];
@@ -114,7 +116,7 @@ describe('gRPC through the proxy', () => {
     expect(answer.toString()).toBe(`a+b+${'c'.repeat(100_000)}`);
   });
 
-  it('server streaming', async () => {
+  it('proxies a server streaming call', async () => {
     const { client } = await echoBed({
       download: (call: never) => {
         const stream = call as unknown as Call;
@@ -130,7 +132,7 @@ describe('gRPC through the proxy', () => {
     expect(parts.length).toBe(50);
   });
 
-  it('both ways at once, message by message', async () => {
+  it('proxies a bidirectional stream message by message', async () => {
     const { client } = await echoBed({
       chat: (call: never) => {
         const stream = call as unknown as Call;
@@ -150,7 +152,7 @@ describe('gRPC through the proxy', () => {
     expect((await end).code).toBe(status.OK);
   });
 
-  it('a cancelled call is cancelled at the backend', async () => {
+  it('propagates a cancellation to the backend', async () => {
     let cancelled = false;
     let begun = false;
     const { client, proxy } = await echoBed({
@@ -168,7 +170,7 @@ describe('gRPC through the proxy', () => {
     await waitFor('nothing in flight', () => proxy.backend('app', 'b1').runtime.inFlight() === 0);
   });
 
-  it('a deadline reaches the backend and ends the call', async () => {
+  it('propagates a deadline to the backend and ends the call when it expires', async () => {
     let remaining = 0;
     const { client } = await echoBed({
       unary: (call: never) => {
@@ -183,7 +185,7 @@ describe('gRPC through the proxy', () => {
     expect(remaining).toBeLessThanOrEqual(1_500);
   });
 
-  it('a call without a deadline may be quiet for longer than any request, before its first answer too', async () => {
+  it('lets a call without a deadline stay idle beyond the request timeout, even before its first response', async () => {
     const timeouts = { headerMs: 50, idleMs: 50, requestMs: 50, tunnelMs: 60_000, udpIdleMs: 1_000 };
     const { client } = await echoBed(
       {
@@ -201,7 +203,7 @@ describe('gRPC through the proxy', () => {
     const end = new Promise<{ code: number }>((resolve) => call.on('status', resolve));
     for (const word of ['one', 'two']) {
       const spokenMs = performance.now();
-      await waitFor('the quiet', () => performance.now() - spokenMs > 500);
+      await waitFor('the idle period', () => performance.now() - spokenMs > 500);
       call.write(Buffer.from(word));
       await waitFor(word, () => heard.includes(word));
     }
@@ -209,7 +211,7 @@ describe('gRPC through the proxy', () => {
     expect((await end).code).toBe(status.OK);
   });
 
-  it('no backend is UNAVAILABLE', async () => {
+  it('returns UNAVAILABLE if the backend is down', async () => {
     const { client, server } = await echoBed(
       {},
       { pool: { retry: { attempts: 0, on: [], budgetRatio: 0, budgetMinCount: 0 } } },
@@ -234,8 +236,8 @@ describe('grpc-timeout', () => {
     ['1x', 0],
     ['-1S', 0],
     ['123456789S', 0],
-  ])('%s is %d ms', (value, expected) => {
+  ])('parses grpc-timeout %j as %d ms', (value, expected) => {
     expect(grpcDeadlineMs(headWith(value))).toBeCloseTo(expected, 6);
   });
-  it('is none where there is none', () => expect(grpcDeadlineMs(headWith(undefined))).toBe(0));
+  it('returns 0 if grpc-timeout is absent', () => expect(grpcDeadlineMs(headWith(undefined))).toBe(0));
 });

@@ -1,4 +1,4 @@
-/** What of gRPC a proxy has to know: how its requests look, and how long their clients are willing to wait. */
+/** Detects gRPC requests and parses their deadlines. */
 import type { RequestHead } from '../http1/head.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = {
@@ -14,7 +14,7 @@ export function isGrpc(head: RequestHead): boolean {
   return head.field('content-type')?.startsWith('application/grpc') === true;
 }
 
-/** `grpc-timeout` in milliseconds; 0 where there is none, or none that is valid (at most eight digits and a unit). */
+/** Returns `grpc-timeout` in milliseconds, or 0 if it is absent or is not up to eight digits followed by a unit. */
 export function grpcDeadlineMs(head: RequestHead): number {
   const value = head.field('grpc-timeout');
   if (value === undefined || value.length < 2 || value.length > 9) return 0;

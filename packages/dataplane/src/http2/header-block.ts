@@ -1,11 +1,11 @@
 /**
- * A header block in the making: HEADERS and the CONTINUATION frames after it, bounded in bytes and in frames, since nothing
- * of it can be judged before its end (CVE-2024-27316 and its siblings).
+ * Assembles a header block from HEADERS and CONTINUATION frames. Its size and frame count are limited, because it is
+ * not validated until it is complete (CVE-2024-27316 and related attacks).
  */
 import { CONTINUATIONS_MAX_COUNT, HEADER_BLOCK_MAX_BYTES } from './limits.ts';
 
 export class HeaderBlock {
-  /** The stream whose block is open; 0: none. */
+  /** The stream whose header block is incomplete, or 0 if there is none. */
   streamId = 0;
   endStream = false;
   #parts: Buffer[] = [];
@@ -18,7 +18,7 @@ export class HeaderBlock {
     this.#bytes = 0;
   }
 
-  /** False: more than anyone needs. */
+  /** Appends a fragment. Returns false if the block exceeds its limits. */
   add(buffer: Buffer, start: number, end: number): boolean {
     this.#parts.push(Buffer.concat([buffer.subarray(start, end)]));
     this.#bytes += end - start;

@@ -1,12 +1,12 @@
 /**
- * Header blocks to fields (RFC 7541). Bounded: a list that is too long is read to its end, as the tables must stay alike, but its
- * fields are dropped as they come.
+ * The HPACK decoder (RFC 7541). An oversized header list is still decoded to its end, to keep the dynamic table in
+ * sync, but its fields are discarded.
  */
 import { ENTRY_OVERHEAD_BYTES, DynamicTable, STATIC_COUNT, STATIC_NAMES, STATIC_VALUES } from './hpack-table.ts';
 import { huffmanDecode } from './huffman.ts';
 import { HEADER_BLOCK_MAX_BYTES, HEADER_TABLE_BYTES } from './limits.ts';
 
-/** A Huffman code has at least five bits. */
+/** Sized for the largest possible output, since the shortest Huffman code has five bits. */
 const scratch = Buffer.allocUnsafeSlow(Math.ceil((HEADER_BLOCK_MAX_BYTES * 8) / 5));
 const INTEGER_MAX = 0x0fffffff;
 
@@ -15,10 +15,13 @@ export class HpackDecoder {
   #block: Buffer = scratch;
   #at = 0;
   #end = 0;
-  /** Whether the last list was longer than allowed. */
+  /** True if the last header list exceeded the size limit. */
   tooLarge = false;
 
-  /** Names and values in turn, Latin-1; null: the block is malformed and the tables are lost (COMPRESSION_ERROR). */
+  /**
+   * Returns alternating names and values in Latin-1. Returns null if the block is malformed, which leaves the dynamic
+   * table unusable (COMPRESSION_ERROR).
+   */
   decode(block: Buffer, start: number, end: number, maxListBytes: number): string[] | null {
     this.#block = block;
     this.#at = start;
@@ -29,7 +32,7 @@ export class HpackDecoder {
     while (this.#at < end) {
       const first = block[this.#at] as number;
       if ((first & 0xe0) === 0x20) {
-        // A change of the table's size comes before all fields (§4.2).
+        // A table size update must precede all fields (§4.2).
         if (listBytes > 0 || !this.#resize()) return null;
         continue;
       }
@@ -83,7 +86,7 @@ export class HpackDecoder {
     return age < this.#table.count ? this.#table.name(age) : null;
   }
 
-  /** -1: it does not end, or is absurdly large. */
+  /** Decodes a prefixed integer. Returns -1 if it is truncated or too large. */
   #integer(mask: number): number {
     let value = (this.#block[this.#at++] as number) & mask;
     if (value < mask) return value;

@@ -1,6 +1,6 @@
 /**
- * Fields to header blocks (RFC 7541). What repeats from message to message goes into the table and costs one byte from then on;
- * what never repeats stays out of it, and credentials are marked so that nobody indexes them.
+ * The HPACK encoder (RFC 7541). Fields that tend to repeat are added to the dynamic table, fields that change with
+ * every message are not, and credentials are marked as never indexed.
  */
 import { DynamicTable, ENTRY_OVERHEAD_BYTES, STATIC_COUNT, STATIC_NAMES, STATIC_VALUES } from './hpack-table.ts';
 import { HEADER_TABLE_BYTES } from './limits.ts';
@@ -12,7 +12,7 @@ STATIC_NAMES.forEach((name, at) => {
   if (STATIC_VALUES[at] !== '') staticFields.set(`${name}\0${STATIC_VALUES[at]}`, at + 1);
 });
 
-/** Values that differ from message to message. */
+/** Fields whose values change between messages, so that indexing them would not help. */
 const VOLATILE = new Set([
   ':path',
   'content-length',
@@ -27,21 +27,21 @@ const VOLATILE = new Set([
   'sec-websocket-key',
 ]);
 const SECRET = new Set(['authorization', 'proxy-authorization', 'set-cookie', 'cookie']);
-/** Longer values would push out what repeats. */
+/** Longer values are not indexed, because they would evict useful entries. */
 const INDEXED_MAX_BYTES = 512;
 
 export class HpackEncoder {
   readonly #table = new DynamicTable(HEADER_TABLE_BYTES);
-  /** Number of the entry that was added last with this content: its age is the number of those after it. */
+  /** Maps a field to the sequence number of its latest table entry. Its age is `#added` minus that number. */
   readonly #numbers = new Map<string, number>();
   #added = 0;
-  /** A size that the peer must be told of, -1 for none, and the smallest since it was last told (§4.2). */
+  /** The pending table size update (-1 if none), and the smallest size since the last update was sent (§4.2). */
   #newBytes = -1;
   #smallestBytes = HEADER_TABLE_BYTES;
   #target: Buffer = Buffer.alloc(0);
   #at = 0;
 
-  /** The peer's SETTINGS_HEADER_TABLE_SIZE; we never use more than the default. */
+  /** Applies the peer's SETTINGS_HEADER_TABLE_SIZE, capped at the protocol default. */
   setPeerTableBytes(bytes: number): void {
     const size = Math.min(bytes, HEADER_TABLE_BYTES);
     if (size === this.#table.maxBytes) return;
@@ -50,7 +50,10 @@ export class HpackEncoder {
     this.#smallestBytes = Math.min(size, this.#smallestBytes);
   }
 
-  /** Writes the block at the start of `target`, which must have room for the text and some bytes per field; answers its length. */
+  /**
+   * Writes a header block to the start of `target` and returns its length. `target` must have room for all names and
+   * values, plus a few bytes per field.
+   */
   encode(fields: readonly string[], target: Buffer): number {
     this.#target = target;
     this.#at = 0;
@@ -94,13 +97,13 @@ export class HpackEncoder {
     return 0;
   }
 
-  /** Evicted entries linger in the map; their keys are as many as the table's entries at most, twice over. */
+  /** Removes evicted entries from the map once it is twice as large as the table can be. */
   #forget(): void {
     if (this.#numbers.size <= 256) return;
     for (const [key, number] of this.#numbers) if (this.#added - number >= this.#table.count) this.#numbers.delete(key);
   }
 
-  // oxlint-disable-next-line max-params -- the hot inner call; an object for each field would be garbage
+  // oxlint-disable-next-line max-params -- hot path: an options object would be allocated for every field
   #literal(pattern: number, mask: number, nameIndex: number, name: string, value: string): void {
     this.#integer(pattern, mask, nameIndex);
     if (nameIndex === 0) this.#string(name);

@@ -1,8 +1,6 @@
-/**
- * The tables of HPACK (RFC 7541 §2.3): the static one, and the dynamic one that both sides of a direction keep alike.
- */
+/** The static and dynamic HPACK tables (RFC 7541 §2.3). */
 
-/** Appendix A, from index 1 on: name, or name and value. */
+/** The static table of Appendix A, starting at index 1. Each entry is `name` or `name=value`. */
 const STATIC_LINES =
   ':authority|:method=GET|:method=POST|:path=/|:path=/index.html|:scheme=http|:scheme=https|:status=200|:status=204|:status=206|' +
   ':status=304|:status=400|:status=404|:status=500|accept-charset|accept-encoding=gzip, deflate|accept-language|accept-ranges|' +
@@ -15,14 +13,14 @@ const STATIC_LINES =
 export const STATIC_NAMES: readonly string[] = STATIC_LINES.split('|').map((line) => line.split('=')[0] as string);
 export const STATIC_VALUES: readonly string[] = STATIC_LINES.split('|').map((line) => line.split('=')[1] ?? '');
 export const STATIC_COUNT: number = STATIC_NAMES.length;
-/** What the specification adds to each entry's length. */
+/** The overhead that RFC 7541 §4.1 adds to the size of each entry. */
 export const ENTRY_OVERHEAD_BYTES = 32;
 
-/** Newest entries first, as HPACK counts them. */
+/** The dynamic table. As in HPACK, entries are addressed from the newest to the oldest. */
 export class DynamicTable {
   #names: string[] = [];
   #values: string[] = [];
-  /** Entries before it were evicted. */
+  /** The index of the oldest entry that has not been evicted. */
   #first = 0;
   #bytes = 0;
   #maxBytes: number;
@@ -39,7 +37,7 @@ export class DynamicTable {
     return this.#maxBytes;
   }
 
-  /** `age` 0: the newest. */
+  /** Returns the name of an entry. Age 0 is the newest. */
   name(age: number): string {
     return this.#names[this.#names.length - 1 - age] as string;
   }
@@ -56,7 +54,7 @@ export class DynamicTable {
   add(name: string, value: string): void {
     const bytes = name.length + value.length + ENTRY_OVERHEAD_BYTES;
     this.#evict(bytes);
-    // Too large for the table: it empties the table and is not in it (§4.4).
+    // An entry larger than the table empties it and is not added (§4.4).
     if (bytes > this.#maxBytes) return;
     this.#names.push(name);
     this.#values.push(value);

@@ -1,4 +1,4 @@
-/** HPACK: the examples of RFC 7541, and that what is encoded is what is decoded, whatever it is and whatever came before. */
+/** Tests HPACK with the examples of RFC 7541, malformed blocks and round trips of random fields. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { HpackDecoder } from './hpack-decoder.ts';
@@ -31,17 +31,17 @@ it('decodes the examples of appendix C.4: Huffman, static and dynamic table', ()
 it.each([
   ['index 0', '80'],
   ['an index beyond the tables', 'be'],
-  ['an integer without end', 'ffffffffffffffff'],
+  ['an unterminated integer', 'ffffffffffffffff'],
   ['a string longer than the block', '4001610a62'],
-  ['a Huffman string with the end of string in it', '40016184ffffffff'],
+  ['a Huffman string that contains EOS', '40016184ffffffff'],
   ['padding of eight bits or more', '4001618207ff'],
   ['a table size above the limit', '3fe21f'],
   ['a table size after a field', '8220'],
-])('refuses %s', (_name, hex) => {
+])('rejects %s', (_name, hex) => {
   expect(decodeHex(new HpackDecoder(), hex)).toBeNull();
 });
 
-it('drops a list that is too long, and keeps its table', () => {
+it('drops an oversized header list but still updates the dynamic table', () => {
   const decoder = new HpackDecoder();
   expect(decodeHex(decoder, '40 01 61 03 626364', 10)).toEqual([]);
   expect(decoder.tooLarge).toBe(true);
@@ -49,7 +49,7 @@ it('drops a list that is too long, and keeps its table', () => {
   expect(decoder.tooLarge).toBe(false);
 });
 
-it('decodes what was encoded, over many blocks and changes of the table’s size', () => {
+it('round-trips fields across many blocks and table size changes', () => {
   const latin1 = fc.string({
     unit: fc.integer({ min: 0, max: 255 }).map((code) => String.fromCharCode(code)),
     maxLength: 300,
@@ -79,7 +79,7 @@ it('decodes what was encoded, over many blocks and changes of the table’s size
   );
 });
 
-it('never throws on junk', () => {
+it('never throws on random input', () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 5 }), (blocks) => {
       const decoder = new HpackDecoder();

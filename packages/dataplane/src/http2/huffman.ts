@@ -1,11 +1,11 @@
 /**
- * The Huffman code of HPACK (RFC 7541 §5.2, appendix B). Decoding only: what we send is short and goes as it is.
+ * The HPACK Huffman decoder (RFC 7541 §5.2, appendix B). There is no encoder; our strings are short and sent as is.
  *
- * The code is canonical, so the lengths alone define it. It is walked four bits at a time; the shortest code has five bits, so
- * each step yields one byte at most.
+ * The code is canonical, so the code lengths define it. The decoder consumes four bits per step. The shortest code has
+ * five bits, so a step emits at most one byte.
  */
 
-/** Bits of the code of each byte, and of the end of string (256): number, or number × count. */
+/** The code length in bits of each byte and of EOS (256). `28x7` stands for seven codes of 28 bits. */
 const LENGTHS =
   '13 23 28x7 24 30 28x2 30 28x8 30 28x9 6 10x2 12 13 6 8 11 10x2 8 11 8 6x3 5x3 6x7 7 8 15 6 12 10 13 6 7x22 8 7 8 13 19 13 14 6 ' +
   '15 5 6 5 6 5 6x3 5 7x2 6x3 5 6 7 6 5x2 6 7x5 15 11 14 13 28 20 22 20x2 22x3 23 22 23x5 24 23 24x2 22 23 24 23x4 21 22 23 22 ' +
@@ -16,10 +16,10 @@ const END_OF_STRING = 256;
 const FAILED = 0xffff;
 const NOTHING = -1;
 
-/** Indexed by state × 16 + nibble. A state is an inner node of the code's tree; 0 is its root. */
+/** Indexed by state × 16 + nibble. A state is an inner node of the code tree, and 0 is the root. */
 const nextState = new Uint16Array(256 * 16);
 const emitted = new Int16Array(256 * 16).fill(NOTHING);
-/** States in which a string may end: the root, or less than eight bits of the end of string. */
+/** States in which a string may end: the root, or up to seven bits of EOS padding. */
 const accepting = new Uint8Array(256);
 
 function codeLengths(): number[] {
@@ -29,7 +29,10 @@ function codeLengths(): number[] {
   });
 }
 
-/** Children of inner nodes: ≥ 0 another inner node, < 0 the symbol -1 - child. */
+/**
+ * Returns two children per inner node. A value ≥ 0 is another inner node, and a negative one is the symbol `-1 -
+ * value`.
+ */
 function buildTree(): Int32Array {
   const lengths = codeLengths();
   const tree = new Int32Array(2 * SYMBOL_COUNT);
@@ -80,7 +83,7 @@ function compile(): void {
 
 compile();
 
-/** Decodes into `target`, which must have room for 8/5 of the input; answers the length, -1 where the input is no such string. */
+/** Decodes into `target`, which must hold 8/5 of the input size. Returns the length, or -1 if the input is invalid. */
 export function huffmanDecode(source: Buffer, start: number, end: number, target: Buffer): number {
   let state = 0;
   let length = 0;

@@ -1,5 +1,5 @@
 /**
- * What each frame of a peer means for a connection and its streams. Answers an error code where the connection cannot go on.
+ * Applies incoming frames to an HTTP/2 connection and its streams. Each handler returns OK or a connection error code.
  */
 import { HEAD_MAX_BYTES } from '../limits.ts';
 import { ENDING } from './closed-streams.ts';
@@ -17,7 +17,7 @@ import type { Http2Stream } from './stream.ts';
 
 const OK: number = CODE.noError;
 
-/** The connection, as the meaning of frames needs it. */
+/** The part of the session that the frame handlers use. */
 export interface FrameHost {
   readonly role: Role;
   readonly guard: FloodGuard;
@@ -26,19 +26,19 @@ export interface FrameHost {
   readonly streams: OpenStreams<Http2Stream>;
   readonly closedStreams: ClosedStreams;
   readonly isEnded: boolean;
-  /** Whether a stream with this id was never opened. */
+  /** Returns true if the stream was never opened. */
   isIdle(streamId: number): boolean;
-  /** A stream of the peer's; null: refused, which it is told. */
+  /** Accepts a stream that the peer opened. Returns null if it was refused. */
   accept(streamId: number): Http2Stream | null;
-  /** Something came for it: its user is told when all of this read was looked at. */
+  /** Schedules a flush of the stream's handler after the current read has been processed. */
   touch(stream: Http2Stream): void;
   streamError(stream: Http2Stream, code: number): void;
-  /** A connection error. */
+  /** Closes the connection with an error code. */
   fail(code: number): void;
   resumeWaiting(): void;
   settled(): void;
   pong(): void;
-  /** The peer takes no new streams, and did not look at those after `lastStreamId`. */
+  /** Called on GOAWAY. The peer accepts no new streams and has not processed those after `lastStreamId`. */
   goingAway(lastStreamId: number): void;
 }
 
@@ -47,14 +47,14 @@ export class Inbound implements FrameSink {
   readonly #decoder = new HpackDecoder();
   readonly #block = new HeaderBlock();
   #isSettled = false;
-  /** What we let the peer send, all streams together. */
+  /** The connection-level receive window. */
   #windowBytes = CONNECTION_WINDOW_BYTES;
 
   constructor(session: FrameHost) {
     this.#session = session;
   }
 
-  /** The stream whose header block is open; 0: none. */
+  /** The stream whose header block is incomplete, or 0 if there is none. */
   get openBlock(): number {
     return this.#block.streamId;
   }
@@ -70,7 +70,7 @@ export class Inbound implements FrameSink {
   }
 
   #check({ type, flags, streamId }: FrameHeader): number {
-    // SETTINGS come first, and nothing comes between the frames of a header block.
+    // The first frame must be SETTINGS, and no other frame may interrupt a header block.
     if (!this.#isSettled && (type !== FRAME.settings || (flags & FLAG.ack) !== 0)) return CODE.protocolError;
     const inBlock = this.#block.streamId !== 0;
     if (inBlock !== (type === FRAME.continuation)) return CODE.protocolError;
@@ -142,7 +142,7 @@ export class Inbound implements FrameSink {
     return OK;
   }
 
-  /** Given back on arrival: what holds up one stream is that stream's own window. */
+  /** Charges the connection window and replenishes it right away. Backpressure uses only the stream windows. */
   #take(bytes: number): boolean {
     this.#windowBytes -= bytes;
     if (this.#windowBytes < 0) return false;
@@ -181,7 +181,7 @@ export class Inbound implements FrameSink {
   }
 
   #blockDone(streamId: number, endStream: boolean, block: Buffer): number {
-    // Whatever becomes of the stream: both tables must stay alike.
+    // Decode the block even if the stream is rejected, to keep the HPACK table in sync.
     const fields = this.#decoder.decode(block, 0, block.length, HEAD_MAX_BYTES);
     if (fields === null) return CODE.compressionError;
     const { tooLarge } = this.#decoder;
@@ -202,7 +202,7 @@ export class Inbound implements FrameSink {
 
   #newStream(streamId: number): Http2Stream | number {
     const session = this.#session;
-    // A number that was passed over is no stream any more (RFC 9113 §5.1.1).
+    // A skipped stream ID is implicitly closed (RFC 9113 §5.1.1).
     if (!session.isIdle(streamId)) return this.#late(streamId, session.role === 'server' ? CODE.protocolError : OK);
     if (session.role === 'client' || (streamId & 1) === 0) return CODE.protocolError;
     const stream = session.accept(streamId);
@@ -210,7 +210,7 @@ export class Inbound implements FrameSink {
     return session.guard.reset() ? OK : CODE.enhanceYourCalm;
   }
 
-  /** DATA or HEADERS of a stream that is closed. */
+  /** Handles DATA or HEADERS on a closed stream. */
   #late(streamId: number, codeOfUnknown: number): number {
     const session = this.#session;
     switch (session.closedStreams.ending(streamId)) {
@@ -274,7 +274,7 @@ export class Inbound implements FrameSink {
     if (stream === undefined) return session.isIdle(streamId) ? CODE.protocolError : this.#control();
     stream.isTakenBack = true;
     stream.lost(code, code === CODE.refusedStream);
-    // A backend may take back as much as it likes: it is us who asked.
+    // Resets from a backend are not limited, because we opened those streams.
     return session.role === 'client' || session.guard.reset() ? OK : CODE.enhanceYourCalm;
   }
 
@@ -294,7 +294,7 @@ export class Inbound implements FrameSink {
   }
 }
 
-/** Of the priority fields, all that is looked at: a stream cannot depend on itself. */
+/** Reads the stream dependency of a priority field. It is used only to reject a stream that depends on itself. */
 function dependsOn(buffer: Buffer, start: number): number {
   return buffer.readUInt32BE(start) & STREAM_ID_MAX;
 }

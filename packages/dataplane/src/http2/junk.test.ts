@@ -1,4 +1,4 @@
-/** Frames at random, on both sides of the proxy: no crash, no hang, nothing left in flight, and the proxy serves on. */
+/** Fuzzes both sides of the proxy with random frames. It must not crash, hang or leak in-flight requests. */
 import { createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import fc from 'fast-check';
@@ -37,7 +37,7 @@ const goodFrame = fc.constantFrom(
 );
 const conversation = fc.array(fc.oneof(anyFrame, goodFrame, goodFrame), { maxLength: 12 });
 
-it('from a client', async () => {
+it('survives random frames from a client', async () => {
   const { port, proxy } = await bed();
   await fc.assert(
     fc.asyncProperty(conversation, async (frames) => {
@@ -53,7 +53,7 @@ it('from a client', async () => {
   expect(await rawRequest(port, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')).toContain('200');
 });
 
-it('from a backend', async () => {
+it('survives random frames from a backend', async () => {
   let answer: Buffer = Buffer.alloc(0);
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
@@ -77,7 +77,7 @@ it('from a backend', async () => {
         proxy.port,
         'POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 1\r\n\r\nx',
       );
-      // One answer at most, whole or cut, or a refusal of ours.
+      // The client gets at most one final response, which may be truncated or a proxy error.
       expect(text.match(/^HTTP\/1\.1 (?!1)/gm)?.length ?? 0).toBeLessThanOrEqual(1);
     }),
     { numRuns: RUNS },

@@ -1,44 +1,42 @@
-/**
- * Every bound of the HTTP/2 engine that is not a setting, with its unit in its name. What both engines share is in `../limits.ts`.
- */
+/** The fixed limits of the HTTP/2 implementation. Limits shared with HTTP/1.1 are in `../limits.ts`. */
 
-/** Largest frame that we accept and send: the protocol's own default, so that no peer needs to be told. */
+/** The largest frame accepted or sent. This is the protocol default, so it is not advertised. */
 export const FRAME_MAX_BYTES = 16_384;
-/** Bytes of one stream that a peer may send before we have passed them on. */
+/** The receive window of a stream: how much a peer may send before we have forwarded it. */
 export const STREAM_WINDOW_BYTES = 131_072;
-/** Bytes of all streams under way between a peer and us; given back on arrival, so that no stream holds up the others. */
+/** The receive window of a connection. It is replenished on arrival, so that one stream cannot block the others. */
 export const CONNECTION_WINDOW_BYTES = 1_048_576;
-/** With the stream window it bounds what one connection can make us hold: 16 MiB. */
+/** Together with the stream window, this limits the buffered input of a connection to 16 MiB. */
 export const CONCURRENT_STREAMS_MAX_COUNT = 128;
-/** Streams whose end is remembered, for frames that were under way. */
+/** How many closed streams are remembered in order to handle late frames. */
 export const CLOSED_STREAMS_COUNT = 128;
-/** What we assume that a backend takes until its settings say so. */
+/** The stream limit assumed for a backend that has not advertised one. */
 export const UPSTREAM_STREAMS_DEFAULT_COUNT = 100;
-/** Compressed header block, all its frames together. */
+/** The maximum compressed size of a header block across all its frames. */
 export const HEADER_BLOCK_MAX_BYTES = 65_536;
-/** Frames of one header block. */
+/** The maximum number of frames in a header block. */
 export const CONTINUATIONS_MAX_COUNT = 16;
-/** HPACK table in each direction: the protocol's default. */
+/** The size of the HPACK table in each direction. This is the protocol default. */
 export const HEADER_TABLE_BYTES = 4_096;
-/** Unsent bytes of one stream above which its source is paused. */
+/** A stream's source is paused if the stream has more unsent bytes than this. */
 export const STREAM_PENDING_BYTES = 65_536;
-/** Unsent bytes of a connection above which its streams wait. */
+/** Streams stop sending if their connection has this many unsent bytes. */
 export const OUTPUT_HIGH_BYTES = 262_144;
-/** A peer that makes us answer this much without reading it is cut. */
+/** A connection is closed if it has more unsent bytes than this, which means that the peer is not reading. */
 export const OUTPUT_MAX_BYTES = 4_194_304;
 
-/** Frames that carry no work of their own (PING, SETTINGS, PRIORITY, empty DATA …): this many at once … */
+/** The burst limit for control frames, such as PING, SETTINGS, PRIORITY and empty DATA. */
 export const CONTROL_BURST_COUNT = 1_000;
-/** … and this many each second on top; every message earns some as well. */
+/** The refill rates of the control frame budget, per second and per message. */
 export const CONTROL_PER_SECOND_COUNT = 100;
 export const CONTROL_PER_MESSAGE_COUNT = 10;
-/** Streams that a client opens and resets before they are answered, or breaks so that we reset them: CVE-2023-44487, CVE-2025-8671. */
+/** Limits for streams that a client resets (CVE-2023-44487) or provokes us to reset (CVE-2025-8671). */
 export const RESET_BURST_COUNT = 200;
 export const RESET_PER_SECOND_COUNT = 50;
 
-/** A client that does not answer the PING behind the first GOAWAY gets the last one after this time. */
+/** How long to wait for the PING acknowledgment after the first GOAWAY before sending the final one. */
 export const GOAWAY_NOTICE_MS = 1_000;
-/** How often a connection looks after its timeouts. */
+/** How often a connection checks its timeouts. */
 export const WATCH_MS = 1_000;
-/** A backend that left a request unanswered must answer a PING in this time, or its connection is given up. */
+/** A backend that left a request unanswered must acknowledge a PING within this time, or its connection is closed. */
 export const PROBE_TIMEOUT_MS = 2_000;

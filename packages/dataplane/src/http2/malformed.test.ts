@@ -1,4 +1,4 @@
-/** Messages of HTTP/2 that are none, from clients and from backends: refused alone, and nothing of them reaches the other side. */
+/** Tests that a malformed HTTP/2 message from a client or backend affects only its own stream and is not forwarded. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { bed, startProxy } from '../testing/http-bed.ts';
@@ -21,7 +21,7 @@ async function rawBed() {
   return { ...parts, client };
 }
 
-describe('a malformed request is refused, and nothing of it forwarded', () => {
+describe('malformed HTTP/2 requests', () => {
   const cases: [string, Fields][] = [
     ['Connection', getFields(['connection', 'close'])],
     ['Keep-Alive', getFields(['keep-alive', '5'])],
@@ -121,7 +121,7 @@ describe('a malformed request is refused, and nothing of it forwarded', () => {
       ],
     ],
     [
-      'an odd :scheme',
+      'an unsupported :scheme',
       [
         [':method', 'GET'],
         [':scheme', 'file'],
@@ -147,7 +147,7 @@ describe('a malformed request is refused, and nothing of it forwarded', () => {
     ['a signed Content-Length', getFields(['content-length', '+0'])],
     ['an unknown expectation', getFields(['expect', '200-ok'])],
   ];
-  it.each(cases)('%s', async (_name, fields) => {
+  it.each(cases)('does not forward a request with %s', async (_name, fields) => {
     const { client, backend } = await rawBed();
     client.send(headers(1, fields));
     await waitFor('an answer', () => client.of(FRAME.headers).length > 0 || client.resetCode(1) >= 0);
@@ -159,19 +159,19 @@ describe('a malformed request is refused, and nothing of it forwarded', () => {
   it.each([
     ['more', '4', 'hello'],
     ['less', '6', 'hello'],
-  ])('DATA of %s than the Content-Length', async (_name, length, body) => {
+  ])('resets a stream that carries %s data than its Content-Length', async (_name, length, body) => {
     const { client, backend } = await rawBed();
     client.send(headers(1, [[':method', 'POST'], ...getFields(['content-length', length]).slice(1)], FLAG.endHeaders));
     client.send(frame(FRAME.data, FLAG.endStream, 1, body));
     await waitFor('a reset', () => client.resetCode(1) >= 0);
     expect(client.resetCode(1)).toBe(CODE.protocolError);
     await client.stillServes(3);
-    // What was forwarded of it ended with its connection, before any second request.
+    // The backend connection of the partial request must not have been reused for a second request.
     for (const peer of backend.peers)
       expect(peer.received.match(/ HTTP\/1\.1\r\n/g)?.length ?? 0).toBeLessThanOrEqual(1);
   });
 
-  it('trailers with a pseudo-field, or that do not end the stream', async () => {
+  it('resets a stream whose trailers contain a pseudo-header or lack END_STREAM', async () => {
     const { client } = await rawBed();
     const post: Fields = [[':method', 'POST'], ...getFields().slice(1)];
     client.send(headers(1, post, FLAG.endHeaders), headers(1, [[':path', '/x']]));
@@ -180,7 +180,7 @@ describe('a malformed request is refused, and nothing of it forwarded', () => {
     await client.stillServes(5);
   });
 
-  it('joins cookies that were split, and keeps one Host', async () => {
+  it('joins split cookies and forwards a single Host header', async () => {
     const { client, backend } = await rawBed();
     client.send(headers(1, getFields(['cookie', 'a=1'], ['host', 'A'], ['cookie', 'b=2'])));
     await waitFor('an answer', () => client.of(FRAME.headers).length > 0);
@@ -189,13 +189,13 @@ describe('a malformed request is refused, and nothing of it forwarded', () => {
   });
 });
 
-describe('a backend of HTTP/2 is trusted as little', () => {
+describe('malformed HTTP/2 responses', () => {
   it.each([
     ['an upper-case name', 'X-Upper', '1'],
     ['CR LF in a value', 'x-a', '1\r\nevil: 2'],
     ['Transfer-Encoding', 'transfer-encoding', 'chunked'],
     ['a second :status', ':status', '200'],
-  ])('%s is a 502', async (_name, name, value) => {
+  ])('responds with 502 if an HTTP/2 backend sends %s', async (_name, name, value) => {
     const { createServer } = await import('node:net');
     const server = createServer((socket) => {
       socket.on('error', () => {});

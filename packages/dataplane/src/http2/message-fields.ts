@@ -1,5 +1,6 @@
 /**
- * Heads of HTTP/1.1 as fields of HTTP/2 (RFC 9113 §8.2): lower-case names, nothing of a connection, pseudo-fields first.
+ * Converts HTTP/1.1 heads to HTTP/2 fields (RFC 9113 §8.2): pseudo-headers first, lower-case names, and no
+ * connection-specific fields.
  */
 import { HOP_BY_HOP } from '../http1/copy-fields.ts';
 import { MessageHead } from '../http1/head.ts';
@@ -7,7 +8,7 @@ import type { RequestHead, ResponseHead } from '../http1/head.ts';
 import { FIELD } from '../http1/known-fields.ts';
 import { DONE, parseFields } from '../http1/parse-fields.ts';
 
-/** Indexed by field id: those that HTTP/2 has no place for. */
+/** Marks the IDs of the fields that HTTP/2 forbids. */
 const DROPPED = new Uint8Array(32);
 for (const id of HOP_BY_HOP) DROPPED[id] = 1;
 
@@ -21,12 +22,12 @@ export function requestFields(head: RequestHead, scheme: 'http' | 'https'): stri
   const { method, target, host } = head;
   const fields = [':method', method, ':scheme', scheme, ':authority', host, ':path', target];
   copyInto(fields, head, true);
-  // We pass trailers on, and servers of gRPC insist on being told.
+  // gRPC servers require `te: trailers`, and we do forward trailers.
   if (head.field('content-type')?.startsWith('application/grpc') === true) fields.push('te', 'trailers');
   return fields;
 }
 
-/** Of trailer lines that end with an empty line. */
+/** Converts trailer lines, which must end with an empty line, to HTTP/2 fields. */
 export function trailerFields(text: string): string[] {
   const lines = new MessageHead();
   lines.feedText(text);
@@ -43,7 +44,7 @@ function copyInto(fields: string[], head: MessageHead, dropsHost: boolean): void
   }
 }
 
-/** Names are few: each is turned into lower case once. */
+/** Caches lower-case header names, since few distinct ones occur. */
 const lowerNames = new Map<string, string>();
 const LOWER_NAMES_MAX_COUNT = 1_024;
 

@@ -1,11 +1,11 @@
-/** Streams found by their ids, whichever of them have closed. */
+/** Tests stream lookup by ID as streams open and close. */
 import { expect, test } from 'vitest';
 import { seededRandom } from '../testing/random.ts';
 import { OpenStreams } from './open-streams.ts';
 
 const SEED = 7;
 
-test('finds every open stream and no other, whatever the order in which they close', () => {
+test('finds exactly the open streams, regardless of the order in which they close', () => {
   const random = seededRandom(SEED);
   const streams = new OpenStreams<{ id: number }>();
   const known = new Map<number, { id: number }>();

@@ -1,7 +1,7 @@
 /**
- * The open streams of a connection by their ids, which only rise: an array in their order.
+ * The open streams of a connection, in an array sorted by ID.
  *
- * Not a Map, for the reason that `base/roster.ts` gives; and there are seldom more than a hundred.
+ * A Map is avoided for the garbage collection reason given in `base/roster.ts`. There are rarely more than 100 streams.
  */
 
 interface Numbered {
@@ -15,7 +15,7 @@ export class OpenStreams<T extends Numbered> {
     return this.#open.length;
   }
 
-  /** Its id is above all before. */
+  /** Adds a stream, whose ID must be greater than all earlier ones. */
   add(stream: T): void {
     this.#open.push(stream);
   }
@@ -25,7 +25,7 @@ export class OpenStreams<T extends Numbered> {
     return stream?.id === id ? stream : undefined;
   }
 
-  /** False: it was not there. */
+  /** Returns false if the stream was not in the list. */
   remove(stream: T): boolean {
     const place = this.#placeOf(stream.id);
     if (this.#open[place] !== stream) return false;
@@ -33,7 +33,7 @@ export class OpenStreams<T extends Numbered> {
     return true;
   }
 
-  /** Those that are open now, however many close while they are gone through. */
+  /** Returns a copy, so that streams can be closed during iteration. */
   all(): T[] {
     return [...this.#open];
   }
@@ -42,7 +42,7 @@ export class OpenStreams<T extends Numbered> {
     this.#open = [];
   }
 
-  /** Where the first stream is whose id is not below. */
+  /** Returns the index of the first stream whose ID is at least `id`. */
   #placeOf(id: number): number {
     let from = 0;
     let to = this.#open.length;

@@ -1,7 +1,4 @@
-/**
- * Everything that one side of a connection says: frames of each kind, written into the output in the order of the calls, within
- * the window of the connection.
- */
+/** Serializes outgoing HTTP/2 frames in call order, and tracks the connection's send window. */
 import type { Wire } from '../wire/wire.ts';
 import { HEAD_MAX_BYTES } from '../limits.ts';
 import { FrameOutput } from './frame-output.ts';
@@ -11,13 +8,13 @@ import { FLAG, FRAME, PREFACE, WINDOW_DEFAULT_BYTES } from './protocol.ts';
 import { ownSettings } from './settings.ts';
 import type { Role } from './settings.ts';
 
-/** Room for the text of the largest head with the few bytes that each field adds. */
+/** Large enough for the biggest head plus the encoding overhead of each field. */
 const blockScratch = Buffer.allocUnsafeSlow(4 * HEAD_MAX_BYTES);
 
 export class Outbound {
   readonly encoder = new HpackEncoder();
   readonly #output: FrameOutput;
-  /** What the peer lets us send, all streams together. */
+  /** The connection-level send window. */
   windowBytes = WINDOW_DEFAULT_BYTES;
 
   constructor(socket: Wire) {
@@ -32,7 +29,7 @@ export class Outbound {
     this.#output.flush();
   }
 
-  /** The first words of either side. */
+  /** Sends the connection preface and the initial SETTINGS. */
   greet(role: Role): void {
     if (role === 'client') this.#output.raw(PREFACE);
     const settings = ownSettings(role);
@@ -86,7 +83,7 @@ export class Outbound {
     }
   }
 
-  /** How much of `wanted` fits into one DATA frame now. */
+  /** Returns how many of the `wanted` bytes can be sent in one DATA frame now. */
   room(wanted: number): number {
     if (this.#output.pendingBytes >= OUTPUT_HIGH_BYTES) return 0;
     return Math.min(wanted, this.windowBytes, FRAME_MAX_BYTES);

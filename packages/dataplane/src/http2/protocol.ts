@@ -1,10 +1,10 @@
-/** The numbers of RFC 9113: frame types, flags, error codes, settings. */
+/** Constants from RFC 9113: frame types, flags, error codes and settings. */
 
 export const PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n';
 export const FRAME_HEADER_BYTES = 9;
 export const WINDOW_MAX_BYTES = 0x7fffffff;
 export const STREAM_ID_MAX = 0x7fffffff;
-/** Windows of both sides until settings say otherwise. */
+/** The initial flow control window, before any SETTINGS or WINDOW_UPDATE. */
 export const WINDOW_DEFAULT_BYTES = 65_535;
 
 export const FRAME = {

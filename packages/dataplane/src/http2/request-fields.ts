@@ -1,16 +1,16 @@
 /**
- * The fields of an HTTP/2 request as the head of an HTTP/1.1 request, or why there is none.
+ * Validates the fields of an HTTP/2 request and converts them to an HTTP/1.1 head.
  *
- * All that HTTP/2 itself demands is checked here, byte by byte, so that no field can become another one or another line; what is
- * then left to say about a request is said by the same strict parser that reads HTTP/1.1. Nothing that frames a body is taken from
- * the client's fields but a Content-Length, which must be what its DATA frames bring.
+ * Every byte is checked against the HTTP/2 rules, so that a field cannot inject another field or line. The strict
+ * HTTP/1.1 parser then performs the remaining checks. The only framing header accepted from the client is
+ * Content-Length, which must match the DATA frames.
  */
 import { BYTE_CLASS, TARGET, TOKEN, VALUE } from '../http1/bytes.ts';
 import { FAULT } from '../http1/faults.ts';
 import type { Fault } from '../http1/faults.ts';
 import { H2_FAULT } from './faults.ts';
 
-/** RFC 9113 §8.2.2. `te` may say `trailers` and nothing else. */
+/** Connection-specific fields, which HTTP/2 forbids (RFC 9113 §8.2.2). `te` is checked separately. */
 const OF_A_CONNECTION = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade']);
 
 interface Pseudo {
@@ -21,7 +21,7 @@ interface Pseudo {
   protocol: string;
 }
 
-/** `tunnelKey`: Sec-WebSocket-Key for a WebSocket opened by extended CONNECT (RFC 8441), which has none of its own. */
+/** `tunnelKey` generates the Sec-WebSocket-Key that an extended CONNECT request (RFC 8441) lacks. */
 export function requestText(fields: readonly string[], endStream: boolean, tunnelKey: () => string): string | Fault {
   const pseudo: Pseudo = { method: '', scheme: '', authority: null, path: '', protocol: '' };
   let at = 0;
@@ -69,7 +69,7 @@ function takePseudo(pseudo: Pseudo, name: string, value: string): boolean {
 function checkPseudo({ method, scheme, path, protocol }: Pseudo): Fault | null {
   if (method === '') return H2_FAULT.pseudoField;
   if (method === 'CONNECT' && protocol === '') {
-    // A balancer that opened tunnels would be an open proxy.
+    // Supporting plain CONNECT would create an open proxy.
     return scheme === '' && path === '' ? FAULT.connectUnsupported : H2_FAULT.pseudoField;
   }
   if (protocol !== '') {
@@ -77,12 +77,12 @@ function checkPseudo({ method, scheme, path, protocol }: Pseudo): Fault | null {
     if (protocol !== 'websocket') return H2_FAULT.unknownProtocol;
   }
   if (scheme === '' || path === '') return H2_FAULT.pseudoField;
-  // Origin-form or `*`: an absolute form would be a second authority.
+  // Allow only origin-form and `*`. An absolute form would add a second authority.
   if (!path.startsWith('/') && !(path === '*' && method === 'OPTIONS')) return FAULT.badTarget;
   return null;
 }
 
-/** From the end of the request line to the end of the last field. */
+/** Returns the header lines, starting with the CRLF that ends the request line. */
 function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): string | Fault {
   let host = pseudo.authority;
   let cookies = '';
@@ -96,7 +96,7 @@ function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): 
       if (host !== null && host.toLowerCase() !== value.toLowerCase()) return H2_FAULT.authority;
       host ??= value;
     } else if (name === 'cookie') {
-      // RFC 9113 §8.2.3: split for compression, one line again for everyone else.
+      // RFC 9113 §8.2.3: cookies that were split for compression must be joined for HTTP/1.1.
       cookies += cookies === '' ? value : `; ${value}`;
     } else lines += `${name}: ${value}\r\n`;
   }
@@ -105,7 +105,7 @@ function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): 
   return `\r\nHost: ${host}\r\n${lines}`;
 }
 
-/** A WebSocket goes on as the upgrade that backends of HTTP/1.1 know. */
+/** Converts an extended CONNECT to an HTTP/1.1 WebSocket upgrade. */
 function connectText({ path }: Pseudo, lines: string, key: string): string | Fault {
   if (key === '' || lines.includes('\r\ncontent-length: ') || lines.includes('\r\nsec-websocket-key: '))
     return H2_FAULT.pseudoField;
@@ -113,7 +113,7 @@ function connectText({ path }: Pseudo, lines: string, key: string): string | Fau
   return `GET ${path} HTTP/1.1${lines}${upgrade}\r\n`;
 }
 
-/** One regular field of a request, a response or trailers. */
+/** Validates one regular field of a request, a response or trailers. */
 export function checkField(name: string, value: string): Fault | null {
   if (!isFieldName(name)) return name.startsWith(':') ? H2_FAULT.pseudoField : FAULT.badHeaderName;
   if (!isValue(value)) return FAULT.badHeaderValue;
@@ -121,7 +121,7 @@ export function checkField(name: string, value: string): Fault | null {
   return null;
 }
 
-/** Trailers as lines with the empty line that ends them; null where they are malformed. */
+/** Returns the trailers as lines followed by an empty line, or null if they are malformed. */
 export function trailerText(fields: readonly string[]): string | null {
   let text = '';
   for (let at = 0; at < fields.length; at += 2) {
@@ -142,7 +142,7 @@ function isFieldName(name: string): boolean {
   return name !== '';
 }
 
-/** No control bytes, and no blanks around it: RFC 9113 §8.2.1. */
+/** Rejects control characters, and leading or trailing whitespace (RFC 9113 §8.2.1). */
 function isValue(value: string): boolean {
   if (value === '') return true;
   if (isBlank(value.charCodeAt(0)) || isBlank(value.charCodeAt(value.length - 1))) return false;

@@ -1,6 +1,6 @@
 /**
- * The fields of an HTTP/2 response as the head of an HTTP/1.1 response; null where they are none. As strict as for requests: what
- * is then left to say about it is said by the parser of HTTP/1.1.
+ * Converts the fields of an HTTP/2 response to an HTTP/1.1 head, or to null if they are invalid. Fields are validated
+ * as for requests, and the HTTP/1.1 parser performs the remaining checks.
  */
 import { checkField } from './request-fields.ts';
 import { proofOf } from './websocket-key.ts';
@@ -17,13 +17,13 @@ export function responseText(fields: readonly string[], isEmpty: boolean): strin
     if (name === 'content-length') hasLength = true;
     lines += `${name}: ${value}\r\n`;
   }
-  // Without a body there is a length to say, where the status may have one at all.
+  // An empty response needs `content-length: 0`, unless its status never has a body.
   const mayHaveLength = status >= '200' && status !== '204' && status !== '304';
   const length = isEmpty && !hasLength && mayHaveLength ? 'content-length: 0\r\n' : '';
   return `HTTP/1.1 ${status} \r\n${lines}${length}\r\n`;
 }
 
-/** The 200 of an extended CONNECT as the 101 that a client of HTTP/1.1 waits for (RFC 8441 §5). */
+/** Converts the 200 response to an extended CONNECT into the 101 that an HTTP/1.1 client expects (RFC 8441 §5). */
 export function switchingText(fields: readonly string[], key: string): string | null {
   const text = responseText(['', '101', ...fields.slice(2)], false);
   if (text === null) return null;
@@ -31,7 +31,7 @@ export function switchingText(fields: readonly string[], key: string): string | 
   return text.replace('HTTP/1.1 101 \r\n', `HTTP/1.1 101 Switching Protocols\r\n${upgrade}`);
 }
 
-/** Exactly one `:status`, first, of three digits; '' otherwise. */
+/** Returns the three-digit `:status`, which must be the first field, or '' if it is missing or invalid. */
 export function statusOf(fields: readonly string[]): string {
   const [name, status = ''] = fields;
   if ((name !== ':status' && name !== '') || status.length !== 3) return '';

@@ -1,9 +1,9 @@
 /**
- * One HTTP/2 connection (RFC 9113), of either side: frames in, streams, frames out. It knows the protocol and its limits, not
- * requests, routes or backends.
+ * An HTTP/2 connection (RFC 9113) in the client or server role. It implements the protocol and its limits, and is
+ * independent of requests, routes and backends.
  *
- * Every violation that could put the two sides at odds ends the connection with a GOAWAY; whatever a peer makes us do or hold is
- * bounded (`flood-guard.ts`, `limits.ts`).
+ * Any violation that could desynchronize the two sides closes the connection with GOAWAY. The work and memory that a
+ * peer can cause are bounded (see `flood-guard.ts` and `limits.ts`).
  */
 import { ClosedStreams, ENDING } from './closed-streams.ts';
 import { FloodGuard } from './flood-guard.ts';
@@ -20,22 +20,22 @@ import { Http2Stream } from './stream.ts';
 import type { StreamHost, StreamUser } from './stream.ts';
 import type { Wire } from '../wire/wire.ts';
 
-/** What a peer gets to read our last words before the socket is destroyed … */
+/** How long a peer has to read the final GOAWAY before the socket is destroyed. */
 const LINGER_MS = 1_000;
-/** … and to take what was said before them, where it did nothing wrong. */
+/** How long a peer has to read the remaining output after a graceful close. */
 const TAKE_MAX_MS = 75_000;
 
 export interface SessionOwner {
-  /** Server: a client opens a stream. Null: refused. */
+  /** Called on a server when the client opens a stream. Return null to refuse it. */
   opened(stream: Http2Stream): StreamUser | null;
-  /** The peer's settings came, for the first time or anew. */
+  /** Called for each SETTINGS frame from the peer. */
   settled(): void;
-  /** A stream is over. */
+  /** Called when a stream has closed. */
   released(stream: Http2Stream): void;
-  /** The peer takes no new streams. */
+  /** Called when the peer sends GOAWAY. */
   goingAway(): void;
   pong(): void;
-  /** Nothing more comes or goes; every stream was told. `code`: of the connection error that we found, 0 for none. */
+  /** Called after the connection and all its streams have ended. `code` is the error that we detected, or 0. */
   ended(code: number): void;
 }
 
@@ -53,12 +53,12 @@ export class Http2Session implements FrameHost, StreamHost {
   readonly #touched: Http2Stream[] = [];
   #waiting: Http2Stream[] = [];
   #prefaceLeft: string;
-  /** The last stream that was taken, and the last that was opened. */
+  /** The ID of the last stream that we processed, and of the last one that the peer opened. */
   #lastPeerId = 0;
   #lastOpenedId = 0;
   #nextId = 1;
   #isLeaving = false;
-  /** The one that says which streams were taken. */
+  /** True after the final GOAWAY, which carries the last processed stream ID. */
   #sentGoaway = false;
   #receivedGoaway = false;
   #isEnded = false;
@@ -73,7 +73,7 @@ export class Http2Session implements FrameHost, StreamHost {
     socket.on('drain', () => this.resumeWaiting());
   }
 
-  /** Says the first words. For a client the socket is connected by now. */
+  /** Sends the preface and initial settings. A client's socket must be connected. */
   start(): void {
     this.out.greet(this.role);
     this.out.window(0, CONNECTION_WINDOW_BYTES - WINDOW_DEFAULT_BYTES);
@@ -83,17 +83,17 @@ export class Http2Session implements FrameHost, StreamHost {
     return this.#isEnded;
   }
 
-  /** The stream of whose head, or trailers, a part is there; 0: none. */
+  /** The stream whose headers or trailers are partly received, or 0 if there is none. */
   get unfinishedHead(): number {
     return this.#inbound.openBlock || this.#reader.unfinishedHeaders;
   }
 
-  /** New streams of ours may be opened. */
+  /** True if we may open new streams. */
   get takesStreams(): boolean {
     return !this.#receivedGoaway && !this.#sentGoaway && !this.#isEnded && this.#nextId < STREAM_ID_MAX;
   }
 
-  /** A stream of ours. */
+  /** Opens an outgoing stream. */
   open(user: StreamUser): Http2Stream {
     const stream = new Http2Stream(this.#nextId, this, this.peer.initialWindowBytes);
     stream.user = user;
@@ -102,10 +102,9 @@ export class Http2Session implements FrameHost, StreamHost {
     return stream;
   }
 
-  /** A stream of the peer's; null: refused, which it is told. */
   accept(streamId: number): Http2Stream | null {
     this.#lastOpenedId = streamId;
-    // After our GOAWAY nothing is said: the client knows that it was not processed. What else comes for it is passed over.
+    // Ignore streams opened after the final GOAWAY. The client knows that they were not processed.
     if (this.#sentGoaway) {
       this.closedStreams.add(streamId, ENDING.byUs);
       return null;
@@ -123,20 +122,19 @@ export class Http2Session implements FrameHost, StreamHost {
     return stream;
   }
 
-  /** Whether a stream with this id was never opened. */
   isIdle(streamId: number): boolean {
     const isOurs = (streamId & 1) === (this.role === 'client' ? 1 : 0);
     return isOurs ? streamId >= this.#nextId || this.role === 'server' : streamId > this.#lastOpenedId;
   }
 
-  /** Asks for a sign of life: `pong`. */
+  /** Sends a PING. The owner's `pong` is called when it is acknowledged. */
   ping(): void {
     if (!this.#isEnded) this.out.ping();
   }
 
   /**
-   * No new streams; those that are open go on, and the connection ends with the last of them. A client is told first, and
-   * what it sent before it knew is still taken (RFC 9113 §6.8): some of them do not send anew what GOAWAY says was not begun.
+   * Starts a graceful shutdown. The connection closes after its last open stream. A server first sends a warning GOAWAY
+   * and still accepts requests that are in transit (RFC 9113 §6.8), because some clients do not retry unprocessed ones.
    */
   goaway(): void {
     if (this.#isLeaving || this.#isEnded) return;
@@ -146,7 +144,7 @@ export class Http2Session implements FrameHost, StreamHost {
       return;
     }
     this.out.goaway(STREAM_ID_MAX, CODE.noError);
-    // Its answer comes behind all that was sent before the client knew.
+    // The acknowledgment arrives after every request that the client sent before it saw the GOAWAY.
     this.out.ping();
     setTimeout(() => this.#takeNoMore(), GOAWAY_NOTICE_MS).unref();
   }
@@ -159,24 +157,24 @@ export class Http2Session implements FrameHost, StreamHost {
     if (this.streams.size === 0) this.#finish(CODE.noError);
   }
 
-  /** A connection error of the peer's making, or, with `noError`, simply the end. */
+  /** Sends GOAWAY with `code` and closes the connection, cancelling all open streams. */
   fail(code: number): void {
     if (this.#isEnded) return;
     this.out.goaway(this.#lastPeerId, code);
     this.#finish(code);
   }
 
-  /** The socket is gone. */
+  /** Called when the socket has closed. */
   lost(): void {
     this.#end(CODE.noError);
   }
 
-  /** A connection of HTTP/2 is closed as a whole: nobody waits for an answer that was not written yet. */
+  /** Handles the peer's FIN. HTTP/2 has no connection-level half-close, so pending responses are cancelled. */
   peerEnded(): void {
     this.fail(CODE.noError);
   }
 
-  /** FIN after what was written; the peer may take a moment to read it. */
+  /** Flushes the output, sends FIN, and gives the peer time to read before the socket is destroyed. */
   #finish(code: number): void {
     this.#end(code);
     this.out.flush();
@@ -201,9 +199,9 @@ export class Http2Session implements FrameHost, StreamHost {
     this.#owner.ended(code);
   }
 
-  // ---- bytes in ----
+  // ---- input ----
 
-  /** The bytes are looked at during the call only. */
+  /** Processes bytes from the peer. `chunk` is not retained after the call. */
   receive(chunk: Buffer): void {
     if (this.#isEnded) return;
     const frames = this.#prefaceLeft === '' ? chunk : this.#readPreface(chunk);
@@ -214,7 +212,7 @@ export class Http2Session implements FrameHost, StreamHost {
       stream.user.flush();
     }
     if (this.out.pendingBytes <= OUTPUT_MAX_BYTES || this.#isEnded) return;
-    // It makes us answer and does not read the answers.
+    // The peer keeps triggering responses without reading them.
     this.#end(CODE.enhanceYourCalm);
     this.socket.destroy();
   }
@@ -229,7 +227,6 @@ export class Http2Session implements FrameHost, StreamHost {
     return this.#prefaceLeft === '' ? chunk.subarray(length) : null;
   }
 
-  /** Something came for it: its user is told when all of this read was looked at. */
   touch(stream: Http2Stream): void {
     if (stream.isTouched) return;
     stream.isTouched = true;
@@ -258,12 +255,12 @@ export class Http2Session implements FrameHost, StreamHost {
     this.offended();
   }
 
-  /** A stream that a client makes us reset frees its place as one does that it resets itself (CVE-2025-8671), and counts as much. */
+  /** Counts a reset that the client provoked. It frees a stream slot just like a client's own reset (CVE-2025-8671). */
   offended(): void {
     if (this.role === 'server' && !this.guard.reset()) this.fail(CODE.enhanceYourCalm);
   }
 
-  // ---- the streams' side ----
+  // ---- calls from streams ----
 
   sendHeaders(streamId: number, fields: readonly string[], endStream: boolean): void {
     this.out.headers(streamId, fields, endStream);
@@ -291,7 +288,7 @@ export class Http2Session implements FrameHost, StreamHost {
     this.#waiting.push(stream);
   }
 
-  /** There is room again: one frame for each that waits, in turn, until there is none. */
+  /** Lets the waiting streams send one frame each, round-robin, while the connection has capacity. */
   resumeWaiting(): void {
     while (this.#waiting.length > 0 && this.out.room(1) > 0) {
       const waiting = this.#waiting;

@@ -1,6 +1,4 @@
-/**
- * SETTINGS frames: what we say, and what of the peer's we keep (RFC 9113 §6.5.2). A bad value is a connection error.
- */
+/** Our HTTP/2 settings, and the parsing of the peer's (RFC 9113 §6.5.2). An invalid value is a connection error. */
 import { HEAD_MAX_BYTES } from '../limits.ts';
 import { CONCURRENT_STREAMS_MAX_COUNT, STREAM_WINDOW_BYTES, UPSTREAM_STREAMS_DEFAULT_COUNT } from './limits.ts';
 import { CODE, SETTING, WINDOW_DEFAULT_BYTES, WINDOW_MAX_BYTES } from './protocol.ts';
@@ -9,7 +7,7 @@ export type Role = 'server' | 'client';
 
 const SETTING_BYTES = 6;
 
-/** Identifiers and values in turn. */
+/** Returns our settings as alternating identifiers and values. */
 export function ownSettings(role: Role): readonly number[] {
   const common = [SETTING.initialWindowSize, STREAM_WINDOW_BYTES, SETTING.maxHeaderListSize, HEAD_MAX_BYTES];
   if (role === 'client') return [SETTING.enablePush, 0, ...common];
@@ -23,7 +21,7 @@ export class PeerSettings {
   headerTableBytes = 4_096;
   enableConnectProtocol = false;
 
-  /** 0, or the code of what is wrong. */
+  /** Applies the payload of a SETTINGS frame. Returns an error code, or 0 on success. */
   apply(buffer: Buffer, start: number, end: number): number {
     if ((end - start) % SETTING_BYTES !== 0) return CODE.frameSizeError;
     for (let at = start; at < end; at += SETTING_BYTES) {
@@ -43,7 +41,7 @@ export class PeerSettings {
           this.initialWindowBytes = value;
           break;
         case SETTING.maxFrameSize:
-          // Ours never exceed the least that it may allow.
+          // The value is not stored, because our frames never exceed the smallest allowed limit.
           if (value < 16_384 || value > 16_777_215) return CODE.protocolError;
           break;
         case SETTING.enableConnectProtocol:

@@ -1,4 +1,4 @@
-/** However the bytes of a connection are cut, the same requests come out of them. */
+/** Tests that HTTP/2 requests are parsed identically however the bytes are split. */
 import { afterEach, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { bed } from '../testing/http-bed.ts';
@@ -23,7 +23,7 @@ const bytes = Buffer.concat([
   frame(FRAME.data, FLAG.endStream, 3, 'def'),
 ]);
 
-it.each([1, 2, 5, 9, 13, 24, 25, 100, 10_000])('in pieces of %d bytes', async (size) => {
+it.each([1, 2, 5, 9, 13, 24, 25, 100, 10_000])('parses requests that arrive in pieces of %d bytes', async (size) => {
   const { port, backend } = await bed();
   const peer = await rawClient(port);
   const client = new RawHttp2(peer);

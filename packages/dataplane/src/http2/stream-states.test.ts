@@ -1,4 +1,4 @@
-/** Frames for streams that are closed, or were never opened (RFC 9113 §5.1), from clients and from backends. */
+/** Tests frames from clients and backends on closed or idle streams (RFC 9113 §5.1). */
 import { createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -25,21 +25,21 @@ async function rawBed() {
   return { ...parts, client };
 }
 
-describe('a client', () => {
+describe('frames from a client', () => {
   it.each([
-    ['DATA of a stream that is complete', [data(1)], CODE.streamClosed],
-    ['HEADERS of a stream that is complete', [headers(1, getFields())], CODE.streamClosed],
+    ['DATA on a completed stream', [data(1)], CODE.streamClosed],
+    ['HEADERS on a completed stream', [headers(1, getFields())], CODE.streamClosed],
     [
-      'a request on a number that was passed over',
+      'a request on a skipped stream ID',
       [headers(5, getFields()), headers(3, getFields())],
       CODE.protocolError,
     ],
     [
-      'PRIORITY of a stream that depends on itself',
+      'PRIORITY for a stream that depends on itself',
       [frame(FRAME.priority, 0, 3, Buffer.from([0, 0, 0, 3, 9]))],
       CODE.protocolError,
     ],
-  ])('%s ends the connection', async (_, frames, code) => {
+  ])('closes the connection if a client sends %s', async (_, frames, code) => {
     const { client } = await rawBed();
     await client.stillServes(1);
     await waitFor('the end of the answer', () =>
@@ -53,7 +53,7 @@ describe('a client', () => {
   it.each([
     ['DATA', data(1)],
     ['HEADERS', headers(1, getFields())],
-  ])('%s of a stream that it has reset is an error of the stream', async (_, late) => {
+  ])('treats %s on a stream that the client has reset as a stream error', async (_, late) => {
     const { client } = await rawBed();
     client.send(post(1), reset(1), late);
     await waitFor('a reset', () => client.resetCode(1) >= 0);
@@ -61,7 +61,7 @@ describe('a client', () => {
     await client.stillServes(3);
   });
 
-  it('may go on with a stream that we have reset, whatever came in between', async () => {
+  it('ignores late frames on a stream that the proxy reset, even 200 streams later', async () => {
     const { client } = await rawBed();
     client.send(headers(1, [[':method', 'POST'], ...getFields(['connection', 'x']).slice(1)], FLAG.endHeaders));
     await waitFor('a reset', () => client.resetCode(1) >= 0);
@@ -70,7 +70,7 @@ describe('a client', () => {
     await client.stillServes(403);
   });
 
-  it('gets what was promised by the last GOAWAY, whatever it still sends', async () => {
+  it('finishes accepted streams and ignores new ones after the final GOAWAY', async () => {
     const { port, proxy, backend } = await bed(() => null);
     const client = await RawHttp2.connect(port);
     closers.push(() => client.close());
@@ -97,10 +97,10 @@ describe('a client', () => {
   });
 });
 
-describe('a backend', () => {
+describe('frames from a backend', () => {
   const ok = (flags: number) => frame(FRAME.headers, flags, 1, block([[':status', '200']]));
 
-  /** Answers the first request with these frames. */
+  /** Starts a backend that responds to the first request with `frames`. */
   async function answering(frames: Buffer): Promise<RawHttp2> {
     const peers: RawHttp2[] = [];
     const server = createServer((socket: Socket) => {
@@ -120,7 +120,7 @@ describe('a backend', () => {
     await rawRequest(proxy.port, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
     const [peer] = peers;
     if (peer === undefined) throw new Error('no connection');
-    // What we say to a backend begins with the preface.
+    // Skip the 24-byte connection preface.
     peer.peer.received = peer.peer.received.slice(24);
     return peer;
   }
@@ -128,7 +128,7 @@ describe('a backend', () => {
   it.each([
     ['DATA', data(1)],
     ['HEADERS', ok(END)],
-  ])('%s of a stream that is complete ends the connection', async (_, late) => {
+  ])('closes the connection if a backend sends %s on a completed stream', async (_, late) => {
     const peer = await answering(Buffer.concat([ok(END), late]));
     await waitFor('GOAWAY', () => peer.goawayCode >= 0);
     expect(peer.goawayCode).toBe(CODE.streamClosed);
@@ -137,7 +137,7 @@ describe('a backend', () => {
   it.each([
     ['DATA', data(1)],
     ['HEADERS', ok(END)],
-  ])('%s of a stream that it has reset is an error of the stream', async (_, late) => {
+  ])('treats %s on a stream that the backend has reset as a stream error', async (_, late) => {
     const peer = await answering(Buffer.concat([ok(FLAG.endHeaders), reset(1), late]));
     await waitFor('a reset', () => peer.resetCode(1) >= 0);
     expect(peer.resetCode(1)).toBe(CODE.streamClosed);

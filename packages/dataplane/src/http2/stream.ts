@@ -1,53 +1,53 @@
 /**
- * One stream of an HTTP/2 connection, of either side: what waits to be sent, both flow control windows, which halves are over.
+ * An HTTP/2 stream in the client or server role: its send queue, flow control windows and half-closed states.
  *
- * Bounded both ways: toward the peer the source is paused when too much waits; from the peer no more comes than the window, which
- * is opened again only by what was passed on.
+ * Memory is bounded in both directions. The source is paused if too much output is queued, and the receive window is
+ * replenished only as data is forwarded.
  */
 import { STREAM_PENDING_BYTES, STREAM_WINDOW_BYTES } from './limits.ts';
 import { CODE } from './protocol.ts';
 
-/** Whoever reads from and writes to a stream. */
+/** Receives the events of a stream. */
 export interface StreamUser {
-  /** A head or trailers, names and values in turn. */
+  /** Called with headers or trailers, as alternating names and values. */
   fields(fields: string[], endStream: boolean, tooLarge: boolean): void;
-  /** Valid only during the call. */
+  /** Called with body data. `buffer` is valid only during the call. */
   data(buffer: Buffer, start: number, end: number): void;
-  /** The peer's half is over; not said where `fields` said it. */
+  /** Called on END_STREAM, unless `fields` has already reported it. */
   ended(): void;
-  /** After each event that brought any of the above. */
+  /** Called after each batch of the events above. */
   flush(): void;
-  /** The stream is gone. `unprocessed`: the peer says that it did nothing with it. */
+  /** Called if the stream is aborted. `unprocessed` means that the peer guarantees it did not process the stream. */
   reset(code: number, unprocessed: boolean): void;
-  /** Less waits again than the source should be stopped for. */
+  /** Called when the send queue has drained enough for the source to resume. */
   drained(): void;
 }
 
-/** The connection, as its streams see it. */
+/** The part of the session that its streams use. */
 export interface StreamHost {
   sendHeaders(streamId: number, fields: readonly string[], endStream: boolean): void;
-  /** How many of `wanted` bytes fit into one DATA frame now. */
+  /** Returns how many of the `wanted` bytes can be sent in one DATA frame now. */
   roomFor(wanted: number): number;
   sendData(streamId: number, span: { buffer: Buffer; start: number; end: number }, endStream: boolean): void;
   sendReset(streamId: number, code: number): void;
   sendWindow(streamId: number, bytes: number): void;
-  /** The peer broke the rules within a stream. */
+  /** Reports that the peer caused a stream error. */
   offended(): void;
-  /** The connection has no room, or it is another's turn: `pump` is called when it has. */
+  /** Queues a blocked stream. Its `pump` is called when the connection has capacity and it is the stream's turn. */
   wait(stream: Http2Stream): void;
-  /** Both halves are over, or it was reset. */
+  /** Reports that the stream has ended in both directions or was reset. */
   closed(stream: Http2Stream): void;
 }
 
 const EMPTY = Buffer.alloc(0);
-/** Until somebody is there. */
+/** The placeholder used until a handler is attached. */
 const NOBODY: StreamUser = { fields() {}, data() {}, ended() {}, flush() {}, reset() {}, drained() {} };
 
 interface Pending {
   buffer: Buffer;
   start: number;
   end: number;
-  /** The buffer is read into again after this event. */
+  /** True if the buffer will be reused after the current event. */
   isBorrowed: boolean;
 }
 
@@ -55,17 +55,16 @@ export class Http2Stream {
   readonly id: number;
   readonly #host: StreamHost;
   user: StreamUser = NOBODY;
-  /** What the peer lets us send. */
+  /** The stream-level send window. */
   sendWindow: number;
   isTouched = false;
   isWaiting = false;
   isClosed = false;
   remoteEnded = false;
-  /** The peer has reset it. */
   isTakenBack = false;
   localEnded = false;
   #receiveWindow = STREAM_WINDOW_BYTES;
-  /** Passed on since the peer was last told. */
+  /** Bytes consumed since the last WINDOW_UPDATE. */
   #consumed = 0;
   #pending: Pending[] = [];
   #pendingBytes = 0;
@@ -75,7 +74,10 @@ export class Http2Stream {
   #paused = false;
   #held: Buffer[] = [];
   #heldEnd: (() => void) | null = null;
-  /** What came whole counts, whatever the peer does then: a backend may take back a request that it has answered (RFC 9113 §8.1). */
+  /**
+   * If true, a fully received message is delivered even after a reset. A backend may reset a stream once it has
+   * responded (RFC 9113 §8.1).
+   */
   keepsWhole = false;
   #isAbandoned = false;
   #throwAway: ((bytes: number) => boolean) | null = null;
@@ -86,7 +88,7 @@ export class Http2Stream {
     this.sendWindow = sendWindow;
   }
 
-  // ---- toward the peer ----
+  // ---- sending ----
 
   get isCongested(): boolean {
     if (this.#pendingBytes <= STREAM_PENDING_BYTES) return false;
@@ -100,20 +102,20 @@ export class Http2Stream {
     if (endStream) this.#endLocal();
   }
 
-  /** Sent with the next {@link pump}. */
+  /** Queues data for the next {@link pump}. */
   queue({ buffer, start, end, isBorrowed }: Readonly<Pending>): void {
     if (this.isClosed || end === start) return;
     this.#pending.push({ buffer, start, end, isBorrowed });
     this.#pendingBytes += end - start;
   }
 
-  /** After what is queued; sent with the next {@link pump}. */
+  /** Ends the stream after the queued data. Takes effect with the next {@link pump}. */
   end(trailers: readonly string[] | null = null): void {
     this.#endRequested = true;
     if (trailers !== null && trailers.length > 0) this.#trailers = trailers;
   }
 
-  /** Sends what the windows allow, in at most `maxFrames`; what is borrowed and has to wait is copied. */
+  /** Sends up to `maxFrames` frames, as flow control allows. Borrowed buffers that remain queued are copied. */
   pump(maxFrames: number = Infinity): void {
     for (let frames = 0; this.#pending.length > 0 && !this.isClosed; frames++) {
       const first = this.#pending[0] as Pending;
@@ -168,30 +170,30 @@ export class Http2Stream {
     else if (this.#isAbandoned) this.reset(CODE.noError);
   }
 
-  /** Ends both halves at once, and tells the user as if the peer had done it. */
+  /** Resets the stream and notifies the handler as if the peer had reset it. */
   abort(code: number): void {
     if (this.isClosed) return;
     this.#host.sendReset(this.id, code);
     this.lost(code, false);
   }
 
-  /** Of a peer that broke the rules: said even where both halves are over. */
+  /** Resets the stream with PROTOCOL_ERROR, even if it is already closed. */
   condemn(): void {
     this.#host.sendReset(this.id, CODE.protocolError);
     this.#close();
     this.#host.offended();
   }
 
-  /** Ends both halves at once. The user is not told. */
+  /** Resets the stream without notifying the handler. */
   reset(code: number): void {
     if (this.isClosed) return;
     this.#host.sendReset(this.id, code);
     this.#close();
   }
 
-  // ---- from the peer ----
+  // ---- receiving ----
 
-  /** False: more than the window allows. */
+  /** Handles incoming data. Returns false if it exceeds the receive window. */
   received(buffer: Buffer, start: number, end: number): boolean {
     this.#receiveWindow -= end - start;
     if (this.#receiveWindow < 0) return false;
@@ -202,7 +204,7 @@ export class Http2Stream {
     return true;
   }
 
-  /** Padding: it counts, and nobody will read it. */
+  /** Charges padding to the receive window. Returns false if it exceeds the window. */
   discarded(bytes: number): boolean {
     this.#receiveWindow -= bytes;
     if (this.#receiveWindow < 0) return false;
@@ -223,7 +225,7 @@ export class Http2Stream {
     this.#consumed = 0;
   }
 
-  /** The peer's half is over: `tell` says so to the user, after what is held back. */
+  /** Handles END_STREAM. `notify` is called after any buffered data has been delivered. */
   receivedEnd(tell: () => void): void {
     this.remoteEnded = true;
     if (this.#paused && this.#held.length > 0) this.#heldEnd = tell;
@@ -231,7 +233,7 @@ export class Http2Stream {
     if (this.localEnded) this.#close();
   }
 
-  /** Nobody needs the rest of the peer's half: once ours is sent the stream is over. */
+  /** Discards the rest of the incoming message, and closes the stream once our side has been sent. */
   abandon(): void {
     this.#isAbandoned = true;
     this.#held = [];
@@ -240,8 +242,8 @@ export class Http2Stream {
   }
 
   /**
-   * As {@link abandon}, of a peer that may not look for our half before it has sent all of its own. `took` is told how much was thrown
-   * away, and says whether more may come.
+   * Like {@link abandon}, but keeps the stream open for a peer that finishes sending before it reads. `onDiscard`
+   * receives the number of discarded bytes and returns whether to accept more.
    */
   linger(took: (bytes: number) => boolean): void {
     const held = this.#held.reduce((sum, { length }) => sum + length, 0);
@@ -274,11 +276,11 @@ export class Http2Stream {
     this.user.flush();
   }
 
-  /** The peer, or the end of the connection, took it away. */
+  /** Closes the stream after a reset or the loss of the connection. */
   lost(code: number, unprocessed: boolean): void {
     if (this.isClosed) return;
     this.#close();
-    // All of it is here and waits for its user, who hears of it as if nothing had happened.
+    // The whole message is buffered and will be delivered normally when the handler resumes.
     if (this.keepsWhole && this.#heldEnd !== null) return;
     this.user.reset(code, unprocessed);
   }

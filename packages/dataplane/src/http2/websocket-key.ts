@@ -1,6 +1,6 @@
 /**
- * The handshake of a WebSocket over HTTP/1.1 (RFC 6455 §4), for the side of it that RFC 8441 leaves to us: over HTTP/2 there is no
- * key and no proof.
+ * Generates and verifies the keys of the HTTP/1.1 WebSocket handshake (RFC 6455 §4). HTTP/2 WebSockets (RFC 8441) have
+ * no keys, so the proxy supplies them when it translates between the two.
  */
 import { createHash, randomBytes } from 'node:crypto';
 

@@ -1,4 +1,4 @@
-/** WebSockets over HTTP/2 (RFC 8441), to and from upgrades of HTTP/1.1. */
+/** Tests translation between HTTP/2 WebSockets (RFC 8441) and HTTP/1.1 upgrades. */
 import { createHash } from 'node:crypto';
 import { createSecureServer } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
@@ -19,7 +19,7 @@ afterEach(async () => {
 describe('WebSocket over HTTP/2 (RFC 8441)', () => {
   const connect = { ':method': 'CONNECT', ':protocol': 'websocket', ':path': '/chat', ':scheme': 'http' };
 
-  it('becomes an upgrade of HTTP/1.1, and carries bytes both ways', async () => {
+  it('translates an extended CONNECT to an HTTP/1.1 upgrade and relays data in both directions', async () => {
     const { port, backend } = await bed((_request, peer) => {
       const key = /sec-websocket-key: (.*)\r\n/i.exec(peer.received)?.[1] ?? '';
       const proof = createHash('sha1').update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest('base64');
@@ -33,7 +33,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     let fields: Record<string, unknown> = {};
     stream.on('response', (response) => (fields = response));
     stream.on('data', (chunk: Buffer) => (received += chunk.toString()));
-    await waitFor('the first words', () => received === 'hello');
+    await waitFor('the first message', () => received === 'hello');
     expect(fields[':status']).toBe(200);
     expect(fields['sec-websocket-protocol']).toBe('p');
     expect(fields['sec-websocket-accept']).toBeUndefined();
@@ -45,7 +45,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     await waitFor('FIN at the backend', () => peer.ended);
   });
 
-  it('a proof that proves nothing is refused', async () => {
+  it('responds with 502 if Sec-WebSocket-Accept is wrong', async () => {
     const { port } = await bed(
       () =>
         'HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: x\r\n\r\n',
@@ -56,7 +56,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     expect((await answerOf(stream)).headers[':status']).toBe(502);
   });
 
-  it.each(['200 OK', '201 Created', '204 No Content'])('a backend that answers %s opens no tunnel', async (status) => {
+  it.each(['200 OK', '201 Created', '204 No Content'])('responds with 502 if the backend answers a WebSocket upgrade with %s', async (status) => {
     const body = status.startsWith('204') ? '' : 'Content-Length: 4\r\n\r\npage';
     const { port } = await bed(() => `HTTP/1.1 ${status}\r\n${body === '' ? '\r\n' : body}`);
     const session = await http2Client(port);
@@ -66,7 +66,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     expect(answer.body).toBe('');
   });
 
-  it('a backend that refuses is heard', async () => {
+  it('forwards the response of a backend that rejects the upgrade', async () => {
     const { port } = await bed(() => 'HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno');
     const session = await http2Client(port);
     closers.push(() => session.destroy());
@@ -75,7 +75,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     expect(answer.body).toBe('no');
   });
 
-  it('a tunnel that the backend ends as it opens it ends at the client', async () => {
+  it('closes the client connection if the backend ends the tunnel in its opening response', async () => {
     const backend = await Http2Backend.start((stream) => stream.respond({ ':status': 200 }, { endStream: true }), {
       settings: { enableConnectProtocol: true },
     });
@@ -89,7 +89,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     expect(await peer.toEnd()).toMatch(/^HTTP\/1\.1 101 /);
   });
 
-  it('an upgrade of HTTP/1.1 becomes an extended CONNECT where the backend allows it', async () => {
+  it('translates an HTTP/1.1 upgrade to an extended CONNECT if the backend supports it', async () => {
     const backend = await Http2Backend.start(
       (stream) => {
         stream.respond({ ':status': 200 });

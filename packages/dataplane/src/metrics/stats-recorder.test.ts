@@ -1,9 +1,9 @@
-/** What is counted comes out under its labels, and counts survive being read. */
+/** Tests that counters are reported under the right labels and are not reset by reading them. */
 import { expect, test } from 'vitest';
 import { DURATION_BUCKETS_SECONDS } from '@flotilla/shared';
 import { StatsRecorder } from './stats-recorder.ts';
 
-test('rows by listener, pool, backend and class of status', () => {
+test('reports counters by listener, pool, backend and status class', () => {
   const stats = new StatsRecorder();
   const web = stats.listener('web');
   expect(stats.listener('web')).toBe(web);

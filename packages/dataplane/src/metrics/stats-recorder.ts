@@ -1,8 +1,9 @@
 /**
- * Counters of one proxy thread, cheap enough for every request: two lookups by interned string and plain additions.
+ * The counters of one proxy thread. Recording a request costs two lookups by interned string and a few additions.
  *
- * Names are turned into objects once (a connection keeps its {@link ListenerStats}); nothing is formatted before `snapshot`.
- * Prometheus is the control thread's business. Counters of removed listeners and pools stay: counters never go back.
+ * A connection holds on to its {@link ListenerStats}, and nothing is formatted until `snapshot`. The control thread
+ * produces the Prometheus output. Counters of removed listeners and pools are retained, so that counters never
+ * decrease.
  */
 import { DURATION_BUCKETS_SECONDS, joinStats } from '@flotilla/shared';
 import type { ProxyStats } from '@flotilla/shared';
@@ -10,16 +11,16 @@ import { STATS_PART_BACKENDS_COUNT } from '../limits.ts';
 
 const CODE_CLASSES = ['none', '1xx', '2xx', '3xx', '4xx', '5xx'] as const;
 const BUCKETS_MS = DURATION_BUCKETS_SECONDS.map((seconds) => seconds * 1000);
-/** In the counts of a backend: first those by class, then those by duration. */
+/** The index of the first duration bucket in a backend's counts, which start with the status classes. */
 const FIRST_BUCKET = CODE_CLASSES.length;
-/** Below it are upgrades and streams (0). */
+/** Lower statuses denote upgrades (101) and layer 4 streams (0). */
 const ANSWER_MIN_STATUS = 200;
 
 const newCounts = (): number[] => Array.from({ length: FIRST_BUCKET + BUCKETS_MS.length + 1 }, () => 0);
 
 class PoolStats {
   readonly backends = new Map<string, number[]>();
-  /** Durations of what is no answer: of interest for the pool only. */
+  /** Duration buckets for upgrades and streams. They count toward the pool, but not toward backend latency. */
   readonly streams = newCounts();
   sumMs = 0;
 }
@@ -31,7 +32,10 @@ export class ListenerStats {
   readonly pools = new Map<string, PoolStats>();
   readonly errors = new Map<string, number>();
 
-  /** One finished request or stream. `pool` and `backend` are '' where none was chosen; `status` is 0 for tcp, tls and udp. */
+  /**
+   * Records a finished request or stream. `pool` and `backend` are '' if none was chosen. `status` is 0 for TCP, TLS
+   * and UDP.
+   */
   request(pool: string, backend: string, status: number, durationMs: number): void {
     let stats = this.pools.get(pool);
     if (stats === undefined) {
@@ -43,7 +47,7 @@ export class ListenerStats {
       counts = newCounts();
       stats.backends.set(backend, counts);
     }
-    // What is above 599 counts as 5xx (RFC 9110 §15).
+    // A status above 599 counts as 5xx (RFC 9110 §15).
     const at = Math.min((status / 100) | 0, CODE_CLASSES.length - 1);
     counts[at] = (counts[at] as number) + 1;
     let bucket = 0;
@@ -81,12 +85,12 @@ export class StatsRecorder {
     reasons.set(reason, (reasons.get(reason) ?? 0) + 1);
   }
 
-  /** Numbers that are read when asked for, such as the size of a table. */
+  /** Registers a callback that provides gauges, such as the size of a table, for each snapshot. */
   addGauges(read: () => ProxyStats['gauges']): void {
     this.#gauges.add(read);
   }
 
-  /** All counters, in parts that each take about a millisecond to copy to another thread. */
+  /** Yields all counters in parts that each take about a millisecond to copy to another thread. */
   *parts(): Generator<{ readonly stats: ProxyStats; readonly hasMore: boolean }> {
     let part = new StatsPart();
     for (const [name, listener] of this.#listeners) {

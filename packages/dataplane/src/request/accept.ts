@@ -1,6 +1,4 @@
-/**
- * Phase 1, accept: may this request be served at all, who sent it, and what is believed of what it says about itself.
- */
+/** Phase 1, accept: determines the client's address and decides whether the request may be served. */
 import { FAULT } from '../http1/faults.ts';
 import { trimBlanks } from '../http1/field-lists.ts';
 import type { RequestHead } from '../http1/head.ts';
@@ -15,7 +13,7 @@ import type { Reply } from './reply.ts';
 import { traceLine } from './trace-context.ts';
 
 const ALLOW = 'Allow: GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS, TRACE\r\n';
-/** Not shown to whoever asks for a trace: RFC 9110 §9.3.8. */
+/** Headers that are left out of a TRACE response (RFC 9110 §9.3.8). */
 const PRIVATE_FIELDS = ['authorization', 'cookie', 'proxy-authorization'];
 
 export function accept(exchange: Exchange): Reply | null {
@@ -30,12 +28,12 @@ export function accept(exchange: Exchange): Reply | null {
   if (head.maxForwards === 0) return endOfForwarding(head);
   if (loops(exchange)) return faultReply(FAULT.loop);
   exchange.traceLine = traceLine(exchange);
-  // A tunnel begins where the request ends: one with a body keeps to HTTP.
+  // A request with a body is not upgraded, because the tunnel would have to start in the middle of it.
   exchange.upgradeRequested = exchange.requestDone && mayUpgrade(head);
   return null;
 }
 
-/** The client behind trusted proxies: the last address in X-Forwarded-For that is not itself trusted. */
+/** Sets the client IP to the last address in X-Forwarded-For that is not a trusted proxy. */
 function believe(exchange: Exchange): void {
   const forwardedFor = exchange.head.field('x-forwarded-for');
   if (forwardedFor === undefined) return;
@@ -48,13 +46,13 @@ function believe(exchange: Exchange): void {
   }
 }
 
-/** Some proxies write `192.0.2.1:4711` and `[2001:db8::1]:4711`, another port for each connection of a client. */
+/** Strips the port and brackets. Some proxies write entries such as `192.0.2.1:4711` or `[2001:db8::1]:4711`. */
 function addressOf(entry: string): string {
   const host = withoutPort(entry);
   return host.startsWith('[') && host.endsWith(']') ? host.slice(1, -1) : host;
 }
 
-/** RFC 9110 §7.6.2: who may not forward answers itself. */
+/** Responds to an OPTIONS or TRACE request whose Max-Forwards is 0 (RFC 9110 §7.6.2). */
 function endOfForwarding(head: RequestHead): Reply {
   if (head.method === 'OPTIONS') return { status: 200, reason: '', fields: ALLOW, body: '' };
   let body = `${head.method} ${head.target} HTTP/1.${head.minorVersion}\r\n`;
@@ -65,7 +63,7 @@ function endOfForwarding(head: RequestHead): Reply {
   return { status: 200, reason: '', fields: 'Content-Type: message/http\r\n', body: `${body}\r\n` };
 }
 
-/** RFC 9110 §7.6.3: our name in Via more often than any sane chain of ours is long. */
+/** Detects a forwarding loop by counting how often our name appears in Via (RFC 9110 §7.6.3). */
 function loops(exchange: Exchange): boolean {
   const { head, engine } = exchange;
   if (head.indexOf(FIELD.via) < 0) return false;

@@ -1,6 +1,6 @@
 /**
- * How long a pool waits for the head of an answer (`upstream.responseTimeoutMs`), from the end of the request: while its body comes,
- * nobody owes an answer yet.
+ * Enforces `upstream.responseTimeoutMs`, the time from the end of the request to the response head. The timer does not
+ * run during the upload.
  */
 import type { Timer } from '../base/timers.ts';
 import type { Exchange } from './exchange.ts';
@@ -15,7 +15,7 @@ export class AnswerTimer {
     this.#expired = expired;
   }
 
-  /** Where the whole request is sent. */
+  /** Starts the timer if the request is complete and the pool has a response timeout. */
   start(): void {
     const { pool, requestDone, engine } = this.#exchange;
     const timeoutMs = pool?.spec.upstream.responseTimeoutMs ?? 0;

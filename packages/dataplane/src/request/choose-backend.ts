@@ -1,6 +1,6 @@
 /**
- * Phase 3, choose backend: the one that the session is pinned to, else the pool's algorithm picks among those that may serve
- * and were not tried for this request.
+ * Phase 3, choose backend: uses the backend that the session is pinned to. Otherwise the pool's algorithm picks an
+ * eligible backend that has not been tried for this request.
  */
 import { FAULT } from '../http1/faults.ts';
 import type { Exchange } from './exchange.ts';
@@ -25,12 +25,15 @@ export function chooseBackend(exchange: Exchange): Reply | null {
     exchange.backend = choice.backend;
     exchange.setCookie = choice.setCookie;
   }
-  // No other can: it may be back in a moment, and its queue waits for it.
+  // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
   if (exchange.backend === null && pool.spec.upstream.reconnectMs > 0) exchange.backend = exchange.tried.pop() ?? null;
   return exchange.backend === null ? faultReply(FAULT.noBackend) : null;
 }
 
-/** For a request in the queue of its pool, whose backends may have changed since. False if they are all still full. */
+/**
+ * Chooses again for a request in the pool's queue, using the current table. Returns false if all backends are still
+ * full.
+ */
 export function chooseAgain(exchange: Exchange): boolean {
   const { pool, engine } = exchange;
   exchange.pool = engine.context.table().pools.get(pool?.spec.name ?? '') ?? pool;
@@ -38,7 +41,10 @@ export function chooseAgain(exchange: Exchange): boolean {
   return !exchange.waitsForPool;
 }
 
-/** Chooses another backend after a try that failed. If none can take the request, the previous one stays, for the log. */
+/**
+ * Chooses another backend after a failed attempt. If there is none, keeps the previous one for the log and returns
+ * false.
+ */
 export function chooseAnotherBackend(exchange: Exchange, needsRoom = false): boolean {
   const { backend: previous, pool } = exchange;
   const backend = chooseBackend(exchange) === null ? exchange.backend : null;
@@ -47,7 +53,7 @@ export function chooseAnotherBackend(exchange: Exchange, needsRoom = false): boo
   return false;
 }
 
-/** Whether the client itself speaks TLS, be it with a proxy that we trust. */
+/** Returns whether the client uses TLS, either directly or to a trusted proxy. */
 function isSecure({ client, trusted, head }: Exchange): boolean {
   return client.scheme === 'https' || (trusted && head.field('x-forwarded-proto')?.toLowerCase() === 'https');
 }

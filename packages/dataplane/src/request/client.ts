@@ -1,6 +1,4 @@
-/**
- * The client's side of a request, as the request sees it. Filled by a connection of HTTP/1.1, and by a stream of HTTP/2.
- */
+/** The pipeline's interface to the client. Implemented by an HTTP/1.1 connection and by an HTTP/2 stream. */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
@@ -10,20 +8,20 @@ export interface ClientSide {
   readonly out: MessageWriter;
   readonly remoteAddress: string;
   readonly scheme: 'http' | 'https';
-  /** Field line about the client's verified certificate, '' without one. */
+  /** The X-Forwarded-Client-Cert line, or '' if the client has no verified certificate. */
   readonly certificateField: string;
   readonly stats: ListenerStats;
   listener(): ListenerTable;
   addresses(): ProxiedAddresses;
-  /** The connection is to end after the running request: drain, age, or the client's half-close. */
+  /** True if the connection will close after the current request because of a drain, its age or a half-close. */
   readonly isEnding: boolean;
   pauseReading(): void;
   resumeReading(): void;
-  /** The response is written. `keepAlive`: the next request may follow. */
+  /** Called when the response is complete. `keepAlive` says whether another request may follow. */
   exchangeDone(keepAlive: boolean): void;
-  /** The response cannot be finished: the client must see that it is cut. */
+  /** Aborts an incomplete response so that the client can tell that it is truncated. */
   abort(): void;
   startTunnel(): void;
-  /** The backend's side of the tunnel is gone: what is under way is still delivered. */
+  /** Called when the backend side of a tunnel has closed. Buffered data is still delivered. */
   tunnelDone(): void;
 }

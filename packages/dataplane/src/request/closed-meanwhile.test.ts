@@ -1,4 +1,7 @@
-/** Backends that close a kept connection while a request is on its way to them: what was certainly not read is sent again, nothing else. */
+/**
+ * Tests backends that close a keep-alive connection while a request is in transit. A POST is retried only if it was
+ * certainly not read.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
@@ -10,7 +13,7 @@ import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
 const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };
 const ROUNDS = 5;
-/** What was sent but not received is known on Linux alone; the smallest is not sent before the end is found. */
+/** Only Linux reports whether sent data was received. With the smallest body, the close is detected before sending. */
 const LENGTHS = process.platform === 'linux' ? [3, 5_000, 65_000, 200_000, 5_000_000] : [3];
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
 const post = (length: number): string =>
@@ -21,7 +24,7 @@ afterEach(() => {
   for (const close of closers.splice(0)) close();
 });
 
-/** Answers a GET, and a POST that is the first on its connection; `later` gets the others as soon as any of them is there. */
+/** Starts a server that responds to the first request on each connection, and calls `later` when more data arrives. */
 async function startServer(withTls: boolean, later: (socket: Socket) => void = () => {}) {
   const sockets: Socket[] = [];
   const accept = (socket: Socket): void => {
@@ -52,7 +55,7 @@ async function startServer(withTls: boolean, later: (socket: Socket) => void = (
   return { port: (server.address() as AddressInfo).port, sockets };
 }
 
-/** A client that had one answer, over a connection to the backend that is kept. */
+/** Returns a client that has completed one request, which leaves a backend connection in the pool. */
 async function clientWithAnswer(port: number) {
   const client = await rawClient(port);
   closers.push(() => client.socket.destroy());
@@ -68,12 +71,12 @@ describe.each([
 ] as const)('%s', (name, upstream) => {
   const isTls = name === 'TLS';
 
-  test.each(LENGTHS)('a POST of %i bytes is sent again', async (length) => {
+  test.each(LENGTHS)('retries a POST of %i bytes that the backend did not read', async (length) => {
     const { port, sockets } = await startServer(isTls);
     const proxy = await startProxy([port], { upstream });
     for (let round = 0; round < ROUNDS; round++) {
       const client = await clientWithAnswer(proxy.port);
-      // The proxy finds both at once: the request, and the end of the connection that it would take.
+      // The proxy sees the request and the close of the pooled connection in the same event loop turn.
       client.send(post(length));
       sockets.at(-1)?.destroy();
       expect(await client.contains('\r\n\r\n')).toMatch(/^HTTP\/1\.1 200 /);
@@ -81,7 +84,7 @@ describe.each([
     }
   });
 
-  test.each([3, 5_000, 200_000])('a POST of %i bytes of which some was read is not', async (length) => {
+  test.each([3, 5_000, 200_000])('does not retry a POST of %i bytes that the backend partly read', async (length) => {
     for (const end of ['end', ...(isTls ? [] : ['resetAndDestroy' as const])] as const) {
       const { port, sockets } = await startServer(isTls, (socket) => socket[end]());
       const proxy = await startProxy([port], { upstream });

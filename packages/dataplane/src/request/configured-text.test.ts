@@ -1,4 +1,4 @@
-/** Configured text in messages: whatever is stored, it stays in its place, and every client can read the answer. */
+/** Tests that configured text is escaped in messages, so that it cannot inject headers or break clients. */
 import http from 'node:http';
 import { describe, expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
@@ -25,7 +25,7 @@ function redirectTo(to: { readonly host?: string; readonly path?: string; readon
 }
 
 describe('line breaks', () => {
-  test('stay in their field, target and host', async () => {
+  test('escapes line breaks in configured headers, paths and hosts', async () => {
     const { port, backend } = await bed(() => OK_RESPONSE, { listener: { routes: [everywhere(BREAK)] } });
     const got = await rawRequest(port, get());
     expect(got).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
@@ -34,7 +34,7 @@ describe('line breaks', () => {
     for (const message of [got, backend.received]) expect(message).not.toMatch(/\0|\nX-Evil|\r(?!\n)/);
   });
 
-  test('also toward a backend of HTTP/2', async () => {
+  test('escapes configured line breaks for an HTTP/2 backend', async () => {
     const backend = await Http2Backend.start((stream) => {
       stream.respond({ ':status': 200 });
       stream.end('ok');
@@ -47,7 +47,7 @@ describe('line breaks', () => {
     await backend.close();
   });
 
-  test.each([{ host: `a${BREAK}` }, { path: `/a${BREAK}` }])('stay in the Location of %j', async (to) => {
+  test.each([{ host: `a${BREAK}` }, { path: `/a${BREAK}` }])('escapes line breaks in the Location of the redirect %j', async (to) => {
     const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [redirectTo(to)] } });
     const got = await rawRequest(port, get());
     expect(got).toMatch(/Location: http:\/\/a\S*%0D%0AX-Evil\S*\r\n/);
@@ -55,7 +55,7 @@ describe('line breaks', () => {
   });
 });
 
-test('text beyond Latin-1 arrives whole, at clients that are strict too', async () => {
+test('encodes configured text outside Latin-1 so that strict clients accept it', async () => {
   const routes = [everywhere(' 100 Kč')];
   const { port, backend } = await bed(() => OK_RESPONSE, { listener: { routes } });
   const answer = await new Promise<http.IncomingMessage>((resolve, reject) => {
@@ -78,14 +78,14 @@ test.each([
   );
 });
 
-test('a client that names no host is sent back to where it asked, not to its path', async () => {
+test('redirects a request without Host to the listener address, not to a host in its path', async () => {
   const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [redirectTo({ path: '/new' })] } });
   expect(await rawRequest(port, 'GET //evil.example/ HTTP/1.0\r\n\r\n')).toContain(
     `Location: http://127.0.0.1:${port}/new\r\n`,
   );
 });
 
-test('a route finds fields with text beyond ASCII, as UTF-8 and as Latin-1', async () => {
+test('matches non-ASCII header values encoded as UTF-8 or Latin-1', async () => {
   const match = { headers: [{ name: 'X-City', value: 'Plzeň' }] };
   const latin = { headers: [{ name: 'X-City', value: 'Köln' }] };
   const { port } = await bed(() => OK_RESPONSE, {

@@ -1,4 +1,6 @@
-/** Clients and backends that break off anywhere: nothing stays in flight, nothing is thrown, the proxy serves on. */
+/**
+ * Property test with clients and backends that disconnect at random points. The proxy must not throw or leak requests.
+ */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -34,7 +36,7 @@ const scenario = fc.record({
   end: fc.constantFrom('reset', 'fin', 'keep'),
 });
 
-test('whatever breaks off, where', async () => {
+test('leaks nothing and keeps serving when clients and backends disconnect at any point', async () => {
   let next: { answer: string; end: string } = { answer: OK_RESPONSE, end: 'keep' };
   const backends = await Promise.all(
     [0, 1].map(() =>
@@ -49,7 +51,7 @@ test('whatever breaks off, where', async () => {
   );
   const ports = backends.map((backend) => backend.port);
   const retry = { attempts: 1, on: ['connect-failure', 'reset', 503] as const, budgetRatio: 1, budgetMinCount: 100 };
-  // A client that said FIN and then vanished shows itself only when it is written to: the timeouts end what waits for it.
+  // A client that vanishes after its FIN is detected only by a write, so short timeouts are needed to clean up.
   const timeouts = { headerMs: 200, idleMs: 200, requestMs: 200, tunnelMs: 200, udpIdleMs: 200 };
   const proxy = await startProxy(ports, { pool: { retry }, listener: { timeouts } });
   const inFlight = () => proxy.backend('app', 'b1').runtime.inFlight() + proxy.backend('app', 'b2').runtime.inFlight();

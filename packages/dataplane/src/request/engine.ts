@@ -1,5 +1,6 @@
 /**
- * What all HTTP connections of one proxy thread share: names, counters and caches that would be silly to keep per connection.
+ * State shared by all HTTP connections of a proxy thread: cached header lines, request IDs, rate limits and retry
+ * budgets.
  */
 import { randomBytes } from 'node:crypto';
 import { Affinity } from '../affinity/affinity.ts';
@@ -10,27 +11,27 @@ import type { Pool } from '../routing/table.ts';
 import { RetryBudget } from '../upstream/retry-budget.ts';
 
 const SECOND_MS = 1000;
-/** The last digits of request ids: a table is cheaper than formatting a number for each request. */
+/** The last three digits of a request ID come from a table, which is cheaper than formatting a number. */
 const ID_LOW_COUNT = 4_096;
 const ID_LOW = Array.from({ length: ID_LOW_COUNT }, (_, low) => low.toString(16).padStart(3, '0'));
 
 export class HttpEngine {
   readonly context: DataplaneContext;
   readonly affinity: Affinity;
-  /** With the version of the request before it and the end of the line after it. */
+  /** The name from which the Via lines below were built. */
   #viaName = '';
   via10 = '';
   via11 = '';
   via2 = '';
-  /** Random per thread: with the counter it makes request ids that nobody else makes. */
+  /** A random prefix per thread, which makes request IDs unique together with the counter. */
   readonly #idPrefix = randomBytes(8).toString('hex');
   #idCount = 0;
-  /** All of the next ids but for their last three digits. */
+  /** The current request ID without its last three digits. */
   #idHigh = '';
   readonly #budgets = new Map<string, RetryBudget>();
   #dateLine = '';
   #dateUntilMs = 0;
-  /** For requests that we failed, although they were not sampled: of an outage, the first of each second say enough. */
+  /** Limits the logging of unsampled requests that the proxy failed. A few per second are enough during an outage. */
   readonly faultLines: PerSecond;
   readonly failureReports: PerSecond;
 
@@ -62,7 +63,7 @@ export class HttpEngine {
     return this.#idHigh + (ID_LOW[low] as string);
   }
 
-  /** `Date: …` of now, made once a second. */
+  /** Returns the Date header line, which is cached for the current second. */
   dateLine(): string {
     const { nowMs } = this.context.timers;
     if (nowMs >= this.#dateUntilMs) {
@@ -85,7 +86,7 @@ export class HttpEngine {
 
 const engines = new WeakMap<DataplaneContext, HttpEngine>();
 
-/** One engine per context, and so per proxy thread. */
+/** Returns the engine of a context, creating it on first use. There is one per proxy thread. */
 export function engineOf(context: DataplaneContext): HttpEngine {
   let engine = engines.get(context);
   if (engine === undefined) {

@@ -1,9 +1,7 @@
-/**
- * A field line from text that no parser has checked. Lines of ours that take anything from configuration are made here.
- */
+/** Builds a header line from unvalidated text. Every header that contains configured text must be built here. */
 import { fieldText } from '@flotilla/shared';
 
-/** `name` is a token by its schema. */
+/** Escapes `value`. The configuration schema guarantees that `name` is a token. */
 export function fieldLine(name: string, value: string): string {
   return `${name}: ${fieldText(value)}\r\n`;
 }

@@ -1,6 +1,4 @@
-/**
- * Phase 4, forward: the request as the backend gets it. Written anew around the lines that are passed on as they are.
- */
+/** Phase 4, forward: builds the request for the backend from the client's header lines and our own. */
 import { copyFields, droppedNames, fieldMask, HOP_BY_HOP } from '../http1/copy-fields.ts';
 import { foldName } from '../http1/field-names.ts';
 import type { RequestHead } from '../http1/head.ts';
@@ -21,12 +19,12 @@ const FORWARDING = [
   FIELD.forwardedLookalike,
   FIELD.requestId,
 ] as const;
-/** From anyone: whatever it says about where it comes from is a claim. */
+/** Fields dropped from an untrusted client, whose forwarding headers could be forged. */
 const UNTRUSTED_MASK = fieldMask(...HOP_BY_HOP, ...FORWARDING);
-/** From a trusted proxy: X-Forwarded-For is continued, the others are kept where they are there. */
+/** Fields dropped from a trusted proxy. X-Forwarded-For is rebuilt with the peer appended, and the others are kept. */
 const TRUSTED_MASK = fieldMask(...HOP_BY_HOP, FIELD.forwardedFor, FIELD.forwardedLookalike);
 
-/** Head of the request with its empty line, Latin-1. Called again for each try. */
+/** Returns the request head in Latin-1, including the final empty line. Called once per attempt. */
 export function requestHeadText(exchange: Exchange): string {
   const { head, route, engine } = exchange;
   if (route === null) return '';
@@ -54,27 +52,29 @@ export function requestHeadText(exchange: Exchange): string {
 }
 
 /**
- * Many proxies pass on an X-Real-IP that they do not write, and so one that their client made up. X-Forwarded-For they all write: where it
- * is there, it decides.
+ * X-Real-IP is trusted only if X-Forwarded-For is absent. Many proxies write X-Forwarded-For but pass on an X-Real-IP
+ * that their client may have forged.
  */
 function keepsRealIp(head: RequestHead): boolean {
   return head.indexOf(FIELD.forwardedFor) < 0 && head.field('x-real-ip') !== undefined;
 }
 
-/** Lines of ours that the route sets itself go without. */
+/** Removes the generated header lines that the route overrides. */
 function withoutLines(lines: string, names: readonly string[]): string {
   const kept = lines.split('\r\n').filter((line) => !names.includes(foldName(line.slice(0, line.indexOf(':')))));
   return kept.join('\r\n');
 }
 
-/** What may follow the body, as {@link forwardableTrailers} gives it: no field that the head went without. */
+/**
+ * Returns the request trailers to forward, without fields that were removed from the head. Null if they are malformed.
+ */
 export function requestTrailers({ head, route }: Exchange, trailers: string): string | null {
   if (trailers === '') return forwardableTrailers('', NO_NAMES);
   const dropped = route === null ? NO_NAMES : routeEdits(route.spec).request.drop;
   return forwardableTrailers(trailers, droppedNames(head, dropped));
 }
 
-/** Request line and Host can be passed on as they stand. */
+/** Returns whether the request line and Host can be forwarded unchanged. */
 function isPlain(exchange: Exchange): boolean {
   const { head } = exchange;
   return (
@@ -94,7 +94,7 @@ function rewritten(exchange: Exchange, mask: Uint8Array, names: readonly string[
   const target = rewriteTarget(route.spec, head.target);
   const own = mask.slice();
   own[FIELD.host] = 1;
-  // An expectation in HTTP/1.0 means nothing (RFC 9110 §10.1.1) and would in HTTP/1.1.
+  // Expect is ignored in HTTP/1.0 (RFC 9110 §10.1.1), but would take effect in the forwarded HTTP/1.1 request.
   if (head.minorVersion === 0) own[FIELD.expect] = 1;
   let text = `${head.method} ${target} HTTP/1.1\r\nHost: ${host}\r\n`;
   if (head.maxForwards > 0) {
@@ -108,7 +108,7 @@ function bracketed(host: string): string {
   return host.includes(':') ? `[${host}]` : host;
 }
 
-/** What every request of a connection says about its client as long as it names the same host, but for X-Request-Id. */
+/** Builds the forwarding headers that depend only on the connection and the host, and can therefore be cached. */
 function peerLines(client: ClientSide, host: string): string {
   const forwardedHost = host === '' ? '' : `X-Forwarded-Host: ${host}\r\n`;
   const from = `X-Forwarded-For: ${client.remoteAddress}\r\nX-Forwarded-Proto: ${client.scheme}\r\n`;

@@ -1,4 +1,4 @@
-/** What a route sets and removes is so for the backend, whatever a client sends in which spelling and place. */
+/** Tests that a client cannot bypass a route's header edits with other spellings or with trailers. */
 import { describe, expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
 import { bed, CLOSE, get } from '../testing/http-bed.ts';
@@ -14,7 +14,7 @@ function options(edits: Partial<RouteSpec['headers']>, route: Partial<RouteSpec>
 }
 
 const TENANT = options({ request: { set: [{ name: 'X-Tenant', value: 'ours' }], remove: ['x-auth-user'] } });
-/** CGI, WSGI and PHP make one variable of all spellings of a name. */
+/** CGI, WSGI and PHP map all spellings of a name to the same variable. */
 const CLAIMS = [
   'X-Tenant',
   'X_Tenant',
@@ -26,7 +26,7 @@ const CLAIMS = [
   'X~Auth~User',
 ];
 
-test('no spelling of a name gets through', async () => {
+test('removes every spelling of an edited header', async () => {
   const { port, backend } = await bed(() => OK_RESPONSE, TENANT);
   await rawRequest(port, get(CLAIMS.map((name) => `${name}: theirs\r\n`).join('') + 'X_Other: kept\r\n'));
   expect(backend.received).not.toContain('theirs');
@@ -34,7 +34,7 @@ test('no spelling of a name gets through', async () => {
   expect(backend.received).toContain('X-Tenant: ours\r\n');
 });
 
-test('nor over HTTP/2, nor in trailers', async () => {
+test('removes edited headers from HTTP/2 requests and from trailers', async () => {
   const { port, backend } = await bed(() => OK_RESPONSE, TENANT);
   const session = await http2Client(port);
   const claims = Object.fromEntries(CLAIMS.map((name) => [name.toLowerCase(), 'theirs']));
@@ -51,7 +51,7 @@ test('nor over HTTP/2, nor in trailers', async () => {
   expect(backend.received).toMatch(/x-sum: 1\r\n[^]*X-Sum: 2\r\n/);
 });
 
-test('what is removed from a response is not in its trailers either', async () => {
+test('removes an edited response header from the trailers too', async () => {
   const answer = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX-Secret: 1\r\nX-Sum: 2\r\n\r\n';
   const { port } = await bed(() => answer, options({ response: { set: [], remove: ['x-secret'] } }));
   const got = await rawRequest(port, get());
@@ -59,13 +59,13 @@ test('what is removed from a response is not in its trailers either', async () =
   expect(got).not.toContain('X-Secret');
 });
 
-describe('fields that we write too', () => {
+describe('headers that the proxy also generates', () => {
   const set = [
     { name: 'X-Forwarded-Proto', value: 'https' },
     { name: 'x-forwarded-host', value: 'shop.example' },
   ];
 
-  test.each([[[]], [['127.0.0.0/8']]])('are replaced, not doubled, with %j trusted', async (trustedProxies) => {
+  test.each([[[]], [['127.0.0.0/8']]])('replaces generated forwarding headers instead of duplicating them (trusted proxies: %j)', async (trustedProxies) => {
     const { listener } = options({ request: { set, remove: [] } });
     const { port, backend } = await bed(() => OK_RESPONSE, { listener: { ...listener, trustedProxies } });
     await rawRequest(port, get('X-Forwarded-Proto: http\r\n'));
@@ -79,13 +79,13 @@ describe('fields that we write too', () => {
   test.each([
     [{ set: [{ name: 'X-Real-IP', value: 'hidden' }], remove: ['Via'] }, ['X-Real-IP: hidden']],
     [{ set: [{ name: 'Via', value: '1.1 edge' }], remove: ['X-Real-IP'] }, ['Via: 1.1 edge']],
-  ])('X-Real-IP and Via go without, or as the route says: %j', async (request, expected) => {
+  ])('lets a route remove or override X-Real-IP and Via: %j', async (request, expected) => {
     const { port, backend } = await bed(() => OK_RESPONSE, options({ request }));
     await rawRequest(port, get('Via: 1.1 other\r\nX-Real-IP: 6.6.6.6\r\n'));
     expect(backend.received.match(/^(via|x-real-ip): .*/gim)).toEqual(expected);
   });
 
-  test('there is one Host, also where the path is rewritten', async () => {
+  test('sends a single Host header if both the host and the path are rewritten', async () => {
     const rewrite = { pathPrefix: '/v1', host: null };
     const host = { set: [{ name: 'Host', value: 'inside' }], remove: ['host'] };
     const { port, backend } = await bed(() => OK_RESPONSE, options({ request: host }, { rewrite }));
@@ -95,7 +95,7 @@ describe('fields that we write too', () => {
   });
 });
 
-test('no edit changes where a message ends', async () => {
+test('ignores edits to Content-Length and Transfer-Encoding', async () => {
   const framing = { set: [{ name: 'Transfer-Encoding', value: 'chunked' }], remove: ['content-length'] };
   const { port, backend } = await bed(() => OK_RESPONSE, options({ request: framing, response: framing }));
   const body = 'GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n';

@@ -1,13 +1,13 @@
 /**
- * What a backend of HTTP/1.0 cannot be asked: it knows no chunks, and takes a chunked body for none at all (RFC 9112 §6.1); nor does it
- * know 100 (Continue), which is then ours to say (RFC 9110 §10.1.1).
+ * Adapts requests for HTTP/1.0 backends. They treat a chunked body as empty (RFC 9112 §6.1), and never send 100
+ * (Continue), so the proxy sends it for them (RFC 9110 §10.1.1).
  */
 import { FAULT } from '../http1/faults.ts';
 import type { Fault } from '../http1/faults.ts';
 import type { RequestHead, ResponseHead } from '../http1/head.ts';
 import type { Exchange } from './exchange.ts';
 
-/** Makes the request one that such a backend understands; what is wrong where there is no way. */
+/** Adapts the request for an HTTP/1.0 backend. Returns an error if that is not possible. */
 export function adaptToHttp10(exchange: Exchange): Fault | null {
   const { head, client } = exchange;
   if (head.chunked) return FAULT.lengthRequired;
@@ -20,7 +20,10 @@ export function adaptToHttp10(exchange: Exchange): Fault | null {
   return null;
 }
 
-/** The first answer of such a backend tells what it is, too late for this request: its success would be one without the body. */
+/**
+ * Detects a success response from an HTTP/1.0 backend to a chunked request, whose body it cannot have read. This
+ * happens if the backend's version was not known yet.
+ */
 export function missedBody(request: RequestHead, response: ResponseHead): boolean {
   return response.minorVersion === 0 && request.chunked && response.status < 400;
 }

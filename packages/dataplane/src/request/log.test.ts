@@ -1,4 +1,4 @@
-/** A line of the access log: who asked what, who answered, why not, and where the time went. */
+/** Tests the fields, phase timings and sampling of the access log. */
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { bed, get, startBackend, startProxy } from '../testing/http-bed.ts';
@@ -8,7 +8,7 @@ import { OK_RESPONSE, rawRequest } from '../testing/raw-tcp.ts';
 const accessLog = { sampleRatio: 1 };
 const WAIT_MS = 60;
 
-test('tells of a request that was answered, phase by phase', async () => {
+test('logs a successful request with the duration of each phase', async () => {
   const { proxy, port } = await bed(
     (_, peer) => {
       setTimeout(() => peer.send(OK_RESPONSE), WAIT_MS);
@@ -43,7 +43,7 @@ test('tells of a request that was answered, phase by phase', async () => {
   expect(line['bytesOut']).toBeGreaterThan(50);
 });
 
-test('tells why a request failed, and which phases it never reached', async () => {
+test('logs the reason for a failure, and null for phases that were not reached', async () => {
   const [closed = 0] = await freePorts(1);
   const proxy = await startProxy([closed], { listener: { accessLog } });
   await rawRequest(proxy.port, get());
@@ -57,7 +57,7 @@ test('tells why a request failed, and which phases it never reached', async () =
   });
 });
 
-test('tells of each stream of HTTP/2, and of the tries that it took', async () => {
+test('logs each HTTP/2 stream with its number of retries', async () => {
   const [closed = 0] = await freePorts(1);
   const alive = await startBackend();
   const proxy = await startProxy([closed, alive.port], { listener: { accessLog } });
@@ -72,12 +72,12 @@ test('tells of each stream of HTTP/2, and of the tries that it took', async () =
   expect(proxy.accessLines.map(({ attempts }) => attempts)).toContain(1);
 });
 
-test('is written for the share that is asked for', async () => {
+test('samples requests at the configured ratio', async () => {
   const none = await bed(undefined, { listener: { accessLog: { sampleRatio: 0 } } });
   await rawRequest(none.port, get());
   expect(none.proxy.accessLines).toEqual([]);
   const some = await bed(undefined, { listener: { accessLog: { sampleRatio: 0.5 } } });
   for (let asked = 0; asked < 200; asked++) await rawRequest(some.port, get());
-  // Six standard deviations to either side.
+  // Allow six standard deviations in either direction.
   expect(Math.abs(some.proxy.accessLines.length - 100)).toBeLessThan(43);
 });

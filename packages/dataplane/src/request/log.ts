@@ -1,5 +1,6 @@
 /**
- * Phase 6, log: counters for every request, a line of the access log for those that are sampled, errors toward outliers.
+ * Phase 6, log: updates the counters, writes the access log for sampled requests, and tracks errors for outlier
+ * detection.
  */
 import type { DataplaneContext } from '../base/context.ts';
 import type { ClientSide } from './client.ts';
@@ -33,7 +34,7 @@ function writeLine(exchange: Exchange, durationMs: number, bytesOut: number): vo
   if (status >= 500 && engine.failureReports.take()) context.reportFailure(line());
 }
 
-/** What was no request, by the same rules: sampled, or somebody follows the client. */
+/** Logs a malformed request if it is sampled or matches a trace. */
 export function logRefused(
   client: ClientSide,
   context: DataplaneContext,
@@ -50,14 +51,14 @@ export function logRefused(
 
 const clientOf = ({ clientIp, client }: Exchange): string => (clientIp === '' ? client.remoteAddress : clientIp);
 
-/** For algorithms that choose by it: the time to the response head. */
+/** Records the time to the response head, if the pool's algorithm uses latency. */
 export function observeLatency(exchange: Exchange): void {
   if (exchange.pool?.kind.usesLatency !== true) return;
   const nowMs = exchange.engine.context.nowMs();
   exchange.backend?.runtime.observeLatency(nowMs - exchange.startedMs, nowMs);
 }
 
-/** A backend's answer or failure, for its circuit and for the cluster's outlier policy. */
+/** Updates the backend's count of consecutive errors, and reports the backend if it reaches the outlier limit. */
 export function recordOutcome(exchange: Exchange, failed: boolean): void {
   const { backend, pool } = exchange;
   if (backend === null || pool === null) return;
@@ -102,7 +103,7 @@ function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): o
   };
 }
 
-/** Of the last try; null where it did not come so far. */
+/** Returns the duration of a phase in the last attempt, or null if the phase was not completed. */
 function phase(fromMs: number, toMs: number): number | null {
   return fromMs === 0 || toMs === 0 || toMs < fromMs ? null : rounded(toMs - fromMs);
 }

@@ -1,6 +1,4 @@
-/**
- * Phase 2, match route: host, path, method and fields to one route, and from there to a pool or a redirect.
- */
+/** Phase 2, match route: selects a route by host, path, method and headers, and resolves it to a pool or a redirect. */
 import { FAULT } from '../http1/faults.ts';
 import { isOddPath } from '../routing/path-reading.ts';
 import type { RouteTable } from '../routing/table.ts';
@@ -28,7 +26,9 @@ export function matchRoute(exchange: Exchange): Reply | null {
   }
 }
 
-/** Undefined: no route may be sure of this path. What follows sees the path that the route was chosen by. */
+/**
+ * Matches a path that needs normalization. Later phases see the normalized path. Returns undefined if it is ambiguous.
+ */
 function locate(exchange: Exchange): RouteTable | null | undefined {
   const { head, listener, header } = exchange;
   const place = listener.locate({ host: exchange.hostName(), path: head.path, method: head.method, header });

@@ -1,13 +1,13 @@
 /**
- * What an HTTP intermediary must do, by number of the project's list of 30: the rules of RFC 9110. Those of RFC 9112 are in
- * `must-rfc9112.test.ts`.
+ * Tests the RFC 9110 requirements for an HTTP intermediary, numbered as in the project's list of 30. The RFC 9112
+ * requirements are in `must-rfc9112.test.ts`.
  */
 import { describe, expect, test } from 'vitest';
 import { bed, CLOSE, get, response, through } from '../testing/http-bed.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 describe('RFC 9110', () => {
-  test('MUST 1: what Connection lists goes away, unless the message would be another one without it', async () => {
+  test('MUST 1: removes the headers listed in Connection, except essential ones', async () => {
     const { sent, got } = await through(
       get('X-Drop: 1\r\nAuthorization: b\r\nX-Keep: 2\r\nConnection: X-Drop, Authorization, Host, X-Forwarded-For\r\n'),
       response('Connection: X-Internal\r\nX-Internal: 1\r\nX-Public: 2\r\n'),
@@ -21,7 +21,7 @@ describe('RFC 9110', () => {
     expect(got).toContain('X-Public: 2\r\n');
   });
 
-  test('MUST 1: and so do trailers of that name', async () => {
+  test('MUST 1: removes the trailers listed in Connection', async () => {
     const { sent } = await through(
       `POST / HTTP/1.1\r\nHost: a\r\nConnection: X-T, close\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX-T: 1\r\nX-U: 2\r\n\r\n`,
     );
@@ -29,7 +29,7 @@ describe('RFC 9110', () => {
     expect(sent).not.toContain('X-T');
   });
 
-  test('MUST 2: Keep-Alive, Proxy-Connection, TE, Upgrade and Transfer-Encoding are of one hop', async () => {
+  test('MUST 2: removes hop-by-hop headers in both directions', async () => {
     const { sent, got } = await through(
       get(
         'Keep-Alive: timeout=5\r\nProxy-Connection: keep-alive\r\nTE: trailers\r\nUpgrade: foo\r\nHTTP2-Settings: x\r\n',
@@ -41,7 +41,7 @@ describe('RFC 9110', () => {
     for (const name of ['Keep-Alive', 'Proxy-Connection', 'Upgrade']) expect(got).not.toContain(name);
   });
 
-  test('MUST 3: Max-Forwards is counted down for TRACE and OPTIONS, answered at 0, and never invented', async () => {
+  test('MUST 3: decrements Max-Forwards for OPTIONS, responds at 0, and never adds the header', async () => {
     const down = await through(`OPTIONS / HTTP/1.1\r\nHost: a\r\nMax-Forwards: 2\r\n${CLOSE}\r\n`);
     expect(down.sent).toContain('Max-Forwards: 1\r\n');
     const zero = await through(`OPTIONS / HTTP/1.1\r\nHost: a\r\nMax-Forwards: 0\r\n${CLOSE}\r\n`);
@@ -51,27 +51,27 @@ describe('RFC 9110', () => {
     expect((await through(get('Max-Forwards: 7\r\n'))).sent).toContain('Max-Forwards: 7\r\n');
   });
 
-  test('MUST 4: Via is added after those that are there, with the version that the request came in', async () => {
+  test('MUST 4: appends to Via with the HTTP version of the request', async () => {
     const { sent } = await through(get('Via: 1.0 other\r\n'));
     expect(sent).toMatch(/Via: 1\.0 other\r\n[^]*Via: 1\.1 flotilla\r\n/);
     const old = await through('GET / HTTP/1.0\r\nHost: a\r\n\r\n');
     expect(old.sent).toContain('Via: 1.0 flotilla\r\n');
   });
 
-  test('MUST 5: a request that goes in circles ends', async () => {
+  test('MUST 5: rejects a request that is in a forwarding loop', async () => {
     const { sent, got } = await through(get('Via: 1.1 flotilla, 1.1 flotilla\r\nVia: 1.1 flotilla, 1.1 flotilla\r\n'));
     expect(sent).toBe('');
     expect(got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: loop-detected/);
   });
 
-  test('MUST 6: path and query are not touched', async () => {
+  test('MUST 6: forwards the path and query unchanged', async () => {
     const target = '/a//b/../c;d=1/%2e%2E/?q=%20x&y=[1]|{}^';
     expect((await through(get('', target))).sent).toMatch(
       new RegExp(`^GET ${target.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&')} HTTP/1\\.1\r\n`),
     );
   });
 
-  test('MUST 7: nothing is transformed: bodies and their fields arrive as they were', async () => {
+  test('MUST 7: does not transform a body or its headers', async () => {
     const { got } = await through(
       get(),
       response('Cache-Control: no-transform\r\nContent-Encoding: gzip\r\nETag: "x"\r\n', '\x1f\x8b\0\xff'),
@@ -80,7 +80,7 @@ describe('RFC 9110', () => {
     expect(got.endsWith('\r\n\r\n\x1f\x8b\0\xff')).toBe(true);
   });
 
-  test('MUST 8: Upgrade is forwarded only where Connection lists it, and not from HTTP/1.0', async () => {
+  test('MUST 8: forwards Upgrade only if Connection lists it and the request is not HTTP/1.0', async () => {
     const upgrade = 'Connection: Upgrade\r\nUpgrade: websocket\r\n';
     expect((await through(`GET / HTTP/1.1\r\nHost: a\r\n${upgrade}Connection: close\r\n\r\n`)).sent).toContain(
       'Upgrade: websocket\r\n',
@@ -89,7 +89,7 @@ describe('RFC 9110', () => {
     expect((await through(`GET / HTTP/1.0\r\nHost: a\r\n${upgrade}\r\n`)).sent).not.toContain('Upgrade');
   });
 
-  test('MUST 8: nothing is offered that would carry requests past the rules, on whichever line it stands', async () => {
+  test('MUST 8: drops an Upgrade that is empty or offers h2c on any line', async () => {
     const offers = [
       'Upgrade: h2c\r\n',
       'Upgrade: websocket\r\nUpgrade: h2c\r\n',
@@ -100,7 +100,7 @@ describe('RFC 9110', () => {
       expect((await through(get(`Connection: upgrade\r\n${offer}`))).sent).not.toContain('pgrade');
   });
 
-  test('MUST 8: a backend switches to what the client offered, or its 101 is no response', async () => {
+  test('MUST 8: rejects a 101 that switches to a protocol the client did not offer', async () => {
     const request = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade, close\r\nUpgrade: foo/2, WebSocket\r\n\r\n';
     const switching = (fields: string) => `HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n${fields}\r\n`;
     for (const fields of ['Upgrade: h2c\r\n', 'Upgrade: foo\r\n', 'Upgrade: foo/2, h2c\r\n', 'Upgrade:\r\n', '']) {
@@ -116,14 +116,14 @@ describe('RFC 9110', () => {
     client.socket.destroy();
   });
 
-  test('MUST 9: unknown fields go on, byte for byte, whatever their case and content', async () => {
+  test('MUST 9: forwards unknown headers byte for byte', async () => {
     const lines = 'x-LOWER: a, b\r\nX-Other: \xe9\r\n!#$%&*+-.^_`|~09: odd but a name\r\nX-Empty: \r\n';
     const { sent, got } = await through(get(lines), response(lines));
     expect(sent).toContain(`Host: a\r\n${lines}`);
     expect(got).toContain(`200 OK\r\n${lines}`);
   });
 
-  test('MUST 10: fields of the same name keep their order and are never merged', async () => {
+  test('MUST 10: keeps repeated headers separate and in order', async () => {
     const lines = 'X-Same: 1\r\nX-Other: 0\r\nX-Same: 2\r\nCookie: a=1\r\nCookie: b=2\r\n';
     const cookies = 'Set-Cookie: a=1\r\nX-Between: 1\r\nSet-Cookie: b=2\r\n';
     const { sent, got } = await through(get(lines), response(cookies));
@@ -132,7 +132,7 @@ describe('RFC 9110', () => {
   });
 
   test.each(['a\0b', 'a\rb', 'a\nb', 'a\r\rb', 'a\n\nb', '\x0b', '\x7f'])(
-    'MUST 11: %j in a value is no message, in either direction',
+    'MUST 11: rejects the header value %j in both directions',
     async (value) => {
       const asked = await through(get(`X: ${value}\r\n`));
       expect(asked.got).toMatch(/^HTTP\/1\.1 400 /);
@@ -142,7 +142,7 @@ describe('RFC 9110', () => {
     },
   );
 
-  test('MUST 12: trailers stay trailers, both ways, and may not say what the head decides', async () => {
+  test('MUST 12: forwards trailers in both directions and removes forbidden ones', async () => {
     const chunked = (trailers: string) => `3\r\nabc\r\n0\r\n${trailers}\r\n`;
     const bad = 'Host: b\r\nX-Forwarded-For: 1.1.1.1\r\nAuthorization: x\r\n';
     const { sent, got } = await through(
@@ -154,14 +154,14 @@ describe('RFC 9110', () => {
     expect(got.endsWith('\r\n\r\n3\r\nabc\r\n0\r\ngrpc-status: 0\r\n\r\n')).toBe(true);
   });
 
-  test('MUST 13: Date is added where the backend sent none, and kept where it did', async () => {
+  test('MUST 13: adds Date only if the backend sent none', async () => {
     expect((await through(get())).got).toMatch(/\r\nDate: \w{3}, \d\d \w{3} \d{4} [\d:]{8} GMT\r\n/);
     const kept = await through(get(), response('Date: Thu, 01 Jan 1970 00:00:00 GMT\r\n'));
     expect(kept.got.match(/Date: /g)).toHaveLength(1);
     expect(kept.got).toContain('\r\nDate: Thu, 01 Jan 1970 00:00:00 GMT\r\n');
   });
 
-  test('MUST 14: a wrong Content-Length is never forwarded', async () => {
+  test('MUST 14: never forwards an invalid Content-Length', async () => {
     for (const length of ['42, 42', '4x', '99999999999999999999']) {
       const { sent, got } = await through(`POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${length}\r\n\r\n`);
       expect(got).toMatch(/^HTTP\/1\.1 400 /);
@@ -171,7 +171,7 @@ describe('RFC 9110', () => {
     }
   });
 
-  test('MUST 15: a request that is not idempotent is sent once', async () => {
+  test('MUST 15: does not retry a non-idempotent request', async () => {
     const { backend, port } = await bed(
       (_, peer) => {
         peer.socket.destroy();
@@ -184,7 +184,7 @@ describe('RFC 9110', () => {
     expect(backend.peers).toHaveLength(1);
   });
 
-  test('MUST 16: HEAD, 204 and 304 have no body, whatever their fields say', async () => {
+  test('MUST 16: sends no body for HEAD, 204 and 304, regardless of their headers', async () => {
     const head = await through(
       `HEAD / HTTP/1.1\r\nHost: a\r\n${CLOSE}\r\n`,
       'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n',
@@ -196,13 +196,13 @@ describe('RFC 9110', () => {
     expect(unchanged.got).toMatch(/^HTTP\/1\.1 304 [^]*Content-Length: 10\r\n[^]*\r\n\r\n$/);
   });
 
-  test('MUST 17: CONNECT opens nothing', async () => {
+  test('MUST 17: rejects CONNECT', async () => {
     const { sent, got } = await through('CONNECT b:443 HTTP/1.1\r\nHost: b:443\r\n\r\n');
     expect(got).toMatch(/^HTTP\/1\.1 501 /);
     expect(sent).toBe('');
   });
 
-  test('MUST 18: TRACE shows no secrets where it ends here', async () => {
+  test('MUST 18: omits credentials from its own TRACE response', async () => {
     const { got } = await through(
       `TRACE / HTTP/1.1\r\nHost: a\r\nMax-Forwards: 0\r\nCookie: s=1\r\nAuthorization: b\r\nX-Y: z\r\n${CLOSE}\r\n`,
     );
@@ -211,7 +211,7 @@ describe('RFC 9110', () => {
     expect(got).not.toMatch(/s=1|Authorization/);
   });
 
-  test('MUST 19: an expectation is passed on, its 100 comes back, and the body follows', async () => {
+  test('MUST 19: forwards Expect, relays 100 Continue and then forwards the body', async () => {
     const { backend, port } = await bed(() => null);
     const client = await rawClient(port);
     client.send('POST / HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\n');
@@ -225,7 +225,7 @@ describe('RFC 9110', () => {
     expect(await client.contains('\r\n\r\nok')).toMatch(/^HTTP\/1\.1 100 Continue\r\n\r\nHTTP\/1\.1 200 OK\r\n/);
   });
 
-  test('MUST 19: a client that does not wait is served all the same; in HTTP/1.0 an expectation means nothing', async () => {
+  test('MUST 19: serves a client that does not wait for 100 Continue, and ignores Expect in HTTP/1.0', async () => {
     const eager = await through(
       `POST / HTTP/1.1\r\nHost: a\r\n${CLOSE}Expect: 100-continue\r\nContent-Length: 3\r\n\r\nabc`,
     );
@@ -235,7 +235,7 @@ describe('RFC 9110', () => {
     expect(old.got).toContain('200 OK');
   });
 
-  test('MUST 19: a next hop that speaks HTTP/1.0 cannot meet it, so we do', async () => {
+  test('MUST 19: sends 100 Continue on behalf of an HTTP/1.0 backend', async () => {
     const { port, backend } = await bed(() => 'HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok');
     await rawRequest(port, get());
     const got = await rawRequest(
@@ -247,7 +247,7 @@ describe('RFC 9110', () => {
     expect(backend.received).toContain('\r\n\r\nabc');
   });
 
-  test('MUST 20: interim responses go on, but not to HTTP/1.0', async () => {
+  test('MUST 20: forwards interim responses, except to HTTP/1.0 clients', async () => {
     const hints = 'HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n';
     const { got } = await through(get(), hints + hints + OK_RESPONSE);
     expect(got.startsWith(`${hints}${hints}HTTP/1.1 200 OK\r\n`)).toBe(true);
@@ -255,7 +255,7 @@ describe('RFC 9110', () => {
     expect(old.got).toMatch(/^HTTP\/1\.1 200 /);
   });
 
-  test('MUST 20: 101 to a request that asked for no upgrade is no response', async () => {
+  test('MUST 20: rejects a 101 if the client did not request an upgrade', async () => {
     const { got } = await through(
       get(),
       'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n',
@@ -263,14 +263,14 @@ describe('RFC 9110', () => {
     expect(got).toMatch(/^HTTP\/1\.1 502 /);
   });
 
-  test('MUST 21: preconditions are the backend’s business', async () => {
+  test('MUST 21: forwards conditional headers without evaluating them', async () => {
     const lines = 'If-None-Match: "x"\r\nIf-Modified-Since: now\r\nIf-Range: "y"\r\nRange: bytes=0-1\r\n';
     const { sent, got } = await through(get(lines), response('ETag: "x"\r\n'));
     expect(sent).toContain(lines);
     expect(got).toMatch(/^HTTP\/1\.1 200 /);
   });
 
-  test('MUST 22: credentials and challenges go on untouched', async () => {
+  test('MUST 22: forwards credentials and challenges unchanged', async () => {
     const lines = 'Authorization: Basic x\r\nProxy-Authorization: y\r\n';
     const challenges =
       'WWW-Authenticate: Basic\r\nProxy-Authenticate: Basic\r\nAuthentication-Info: z\r\nProxy-Authentication-Info: z\r\n';
@@ -281,13 +281,13 @@ describe('RFC 9110', () => {
     }
   });
 
-  test('MUST 23: no 421 of our own, and the backend’s goes on', async () => {
+  test('MUST 23: forwards a 421 from the backend but never generates one', async () => {
     expect((await through(get())).got).toMatch(/^HTTP\/1\.1 200 /);
     const { got } = await through(get(), 'HTTP/1.1 421 Misdirected Request\r\nContent-Length: 0\r\n\r\n');
     expect(got).toMatch(/^HTTP\/1\.1 421 Misdirected Request\r\n/);
   });
 
-  test('MUST 24: no Vary of our own', async () => {
+  test('MUST 24: does not add a Vary header', async () => {
     expect((await through(get())).got).not.toContain('Vary');
     expect((await through(get(), response('Vary: Accept\r\n'))).got.match(/Vary/g)).toHaveLength(1);
   });

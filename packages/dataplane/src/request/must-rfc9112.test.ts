@@ -1,13 +1,16 @@
 /**
- * What an HTTP intermediary must do, by number of the project's list of 30: the rules of RFC 9112. Each refusal stands here with
- * its main forms; `http1/reject.test.ts` has all of them with their reasons.
+ * Tests the RFC 9112 requirements for an HTTP intermediary, numbered as in the project's list of 30. Only the main
+ * cases of each rejection are here; `http1/reject.test.ts` covers all of them.
  */
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, test } from 'vitest';
 import { bed, CLOSE, get, response, through } from '../testing/http-bed.ts';
 import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
-/** An answer of our own, the end of the connection, and nothing at the backend, whatever follows. */
+/**
+ * Asserts that the proxy responds with `status`, closes the connection and forwards nothing, not even a pipelined
+ * request.
+ */
 async function isRefused(lines: string, status: number): Promise<void> {
   const { sent, got } = await through(`${lines}\r\n0\r\n\r\nGET /second HTTP/1.1\r\nHost: a\r\n\r\n`);
   expect(got).toMatch(new RegExp(`^HTTP/1\\.1 ${status} [^]*\r\nConnection: close\r\n`));
@@ -16,7 +19,7 @@ async function isRefused(lines: string, status: number): Promise<void> {
 }
 
 describe('RFC 9112', () => {
-  test('MUST 25: an absolute target replaces Host and goes on in origin form', async () => {
+  test('MUST 25: replaces Host with the authority of an absolute target and forwards it in origin-form', async () => {
     const { sent } = await through(`GET http://b.example:81/x?y HTTP/1.1\r\nHost: a\r\n${CLOSE}\r\n`);
     expect(sent).toMatch(/^GET \/x\?y HTTP\/1\.1\r\nHost: b\.example:81\r\n/);
     expect(sent.match(/\r\nHost:/g)).toHaveLength(1);
@@ -28,10 +31,10 @@ describe('RFC 9112', () => {
   test.each([
     ['no Host', 'GET / HTTP/1.1\r\n'],
     ['two Hosts', 'GET / HTTP/1.1\r\nHost: a\r\nHost: a\r\n'],
-    ['a Host that is none', 'GET / HTTP/1.1\r\nHost: a/b@c\r\n'],
+    ['an invalid Host', 'GET / HTTP/1.1\r\nHost: a/b@c\r\n'],
     ['authority form without CONNECT', 'GET a:443 HTTP/1.1\r\nHost: a\r\n'],
     ['asterisk form without OPTIONS', 'GET * HTTP/1.1\r\nHost: a\r\n'],
-  ])('MUST 25: %s is 400', (_, lines) => isRefused(lines, 400));
+  ])('MUST 25: responds with 400 to a request with %s', (_, lines) => isRefused(lines, 400));
 
   test.each([
     ['space before the first field', 'GET / HTTP/1.1\r\n X: a\r\nHost: a\r\n'],
@@ -39,13 +42,13 @@ describe('RFC 9112', () => {
     ['a bare CR in the request line', 'GET /\r HTTP/1.1\r\nHost: a\r\n'],
     ['a bare CR in a field', 'GET / HTTP/1.1\r\nHost: a\rX: b\r\n'],
     ['a bare LF', 'GET / HTTP/1.1\nHost: a\n'],
-  ])('MUST 26: %s is 400', (_, lines) => isRefused(lines, 400));
+  ])('MUST 26: responds with 400 to a request with %s', (_, lines) => isRefused(lines, 400));
 
-  test('MUST 26: in a response space before a colon is stripped', async () => {
+  test('MUST 26: strips whitespace before a colon in a response', async () => {
     expect((await through(get(), response('X-A  : b\r\n'))).got).toContain('X-A: b\r\n');
   });
 
-  test('MUST 27: a folded line is 400 in a request, and one line in a response', async () => {
+  test('MUST 27: rejects a folded header in a request and unfolds it in a response', async () => {
     await isRefused('GET / HTTP/1.1\r\nHost: a\r\nX: a\r\n b\r\n', 400);
     expect((await through(get(), response('X-A: b\r\n c\r\n'))).got).toContain('\r\nX-A: b   c\r\n');
   });
@@ -55,17 +58,17 @@ describe('RFC 9112', () => {
     ['no chunked at all', 'Transfer-Encoding: gzip\r\n', 400],
     ['an unknown coding', 'Transfer-Encoding: sdch, chunked\r\n', 501],
     ['two lengths', 'Content-Length: 3\r\nContent-Length: 4\r\n', 400],
-  ])('MUST 28: %s: a request is refused and its connection closed, a response is 502', async (_, fields, status) => {
+  ])('MUST 28: rejects requests and responses with invalid framing: %s', async (_, fields, status) => {
     await isRefused(`POST / HTTP/1.1\r\nHost: a\r\n${fields}`, status);
     const { got } = await through(get(), `HTTP/1.1 200 OK\r\n${fields}\r\n0\r\n\r\n`);
     expect(got).toMatch(/^HTTP\/1\.1 502 /);
   });
 
   test.each([
-    ['both lengths', 'HTTP/1.1', 'Content-Length: 3\r\nTransfer-Encoding: chunked\r\n'],
-    ['a coding in HTTP/1.0', 'HTTP/1.0', 'Transfer-Encoding: chunked\r\n'],
+    ['both Content-Length and chunked encoding', 'HTTP/1.1', 'Content-Length: 3\r\nTransfer-Encoding: chunked\r\n'],
+    ['chunked encoding in HTTP/1.0', 'HTTP/1.0', 'Transfer-Encoding: chunked\r\n'],
   ])(
-    'MUST 28: %s: a request is refused, a response ends as its chunks say, and its connection',
+    'MUST 28: rejects a request with %s, but reads such a response as chunked and closes its connection',
     async (_, version, fields) => {
       await isRefused(`POST / ${version}\r\nHost: a\r\n${fields}`, 400);
       const answer = `${version} 200 OK\r\n${fields}\r\n2\r\nok\r\n0\r\n\r\n`;
@@ -80,7 +83,7 @@ describe('RFC 9112', () => {
     },
   );
 
-  test('MUST 28: surplus bytes are never the next response', async () => {
+  test('MUST 28: never treats extra bytes from a backend as the next response', async () => {
     const { backend, port } = await bed((request) =>
       request === 0 ? `${OK_RESPONSE}HTTP/1.1 200 OK\r\nX-Evil: 1\r\nContent-Length: 0\r\n\r\n` : OK_RESPONSE,
     );
@@ -92,7 +95,7 @@ describe('RFC 9112', () => {
     expect(backend.peers).toHaveLength(2);
   });
 
-  test('MUST 29: chunk extensions are read past and dropped', async () => {
+  test('MUST 29: drops chunk extensions', async () => {
     const { sent } = await through(
       `POST / HTTP/1.1\r\nHost: a\r\n${CLOSE}Transfer-Encoding: chunked\r\n\r\n3;x="y"\r\nabc\r\n0;z\r\n\r\n`,
     );
@@ -100,7 +103,7 @@ describe('RFC 9112', () => {
   });
 
   test.each(['0x3', '+3', '-3', ' 3', '1_0', 'fffffffffffffffff', '', '3;a\nb', '3\n', '3\r'])(
-    'MUST 29: %j is no chunk size, in either direction',
+    'MUST 29: rejects the chunk size %j in both directions',
     async (size) => {
       const chunks = `${size}\r\nabc\r\n0\r\n\r\n`;
       const { sent, got } = await through(
@@ -113,7 +116,7 @@ describe('RFC 9112', () => {
     },
   );
 
-  test('MUST 30: our own version both ways; HTTP/1.0 persists only where it asks and the length is known', async () => {
+  test('MUST 30: always sends HTTP/1.1, and keeps HTTP/1.0 alive only on request and with a known length', async () => {
     const { sent, got } = await through('GET / HTTP/1.0\r\n\r\n', 'HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok');
     expect(sent).toMatch(/^GET \/ HTTP\/1\.1\r\nHost: 127\.0\.0\.1:\d+\r\n/);
     expect(got).toMatch(/^HTTP\/1\.1 200 OK\r\n[^]*Connection: close\r\n/);
@@ -130,12 +133,12 @@ describe('RFC 9112', () => {
     expect(unknownLength.got).toMatch(/Connection: close\r\n\r\nok$/);
   });
 
-  test('MUST 30: the last answer survives bytes that nobody asked for', async () => {
+  test('MUST 30: delivers the last response even if the client sends unexpected bytes', async () => {
     const { port } = await bed();
     const client = await rawClient(port);
     client.send('GET / HTTP/1.0\r\nHost: a\r\n\r\n');
     await client.contains('\r\n\r\nok');
-    // Were the connection closed with these unread, the kernel would send a reset, which may destroy the answer on its way.
+    // Closing with these bytes unread would make the kernel send a reset, which could destroy the response.
     client.send('x'.repeat(100_000));
     expect(await client.toEnd()).toContain('\r\n\r\nok');
     client.socket.end();

@@ -1,4 +1,4 @@
-/** A login that holds for a connection, as NTLM's does, is nobody's but that of who logged in. */
+/** Tests that a backend connection authenticated with NTLM or Negotiate is never shared with another client. */
 import http from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
@@ -14,7 +14,7 @@ afterEach(() => {
   for (const server of servers.splice(0)) server.close().closeAllConnections();
 });
 
-/** Takes a connection for whom it logged in, as IIS does, after a challenge on the same connection. */
+/** Starts a server that, like IIS, authenticates a whole connection after a challenge on that connection. */
 async function startWindowsLike(
   users = new Map<Socket, string>(),
 ): Promise<{ port: number; users: Map<Socket, string> }> {
@@ -46,7 +46,7 @@ async function ask(client: RawPeer, authorization = ''): Promise<string> {
 
 const ANYBODY = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 
-test('NTLM, before several backends, while others ask', async () => {
+test('keeps an NTLM login private to its client with several backends and other clients', async () => {
   const users = new Map<Socket, string>();
   const backends = [await startWindowsLike(users), await startWindowsLike(users)];
   const { port } = await startProxy(backends.map((backend) => backend.port));
@@ -61,7 +61,7 @@ test('NTLM, before several backends, while others ask', async () => {
   await waitFor('the end of her connection', () => ![...users.values()].includes('alice'));
 });
 
-test('Negotiate, which may need no challenge, also over HTTP/2', async () => {
+test('keeps a Negotiate login private to its client over HTTP/1.1 and HTTP/2', async () => {
   const { port: backend } = await startWindowsLike();
   const { port } = await startProxy([backend]);
   const bob = await rawClient(port);

@@ -1,6 +1,6 @@
 /**
- * Logins that hold for a connection, not for a request: NTLM, and Negotiate as servers of Windows take it (RFC 4559 §6). Once one
- * has begun on a connection to a backend, that connection is for this client alone, and ends with the client's own.
+ * Supports connection-based authentication: NTLM, and Negotiate on Windows servers (RFC 4559 §6). Once it starts on a
+ * backend connection, that connection is dedicated to the client and closes when the client disconnects.
  */
 import type { ResponseHead } from '../http1/head.ts';
 import type { Backend, Pool } from '../routing/table.ts';
@@ -13,11 +13,11 @@ export function asksForLogin(head: ResponseHead): boolean {
   return false;
 }
 
-/** After the whole response. */
+/** Releases, dedicates or closes a backend connection after the response is complete. */
 export function giveBack(exchange: Exchange, connection: UpstreamHandle): void {
   const { client, own, backend } = exchange;
   const isOwn = exchange.logsIn || own?.connection === connection;
-  // Streams of HTTP/2 come and go: there is no connection of the client that it could belong to.
+  // An HTTP/2 stream carries only one request, so an authenticated connection cannot be kept for it.
   if (!exchange.requestDone || (isOwn && client.out.framesBodies)) connection.destroy();
   else if (!isOwn || backend === null) connection.release();
   else {
@@ -27,7 +27,7 @@ export function giveBack(exchange: Exchange, connection: UpstreamHandle): void {
   }
 }
 
-/** Where the client has logged in, as long as that backend may go on with it. */
+/** Returns the backend that the client is authenticated to, if it can still serve pinned sessions. */
 export function backendOfLogin({ own, tried }: Exchange, pool: Pool): Backend | null {
   if (own === null || own.backend.pool !== pool.spec.name || tried.length > 0) return null;
   const backend = pool.backend(own.backend.id);

@@ -1,4 +1,4 @@
-/** No spelling of a path goes by the rules of another one, nor leaves the part of a backend that its route gives it. */
+/** Tests that no spelling of a path can bypass its route's rules or escape the route's prefix on the backend. */
 import { describe, expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
 import { explain } from '../explain/explain.ts';
@@ -8,7 +8,7 @@ import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 import { routeTo } from '../testing/snapshots.ts';
 
-/** Answers with the last request line that it got. */
+/** Responds with the last request line that the backend received. */
 const echo = (_: number, peer: RawPeer): string => {
   const [line = ''] = peer.received.split('\r\n\r\n').at(-2)?.split('\r\n') ?? [];
   return `HTTP/1.1 200 OK\r\nContent-Length: ${line.length}\r\n\r\n${line}`;
@@ -28,7 +28,7 @@ const ROUTES = [
 ];
 const NAMES = ['app1', 'admin', 'public', 'rest'];
 
-/** What a client asks for, the route that it goes by, and what the backend sees. */
+/** Each case is the requested target, the expected route and the target that the backend receives. */
 const PATHS: readonly (readonly [string, string, string])[] = [
   ['/app1/../tenant2/x', 'rest', '/tenant2/x'],
   ['/app1/%2e%2e/tenant2/x', 'rest', '/tenant2/x'],
@@ -40,12 +40,12 @@ const PATHS: readonly (readonly [string, string, string])[] = [
   ['/app1/..', 'rest', '/'],
   ['/app1/./x/.', 'app1', '/tenant1/x/'],
   ['/../../admin', 'admin', '/admin'],
-  // Other spellings of one place.
+  // Alternative spellings of the same path.
   ['/%61dmin/x', 'admin', '/%61dmin/x'],
   ['//admin/x', 'admin', '//admin/x'],
   ['/%61pp1/x', 'app1', '/tenant1/x'],
   ['//app1//x', 'app1', '/tenant1//x'],
-  // Nothing is wrong with these.
+  // Unusual but harmless paths.
   ['/app1/a%2Fb;v=1/c%20d//e', 'app1', '/tenant1/a%2Fb;v=1/c%20d//e'],
   ['/app1/.well-known/...', 'app1', '/tenant1/.well-known/...'],
   ['/files/a..b/%zz/100%', 'rest', '/files/a..b/%zz/100%'],
@@ -62,14 +62,14 @@ const REFUSED = [
   '/app1\\..\\tenant2',
   '/app1/..%5ctenant2',
   '/app1/x%00/y',
-  // Which of two routes it is depends on who reads it.
+  // Servers disagree on which route these paths belong to.
   '/admin;x=1/users',
   '/admin%2Fusers',
   '/%2fadmin',
   '/admin\\users',
 ];
 
-/** The same request in every way that there is to ask. */
+/** Requests each target in origin-form, in absolute-form and over HTTP/2, and also runs explain on it. */
 async function everyWay(targets: readonly string[]) {
   const { port, backend } = await bed(echo, { listener: { routes: ROUTES } });
   const session = await http2Client(port);
@@ -89,7 +89,7 @@ async function everyWay(targets: readonly string[]) {
   return { answers, received: backend.received };
 }
 
-test('a path goes by its own route, over HTTP/1.1, HTTP/2 and in what explain says', async () => {
+test('selects the same route for a path over HTTP/1.1, over HTTP/2 and in explain', async () => {
   const { answers } = await everyWay(PATHS.map(([target]) => target));
   for (const [at, { target, plain, absolute, second, explained }] of answers.entries()) {
     const [, route = '', seen = ''] = PATHS[at] ?? [];
@@ -102,7 +102,7 @@ test('a path goes by its own route, over HTTP/1.1, HTTP/2 and in what explain sa
   }
 });
 
-test('a path that servers read differently goes nowhere', async () => {
+test('rejects a path that servers interpret differently', async () => {
   const { answers, received } = await everyWay(REFUSED);
   for (const { target, plain, absolute, second, explained } of answers) {
     expect(plain, target).toMatch(/^HTTP\/1\.1 400 [^]*X-Flotilla-Error: ambiguous-path/);
@@ -113,7 +113,7 @@ test('a path that servers read differently goes nowhere', async () => {
   expect(received).toBe('');
 });
 
-test('an upgrade keeps to the path of its route', async () => {
+test('normalizes and rewrites the path of an upgrade request', async () => {
   const { port, backend } = await bed(() => null, { listener: { routes: ROUTES } });
   const client = await rawClient(port);
   client.send(
@@ -124,28 +124,28 @@ test('an upgrade keeps to the path of its route', async () => {
   client.socket.destroy();
 });
 
-describe('where no route depends on the path', () => {
+describe('routes that do not depend on the path', () => {
   const odd = '/a/../b/%2e%2e;/c%2f..\\d//';
 
-  test('the target stays as it is', async () => {
+  test('forwards the target unchanged if no route depends on the path', async () => {
     const { port } = await bed(echo, { listener: { routes: [marked('/', 'all')] } });
     expect(await rawRequest(port, get('', odd))).toContain(`GET ${odd} HTTP/1.1`);
   });
 
-  test('also for one host beside another where they do', async () => {
+  test('normalizes paths only for hosts that have path routes', async () => {
     const own = { ...marked(null, 'own'), match: { ...marked(null, 'own').match, host: 'a' } };
     const { port } = await bed(echo, { listener: { routes: [own, ...ROUTES] } });
     expect(await rawRequest(port, get('', odd))).toContain(`GET ${odd} HTTP/1.1`);
     expect(await rawRequest(port, get('', odd).replace('Host: a', 'Host: b'))).toContain('ambiguous-path');
   });
 
-  test('OPTIONS *', async () => {
+  test('forwards OPTIONS * unchanged', async () => {
     const { port } = await bed(echo, { listener: { routes: ROUTES } });
     expect(await rawRequest(port, get('', '*').replace('GET', 'OPTIONS'))).toContain('OPTIONS * HTTP/1.1');
   });
 });
 
-test('prefixes are found however the configuration spells them', async () => {
+test('matches prefixes configured with Unicode, escapes or double slashes', async () => {
   const routes = [marked('/café', 'cafe', '/ein Café'), marked('/a%20b;c', 'blank'), marked('/x//y', 'slashes')];
   const { port } = await bed(echo, { listener: { routes } });
   const cafe = await rawRequest(port, get('', '/caf%c3%a9/x'));
@@ -155,13 +155,13 @@ test('prefixes are found however the configuration spells them', async () => {
   expect(await rawRequest(port, get('', '/x/y/z'))).toContain('X-Route: slashes\r\n');
 });
 
-test('a prefix that is taken away leaves no host at the beginning', async () => {
+test('collapses leading slashes after removing a prefix, so that the path cannot look like a host', async () => {
   const { port } = await bed(echo, { listener: { routes: [marked('/app', 'app', '/')] } });
   expect(await rawRequest(port, get('', '/app//evil.example/..'))).toContain('GET / HTTP/1.1');
   expect(await rawRequest(port, get('', '/app//evil.example/x'))).toContain('GET /evil.example/x HTTP/1.1');
 });
 
-test('redirects and the access log have the path that the route was chosen by', async () => {
+test('uses the normalized path in redirects and the access log', async () => {
   const moved: RouteSpec = {
     ...routeTo('app', { pathPrefix: '/old' }),
     action: { type: 'redirect', scheme: null, host: 'new.example', path: null, status: 308 },

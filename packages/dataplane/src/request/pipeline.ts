@@ -1,8 +1,8 @@
 /**
- * The control flow of a request: the only file that decides what happens next. It drives one exchange from the client's head to
- * the log line, between one client connection and the backends that are tried.
+ * The control flow of a request, from the client's head to the access log entry, including retries.
  *
- * The phases decide, the connections read and write; here stands the order, and what happens when either side fails.
+ * The phases make the decisions and the connections do the I/O. This file orders them and handles failures on either
+ * side.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import { FAULT } from '../http1/faults.ts';
@@ -37,7 +37,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   #upstream: UpstreamHandle | null = null;
   /** The backend or the pool in whose queue this request waits. */
   #queuedAt: Pick<Upstreams, 'cancelWaiting'> | null = null;
-  /** Coarse time of the backend's last byte, for the idle timeouts. */
+  /** Coarse time of the last byte from the backend, used for idle timeouts. */
   lastByteMs = 0;
   readonly #answerTimer: AnswerTimer;
 
@@ -48,7 +48,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.#answerTimer = new AnswerTimer(this.exchange, () => this.responseTimedOut());
   }
 
-  /** From a request's head to its log line. */
+  /** True from the arrival of a request head until the request is logged. */
   get isActive(): boolean {
     return this.#active;
   }
@@ -73,7 +73,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     return this.#client.addresses();
   }
 
-  // ---- the client's side ----
+  // ---- client events ----
 
   begin(head: RequestHead): void {
     const { exchange } = this;
@@ -88,14 +88,14 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.#dispatch(false);
   }
 
-  /** Valid only during the call, as all bytes from here. */
+  /** Forwards part of the request body. Like all buffers passed to the pipeline, it is valid only during the call. */
   requestBytes(buffer: Buffer, start: number, end: number): void {
     if (!this.#active) return;
     this.exchange.bytesIn += end - start;
     if (!this.#replay.forward(buffer, start, end, this.#upstream)) this.#client.pauseReading();
   }
 
-  /** False: malformed trailers, nothing was done. */
+  /** Ends the request body. Returns false, and does nothing, if the trailers are malformed. */
   requestEnd(trailers: string): boolean {
     const { exchange } = this;
     if (exchange.head.chunked) {
@@ -104,14 +104,14 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
       if (this.#active) this.#replay.forwardText(text, this.#upstream);
     }
     exchange.requestDone = true;
-    // No more has to be held, and a paused socket would not report that the client has closed.
+    // Nothing more needs buffering, and a paused socket would not report that the client has closed.
     this.#client.resumeReading();
     exchange.requestDoneMs = this.#engine.context.timers.nowMs;
     if (this.#upstream?.isConnecting === false && !exchange.responded) this.#answerTimer.start();
     return true;
   }
 
-  /** After each event of the client: one write for all that it brought. */
+  /** Called after each client event, to send all its data to the backend in one write. */
   requestFlush(): void {
     const upstream = this.#upstream;
     if (upstream === null || upstream.isConnecting) return;
@@ -119,7 +119,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     if (!this.exchange.requestDone && upstream.out.isCongested) this.#client.pauseReading();
   }
 
-  /** The request cannot go on: its body broke the grammar or a limit, or took too long. */
+  /** Fails the request because its body is malformed or too large, or a timeout has expired. */
   fail(fault: Fault): void {
     if (!this.#active) return;
     this.#dropUpstream();
@@ -127,7 +127,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     else this.#reply(faultReply(fault));
   }
 
-  /** The client is gone. */
+  /** Cancels the request because the client has disconnected. */
   cancel(): void {
     if (!this.#active) return;
     if (this.#tunneled) this.#upstream?.finish();
@@ -153,7 +153,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.#upstream?.out.end();
   }
 
-  // ---- the backend's side ----
+  // ---- backend events ----
 
   findBackend(): boolean {
     return chooseAgain(this.exchange);
@@ -302,9 +302,11 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.#client.resumeReading();
   }
 
-  // ---- steps ----
+  // ---- internal steps ----
 
-  /** No answer that may be passed on. True, for `responseHead`. */
+  /**
+   * Rejects a response that must not be forwarded. Always returns true, so that `responseHead` can return the result.
+   */
   #refuseResponse(fault: Fault): boolean {
     this.#dropUpstream();
     this.responseFailed(fault, true);
@@ -331,7 +333,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     if (!connection.isConnecting) this.#send(connection);
   }
 
-  /** Another try, outside of any event that would flush it. */
+  /** Starts another attempt and flushes it, since no client event will do so. */
   #again(fresh: boolean): void {
     this.#dispatch(fresh);
     this.requestFlush();
@@ -345,7 +347,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     if (!exchange.requestDone) this.#client.resumeReading();
   }
 
-  /** The backend took too long for its head. */
+  /** Called if the backend does not send a response head in time. */
   responseTimedOut(): void {
     if (!this.#active || this.exchange.responded) return;
     this.#dropUpstream();

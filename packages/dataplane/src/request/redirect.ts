@@ -1,6 +1,4 @@
-/**
- * The answer of a route that sends clients elsewhere.
- */
+/** Builds the response of a redirect route. */
 import { hostText, targetText } from '@flotilla/shared';
 import type { RouteSpec } from '@flotilla/shared';
 import { withoutPort } from '../http1/host.ts';
@@ -19,11 +17,11 @@ export function redirectReply(exchange: Exchange, action: Redirect): Reply {
 }
 
 function authority({ head, client }: Exchange, { host }: Redirect, scheme: string): string {
-  // Text with a slash is no host, but some have written the beginning of a path here.
+  // A value with a slash is not a valid host, but existing configurations use it to add a path prefix.
   if (host !== null) return host.includes('/') ? targetText(host) : hostText(host);
-  // A client of HTTP/1.0 may name none: without any, the first segment of the path would be read as the host.
+  // An HTTP/1.0 client may send no Host. With an empty authority, the first path segment would be read as the host.
   const asked = head.host === '' ? ownAddress(client.addresses()) : head.host;
-  // Another scheme means another port: the one that the client used is of no use there.
+  // Drop the port if the scheme changes, because it belongs to the original scheme.
   return scheme === client.scheme ? asked : withoutPort(asked);
 }
 

@@ -1,6 +1,4 @@
-/**
- * The part of a request body that was read already: held while there is no connection, kept for another try while it is small.
- */
+/** Buffers a request body until a backend connection is ready, and keeps small bodies for retries. */
 import type { MessageWriter } from '../http1/message-writer.ts';
 import { REPLAY_MAX_BYTES } from '../limits.ts';
 import type { UpstreamHandle } from '../upstream/user.ts';
@@ -10,7 +8,7 @@ export class ReplayBuffer {
   #bytes = 0;
   #overflowed = false;
 
-  /** Nothing that was sent is missing here: the request can be sent again. */
+  /** True if everything sent so far is still buffered, so that the request can be retried. */
   get isComplete(): boolean {
     return !this.#overflowed;
   }

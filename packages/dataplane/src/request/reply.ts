@@ -1,6 +1,4 @@
-/**
- * Answers of our own: errors, redirects, TRACE and OPTIONS that end here. All are small and complete.
- */
+/** Responses that the proxy generates itself: errors, redirects, and replies to TRACE and OPTIONS. */
 import type { Fault } from '../http1/faults.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
@@ -10,9 +8,9 @@ import { idLine, requestIdLine } from './request-id.ts';
 
 export interface Reply {
   readonly status: number;
-  /** For X-Flotilla-Error, logs and metrics; '' where it is no error. */
+  /** The error reason for X-Flotilla-Error, logs and metrics, or '' if this is not an error. */
   readonly reason: string;
-  /** Lines beside those that every answer has. */
+  /** Header lines in addition to those that every reply has. */
   readonly fields: string;
   readonly body: string;
 }
@@ -47,13 +45,13 @@ export function faultReply(fault: Fault): Reply {
   return { status: fault.status, reason: fault.reason, fields, body };
 }
 
-/** To a request: HEAD gets no body. */
+/** Serializes the reply to a valid request, omitting the body for HEAD. */
 export function answerText(exchange: Exchange, reply: Reply, keepAlive: boolean): string {
   const lines = exchange.engine.dateLine() + requestIdLine(exchange);
   return replyText(reply, lines, keepAlive, exchange.head.method !== 'HEAD');
 }
 
-/** `lines`: Date and X-Request-Id. `withBody`: false for HEAD, whose answer promises a body that it does not have. */
+/** `lines` holds Date and X-Request-Id. If `withBody` is false, the body is omitted but Content-Length is kept. */
 function replyText(reply: Reply, lines: string, keepAlive: boolean, withBody: boolean): string {
   const { status, fields, body } = reply;
   const connection = keepAlive ? '' : 'Connection: close\r\n';
@@ -61,7 +59,7 @@ function replyText(reply: Reply, lines: string, keepAlive: boolean, withBody: bo
   return `${head}${connection}\r\n${withBody ? body : ''}`;
 }
 
-/** Answers a request that is none, and counts it: it has no route, pool or backend. The connection is to end after it. */
+/** Responds to a malformed request, then counts and logs it. The caller must close the connection or stream. */
 export function refuse(client: ClientSide, fault: Fault, engine: HttpEngine): void {
   const { out, stats } = client;
   const requestId = engine.nextRequestId();

@@ -1,4 +1,4 @@
-/** X-Request-Id in answers, ours included: whose id it is, and what routes and backends have to say about it. */
+/** Tests how X-Request-Id is generated, forwarded, returned and logged. */
 import { expect, test } from 'vitest';
 import type { HeaderEdits } from '@flotilla/shared';
 import { bed, get, response, startProxy } from '../testing/http-bed.ts';
@@ -10,7 +10,7 @@ const OURS = /^[0-9a-f]{24}$/;
 const idIn = (text: string): string => /X-Request-Id: (.*)\r\n/i.exec(text)?.[1] ?? '';
 const logged = { accessLog: { sampleRatio: 1 } };
 
-test('is the same for the client, the backend and the log', async () => {
+test('uses the same request ID for the client, the backend and the log', async () => {
   const { backend, proxy, port } = await bed(undefined, { listener: logged });
   const id = idIn(await rawRequest(port, get()));
   expect(id).toMatch(OURS);
@@ -18,7 +18,7 @@ test('is the same for the client, the backend and the log', async () => {
   expect(proxy.accessLines[0]).toMatchObject({ requestId: id });
 });
 
-test('keeps what a client calls it, for its answer and the log; backends get an id that nobody else makes', async () => {
+test('echoes and logs an untrusted request ID but sends a generated one to the backend', async () => {
   const { backend, proxy, port } = await bed(undefined, { listener: logged });
   expect(idIn(await rawRequest(port, get('X-Request-Id: my-42\r\n')))).toBe('my-42');
   const sent = idIn(backend.received);
@@ -28,7 +28,7 @@ test('keeps what a client calls it, for its answer and the log; backends get an 
     expect(idIn(await rawRequest(port, get(`X-Request-Id: ${odd}\r\n`)))).toMatch(OURS);
 });
 
-test('keeps that of a trusted proxy for all of them', async () => {
+test('uses the request ID of a trusted proxy everywhere', async () => {
   const listener = { ...logged, trustedProxies: ['127.0.0.0/8'] };
   const { backend, proxy, port } = await bed(undefined, { listener });
   expect(idIn(await rawRequest(port, get('X-Request-Id: edge-7\r\n')))).toBe('edge-7');
@@ -36,14 +36,14 @@ test('keeps that of a trusted proxy for all of them', async () => {
   expect(proxy.accessLines[0]).toMatchObject({ requestId: 'edge-7' });
 });
 
-test('leaves the id of a backend alone', async () => {
+test('keeps a request ID that the backend sets in its response', async () => {
   const { port } = await bed(() => response('x-request-id: of-the-app\r\n'));
   const got = await rawRequest(port, get());
   expect(got.match(/x-request-id/gi)).toHaveLength(1);
   expect(idIn(got)).toBe('of-the-app');
 });
 
-test('is left out or replaced where the route says so', async () => {
+test('lets a route remove or replace X-Request-Id in the response', async () => {
   const edited = async (response: HeaderEdits): Promise<string> => {
     const route = { ...routeTo('app'), headers: { request: { set: [], remove: [] }, response } };
     const { port } = await bed(undefined, { listener: { routes: [route] } });
@@ -55,13 +55,13 @@ test('is left out or replaced where the route says so', async () => {
   ).toEqual(['X-Request-Id: set']);
 });
 
-test('is in answers that we make, each with its own, and their log line has it and the reason', async () => {
+test('gives each proxy error a unique request ID and logs it with the reason', async () => {
   const proxy = await startProxy([], {});
   const [first, second] = [await rawRequest(proxy.port, get()), await rawRequest(proxy.port, get('', '/again'))];
   expect(first).toContain('X-Flotilla-Error: no-backend');
   expect(idIn(first)).toMatch(OURS);
   expect(idIn(second)).not.toBe(idIn(first));
-  // Without any access log: a failure of ours is not found otherwise.
+  // Proxy errors are logged even with the access log disabled, since no backend has a record of them.
   expect(proxy.accessLines).toMatchObject([
     { requestId: idIn(first), status: 503, reason: 'no-backend', target: '/', queueMs: null },
     { requestId: idIn(second), status: 503, reason: 'no-backend', target: '/again' },
@@ -71,7 +71,7 @@ test('is in answers that we make, each with its own, and their log line has it a
   expect(idIn(invalid)).toMatch(OURS);
 });
 
-test('logs the first failures of each second only', async () => {
+test('rate-limits the logging of proxy errors', async () => {
   const proxy = await startProxy([], {});
   const pipelined = Array.from({ length: 40 }, (_, at) => `GET /${at} HTTP/1.1\r\nHost: a\r\n\r\n`).join('');
   await rawRequest(proxy.port, pipelined + get());
@@ -79,7 +79,7 @@ test('logs the first failures of each second only', async () => {
   expect(proxy.accessLines.length).toBeLessThanOrEqual(20);
 });
 
-test('is in answers over HTTP/2', async () => {
+test('returns the request ID over HTTP/2', async () => {
   const { backend, port } = await bed();
   const session = await http2Client(port);
   const { headers } = await http2Get(session, { ':path': '/' });

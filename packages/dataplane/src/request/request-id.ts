@@ -1,15 +1,15 @@
 /**
- * The id by which one request is found: in X-Request-Id toward the backend and in the answer, and in the log. A trusted proxy's id
- * is kept for all of them. Another client's is a claim: its answer and the log have it, but backends, which may rely on ids that
- * nobody else makes, get ours.
+ * Assigns the ID that identifies a request in X-Request-Id and in the log. An ID from a trusted proxy is used
+ * everywhere. An ID from any other client is only echoed and logged; the backend gets a generated one, because it may
+ * rely on IDs being unique.
  */
 import { FIELD } from '../http1/known-fields.ts';
 import type { Exchange } from './exchange.ts';
 
-/** What a client may have told back: visible, and short enough for a line of a log. */
+/** Client IDs are accepted only if they are printable ASCII and short enough to log. */
 const SANE_ID = /^[\x21-\x7e]{1,128}$/;
 
-/** Once for each request. */
+/** Assigns the request ID. Must be called at most once per request. */
 export function identify(exchange: Exchange): void {
   const { head, engine, trusted } = exchange;
   const at = head.indexOf(FIELD.requestId);
@@ -22,7 +22,7 @@ export function identify(exchange: Exchange): void {
   exchange.idLine = idLine(exchange.clientRequestId === '' ? exchange.requestId : exchange.clientRequestId);
 }
 
-/** Field line of an answer that we make. */
+/** Returns the X-Request-Id line for a local reply. */
 export function requestIdLine(exchange: Exchange): string {
   if (exchange.idLine === '') identify(exchange);
   return exchange.idLine;

@@ -1,6 +1,4 @@
-/**
- * Phase 5, respond: the response as the client gets it, and how its body is framed there.
- */
+/** Phase 5, respond: builds the response for the client and chooses its body framing. */
 import { copyFields, droppedNames, fieldMask, HOP_BY_HOP } from '../http1/copy-fields.ts';
 import { FAULT } from '../http1/faults.ts';
 import type { Fault } from '../http1/faults.ts';
@@ -20,7 +18,9 @@ const SPACE = 0x20;
 const CR = 0x0d;
 const LAST_CHUNK = '0\r\n';
 
-/** Decides framing and persistence, records them in the exchange, and gives the head with its empty line. */
+/**
+ * Chooses framing and keep-alive, records them in the exchange, and returns the head including the final empty line.
+ */
 export function responseHeadText(exchange: Exchange, head: ResponseHead, framing: BodyFraming): string {
   const { engine, route } = exchange;
   const request = exchange.head;
@@ -37,12 +37,12 @@ export function responseHeadText(exchange: Exchange, head: ResponseHead, framing
   if (exchange.setCookie !== '') text += exchange.setCookie;
   if (exchange.pool?.spec.affinity?.type === 'cookie-learn') learnSession(exchange, head);
   if (head.indexOf(FIELD.date) < 0) text += engine.dateLine();
-  // A backend's own stays: clients know its requests by it.
+  // Keep a request ID that the backend set, because clients use it to refer to the request.
   if (edits?.hidesRequestId !== true && head.indexOf(FIELD.requestId) < 0) text += exchange.idLine;
   if (exchange.responseFraming === 'chunked') text += 'Transfer-Encoding: chunked\r\n';
   else if (request.method === 'HEAD' && head.chunked && request.minorVersion === 1)
     text += 'Transfer-Encoding: chunked\r\n';
-  // Which protocol the client should have asked for (RFC 9110 §15.5.22).
+  // A 426 must name the required protocol (RFC 9110 §15.5.22).
   if (head.status === 426) text += `Connection: Upgrade\r\nUpgrade: ${head.field('upgrade') ?? ''}\r\n`;
   if (!exchange.responseKeepAlive) text += 'Connection: close\r\n';
   else if (request.minorVersion === 0) text += 'Connection: keep-alive\r\n';
@@ -57,7 +57,7 @@ function learnSession({ pool, backend, engine }: Exchange, head: ResponseHead): 
   engine.affinity.learn(pool, backend, values);
 }
 
-/** A 1xx other than 101, as it goes on to the client. */
+/** Returns the head to forward for a 1xx response other than 101. */
 export function interimHeadText(head: ResponseHead): string {
   return `${statusLineAndFields(head, NO_LENGTH_MASK, droppedNames(head, NO_EDITS))}\r\n`;
 }
@@ -72,7 +72,7 @@ export function switchingHeadText(exchange: Exchange, head: ResponseHead): strin
 /** Whether another request may follow on the client's connection. */
 export function mayPersist({ head, requestDone, client }: Exchange): boolean {
   const wanted = head.minorVersion === 1 ? !head.connectionClose : head.connectionKeepAlive;
-  // A response that overtakes its request ends the connection: the rest of the request has no place to go.
+  // If the response comes before the end of the request, the rest of the body is not read, so close the connection.
   return wanted && requestDone && !client.isEnding;
 }
 
@@ -81,7 +81,7 @@ function framingFor({ head, client }: Exchange, framing: BodyFraming): BodyFrami
   return head.minorVersion === 0 || client.out.framesBodies ? 'close' : 'chunked';
 }
 
-/** Content on its way to the client, in chunks where nothing else says where the body ends. */
+/** Writes response content to the client, adding chunk framing to a close-delimited body if needed. */
 export function writeContent(exchange: Exchange, buffer: Buffer, start: number, end: number): void {
   const { client, responseFraming, upstreamFraming } = exchange;
   const { out } = client;
@@ -93,7 +93,7 @@ export function writeContent(exchange: Exchange, buffer: Buffer, start: number, 
   } else out.copy(buffer, start, end);
 }
 
-/** The end of a body of unknown length, with its trailers. What keeps it from being the end: then nothing was written. */
+/** Writes the end of a body of unknown length, with its trailers. On an error, writes nothing and returns the error. */
 export function writeEnd(exchange: Exchange, trailers: string): Fault | null {
   const { client, route, responseFraming, upstreamFraming, responseBytes } = exchange;
   const { out } = client;

@@ -1,4 +1,4 @@
-/** Answers that are longer than the listener allows: an error of ours where it is known in time, else they are cut. */
+/** Tests the response size limit. An oversized response becomes a 502, or is truncated if it has already started. */
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { bed, get } from '../testing/http-bed.ts';
@@ -10,12 +10,12 @@ const withLength = (bytes: number) => () => `HTTP/1.1 200 OK\r\nContent-Length: 
 const inChunks = (bytes: number) => () =>
   `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${bytes.toString(16)}\r\n${'x'.repeat(bytes)}\r\n0\r\n\r\n`;
 
-describe('an answer longer than allowed', () => {
+describe('oversized responses', () => {
   test.each([
-    ['by its length', withLength(1_001)],
+    ['with a Content-Length', withLength(1_001)],
     ['in one chunk', inChunks(1_100)],
-    ['until the end of the connection', () => `HTTP/1.1 200 OK\r\n\r\n${'x'.repeat(2_000)}`],
-  ])('%s: 502 and the reason, nothing of it', async (_, answer) => {
+    ['delimited by connection close', () => `HTTP/1.1 200 OK\r\n\r\n${'x'.repeat(2_000)}`],
+  ])('replaces an oversized response %s with a 502', async (_, answer) => {
     const { proxy, port } = await bed(answer, { listener });
     const got = await rawRequest(port, get());
     expect(got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: response-too-large\r\n/);
@@ -23,7 +23,7 @@ describe('an answer longer than allowed', () => {
     expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
   });
 
-  test('that has begun is cut, and both sides are told', async () => {
+  test('closes both connections if a response exceeds the limit after it has started', async () => {
     const { proxy, backend, port } = await bed(
       (_, peer) => {
         peer.send('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n');
@@ -43,7 +43,7 @@ describe('an answer longer than allowed', () => {
     expect(proxy.stats.snapshot().errors).toContainEqual(['web', 'response-too-large', 1]);
   });
 
-  test('is refused to a client of HTTP/2 too', async () => {
+  test('sends an HTTP/2 client a 502 for an oversized response', async () => {
     const { port } = await bed(withLength(1_001), { listener });
     const session = await http2Client(port);
     const answer = await answerOf(session.request({ ':path': '/' }));
@@ -53,7 +53,7 @@ describe('an answer longer than allowed', () => {
   });
 });
 
-test('an answer of the allowed length arrives, and so does the next one', async () => {
+test('forwards consecutive responses of exactly the maximum size', async () => {
   const { port } = await bed(withLength(1_000), { listener });
   for (let asked = 0; asked < 2; asked++) expect(await rawRequest(port, get())).toMatch(/x{1000}$/);
 });

@@ -1,4 +1,4 @@
-/** Which failed tries are followed by another, and that the others never are. */
+/** Tests which failed attempts are retried and which are not. */
 import { describe, expect, test } from 'vitest';
 import type { RetrySpec } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
@@ -21,8 +21,8 @@ const cut = (_: number, peer: RawPeer) => {
 };
 const failing = (status: number) => () => `HTTP/1.1 ${status} No\r\nContent-Length: 3\r\n\r\nbad`;
 
-describe('nothing was sent', () => {
-  test('any method goes to another backend at once, and the dead one is passed over', async () => {
+describe('connection failures', () => {
+  test('retries any method on another backend and marks the unreachable one as suspect', async () => {
     const [dead = 0] = await freePorts(1);
     const alive = await startBackend(named('alive'));
     const proxy = await startProxy([dead, alive.port]);
@@ -36,7 +36,7 @@ describe('nothing was sent', () => {
     expect(proxy.stats.snapshot().retries).toContainEqual(['app', 'connect-failure', expect.any(Number)]);
   });
 
-  test('with a body too large to keep', async () => {
+  test('retries a body larger than the replay buffer if nothing was sent', async () => {
     const [dead = 0] = await freePorts(1);
     const alive = await startBackend(named('alive'));
     const proxy = await startProxy([dead, alive.port]);
@@ -46,7 +46,7 @@ describe('nothing was sent', () => {
     expect(alive.received.split(body)).toHaveLength(3);
   });
 
-  test('nobody is left: 502 with the reason, and nothing is counted as in flight', async () => {
+  test('responds with 502 and leaves nothing in flight if all backends are unreachable', async () => {
     const ports = await freePorts(2);
     const proxy = await startProxy(ports);
     expect(await rawRequest(proxy.port, get())).toMatch(
@@ -56,7 +56,7 @@ describe('nothing was sent', () => {
     expect(proxy.backend('app', 'b2').runtime.inFlight()).toBe(0);
   });
 
-  test('no backend at all: 503', async () => {
+  test('responds with 503 if the pool has no backends', async () => {
     const proxy = await startProxy([]);
     expect(await rawRequest(proxy.port, get())).toMatch(
       /^HTTP\/1\.1 503 [^]*X-Flotilla-Error: no-backend[^]*Retry-After/,
@@ -64,11 +64,11 @@ describe('nothing was sent', () => {
   });
 });
 
-describe('a stale connection', () => {
-  /** Serves one request per connection and resets it on the next. */
+describe('stale connections', () => {
+  /** Serves one request per connection and closes the connection on the next. */
   const once = (request: number, peer: RawPeer) => (request === 0 ? OK_RESPONSE : cut(request, peer));
 
-  test('is replaced once for an idempotent request, whatever the policy', async () => {
+  test('retries an idempotent request once on a stale connection, regardless of the retry policy', async () => {
     const backend = await startBackend(once);
     const proxy = await startProxy([backend.port], { pool: retry([], { attempts: 0 }) });
     const client = await rawClient(proxy.port);
@@ -80,7 +80,7 @@ describe('a stale connection', () => {
     expect(proxy.stats.snapshot().retries).toContainEqual(['app', 'stale-connection', expect.any(Number)]);
   });
 
-  test('fails a request that is not', async () => {
+  test('fails a non-idempotent request on a stale connection', async () => {
     const backend = await startBackend(once);
     const proxy = await startProxy([backend.port]);
     const client = await rawClient(proxy.port);
@@ -90,7 +90,7 @@ describe('a stale connection', () => {
     expect(await client.toEnd()).toMatch(/HTTP\/1\.1 502 [^]*upstream-reset/);
   });
 
-  test('that ended before anything was sent is replaced for any request', async () => {
+  test('retries any request if the connection closed before anything was sent', async () => {
     const backend = await startBackend();
     const proxy = await startProxy([backend.port], { pool: retry([], { attempts: 0 }) });
     const client = await rawClient(proxy.port);
@@ -98,7 +98,7 @@ describe('a stale connection', () => {
       const answered = (answers: number) => (received: string) => received.split('\r\n\r\nok').length > answers;
       client.send('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
       await client.until(`answer ${count}`, answered(count));
-      // The proxy finds both at once: the request, and the end of the connection that it would take.
+      // The proxy sees the request and the close of the pooled connection in the same event loop turn.
       client.send('POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nonce');
       backend.peers.at(-1)?.socket.destroy();
       await client.until(`answer ${count + 1}`, answered(count + 1));
@@ -107,7 +107,7 @@ describe('a stale connection', () => {
     expect(proxy.stats.snapshot().retries).toContainEqual(['app', 'stale-connection', expect.any(Number)]);
   });
 
-  test('is not used for the first request of a client that could not be sent again', async () => {
+  test('avoids an unproven pooled connection for a first request that cannot be retried', async () => {
     const backend = await startBackend(once);
     const proxy = await startProxy([backend.port]);
     await rawRequest(proxy.port, get());
@@ -117,7 +117,7 @@ describe('a stale connection', () => {
     expect(backend.peers.filter((peer) => !peer.ended && !peer.closed)).toHaveLength(1);
   });
 
-  test('that has served twice, and just now, is used for such a request too', async () => {
+  test('sends a non-retryable request on a pooled connection that was recently reused', async () => {
     const backend = await startBackend();
     const proxy = await startProxy([backend.port]);
     for (let count = 0; count < 2; count++) await rawRequest(proxy.port, get());
@@ -129,7 +129,7 @@ describe('a stale connection', () => {
     expect(backend.peers).toHaveLength(2);
   });
 
-  test('does not fail one with an Idempotency-Key', async () => {
+  test('retries a POST with an Idempotency-Key on a stale connection', async () => {
     const backend = await startBackend(once);
     const proxy = await startProxy([backend.port], { pool: retry([], { attempts: 0 }) });
     await rawRequest(proxy.port, get());
@@ -137,8 +137,8 @@ describe('a stale connection', () => {
   });
 });
 
-describe('after the request was sent', () => {
-  test('reset: an idempotent request goes to another backend where the pool says so', async () => {
+describe('failures after the request was sent', () => {
+  test('retries an idempotent request after a reset if the policy allows it', async () => {
     const bad = await startBackend(cut);
     const good = await startBackend(named('good'));
     const proxy = await startProxy([bad.port, good.port], { pool: retry(['reset']) });
@@ -149,7 +149,7 @@ describe('after the request was sent', () => {
     expect(await rawRequest(without.port, get())).toMatch(/^HTTP\/1\.1 502 /);
   });
 
-  test('reset: a POST with an Idempotency-Key counts as idempotent, with its body, and one without a key does not', async () => {
+  test('retries a POST with its body after a reset only if it has an Idempotency-Key', async () => {
     const bad = await startBackend(cut);
     const good = await startBackend(named('good'));
     const proxy = await startProxy([bad.port, good.port], { pool: retry(['reset']) });
@@ -162,7 +162,7 @@ describe('after the request was sent', () => {
     expect(bad.received.match(/\r\n\r\nx/g)).toHaveLength(1);
   });
 
-  test('a body too large to keep is not sent twice, key or not', async () => {
+  test('does not resend a body larger than the replay buffer, even with an Idempotency-Key', async () => {
     const bad = await startBackend(cut);
     const good = await startBackend(named('good'));
     const proxy = await startProxy([bad.port, good.port], { pool: retry(['reset']) });
@@ -172,7 +172,7 @@ describe('after the request was sent', () => {
     expect(good.received.split(body)).toHaveLength(2);
   });
 
-  test('status: another backend, and the answer itself where there is no other', async () => {
+  test('retries a 503 on another backend, and forwards it if there is none', async () => {
     const bad = await startBackend(failing(503));
     const good = await startBackend(named('good'));
     const proxy = await startProxy([bad.port, good.port], { pool: retry([503]) });
@@ -189,7 +189,7 @@ describe('after the request was sent', () => {
     expect(bad.received.match(/once/g)).toHaveLength(1);
   });
 
-  test('no more tries than the pool allows, nor than its budget', async () => {
+  test('limits retries to the configured attempts and budget', async () => {
     const bad = await startBackend(failing(503));
     const ports = [bad.port, bad.port, bad.port, bad.port];
     const proxy = await startProxy(ports, { pool: retry([503], { attempts: 2 }) });
@@ -203,7 +203,7 @@ describe('after the request was sent', () => {
     expect(poor.received.match(/GET/g)).toHaveLength(5);
   });
 
-  test('a backend that takes too long for its head: another, or 504', async () => {
+  test('retries a response timeout on another backend, or responds with 504', async () => {
     const slow = await startBackend(() => null);
     const good = await startBackend(named('good'));
     const upstream = { responseTimeoutMs: 500 };
@@ -213,7 +213,7 @@ describe('after the request was sent', () => {
     expect(await rawRequest(alone.port, get())).toMatch(/^HTTP\/1\.1 504 [^]*upstream-timeout/);
   });
 
-  test('an answer that has begun is not followed by another', async () => {
+  test('does not retry once the response has started', async () => {
     const half = await startBackend((_, peer) => {
       peer.send('HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc');
       return null;
@@ -235,7 +235,7 @@ describe('after the request was sent', () => {
   });
 });
 
-test('errors in a row are reported once they reach the pool’s limit, and a success forgets them', async () => {
+test('reports an outlier after consecutive errors and resets the count on success', async () => {
   let status = 500;
   const backend = await startBackend(() => `HTTP/1.1 ${status} X\r\nContent-Length: 0\r\n\r\n`);
   const proxy = await startProxy([backend.port], {

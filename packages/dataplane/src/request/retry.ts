@@ -1,13 +1,14 @@
 /**
- * Whether a failed try may be followed by another, and where. The rules (RFC 9110 §9.2.2 and what operators expect):
+ * The retry rules, based on RFC 9110 §9.2.2:
  *
- * nothing was sent: any method, another backend, at once; sent on a connection that the backend had closed before any of it
- * arrived: any method, once more on a fresh one; on one that broke without an answer: the same where that is harmless; anything
- * later: only idempotent methods, a body that can be sent again, no byte of a response at the client, the pool's policy and its
- * budget.
+ * - If nothing was sent, any method is retried immediately on another backend.
+ * - If a pooled connection closed before the backend read anything, any method is retried once on a new connection.
+ * - If a pooled connection broke without a response, an idempotent request is retried once on a new connection.
+ * - After any later failure, the request must be idempotent, its body replayable and its response not yet started. The
+ * pool's policy and retry budget also apply.
  *
- * A request with an `Idempotency-Key` field counts as idempotent whatever its method: its sender says that the backend
- * recognises a repetition (IETF draft-ietf-httpapi-idempotency-key-header).
+ * A request with an `Idempotency-Key` counts as idempotent regardless of its method, because the sender asserts that
+ * the backend detects duplicates (draft-ietf-httpapi-idempotency-key-header).
  */
 import type { RetrySpec } from '@flotilla/shared';
 import { REPLAY_MAX_BYTES, SUSPECT_MS } from '../limits.ts';
@@ -24,33 +25,36 @@ const IDEMPOTENT = new Set(['GET', 'HEAD', 'OPTIONS', 'TRACE', 'PUT', 'DELETE'])
 
 type RetryOn = RetrySpec['on'][number];
 
-/** Marks the backend, and chooses another one if that is allowed. Faults of the queue blame nobody. */
+/**
+ * Marks the backend as suspect, unless the error came from the queue, and chooses another one if a retry is allowed.
+ */
 export function afterConnectFailure(exchange: Exchange, fault: Fault): boolean {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null) return false;
   exchange.tried.push(backend);
   const queued = fault === FAULT.queueFull || fault === FAULT.queueTimeout;
   if (!queued) backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
-  // A request that has waited for its whole time does not wait again.
+  // A request that has timed out in a queue is not queued again.
   if (fault === FAULT.queueTimeout)
     return chooseAnotherBackend(exchange, true) && tryAgain(exchange, 'connect-failure');
   return tryAgain(exchange, 'connect-failure') && chooseAnotherBackend(exchange);
 }
 
 /**
- * A request that could not be sent again would be lost with a kept connection that its backend is just closing. The first of a client
- * asks for more proof: most clients have only one, and later ones would never find a connection that has served twice.
+ * Returns how much evidence is needed that a pooled connection is alive. A request that cannot be retried would be lost
+ * if the backend were just closing the connection. A client's first request needs more evidence. Applying that to later
+ * requests too would prevent any connection from ever being reused for them.
  */
 export function proofFor({ head, upgradeRequested, requestCount, client }: Exchange): Proof {
   const isSmall = !head.chunked && head.contentLength <= REPLAY_MAX_BYTES;
   if (isSmall && !upgradeRequested && isIdempotent(head)) return PROOF.none;
-  // Each request of HTTP/2 looks like a first one.
+  // `requestCount` is always 1 for HTTP/2, so it does not identify a first request.
   return requestCount > 1 || client.out.framesBodies ? PROOF.recent : PROOF.reused;
 }
 
 /**
- * A reused connection broke before any byte of an answer: the backend closed it while the request was on its way. Where it cannot have read
- * any of the request, any request may be sent again.
+ * Decides whether to retry after a reused connection broke before any response, which means that the backend closed it
+ * while the request was in transit. Any method is retried if the backend cannot have read the request.
  */
 export function afterStale(exchange: Exchange, connection: UpstreamHandle, replay: ReplayBuffer): boolean {
   const { isReused, isAnswered, isUnread } = connection;
@@ -62,8 +66,8 @@ export function afterStale(exchange: Exchange, connection: UpstreamHandle, repla
 }
 
 /**
- * The backend did nothing with it (RFC 9113 §8.7): safe for any method. Where only that connection is going away the backend itself
- * gets it once more.
+ * Decides how to retry a request that the backend did not process, which is safe for any method (RFC 9113 §8.7). If
+ * only the connection is going away, the same backend is tried once more.
  */
 export function afterRefusal(
   exchange: Exchange,
@@ -81,7 +85,7 @@ export function afterRefusal(
   return tryAgain(exchange, 'connect-failure') ? 'another' : 'none';
 }
 
-/** After the request, or part of it, was sent. */
+/** Decides whether to retry after some or all of the request was sent. */
 export function afterFailure(exchange: Exchange, on: RetryOn, replay: ReplayBuffer): boolean {
   const { pool, backend, engine } = exchange;
   if (pool === null || backend === null || exchange.responseSent) return false;
@@ -93,13 +97,13 @@ export function afterFailure(exchange: Exchange, on: RetryOn, replay: ReplayBuff
   return tryAgain(exchange, on);
 }
 
-/** Chooses another backend if this status is retried. If there is none, the response is better than one of our own. */
+/** Chooses another backend if this status is retried. If there is none, the original response is forwarded. */
 export function afterStatus(exchange: Exchange, status: number, replay: ReplayBuffer): boolean {
   if (status !== 502 && status !== 503 && status !== 504) return false;
   return afterFailure(exchange, status, replay) && chooseAnotherBackend(exchange);
 }
 
-/** A broken connection is our own 502 and a late answer our own 504: whoever retries those statuses means these too. */
+/** The proxy reports a reset as 502 and a timeout as 504, so a policy that retries those statuses covers them too. */
 function allows({ on }: RetrySpec, failure: RetryOn): boolean {
   if (on.includes(failure)) return true;
   return (failure === 'reset' && on.includes(502)) || (failure === 'timeout' && on.includes(504));

@@ -1,6 +1,4 @@
-/**
- * A route's header edits and rewrites, prepared once per route so that a request only looks at what there is.
- */
+/** Precomputes the header edits and rewrites of each route, to keep that work off the request path. */
 import { hostText, targetText } from '@flotilla/shared';
 import type { HeaderEdits, RouteSpec } from '@flotilla/shared';
 import { foldName } from '../http1/field-names.ts';
@@ -8,28 +6,28 @@ import { configuredPathKey, matchedLength } from '../routing/path-reading.ts';
 import { fieldLine } from './field-line.ts';
 
 export interface PreparedEdits {
-  /** Names, folded, whose lines go away: removed or set anew. Empty: nothing to compare. */
+  /** The folded names of the headers that the route removes or replaces. */
   readonly drop: readonly string[];
-  /** Lines to add, each with its end. */
+  /** The header lines to add, each including CRLF. */
   readonly add: string;
-  /** Our own X-Request-Id is left out as well. */
+  /** True if the generated X-Request-Id must be omitted too. */
   readonly hidesRequestId: boolean;
-  /** Those of `drop` that we would write too, and must not. */
+  /** The names in `drop` that the proxy would normally generate, and must omit. */
   readonly replaced: readonly string[];
 }
 
 export interface RouteEdits {
   readonly request: PreparedEdits;
   readonly response: PreparedEdits;
-  /** Our own Via is left out as well, where the route removes the field or sets it. */
+  /** True if the route removes or sets Via, so that the generated one is omitted. */
   readonly hidesVia: boolean;
-  /** Host that the backend sees; null: the client's. */
+  /** The Host to send to the backend, or null to keep the client's. */
   readonly host: string | null;
-  /** What stands in place of the matched prefix, without a slash at its end; null: the prefix stays. */
+  /** The replacement for the matched prefix, without a trailing slash, or null to keep the prefix. */
   readonly base: string | null;
 }
 
-/** Nobody but us says where a message ends: an edit of these would make the next message out of a body. */
+/** Framing headers cannot be edited, because that could turn a body into a smuggled message. */
 const FRAMING = ['content-length', 'transfer-encoding'];
 const REAL_IP = 'x-real-ip';
 const OURS = [
@@ -60,7 +58,7 @@ export function routeEdits(spec: RouteSpec): RouteEdits {
   return edits;
 }
 
-/** `untouched`: names that are written elsewhere. */
+/** Edits of the names in `untouched` are ignored, because those headers are written elsewhere. */
 function prepare({ set, remove }: HeaderEdits, untouched: readonly string[]): PreparedEdits {
   const lines = set.filter(({ name }) => !untouched.includes(foldName(name)));
   const names = lines.map(({ name }) => foldName(name));
@@ -74,17 +72,17 @@ function prepare({ set, remove }: HeaderEdits, untouched: readonly string[]): Pr
   };
 }
 
-/** Path and query for the backend: the matched prefix replaced, slashes neither doubled nor lost. */
+/** Replaces the matched prefix of a request target, without doubling or dropping slashes. */
 export function rewriteTarget(spec: RouteSpec, target: string): string {
   const { base } = routeEdits(spec);
   if (base === null || target === '*') return target;
   const matched = withoutLastSlash(spec.match.pathPrefix ?? '');
-  // Another spelling of the prefix may be longer than the prefix.
+  // The target may spell the prefix differently, and so with a different length.
   const length = target.startsWith(matched) ? matched.length : matchedLength(target, configuredPathKey(matched));
   const rest = target.slice(length);
   const joined = rest === '' || rest.startsWith('/') ? base + rest : `${base}/${rest}`;
   if (!joined.startsWith('/')) return `/${joined}`;
-  // `//name/` at the beginning is a host to whoever builds a link from it.
+  // A leading `//name/` would be read as a host if the backend built a link from it.
   return base === '' && joined.startsWith('//') ? joined.replace(/^\/+/, '/') : joined;
 }
 

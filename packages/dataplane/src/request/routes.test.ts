@@ -1,4 +1,4 @@
-/** What a route does to a request and its response: rewrites, header edits, redirects, and no route at all. */
+/** Tests route actions: rewrites, header edits, redirects and unmatched requests. */
 import { expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
 import { bed } from '../testing/http-bed.ts';
@@ -19,7 +19,7 @@ const redirect = (scheme: 'https' | null, status: 302 | 308): RouteSpec['action'
   status,
 });
 
-test('rewrites and header edits', async () => {
+test('applies the rewrites and header edits of a route', async () => {
   const route: RouteSpec = {
     ...routeTo('app', { pathPrefix: '/api' }),
     rewrite: { pathPrefix: '/v1', host: 'inside' },
@@ -38,7 +38,7 @@ test('rewrites and header edits', async () => {
   expect(got).toContain('X-Forwarded-Host: a:81\r\n');
 });
 
-test('redirects, with the port only where the scheme stays; no route is 503', async () => {
+test('keeps the port only in same-scheme redirects, and responds with 503 if no route matches', async () => {
   const routes: RouteSpec[] = [
     { ...routeTo('app', { pathPrefix: '/tls' }), action: redirect('https', 308) },
     { ...routeTo('app', { pathPrefix: '/same' }), action: redirect(null, 302) },

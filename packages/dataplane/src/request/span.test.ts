@@ -1,4 +1,4 @@
-/** Requests as spans: they go on with the trace that a client brings, backends go on with ours, and nobody else notices. */
+/** Tests the OpenTelemetry spans of requests and how they link to the client's trace and to the backend. */
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { bed, get, startProxy } from '../testing/http-bed.ts';
@@ -22,13 +22,13 @@ async function ask(fields: string, options: HttpBedOptions = {}, target = '/wher
   return { received: backend.received, spans: proxy.spans ?? [] };
 }
 
-/** As one object. */
+/** Returns the attributes of a span as a plain object. */
 function attributes(span: Record<string, unknown> | undefined): Record<string, unknown> {
   const list = (span?.['attributes'] ?? []) as { key: string; value: Record<string, unknown> }[];
   return Object.fromEntries(list.map(({ key, value }) => [key, Object.values(value)[0]]));
 }
 
-test('continue the trace of a client, whose backend continues ours', async () => {
+test('continues the client trace and passes the proxy span to the backend as its parent', async () => {
   const { received, spans } = await ask(context('01'));
   const [, traceId, spanId, flags] = SENT.exec(received) ?? [];
   expect([traceId, flags]).toEqual([TRACE, '01']);
@@ -47,25 +47,25 @@ test('continue the trace of a client, whose backend continues ours', async () =>
   expect(JSON.stringify(spans)).not.toContain('secret');
 });
 
-test('keep what a trace says of its randomness, and nothing else of its flags', async () => {
+test('forwards only the sampled and random trace flags', async () => {
   expect(SENT.exec((await ask(context('ff'))).received)?.[3]).toBe('03');
 });
 
-test('are not made of requests that are not sampled, which stay as they are', async () => {
+test('records no span for an unsampled request and forwards its context unchanged', async () => {
   const { received, spans } = await ask(context('00'), { listener: started });
   expect(received).toContain(context('00'));
   expect(spans).toEqual([]);
   expect((await ask('')).spans).toEqual([]);
 });
 
-test('begin the traces that the listener starts', async () => {
+test('records a root span for a trace that the listener starts', async () => {
   const { received, spans } = await ask('', { listener: started });
   const [, traceId, spanId] = SENT.exec(received) ?? [];
   expect(spans).toMatchObject([{ traceId, spanId }]);
   expect(spans[0]).not.toHaveProperty('parentSpanId');
 });
 
-test('tell when each step was done, in order', async () => {
+test('records the phases of a request as ordered span events', async () => {
   const [span] = (await ask(context('01'))).spans;
   const events = (span?.['events'] ?? []) as { name: string; timeUnixNano: string }[];
   expect(events.map(({ name }) => name)).toEqual(['connection to the backend', 'request sent', 'response begins']);
@@ -75,7 +75,7 @@ test('tell when each step was done, in order', async () => {
   expect(Math.abs((ms[0] ?? 0) - Date.now())).toBeLessThan(60_000);
 });
 
-test('say why a request failed', async () => {
+test('records the failure reason in the span', async () => {
   const proxy = await startProxy(await freePorts(1), { spans: true });
   await rawRequest(proxy.port, get(context('01')));
   expect(proxy.spans).toMatchObject([{ status: { code: 2, message: 'upstream-connect-failure' } }]);

@@ -1,6 +1,7 @@
 /**
- * A request as a span of OpenTelemetry, in the JSON of OTLP (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding), with the
- * attributes that its conventions have for HTTP servers. Queries and header fields stay out: they may hold secrets.
+ * Builds the OpenTelemetry span of a request in OTLP JSON
+ * (https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding), following the semantic conventions for HTTP
+ * servers. Queries and headers are omitted because they may contain secrets.
  */
 import type { SpanIds } from '../base/context.ts';
 import { hostName } from '../http1/host.ts';
@@ -10,7 +11,7 @@ import { identify } from './request-id.ts';
 const SERVER = 2;
 const FAILED = 2;
 const FAILURE_STATUS = 500;
-/** Others are not told apart: names of spans are to be few. */
+/** Other methods are reported as `_OTHER`, to keep the cardinality of span names low. */
 const METHODS = new Set(['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS', 'TRACE', 'CONNECT']);
 
 type Attribute = { readonly key: string; readonly value: object };
@@ -20,7 +21,7 @@ export function spanOf(exchange: Exchange, ids: SpanIds, durationMs: number): ob
   const method = METHODS.has(head.method) ? head.method : '_OTHER';
   const match = route?.spec.match;
   const place = match?.path ?? match?.pathPrefix ?? '';
-  // By the wall clock of the end, which others have, too.
+  // Convert monotonic times to wall clock times, anchored at the end of the request.
   const offsetMs = Date.now() - startedMs - durationMs;
   const event = (name: string, atMs: number): object[] =>
     atMs < startedMs ? [] : [{ name, timeUnixNano: nanos(offsetMs + atMs) }];
@@ -66,8 +67,8 @@ function attributes(exchange: Exchange, method: string, place: string): Attribut
 }
 
 const text = (key: string, stringValue: string): Attribute => ({ key, value: { stringValue } });
-/** 64-bit integers are text in this JSON. */
+/** OTLP JSON encodes 64-bit integers as strings. */
 const number = (key: string, value: number): Attribute => ({ key, value: { intValue: String(value) } });
 
-/** Microseconds are what a double can still tell apart since 1970. */
+/** Formats Unix nanoseconds, rounded to microseconds because a double has no more precision. */
 const nanos = (ms: number): string => `${Math.round(ms * 1_000)}000`;

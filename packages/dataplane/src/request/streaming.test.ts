@@ -1,4 +1,4 @@
-/** How messages move: keep-alive, pipelining, bodies of any framing and size, backpressure, half-close, early answers, tunnels. */
+/** Tests keep-alive, pipelining, body framing, backpressure, half-close, early responses and tunnels. */
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { describe, expect, test } from 'vitest';
@@ -9,7 +9,7 @@ import type { RawPeer } from '../testing/raw-tcp.ts';
 
 const H = 'Host: a\r\n';
 
-/** Writes as fast as the socket takes it. */
+/** Writes as fast as the socket accepts data. */
 async function pump(socket: Socket, totalBytes: number, progress: (bytes: number) => void): Promise<void> {
   const block = Buffer.alloc(1_000_000, 'x');
   for (let sent = block.length; sent <= totalBytes && !socket.destroyed; sent += block.length) {
@@ -29,7 +29,7 @@ async function standstill(what: string, count: () => number): Promise<void> {
 }
 
 describe('keep-alive and pipelining', () => {
-  test('one client connection and one to the backend serve many requests', async () => {
+  test('serves many requests over one client connection and one backend connection', async () => {
     const { backend, port } = await bed();
     const client = await rawClient(port);
     for (let count = 1; count <= 5; count++) {
@@ -39,7 +39,7 @@ describe('keep-alive and pipelining', () => {
     expect(backend.peers).toHaveLength(1);
   });
 
-  test('pipelined requests are answered in order, bodies and all, also when split anywhere', async () => {
+  test('responds in order to pipelined requests with bodies that arrive byte by byte', async () => {
     const { backend, port } = await bed((request) => `HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n${request}`);
     const client = await rawClient(port);
     const all = `GET /0 HTTP/1.1\r\n${H}\r\nPOST /1 HTTP/1.1\r\n${H}Content-Length: 3\r\n\r\nabcPOST /2 HTTP/1.1\r\n${H}Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\nGET /3 HTTP/1.1\r\n${H}Connection: close\r\n\r\n`;
@@ -49,7 +49,7 @@ describe('keep-alive and pipelining', () => {
     expect(backend.received.match(/(GET|POST) \/\d/g)).toEqual(['GET /0', 'POST /1', 'POST /2', 'GET /3']);
   });
 
-  test('a thousand pipelined answers of our own do not overflow the stack', async () => {
+  test('sends 1,000 pipelined local replies without overflowing the stack', async () => {
     const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [] } });
     const client = await rawClient(port);
     client.send(`GET / HTTP/1.1\r\n${H}\r\n`.repeat(1_000));
@@ -61,7 +61,7 @@ describe('keep-alive and pipelining', () => {
 describe('bodies', () => {
   const big = Buffer.alloc(3_000_000, 'abcdefghij').toString('latin1');
 
-  test('megabytes with a length, both ways', async () => {
+  test('transfers large fixed-length bodies in both directions', async () => {
     const { backend, port } = await bed(() => `HTTP/1.1 200 OK\r\nContent-Length: ${big.length}\r\n\r\n${big}`);
     const got = await rawRequest(
       port,
@@ -71,7 +71,7 @@ describe('bodies', () => {
     expect(backend.received.endsWith(`\r\n\r\n${big}`)).toBe(true);
   });
 
-  test('megabytes in chunks, both ways', async () => {
+  test('transfers large chunked bodies in both directions', async () => {
     const chunk = `10000\r\n${big.slice(0, 65_536)}\r\n`;
     const body = `${chunk.repeat(40)}0\r\n\r\n`;
     const { backend, port } = await bed(() => `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${body}`);
@@ -83,7 +83,7 @@ describe('bodies', () => {
     expect(backend.received.endsWith(`\r\n\r\n${body}`)).toBe(true);
   });
 
-  test('a body that ends with the connection becomes chunks, and for HTTP/1.0 stays as it is', async () => {
+  test('converts a close-delimited body to chunks, except for an HTTP/1.0 client', async () => {
     const { port } = await bed((_, peer) => {
       peer.socket.end('HTTP/1.1 200 OK\r\n\r\nhello');
       return null;
@@ -95,7 +95,7 @@ describe('bodies', () => {
     expect(old).toMatch(/Connection: close\r\n\r\nhello$/);
   });
 
-  test('chunks are taken apart for HTTP/1.0', async () => {
+  test('removes chunked encoding for an HTTP/1.0 client', async () => {
     const { port } = await bed(
       () => 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\nX-T: 1\r\n\r\n',
     );
@@ -104,7 +104,7 @@ describe('bodies', () => {
     expect(got).not.toContain('Transfer-Encoding');
   });
 
-  test('events go on as they come, not when the response ends', async () => {
+  test('streams server-sent events without buffering', async () => {
     const { backend, port } = await bed(
       () => 'HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n',
     );
@@ -118,7 +118,7 @@ describe('bodies', () => {
     expect(await client.contains('data: 2')).not.toContain('0\r\n\r\n');
   });
 
-  test('a client that does not read stops its backend, and gets everything once it reads', async () => {
+  test('applies backpressure to the backend until the client reads', async () => {
     const total = 60_000_000;
     let written = 0;
     const { port } = await bed((_, peer) => {
@@ -136,7 +136,7 @@ describe('bodies', () => {
     expect(received).toBeGreaterThan(total);
   });
 
-  test('a backend that does not read stops its client', async () => {
+  test('applies backpressure to the client until the backend reads', async () => {
     const total = 60_000_000;
     const accepted: Socket[] = [];
     let received = 0;
@@ -162,8 +162,8 @@ describe('bodies', () => {
   });
 });
 
-describe('ends', () => {
-  test('a client that says FIN after its request still gets the answer', async () => {
+describe('closing connections', () => {
+  test('responds to a client that half-closes after its request', async () => {
     const { backend, port } = await bed(() => null);
     const client = await rawClient(port);
     client.socket.end(`GET / HTTP/1.1\r\n${H}\r\n`);
@@ -173,7 +173,7 @@ describe('ends', () => {
     expect(await client.toEnd()).toMatch(/\r\n\r\nok$/);
   });
 
-  test('pipelined requests before a FIN are all answered, those of ours at once and those of a backend', async () => {
+  test('responds to all local and forwarded requests that were pipelined before a FIN', async () => {
     const { backend, port } = await bed();
     const client = await rawClient(port);
     const own = 'OPTIONS * HTTP/1.1\r\nHost: a\r\nMax-Forwards: 0\r\n\r\n';
@@ -184,14 +184,14 @@ describe('ends', () => {
     await waitFor('the end of the connection', () => client.closed);
   });
 
-  test('half a request behind a whole one and a FIN is told so, after the answer', async () => {
+  test('serves a complete request and then rejects a truncated one that precedes FIN', async () => {
     const { port } = await bed();
     const client = await rawClient(port);
     client.socket.end('GET / HTTP/1.1\r\nHost: a\r\n\r\nGET / HTT');
     expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 200 [^]*\r\n\r\nokHTTP\/1\.1 400 [^]*incomplete-message/);
   });
 
-  test('a client that says FIN within its body is told, and the backend is dropped', async () => {
+  test('responds with 400 and closes the backend connection if the client half-closes mid-body', async () => {
     const { backend, port } = await bed(() => null);
     const client = await rawClient(port);
     client.socket.end(`POST / HTTP/1.1\r\n${H}Content-Length: 10\r\n\r\nabc`);
@@ -200,7 +200,7 @@ describe('ends', () => {
     await waitFor('the backend connection to be dropped', () => peer.ended || peer.closed);
   });
 
-  test('a client that goes away takes its request from the backend', async () => {
+  test('cancels the backend request if the client resets its connection', async () => {
     const { backend, port, proxy } = await bed(() => null);
     const client = await rawClient(port);
     client.send(`GET / HTTP/1.1\r\n${H}\r\n`);
@@ -211,7 +211,7 @@ describe('ends', () => {
     expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
   });
 
-  test('an answer that overtakes its request arrives whole, then the connection ends', async () => {
+  test('delivers an early response in full and then closes the connection', async () => {
     const { backend, port } = await bed(() => null);
     const client = await rawClient(port);
     client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 500000\r\n\r\n${'x'.repeat(1_000)}`);
@@ -224,7 +224,7 @@ describe('ends', () => {
     await waitFor('the backend connection to be dropped', () => peer.ended || peer.closed);
   });
 
-  test('while we drain: answers say close, idle connections end', async () => {
+  test('closes idle connections and sends Connection: close during a drain', async () => {
     const { backend, port, proxy } = await bed(() => null);
     const idle = await rawClient(port);
     const busy = await rawClient(port);
@@ -254,7 +254,7 @@ describe('tunnels', () => {
     return { client, peer, inFlight: () => proxy.backend('app', 'b1').runtime.inFlight() };
   }
 
-  test('bytes both ways, whatever they are', async () => {
+  test('relays arbitrary bytes through a tunnel in both directions', async () => {
     const { client, peer } = await tunnel();
     expect(peer.received).toContain('Connection: Upgrade\r\nUpgrade: websocket\r\n');
     expect(client.received).toMatch(
@@ -266,7 +266,7 @@ describe('tunnels', () => {
     await client.contains('HTTP/1.1 400 no\r\n\r\n');
   });
 
-  test('each half ends by itself', async () => {
+  test('closes each direction of a tunnel independently', async () => {
     const { client, peer, inFlight } = await tunnel();
     peer.socket.prependListener('end', () => peer.send('sent after FIN'));
     client.socket.end('bye');
@@ -276,7 +276,7 @@ describe('tunnels', () => {
     await waitFor('nothing in flight', () => inFlight() === 0);
   });
 
-  test('a backend that ends lets its last bytes through', async () => {
+  test('delivers the last bytes of a backend that closes its tunnel', async () => {
     const { client, peer, inFlight } = await tunnel();
     peer.socket.end('the last words');
     expect(await client.toEnd()).toMatch(/the last words$/);
@@ -285,7 +285,7 @@ describe('tunnels', () => {
   });
 });
 
-test('many large bodies at once, read slowly and fast, arrive as they were sent', async () => {
+test('delivers concurrent large bodies intact to slow and fast clients', async () => {
   const body = (request: number) => String.fromCharCode(97 + (request % 26)).repeat(700_000 + request);
   const { port } = await bed((_, peer) => {
     const request = Number(/GET \/(\d+)/.exec(peer.received.slice(peer.received.lastIndexOf('GET ')))?.[1]);

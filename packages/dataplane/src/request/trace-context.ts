@@ -1,11 +1,12 @@
 /**
- * W3C trace context (https://www.w3.org/TR/trace-context/): one that a request brings is passed on untouched, and where the listener
- * says so one is started for requests without. Where spans are wanted, a sampled trace goes on below the span of the request.
+ * W3C trace context (https://www.w3.org/TR/trace-context/). An incoming context is forwarded unchanged, and the
+ * listener can start a trace for requests without one. If spans are exported, a sampled trace continues with the
+ * proxy's span as the parent.
  */
 import { randomBytes } from 'node:crypto';
 import type { Exchange } from './exchange.ts';
 
-/** `vv-<32 hex>-<16 hex>-ff`, of which later versions may go on after another dash. */
+/** The length of `vv-<32 hex>-<16 hex>-ff`. Later versions may append more fields after a dash. */
 const LENGTH = 55;
 const TRACE_ID_AT = 3;
 const TRACE_ID_LENGTH = 32;
@@ -14,14 +15,14 @@ const PARENT_ID_AT = 36;
 const DASH = 0x2d;
 const FLAGS_AT = 53;
 const SAMPLED = 0x01;
-/** The trace's id is random enough to be chosen by (level 2). */
+/** The flag that marks a trace ID as random (Trace Context Level 2). */
 const RANDOM = 0x02;
 
-/** What is wrong or foreign is dropped where a trace is started: half a context would tie it to another trace. */
+/** Headers dropped when a new trace starts. A leftover tracestate would link it to another trace. */
 const STARTED_FIELDS = ['traceparent', 'tracestate'];
 const CONTINUED_FIELDS = ['traceparent'];
 
-/** Field line of the trace for the backend; '' where the request has one that goes on as it is, or is to have none. */
+/** Returns a new traceparent line for the backend, or '' if the request's trace headers stay as they are. */
 export function traceLine(exchange: Exchange): string {
   const { startRatio } = exchange.listener.spec.traceContext;
   const { spans, random } = exchange.engine.context;
@@ -36,7 +37,7 @@ export function traceLine(exchange: Exchange): string {
   return fieldLine(traceId, spanId, SAMPLED);
 }
 
-/** Who began the trace decides whether it is recorded. */
+/** Starts a child span if the caller sampled the trace, and returns its traceparent line. */
 function belowOurs(exchange: Exchange, traceId: string, traceparent: string): string {
   const flags = Number.parseInt(traceparent.slice(FLAGS_AT, LENGTH), 16);
   if ((flags & SAMPLED) === 0 || exchange.engine.context.spans?.mayBegin() !== true) return '';
@@ -48,17 +49,17 @@ function belowOurs(exchange: Exchange, traceId: string, traceparent: string): st
 const fieldLine = (traceId: string, spanId: string, flags: number): string =>
   `traceparent: 00-${traceId}-${spanId}-0${flags}\r\n`;
 
-/** Fields of the request in whose place {@link traceLine} goes to the backend. */
+/** Returns the request headers that {@link traceLine} replaces. */
 export const replacedTraceFields = ({ span }: Exchange): readonly string[] =>
   span === null || span.parentId === '' ? STARTED_FIELDS : CONTINUED_FIELDS;
 
-/** Id of the trace that a request belongs to, as its line of the access log has it; '' without one. */
+/** Returns the request's trace ID for the access log, or '' if it has none. */
 export function traceId(exchange: Exchange): string {
   const { traceLine: line, head } = exchange;
   return traceIdOf(line === '' ? head.field('traceparent') : line.slice('traceparent: '.length, -2));
 }
 
-/** '' for what is no traceparent of version 00, nor one that a reader of version 00 may use. */
+/** Returns the trace ID of a traceparent, or '' if it is invalid or incompatible with version 00. */
 export function traceIdOf(traceparent: string | undefined): string {
   if (traceparent === undefined || traceparent.length < LENGTH) return '';
   const isVersion00 = traceparent.startsWith('00');

@@ -1,11 +1,11 @@
-/** Messages of an unusual form whose meaning is clear: they are passed on in the usual one. */
+/** Tests that unusual but unambiguous messages are accepted and forwarded in normal form. */
 import { expect, test } from 'vitest';
 import { bed, CLOSE, get, startBackend, startProxy, through } from '../testing/http-bed.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const CHUNKED = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n';
 
-test('a 204 that announces chunks is a 204, sent to one backend once, and nothing is read behind it', async () => {
+test('forwards a chunked 204 without a body and without retrying the request', async () => {
   const answer = () => 'HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n';
   const backends = [await startBackend(answer), await startBackend(answer)];
   const { port } = await startProxy(backends.map((backend) => backend.port));
@@ -19,7 +19,7 @@ test('a 204 that announces chunks is a 204, sent to one backend once, and nothin
   client.socket.destroy();
 });
 
-test('a 426 says which protocol the client should ask for', async () => {
+test('keeps the Upgrade header of a 426 response', async () => {
   const { got } = await through(
     get(),
     'HTTP/1.1 426 Upgrade Required\r\nUpgrade: TLS/1.0\r\nContent-Length: 0\r\n\r\n',
@@ -27,7 +27,7 @@ test('a 426 says which protocol the client should ask for', async () => {
   expect(got).toMatch(/^HTTP\/1\.1 426 [^]*Connection: Upgrade\r\nUpgrade: TLS\/1\.0\r\n/);
 });
 
-test('a length that is said twice is said once', async () => {
+test('collapses duplicate Content-Length headers in a response and rejects conflicting ones', async () => {
   const length = 'Content-Length: 2\r\n';
   const { got } = await through(get(), `HTTP/1.1 200 OK\r\n${length}X: 1\r\n${length}Y: 2\r\n\r\nok`);
   expect(got).toMatch(/^HTTP\/1\.1 200 [^]*\r\n\r\nok$/);
@@ -36,7 +36,7 @@ test('a length that is said twice is said once', async () => {
   expect(other).toMatch(/^HTTP\/1\.1 502 /);
 });
 
-test('zeros before a length are left out', async () => {
+test('strips leading zeros from Content-Length', async () => {
   const { backend, port } = await bed(() => 'HTTP/1.1 200 OK\r\nContent-Length: 000002\r\n\r\nok');
   const got = await rawRequest(
     port,
@@ -47,15 +47,15 @@ test('zeros before a length are left out', async () => {
 });
 
 test.each([
-  ['zeros before the size of a chunk', '0000000000000002\r\nok\r\n00000000\r\n\r\n'],
-  ['blanks around its extensions', '2 ; a = b\t;c\r\nok\r\n0 ;d\r\n\r\n'],
-  ['blanks behind the size, as servers of old pad it', '2   \r\nok\r\n0   \r\n\r\n'],
-])('%s', async (_, body) => {
+  ['leading zeros in a chunk size', '0000000000000002\r\nok\r\n00000000\r\n\r\n'],
+  ['whitespace around chunk extensions', '2 ; a = b\t;c\r\nok\r\n0 ;d\r\n\r\n'],
+  ['whitespace after a chunk size', '2   \r\nok\r\n0   \r\n\r\n'],
+])('accepts a response with %s', async (_, body) => {
   const { got } = await through(get(), CHUNKED + body);
   expect(got).toMatch(/^HTTP\/1\.1 200 [^]*\r\n\r\n0*2\r\nok\r\n0+\r\n\r\n$/);
 });
 
-test('extensions may be long in a body that is long', async () => {
+test('limits chunk extensions relative to the size of the body', async () => {
   const chunk = `400;name=${'x'.repeat(500)}\r\n${'a'.repeat(1_024)}\r\n`;
   const { got } = await through(get(), `${CHUNKED}${chunk.repeat(100)}0\r\n\r\n`);
   expect(got.match(/a{1024}/g)).toHaveLength(100);
@@ -63,14 +63,14 @@ test('extensions may be long in a body that is long', async () => {
   expect(few.got).not.toMatch(/0\r\n\r\n$/);
 });
 
-test('blanks around extensions of a request are valid too', async () => {
+test('accepts whitespace around the chunk extensions of a request', async () => {
   const { backend, port } = await bed(() => OK_RESPONSE);
   const head = `POST / HTTP/1.1\r\nHost: a\r\n${CLOSE}Transfer-Encoding: chunked\r\n\r\n`;
   expect(await rawRequest(port, `${head}3 ; a\r\nabc\r\n0\r\n\r\n`)).toMatch(/^HTTP\/1\.1 200 /);
   expect(backend.received).toMatch(/\r\n\r\n3\r\nabc\r\n0\r\n\r\n$/);
 });
 
-/** What a client gets of an answer that arrives in two parts, for every place between them. */
+/** Sends the backend response in two parts, once for each split point, and returns what the client receives. */
 async function splitAnywhere(answer: string): Promise<string[]> {
   let cut = 0;
   const { port } = await bed((_, { socket }) => {
@@ -84,33 +84,33 @@ async function splitAnywhere(answer: string): Promise<string[]> {
 }
 
 test.each([
-  ['lines that end with LF alone, as scripts print them', 'HTTP/1.1 200 OK\nX: 1\nContent-Length: 2\n\nok'],
-  ['the same without a reason', 'HTTP/1.1 200\nX: 1\nContent-Length: 2\n\nok'],
-  ['a length that somebody joined with itself', 'HTTP/1.1 200 OK\r\nX: 1\r\nContent-Length: 2 ,2\r\n\r\nok'],
-])('%s', async (_, answer) => {
+  ['bare LF line endings', 'HTTP/1.1 200 OK\nX: 1\nContent-Length: 2\n\nok'],
+  ['bare LF line endings and no reason phrase', 'HTTP/1.1 200\nX: 1\nContent-Length: 2\n\nok'],
+  ['a list of equal lengths', 'HTTP/1.1 200 OK\r\nX: 1\r\nContent-Length: 2 ,2\r\n\r\nok'],
+])('normalizes a response with %s', async (_, answer) => {
   for (const got of await splitAnywhere(answer))
     expect(got).toMatch(/^HTTP\/1\.1 200 (?:OK)?\r\nX: 1\r\nContent-Length: 2\r\n(?:\S+: .*\r\n)+\r\nok$/);
 });
 
-test('a value that goes on in further lines is one line, however it arrives', async () => {
+test('unfolds a multi-line response header however it is split', async () => {
   const answer = 'HTTP/1.1 200 OK\r\nX: a;\r\n\tb\r\n c\r\nY:\r\n d\r\nContent-Length: 10\r\n\r\n body\r\n ok';
   for (const got of await splitAnywhere(answer))
     expect(got).toMatch(/\r\nX: a; {2}\tb {3}c\r\nY: d\r\nContent-Length: 10\r\n[^]*\r\n\r\n body\r\n ok$/);
 });
 
-test('a status without a meaning goes on, and counts as an error of the backend', async () => {
+test('forwards a status above 599 and counts it as 5xx', async () => {
   const { port, proxy } = await bed(() => 'HTTP/1.1 999 Request denied\r\nContent-Length: 2\r\n\r\nno');
   expect(await rawRequest(port, get())).toMatch(/^HTTP\/1\.1 999 Request denied\r\n[^]*\r\n\r\nno$/);
   expect(proxy.stats.snapshot().requests).toEqual([['web', 'app', 'b1', '5xx', 1]]);
 });
 
-test('an empty Expect expects nothing', async () => {
+test('ignores an empty Expect header', async () => {
   const { sent, got } = await through(`PUT / HTTP/1.1\r\nHost: a\r\nExpect:\r\n${CLOSE}Content-Length: 2\r\n\r\nok`);
   expect(got).toMatch(/^HTTP\/1\.1 200 /);
   expect(sent).toMatch(/\r\n\r\nok$/);
 });
 
-test.each(['', 'a:'])('Host %j is a valid one', async (host) => {
+test.each(['', 'a:'])('accepts the Host value %j', async (host) => {
   const { sent, got } = await through(`GET / HTTP/1.1\r\nHost: ${host}\r\n${CLOSE}\r\n`);
   expect(got).toMatch(/^HTTP\/1\.1 200 /);
   expect(sent).toMatch(host === '' ? /\r\nHost: 127\.0\.0\.1:\d+\r\n/ : /\r\nHost: a:\r\n/);
