@@ -5,8 +5,7 @@
  * A malformed request is never forwarded and closes the connection. No timer, closure or stream is allocated per
  * request. The listener has already handled TLS and the PROXY header, and provides a socket with `allowHalfOpen`.
  */
-import { proxiedAddresses } from '../base/connection.ts';
-import type { Accepted, ClientConnection, ProxiedAddresses } from '../base/connection.ts';
+import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
@@ -18,29 +17,22 @@ import { DONE, MORE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { HALF_CLOSE_PROBE_MS, HEAD_MAX_BYTES, PIPELINE_BUFFER_MAX_BYTES } from '../limits.ts';
-import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import type { ClientSide } from '../request/client.ts';
 import { engineOf } from '../request/engine.ts';
 import { RequestPipeline } from '../request/pipeline.ts';
 import { refuse } from '../request/reply.ts';
-import type { ListenerTable } from '../routing/table.ts';
 import { receive } from '../wire/wire.ts';
 import type { Wire } from '../wire/wire.ts';
-import { clientCertificateField } from './client-certificate-field.ts';
 import { exchangeTimeout, WATCH_MAX_MS, watchMs } from './exchange-timeout.ts';
 import { probeClient } from './half-close.ts';
+import { HttpConnection } from './http-connection.ts';
 import { Linger } from './linger.ts';
 
 const STATE = { head: 0, body: 1, response: 2, tunnel: 3, closing: 4, closed: 5 } as const;
 
-export class Http1Connection implements ClientSide, ClientConnection {
+export class Http1Connection extends HttpConnection implements ClientSide, ClientConnection {
   readonly out: SocketWriter;
-  readonly remoteAddress: string;
-  readonly scheme: 'http' | 'https';
-  readonly certificateField: string;
-  readonly stats: ListenerStats;
   readonly #socket: Wire;
-  readonly #accepted: Accepted;
   readonly #context: DataplaneContext;
   readonly #pipeline: RequestPipeline;
   readonly #watch: Timer;
@@ -61,14 +53,10 @@ export class Http1Connection implements ClientSide, ClientConnection {
   #linger: Linger | null = null;
 
   constructor(accepted: Accepted) {
-    const { socket, context, endpoints } = accepted;
-    this.#accepted = accepted;
+    super(accepted);
+    const { socket, context } = accepted;
     this.#socket = socket;
     this.#context = context;
-    this.remoteAddress = endpoints.clientIp;
-    this.scheme = accepted.tls === null ? 'http' : 'https';
-    this.certificateField = clientCertificateField(accepted.tls);
-    this.stats = accepted.listener.stats;
     this.out = new SocketWriter(socket);
     this.#pipeline = new RequestPipeline(this, engineOf(context));
     this.#sinceMs = context.timers.nowMs;
@@ -84,22 +72,14 @@ export class Http1Connection implements ClientSide, ClientConnection {
     socket.on('close', () => this.left());
   }
 
-  listener(): ListenerTable {
-    return this.#accepted.listener.table();
-  }
-
   get isEnding(): boolean {
     // Requests that the client sent before its FIN still get responses.
     const clientIsDone = this.#clientEnded && this.#rest === null && !this.#isPipelined;
-    return this.#draining || clientIsDone || this.#accepted.listener.closing();
+    return this.#draining || clientIsDone || this.accepted.listener.closing();
   }
 
   idle(): boolean {
     return this.#state === STATE.head && this.#head === null;
-  }
-
-  addresses(): ProxiedAddresses {
-    return proxiedAddresses(this.#accepted.endpoints);
   }
 
   close(): void {
@@ -110,10 +90,6 @@ export class Http1Connection implements ClientSide, ClientConnection {
   /** Makes the next response the last. If no request arrives, the connection closes as it would in a drain. */
   expire(): void {
     this.#draining = true;
-  }
-
-  destroy(): void {
-    this.#socket.destroy();
   }
 
   // ---- calls from the pipeline ----
@@ -178,7 +154,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
       return;
     }
     if (this.#state >= STATE.closing) {
-      if (!(this.#linger ??= new Linger(this.#context.timers.nowMs)).took(length)) this.#socket.destroy();
+      if (!this.#lingering().took(length)) this.#socket.destroy();
       return;
     }
     if (this.#head === null || this.#state === STATE.body) this.#sinceMs = this.#context.timers.nowMs;
@@ -345,6 +321,10 @@ export class Http1Connection implements ClientSide, ClientConnection {
     return true;
   }
 
+  #lingering(): Linger {
+    return (this.#linger ??= new Linger(this.#context.timers.nowMs));
+  }
+
   #giveHead(): void {
     const head = this.#head;
     this.#head = null;
@@ -379,8 +359,7 @@ export class Http1Connection implements ClientSide, ClientConnection {
         break;
       default:
         // The linger period starts only after the whole response has been written.
-        if (!this.out.isDelivered ? waitedMs >= idleMs : (this.#linger ??= new Linger(nowMs)).isOver(nowMs))
-          this.destroy();
+        if (this.out.isDelivered ? this.#lingering().isOver(nowMs) : waitedMs >= idleMs) this.destroy();
     }
     if (this.#state !== STATE.closed) this.#context.timers.restart(this.#watch, watchMs(timeouts));
   }

@@ -2,32 +2,22 @@
  * An HTTP/2 client connection. Admits streams, enforces their timeouts, and closes with GOAWAY, so that in-flight
  * streams finish and the client knows which ones were not processed.
  */
-import { proxiedAddresses } from '../base/connection.ts';
-import type { Accepted, ClientConnection, ProxiedAddresses } from '../base/connection.ts';
+import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { CONCURRENT_STREAMS_MAX_COUNT, WATCH_MS } from '../http2/limits.ts';
 import { CODE } from '../http2/protocol.ts';
 import { Http2Session } from '../http2/session.ts';
 import type { SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
-import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import { engineOf } from '../request/engine.ts';
 import type { HttpEngine } from '../request/engine.ts';
-import type { ListenerTable } from '../routing/table.ts';
 import { receive } from '../wire/wire.ts';
-import type { Wire } from '../wire/wire.ts';
-import { clientCertificateField } from './client-certificate-field.ts';
+import { HttpConnection } from './http-connection.ts';
 import { ServerStream } from './server-stream.ts';
 import type { StreamClient } from './server-stream.ts';
 
-export class Http2Connection implements ClientConnection, SessionOwner, StreamClient {
-  readonly remoteAddress: string;
-  readonly scheme: 'http' | 'https';
-  readonly certificateField: string;
-  readonly stats: ListenerStats;
+export class Http2Connection extends HttpConnection implements ClientConnection, SessionOwner, StreamClient {
   readonly engine: HttpEngine;
-  readonly #accepted: Accepted;
-  readonly #socket: Wire;
   readonly #session: Http2Session;
   readonly #watch: Timer;
   /** Coarse time at which the last open stream closed. */
@@ -37,13 +27,8 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
   #headSinceMs = 0;
 
   constructor(accepted: Accepted) {
-    const { socket, context, endpoints } = accepted;
-    this.#accepted = accepted;
-    this.#socket = socket;
-    this.remoteAddress = endpoints.clientIp;
-    this.scheme = accepted.tls === null ? 'http' : 'https';
-    this.certificateField = clientCertificateField(accepted.tls);
-    this.stats = accepted.listener.stats;
+    super(accepted);
+    const { socket, context } = accepted;
     this.engine = engineOf(context);
     this.#idleSinceMs = context.timers.nowMs;
     this.#session = new Http2Session(socket, 'server', { owner: this, nowMs: context.nowMs });
@@ -60,21 +45,13 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     this.#session.start();
   }
 
-  listener(): ListenerTable {
-    return this.#accepted.listener.table();
-  }
-
-  addresses(): ProxiedAddresses {
-    return proxiedAddresses(this.#accepted.endpoints);
-  }
-
   /** Handles bytes from the client. `buffer` is valid only during the call. */
   received(buffer: Buffer, length: number): void {
     this.#session.receive(length === buffer.length ? buffer : buffer.subarray(0, length));
     const { unfinishedHead } = this.#session;
     if (unfinishedHead === this.#headOf) return;
     this.#headOf = unfinishedHead;
-    this.#headSinceMs = this.#accepted.context.timers.nowMs;
+    this.#headSinceMs = this.accepted.context.timers.nowMs;
   }
 
   // ---- calls from the listener ----
@@ -91,10 +68,6 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     this.close();
   }
 
-  destroy(): void {
-    this.#socket.destroy();
-  }
-
   // ---- session events ----
 
   opened(stream: Http2Stream): StreamUser | null {
@@ -108,7 +81,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
   settled(): void {}
 
   released(): void {
-    if (this.#session.streams.size === 0) this.#idleSinceMs = this.#accepted.context.timers.nowMs;
+    if (this.#session.streams.size === 0) this.#idleSinceMs = this.accepted.context.timers.nowMs;
   }
 
   goingAway(): void {}
@@ -142,7 +115,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
   }
 
   #check(): void {
-    const { timers } = this.#accepted.context;
+    const { timers } = this.accepted.context;
     const { nowMs } = timers;
     const session = this.#session;
     for (const { user, isClosed } of session.streams.all())
@@ -151,7 +124,7 @@ export class Http2Connection implements ClientConnection, SessionOwner, StreamCl
     if (this.#headOf !== 0 && nowMs - this.#headSinceMs >= headerMs) this.#headTimedOut();
     const isIdle = session.streams.size === 0 && nowMs - this.#idleSinceMs >= idleMs;
     // Announce a drain early. Requests already in transit are served, and the client sends later ones elsewhere.
-    if (isIdle || this.#accepted.listener.closing()) session.goaway();
+    if (isIdle || this.accepted.listener.closing()) session.goaway();
     if (!session.isEnded) timers.restart(this.#watch, this.#watchMs());
   }
 }

@@ -8,16 +8,15 @@ import type { ProxiedAddresses } from '../base/connection.ts';
 import { FAULT } from '../http1/faults.ts';
 import type { Fault } from '../http1/faults.ts';
 import type { RequestHead, ResponseHead } from '../http1/head.ts';
-import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-of.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
-import type { BodyFraming, Proof, UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
-import { AnswerTimer } from './answer-timer.ts';
+import type { BodyFraming, Proof, UpstreamHandle, UpstreamUser } from '../upstream/user.ts';
+import { Attempt } from './attempt.ts';
 import { chooseAgain, chooseBackend } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import { Exchange } from './exchange.ts';
-import { requestHeadText, requestTrailers } from './forward.ts';
-import { adaptToHttp10, missedBody } from './http10.ts';
+import { requestTrailers } from './forward.ts';
+import { missedBody } from './http10.ts';
 import { log, observeLatency, recordOutcome } from './log.ts';
 import { giveBack } from './own-connection.ts';
 import { decide } from './phases.ts';
@@ -32,20 +31,17 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   readonly #client: ClientSide;
   readonly #engine: HttpEngine;
   readonly #replay = new ReplayBuffer();
+  readonly #attempt: Attempt;
   #active = false;
   #tunneled = false;
-  #upstream: UpstreamHandle | null = null;
-  /** The backend or the pool in whose queue this request waits. */
-  #queuedAt: Pick<Upstreams, 'cancelWaiting'> | null = null;
   /** Coarse time of the last byte from the backend, used for idle timeouts. */
   lastByteMs = 0;
-  readonly #answerTimer: AnswerTimer;
 
   constructor(client: ClientSide, engine: HttpEngine) {
     this.#client = client;
     this.#engine = engine;
     this.exchange = new Exchange(client, engine);
-    this.#answerTimer = new AnswerTimer(this.exchange, () => this.responseTimedOut());
+    this.#attempt = new Attempt(this, this.exchange, this.#replay, () => this.responseTimedOut());
   }
 
   /** True from the arrival of a request head until the request is logged. */
@@ -62,7 +58,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   }
 
   get isInsideChunk(): boolean {
-    return this.#upstream?.isInsideChunk === true;
+    return this.#attempt.connection?.isInsideChunk === true;
   }
 
   get proof(): Proof {
@@ -83,7 +79,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.#engine.refreshViaName();
     exchange.begin(head);
     const reply = decide(exchange);
-    if (reply !== null) return this.#reply(reply);
+    if (reply !== null) {
+      this.#reply(reply);
+      return;
+    }
     if (exchange.pool !== null) this.#engine.budget(exchange.pool).request(this.#engine.context.timers.nowMs);
     this.#dispatch(false);
   }
@@ -92,7 +91,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   requestBytes(buffer: Buffer, start: number, end: number): void {
     if (!this.#active) return;
     this.exchange.bytesIn += end - start;
-    if (!this.#replay.forward(buffer, start, end, this.#upstream)) this.#client.pauseReading();
+    if (!this.#replay.forward(buffer, start, end, this.#attempt.connection)) this.#client.pauseReading();
   }
 
   /** Ends the request body. Returns false, and does nothing, if the trailers are malformed. */
@@ -101,19 +100,19 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     if (exchange.head.chunked) {
       const text = requestTrailers(exchange, trailers);
       if (text === null) return false;
-      if (this.#active) this.#replay.forwardText(text, this.#upstream);
+      if (this.#active) this.#replay.forwardText(text, this.#attempt.connection);
     }
     exchange.requestDone = true;
     // Nothing more needs buffering, and a paused socket would not report that the client has closed.
     this.#client.resumeReading();
     exchange.requestDoneMs = this.#engine.context.timers.nowMs;
-    if (this.#upstream?.isConnecting === false && !exchange.responded) this.#answerTimer.start();
+    if (this.#attempt.connection?.isConnecting === false && !exchange.responded) this.#attempt.startTimer();
     return true;
   }
 
   /** Called after each client event, to send all its data to the backend in one write. */
   requestFlush(): void {
-    const upstream = this.#upstream;
+    const upstream = this.#attempt.connection;
     if (upstream === null || upstream.isConnecting) return;
     upstream.out.flush();
     if (!this.exchange.requestDone && upstream.out.isCongested) this.#client.pauseReading();
@@ -122,7 +121,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   /** Fails the request because its body is malformed or too large, or a timeout has expired. */
   fail(fault: Fault): void {
     if (!this.#active) return;
-    this.#dropUpstream();
+    this.#attempt.drop();
     if (this.exchange.responseSent) this.#abort(fault.reason);
     else this.#reply(faultReply(fault));
   }
@@ -130,18 +129,18 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   /** Cancels the request because the client has disconnected. */
   cancel(): void {
     if (!this.#active) return;
-    if (this.#tunneled) this.#upstream?.finish();
-    this.#dropUpstream();
+    if (this.#tunneled) this.#attempt.connection?.finish();
+    this.#attempt.drop();
     if (!this.#tunneled) this.exchange.reason = 'client-abort';
     this.#finish();
   }
 
   clientDrain(): void {
-    this.#upstream?.resumeReading();
+    this.#attempt.connection?.resumeReading();
   }
 
   clientTunnelBytes(buffer: Buffer, start: number, end: number): void {
-    const upstream = this.#upstream;
+    const upstream = this.#attempt.connection;
     if (upstream === null) return;
     this.exchange.bytesIn += end - start;
     upstream.out.copy(buffer, start, end);
@@ -150,7 +149,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   }
 
   clientTunnelEnd(): void {
-    this.#upstream?.out.end();
+    this.#attempt.connection?.out.end();
   }
 
   // ---- backend events ----
@@ -160,26 +159,24 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   }
 
   leaveQueue(): void {
-    this.#queuedAt = null;
+    this.#attempt.queue = null;
     if (this.exchange.backend === null) this.#reply(faultReply(FAULT.noBackend));
     else this.#again(false);
   }
 
   assigned(connection: UpstreamHandle): void {
-    this.#queuedAt = null;
-    this.exchange.noteAssigned();
-    this.#upstream = connection;
+    this.#attempt.assign(connection);
     if (!connection.isConnecting) this.upstreamReady(connection);
   }
 
   upstreamReady(connection: UpstreamHandle): void {
-    this.#send(connection);
+    this.#attempt.send(connection);
     connection.out.flush();
   }
 
   connectFailed(fault: Fault): void {
-    this.#upstream = null;
-    this.#queuedAt = null;
+    this.#attempt.connection = null;
+    this.#attempt.queue = null;
     const { exchange } = this;
     if (fault !== FAULT.queueFull && fault !== FAULT.queueTimeout) recordOutcome(exchange, true);
     if (afterConnectFailure(exchange, fault)) this.#again(false);
@@ -187,8 +184,8 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   }
 
   requestRefused(fault: Fault, goingAway: boolean): void {
-    this.#upstream = null;
-    this.#answerTimer.cancel();
+    this.#attempt.connection = null;
+    this.#attempt.cancelTimer();
     const { exchange } = this;
     const step = afterRefusal(exchange, goingAway, this.#replay);
     if (step === 'same' || (step === 'another' && chooseBackend(exchange) === null)) this.#again(true);
@@ -196,8 +193,8 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   }
 
   responseFailed(fault: Fault, headSeen: boolean): void {
-    const connection = this.#upstream;
-    this.#upstream = null;
+    const connection = this.#attempt.connection;
+    this.#attempt.connection = null;
     const { exchange } = this;
     if (this.#tunneled) {
       this.#finish();
@@ -227,12 +224,12 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
 
   responseHead(head: ResponseHead, framing: BodyFraming): boolean {
     const { exchange } = this;
-    this.#answerTimer.cancel();
+    this.#attempt.cancelTimer();
     if (missedBody(exchange.head, head)) return this.#refuseResponse(FAULT.lengthRequired);
     const failed = head.status >= 500;
     recordOutcome(exchange, failed);
     if (failed && afterStatus(exchange, head.status, this.#replay)) {
-      this.#dropUpstream();
+      this.#attempt.drop();
       this.#again(false);
       return true;
     }
@@ -250,14 +247,14 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
 
   responseEnd(trailers: string): void {
     const { exchange } = this;
-    const connection = this.#upstream;
+    const connection = this.#attempt.connection;
     const fault = writeEnd(exchange, trailers);
     if (fault !== null) {
       this.#refuseResponse(fault);
       return;
     }
     this.responseFlush();
-    this.#upstream = null;
+    this.#attempt.connection = null;
     if (connection !== null) giveBack(exchange, connection);
     const keepAlive = exchange.responseKeepAlive && exchange.requestDone;
     this.#finish();
@@ -274,12 +271,12 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.lastByteMs = this.#engine.context.timers.nowMs;
     if (this.exchange.responded) this.exchange.responseSent = true;
     out.flush();
-    if (out.isCongested) this.#upstream?.pauseReading();
+    if (out.isCongested) this.#attempt.connection?.pauseReading();
   }
 
   switchedProtocols(head: ResponseHead): void {
     const { exchange } = this;
-    this.#answerTimer.cancel();
+    this.#attempt.cancelTimer();
     exchange.status = 101;
     exchange.responded = true;
     this.#tunneled = true;
@@ -308,29 +305,14 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
    * Rejects a response that must not be forwarded. Always returns true, so that `responseHead` can return the result.
    */
   #refuseResponse(fault: Fault): boolean {
-    this.#dropUpstream();
+    this.#attempt.drop();
     this.responseFailed(fault, true);
     return true;
   }
 
   #dispatch(fresh: boolean): void {
-    const { exchange } = this;
-    const { backend, pool } = exchange;
-    if (backend === null || pool === null) return;
-    if (exchange.waitsForPool) {
-      const queue = (this.#queuedAt = poolQueueOf(pool, this.#engine.context));
-      return queue.add(this, pool.spec.upstream, pool.backends.length);
-    }
-    const upstreams = upstreamPoolOf(backend, pool, this.#engine.context);
-    const fault = upstreams.speaksHttp10 ? adaptToHttp10(exchange) : null;
-    if (fault !== null) return this.#reply(faultReply(fault));
-    this.#queuedAt = upstreams;
-    const connection = upstreams.acquire(this, fresh);
-    if (connection === null) return;
-    this.#queuedAt = null;
-    exchange.noteAssigned();
-    this.#upstream = connection;
-    if (!connection.isConnecting) this.#send(connection);
+    const fault = this.#attempt.start(fresh);
+    if (fault !== null) this.#reply(faultReply(fault));
   }
 
   /** Starts another attempt and flushes it, since no client event will do so. */
@@ -339,18 +321,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.requestFlush();
   }
 
-  #send(connection: UpstreamHandle): void {
-    const { exchange } = this;
-    connection.out.text(requestHeadText(exchange));
-    this.#replay.writeTo(connection.out);
-    this.#answerTimer.start();
-    if (!exchange.requestDone) this.#client.resumeReading();
-  }
-
   /** Called if the backend does not send a response head in time. */
   responseTimedOut(): void {
     if (!this.#active || this.exchange.responded) return;
-    this.#dropUpstream();
+    this.#attempt.drop();
     this.#tryAnother('timeout', FAULT.upstreamTimeout);
   }
 
@@ -364,7 +338,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   #reply(reply: Reply): void {
     const { exchange } = this;
     const client = this.#client;
-    this.#dropUpstream();
+    this.#attempt.drop();
     exchange.status = reply.status;
     exchange.reason = reply.reason;
     const keepAlive = mayPersist(exchange) && exchange.head.minorVersion === 1;
@@ -380,18 +354,9 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.#client.abort();
   }
 
-  #dropUpstream(): void {
-    this.#answerTimer.cancel();
-    this.#queuedAt?.cancelWaiting(this);
-    this.#queuedAt = null;
-    const upstream = this.#upstream;
-    this.#upstream = null;
-    upstream?.destroy();
-  }
-
   #finish(): void {
     this.#active = false;
-    this.#answerTimer.cancel();
+    this.#attempt.cancelTimer();
     log(this.exchange, this.#client.out.takeBytes());
     this.exchange.end();
     this.#replay.reset();

@@ -1,0 +1,34 @@
+/** The base class of HTTP/1.1 and HTTP/2 client connections. It describes the client and its listener to requests. */
+import { proxiedAddresses } from '../base/connection.ts';
+import type { Accepted, ProxiedAddresses } from '../base/connection.ts';
+import type { ListenerStats } from '../metrics/stats-recorder.ts';
+import type { ListenerTable } from '../routing/table.ts';
+import { clientCertificateField } from './client-certificate-field.ts';
+
+export class HttpConnection {
+  readonly remoteAddress: string;
+  readonly scheme: 'http' | 'https';
+  readonly certificateField: string;
+  readonly stats: ListenerStats;
+  protected readonly accepted: Accepted;
+
+  constructor(accepted: Accepted) {
+    this.accepted = accepted;
+    this.remoteAddress = accepted.endpoints.clientIp;
+    this.scheme = accepted.tls === null ? 'http' : 'https';
+    this.certificateField = clientCertificateField(accepted.tls);
+    this.stats = accepted.listener.stats;
+  }
+
+  listener(): ListenerTable {
+    return this.accepted.listener.table();
+  }
+
+  addresses(): ProxiedAddresses {
+    return proxiedAddresses(this.accepted.endpoints);
+  }
+
+  destroy(): void {
+    this.accepted.socket.destroy();
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * The backend side of a request: its place in a queue, its connection and its response timer.
+ *
+ * A pipeline reuses one object for all attempts and requests. The pipeline decides when to start and drop an attempt.
+ */
+import type { Timer } from '../base/timers.ts';
+import type { Fault } from '../http1/faults.ts';
+import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-of.ts';
+import type { QueuedRequest } from '../upstream/pool-queue.ts';
+import type { UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
+import type { Exchange } from './exchange.ts';
+import { requestHeadText } from './forward.ts';
+import { adaptToHttp10 } from './http10.ts';
+import type { ReplayBuffer } from './replay-buffer.ts';
+
+export class Attempt {
+  connection: UpstreamHandle | null = null;
+  /** The backend or the pool in whose queue the request is waiting. */
+  queue: Pick<Upstreams, 'cancelWaiting'> | null = null;
+  readonly #request: UpstreamUser & QueuedRequest;
+  readonly #exchange: Exchange;
+  readonly #replay: ReplayBuffer;
+  readonly #onTimeout: () => void;
+  #timer: Timer | null = null;
+
+  constructor(request: UpstreamUser & QueuedRequest, exchange: Exchange, replay: ReplayBuffer, onTimeout: () => void) {
+    this.#request = request;
+    this.#exchange = exchange;
+    this.#replay = replay;
+    this.#onTimeout = onTimeout;
+  }
+
+  /**
+   * Sends the request to the chosen backend, or waits for a connection. `fresh` rules out a pooled connection. Returns
+   * an error if the backend cannot handle the request.
+   */
+  start(fresh: boolean): Fault | null {
+    const exchange = this.#exchange;
+    const { backend, pool, engine } = exchange;
+    if (backend === null || pool === null) return null;
+    if (exchange.waitsForPool) {
+      const queue = poolQueueOf(pool, engine.context);
+      this.queue = queue;
+      queue.add(this.#request, pool.spec.upstream, pool.backends.length);
+      return null;
+    }
+    const upstreams = upstreamPoolOf(backend, pool, engine.context);
+    const fault = upstreams.speaksHttp10 ? adaptToHttp10(exchange) : null;
+    if (fault !== null) return fault;
+    this.queue = upstreams;
+    const connection = upstreams.acquire(this.#request, fresh);
+    if (connection === null) return null;
+    this.assign(connection);
+    if (!connection.isConnecting) this.send(connection);
+    return null;
+  }
+
+  assign(connection: UpstreamHandle): void {
+    this.queue = null;
+    this.#exchange.noteAssigned();
+    this.connection = connection;
+  }
+
+  /** Writes the head and the buffered part of the body. The caller flushes them. */
+  send(connection: UpstreamHandle): void {
+    const exchange = this.#exchange;
+    connection.out.text(requestHeadText(exchange));
+    this.#replay.writeTo(connection.out);
+    this.startTimer();
+    if (!exchange.requestDone) exchange.client.resumeReading();
+  }
+
+  /** Leaves the queue or closes the connection. */
+  drop(): void {
+    this.cancelTimer();
+    this.queue?.cancelWaiting(this.#request);
+    this.queue = null;
+    const { connection } = this;
+    this.connection = null;
+    connection?.destroy();
+  }
+
+  /** Starts `upstream.responseTimeoutMs` if the request is complete. The timeout does not cover the upload. */
+  startTimer(): void {
+    const { pool, requestDone, engine } = this.#exchange;
+    const timeoutMs = pool?.spec.upstream.responseTimeoutMs ?? 0;
+    if (timeoutMs === 0 || !requestDone) return;
+    this.cancelTimer();
+    this.#timer = engine.context.timers.after(timeoutMs, this.#onTimeout);
+  }
+
+  cancelTimer(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+}
