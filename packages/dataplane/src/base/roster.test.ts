@@ -14,8 +14,8 @@ function named(...names: string[]): Named[] {
 test('holds the remaining items after removals from any position', () => {
   const roster = new Roster<Named>();
   const all = named('first', 'middle', 'last', 'later');
-  for (const one of all.slice(0, 3)) roster.add(one);
-  for (const one of all.slice(0, 2)) roster.remove(one);
+  for (const item of all.slice(0, 3)) roster.add(item);
+  for (const item of all.slice(0, 2)) roster.remove(item);
   roster.add(all[3] as Named);
   expect(roster.all().map(({ name }) => name)).toEqual(['last', 'later']);
   roster.remove(all[2] as Named);
@@ -25,29 +25,29 @@ test('holds the remaining items after removals from any position', () => {
 
 test('returns false when an item is removed twice', () => {
   const roster = new Roster<Named>();
-  const [one, other] = named('one', 'other') as [Named, Named];
-  roster.add(one);
+  const [item, other] = named('one', 'other') as [Named, Named];
+  roster.add(item);
   roster.add(other);
-  expect([roster.remove(one), roster.remove(one)]).toEqual([true, false]);
+  expect([roster.remove(item), roster.remove(item)]).toEqual([true, false]);
   expect(roster.all()).toEqual([other]);
 });
 
 test('does not remove an item that belongs to another roster', () => {
   const [roster, other] = [new Roster<Named>(), new Roster<Named>()];
-  const [here, there] = named('here', 'there') as [Named, Named];
-  roster.add(here);
-  other.add(there);
-  expect(roster.remove(there)).toBe(false);
-  expect([roster.all(), other.all()]).toEqual([[here], [there]]);
+  const [member, nonMember] = named('here', 'there') as [Named, Named];
+  roster.add(member);
+  other.add(nonMember);
+  expect(roster.remove(nonMember)).toBe(false);
+  expect([roster.all(), other.all()]).toEqual([[member], [nonMember]]);
 });
 
 test('allows removal during iteration', () => {
   const roster = new Roster<Named>();
-  for (const one of named('a', 'b', 'c')) roster.add(one);
+  for (const item of named('a', 'b', 'c')) roster.add(item);
   const seen: string[] = [];
-  for (const one of roster.all()) {
-    seen.push(one.name);
-    roster.remove(one);
+  for (const item of roster.all()) {
+    seen.push(item.name);
+    roster.remove(item);
   }
   expect(seen).toEqual(['a', 'b', 'c']);
 });

@@ -13,31 +13,31 @@ export interface Placed {
 }
 
 export class Roster<T extends Placed> {
-  readonly #present: T[] = [];
+  readonly #items: T[] = [];
 
   get count(): number {
-    return this.#present.length;
+    return this.#items.length;
   }
 
-  add(one: T): void {
-    one.position = this.#present.length;
-    this.#present.push(one);
+  add(item: T): void {
+    item.position = this.#items.length;
+    this.#items.push(item);
   }
 
   /** Returns false if the item was not in this roster. */
-  remove(one: T): boolean {
-    const { position } = one;
-    if (this.#present[position] !== one) return false;
-    one.position = -1;
-    const last = this.#present.pop();
-    if (last === undefined || last === one) return true;
-    this.#present[position] = last;
+  remove(item: T): boolean {
+    const { position } = item;
+    if (this.#items[position] !== item) return false;
+    item.position = -1;
+    const last = this.#items.pop();
+    if (last === undefined || last === item) return true;
+    this.#items[position] = last;
     last.position = position;
     return true;
   }
 
   /** Returns an unordered copy of the items, so that the caller can remove items while iterating. */
   all(): T[] {
-    return [...this.#present];
+    return [...this.#items];
   }
 }

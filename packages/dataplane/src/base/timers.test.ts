@@ -16,7 +16,7 @@ function wheel() {
     timers,
     now: () => nowMs,
     /** Advances the clock in steps, as the real interval would. */
-    pass(ms: number, stepMs = 20) {
+    advanceBy(ms: number, stepMs = 20) {
       for (const end = nowMs + ms; nowMs < end; ) {
         nowMs = Math.min(end, nowMs + stepMs);
         timers.advance();
@@ -28,7 +28,7 @@ function wheel() {
 test('fires a timer once, never early and at most one tick plus one step late', () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 40_000 }), fc.integer({ min: 1, max: 25_000 }), (delayMs, stepMs) => {
-      const { timers, now, pass } = wheel();
+      const { timers, now, advanceBy: pass } = wheel();
       const dueMs = now() + delayMs;
       const fired: number[] = [];
       timers.after(delayMs, () => fired.push(now()));
@@ -41,7 +41,7 @@ test('fires a timer once, never early and at most one tick plus one step late', 
 });
 
 test('restarts a timer with a later or earlier deadline, after firing and after cancellation', () => {
-  const { timers, pass } = wheel();
+  const { timers, advanceBy: pass } = wheel();
   let count = 0;
   const timer = timers.after(100, () => count++);
   pass(80);
@@ -64,7 +64,7 @@ test('restarts a timer with a later or earlier deadline, after firing and after 
 });
 
 test('lets a callback schedule another timer with zero delay', () => {
-  const { timers, pass } = wheel();
+  const { timers, advanceBy: pass } = wheel();
   const fired: string[] = [];
   timers.after(40, () => {
     fired.push('first');
@@ -76,7 +76,7 @@ test('lets a callback schedule another timer with zero delay', () => {
 });
 
 test('skips a timer that is cancelled by another timer in the same slot', () => {
-  const { timers, pass } = wheel();
+  const { timers, advanceBy: pass } = wheel();
   const fired: number[] = [];
   const all = [0, 1, 2, 3, 4].map((number) =>
     timers.after(100, () => {

@@ -50,15 +50,15 @@ export class Timer {
 export class Timers {
   readonly #slots: Timer[][] = Array.from({ length: SLOT_COUNT }, () => []);
   readonly #now: () => number;
-  readonly #late: (delayMs: number) => void;
+  readonly #onLag: (delayMs: number) => void;
   #interval: NodeJS.Timeout | null = null;
   #tick: number;
   #nowMs: number;
 
   /** `onLag` is called on every tick with the number of milliseconds by which the tick was late. */
-  constructor(now: () => number = () => performance.now(), late: (delayMs: number) => void = () => {}) {
+  constructor(now: () => number = () => performance.now(), onLag: (delayMs: number) => void = () => {}) {
     this.#now = now;
-    this.#late = late;
+    this.#onLag = onLag;
     this.#nowMs = now();
     this.#tick = Math.floor(this.#nowMs / TICK_MS);
   }
@@ -82,7 +82,7 @@ export class Timers {
 
   after(delayMs: number, callback: () => void): Timer {
     const timer = new Timer(this.#now() + delayMs, callback);
-    this.#put(timer);
+    this.#enqueue(timer);
     return timer;
   }
 
@@ -92,14 +92,14 @@ export class Timers {
     // If the current slot is due before the new deadline, the wheel will requeue the timer from there.
     if (timer.queuedTick * TICK_MS <= timer.deadlineMs) return;
     timer.leaveSlot();
-    this.#put(timer);
+    this.#enqueue(timer);
   }
 
   /** Runs the timers that are due. Called by the interval, or directly by tests with a fake clock. */
   advance(): void {
     const beforeMs = this.#nowMs;
     this.#nowMs = this.#now();
-    this.#late(Math.max(0, this.#nowMs - beforeMs - TICK_MS));
+    this.#onLag(Math.max(0, this.#nowMs - beforeMs - TICK_MS));
     const target = Math.floor(this.#nowMs / TICK_MS);
     // After a pause longer than one revolution, a single revolution is enough to visit every slot.
     let tick = Math.max(this.#tick, target - SLOT_COUNT);
@@ -110,7 +110,7 @@ export class Timers {
     }
   }
 
-  #put(timer: Timer): void {
+  #enqueue(timer: Timer): void {
     timer.queuedTick = Math.max(Math.floor(timer.deadlineMs / TICK_MS), this.#tick);
     const slot = this.#slots[timer.queuedTick % SLOT_COUNT] as Timer[];
     timer.slot = slot;
@@ -130,7 +130,7 @@ export class Timers {
         timer.deadlineMs = Infinity;
         timer.callback();
       } else {
-        this.#put(timer);
+        this.#enqueue(timer);
       }
     }
   }

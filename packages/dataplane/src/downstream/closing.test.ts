@@ -11,9 +11,9 @@ test('closes after the response to Connection: close without waiting for FIN', a
   const { proxy, port } = await bed();
   const client = await rawClient(port);
   client.send(`${GET}Connection: close\r\n\r\n`);
-  const answer = await client.toEnd();
-  expect(answer).toMatch(/^HTTP\/1\.1 200 [^]*Connection: close\r\n/);
-  expect(answer.endsWith(OK_RESPONSE.slice(OK_RESPONSE.indexOf('\r\n\r\n')))).toBe(true);
+  const response = await client.toEnd();
+  expect(response).toMatch(/^HTTP\/1\.1 200 [^]*Connection: close\r\n/);
+  expect(response.endsWith(OK_RESPONSE.slice(OK_RESPONSE.indexOf('\r\n\r\n')))).toBe(true);
   await waitFor('the connection to be gone', () => proxy.connections.size === 0);
   expect(client.error).toBe(null);
   client.socket.destroy();
@@ -54,8 +54,8 @@ test('delivers the whole response to a slow client before closing', async () => 
   client.socket.pause();
   client.send(`${GET}Connection: close\r\n\r\n`);
   client.socket.setTimeout(100, () => client.socket.resume());
-  const answer = await client.toEnd();
-  expect(answer.length - answer.indexOf('\r\n\r\n') - 4).toBe(body.length);
+  const response = await client.toEnd();
+  expect(response.length - response.indexOf('\r\n\r\n') - 4).toBe(body.length);
   client.socket.destroy();
 });
 
@@ -73,11 +73,11 @@ test('delivers the whole response to a client that reads it after the linger tim
     client.send(`GET /${lengths[at]} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n`);
   });
   await new Promise((resolve) => setTimeout(resolve, LINGER_MAX_MS + 2_000));
-  const taken = clients.map(async (client) => {
+  const receivedLengths = clients.map(async (client) => {
     client.socket.resume();
-    const answer = await client.toEnd();
+    const response = await client.toEnd();
     client.socket.destroy();
-    return answer.length - answer.indexOf('\r\n\r\n') - 4;
+    return response.length - response.indexOf('\r\n\r\n') - 4;
   });
-  expect(await Promise.all(taken)).toEqual(lengths);
+  expect(await Promise.all(receivedLengths)).toEqual(lengths);
 }, 60_000);

@@ -21,13 +21,13 @@ export interface ExchangeWait {
 export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): Fault | null {
   const { idleMs, requestMs } = exchange.listener.spec.timeouts;
   const { nowMs, clientSinceMs, backendSinceMs, readsBody } = wait;
-  const silenceMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
-  if (exchange.responseSent) return silenceMs >= idleMs ? FAULT.upstreamTimeout : null;
+  const inactiveMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
+  if (exchange.responseSent) return inactiveMs >= idleMs ? FAULT.upstreamTimeout : null;
   // A client that is waiting for 100 (Continue) sends nothing more until the backend responds.
   const awaitsContinue = exchange.head.expectContinue && exchange.bytesIn === exchange.head.end;
   if (exchange.requestDone || awaitsContinue)
     return nowMs - exchange.requestDoneMs >= requestMs ? FAULT.upstreamTimeout : null;
-  if (silenceMs < idleMs) return null;
+  if (inactiveMs < idleMs) return null;
   return readsBody ? FAULT.timeout : FAULT.upstreamTimeout;
 }
 

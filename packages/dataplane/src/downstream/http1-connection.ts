@@ -64,12 +64,12 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     receive(socket, this);
     socket.on('end', () => {
       this.#clientEnded = true;
-      this.#cutOff();
+      this.#onInputEnd();
     });
     socket.on('drain', () => this.#onDrain());
     // Always followed by `close`.
     socket.on('error', () => {});
-    socket.on('close', () => this.left());
+    socket.on('close', () => this.release());
   }
 
   get isEnding(): boolean {
@@ -109,12 +109,12 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
 
   exchangeDone(keepAlive: boolean): void {
     // RFC 9112 §9.6: a client that sends `Connection: close` sends no further requests.
-    const saidLast = this.#state === STATE.response && this.#rest === null && this.#head?.connectionClose === true;
-    this.#giveHead();
+    const isLastRequest = this.#state === STATE.response && this.#rest === null && this.#head?.connectionClose === true;
+    this.#releaseHead();
     this.#sinceMs = this.#context.timers.nowMs;
     if (this.#state === STATE.closed) return;
     if (!keepAlive) {
-      if (!saidLast || !this.#closeAtOnce()) this.#startClosing();
+      if (!isLastRequest || !this.#closeAtOnce()) this.#startClosing();
       return;
     }
     this.#state = STATE.head;
@@ -125,7 +125,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   abort(): void {
-    this.#giveHead();
+    this.#releaseHead();
     // Use a reset, because after a FIN a close-delimited body would look complete.
     this.out.handOver();
     if (this.scheme === 'http') this.#socket.resetAndDestroy();
@@ -133,7 +133,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   startTunnel(): void {
-    this.#giveHead();
+    this.#releaseHead();
     this.#state = STATE.tunnel;
     this.#sinceMs = this.#context.timers.nowMs;
     this.resumeReading();
@@ -150,22 +150,22 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   /** `buffer` is valid only during the call. */
   received(buffer: Buffer, length: number): void {
     if (this.#state === STATE.response || this.#state === STATE.tunnel) {
-      this.#keep(buffer, 0, length);
+      this.#handleSurplus(buffer, 0, length);
       return;
     }
     if (this.#state >= STATE.closing) {
-      if (!this.#lingering().took(length)) this.#socket.destroy();
+      if (!this.#lingering().discard(length)) this.#socket.destroy();
       return;
     }
     if (this.#head === null || this.#state === STATE.body) this.#sinceMs = this.#context.timers.nowMs;
     if (this.#rest === null) this.#process(buffer, length);
     else {
-      this.#hold(buffer, 0, length);
+      this.#bufferInput(buffer, 0, length);
       this.#processRest();
     }
   }
 
-  #hold(buffer: Buffer, start: number, end: number): void {
+  #bufferInput(buffer: Buffer, start: number, end: number): void {
     const bytes = buffer.subarray(start, end);
     this.#rest = this.#rest === null ? Buffer.from(bytes) : Buffer.concat([this.#rest, bytes]);
     if (this.#rest.length > PIPELINE_BUFFER_MAX_BYTES) this.pauseReading();
@@ -184,14 +184,14 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     while (at < length && this.#state <= STATE.body && !(this.#state === STATE.head && this.out.isCongested))
       at = this.#state === STATE.head ? this.#readHead(buffer, at, length) : this.#readBody(buffer, at, length);
     this.#processing = false;
-    if (at < length) this.#keep(buffer, at, length);
+    if (at < length) this.#handleSurplus(buffer, at, length);
     this.#pipeline.requestFlush();
-    if (this.#clientEnded) this.#cutOff();
+    if (this.#clientEnded) this.#onInputEnd();
     else if (this.idle() && this.isEnding) this.#startClosing();
   }
 
-  #keep(buffer: Buffer, start: number, end: number): void {
-    if (this.#state <= STATE.response) this.#hold(buffer, start, end);
+  #handleSurplus(buffer: Buffer, start: number, end: number): void {
+    if (this.#state <= STATE.response) this.#bufferInput(buffer, start, end);
     if (this.#state !== STATE.tunnel) return;
     this.#sinceMs = this.#context.timers.nowMs;
     this.#pipeline.clientTunnelBytes(buffer, start, end);
@@ -208,7 +208,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
       return start + taken;
     }
     if (result !== DONE) {
-      this.#reject(head.fault ?? FAULT.badRequestLine);
+      this.#reject(head.error ?? FAULT.badRequestLine);
       return length;
     }
     if (head.chunked) (this.#chunked ??= new ChunkedDecoder()).reset(true);
@@ -251,13 +251,13 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     else if (this.#state === STATE.body) this.#state = STATE.response;
   }
 
-  #failBody(fault: Fault): void {
-    this.#pipeline.fail(fault);
+  #failBody(error: Fault): void {
+    this.#pipeline.fail(error);
     this.#startClosing();
   }
 
   /** Handles the client's FIN once all buffered input has been processed. A partial request is an error. */
-  #cutOff(): void {
+  #onInputEnd(): void {
     if (this.#rest !== null) return;
     if (this.#state === STATE.response && this.listener().spec.abortOnClose) this.destroy();
     else if (this.#state === STATE.response) this.#context.timers.restart(this.#watch, HALF_CLOSE_PROBE_MS);
@@ -275,22 +275,22 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   /** Releases all state after the socket has closed or has been handed to the HTTP/2 handler. */
-  left(): void {
+  release(): void {
     if (this.#state === STATE.closed) return;
     this.#state = STATE.closed;
     this.#watch.cancel();
     this.#rest = null;
     this.#pipeline.cancel();
-    this.#pipeline.exchange.endOwnConnection();
-    this.#giveHead();
+    this.#pipeline.exchange.closeDedicatedConnection();
+    this.#releaseHead();
   }
 
   // ---- closing ----
 
   /** Responds to a malformed request with an error and closes the connection. */
-  #reject(fault: Fault): void {
-    refuse(this, fault, engineOf(this.#context));
-    this.#giveHead();
+  #reject(error: Fault): void {
+    refuse(this, error, engineOf(this.#context));
+    this.#releaseHead();
     this.#startClosing();
   }
 
@@ -302,7 +302,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#state = STATE.closing;
     this.#sinceMs = this.#context.timers.nowMs;
     this.#rest = null;
-    this.#giveHead();
+    this.#releaseHead();
     this.out.end();
     if (this.#clientEnded) this.#socket.destroySoon();
     else {
@@ -325,7 +325,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     return (this.#linger ??= new Linger(this.#context.timers.nowMs));
   }
 
-  #giveHead(): void {
+  #releaseHead(): void {
     const head = this.#head;
     this.#head = null;
     if (head !== null) giveRequestHead(head);
@@ -368,10 +368,10 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     const { exchange, lastByteMs } = this.#pipeline;
     const readsBody = this.#state === STATE.body && !this.#paused;
     const wait = { nowMs, clientSinceMs: this.#sinceMs, backendSinceMs: lastByteMs, readsBody };
-    const fault = exchangeTimeout(exchange, wait);
-    if (fault === null) {
+    const error = exchangeTimeout(exchange, wait);
+    if (error === null) {
       if (this.#clientEnded && exchange.requestDone) probeClient(exchange, this.out, !this.#pipeline.isInsideChunk);
-    } else if (this.#state === STATE.body) this.#failBody(fault);
-    else this.#pipeline.fail(fault);
+    } else if (this.#state === STATE.body) this.#failBody(error);
+    else this.#pipeline.fail(error);
   }
 }

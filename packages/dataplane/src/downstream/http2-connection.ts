@@ -23,7 +23,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   /** Coarse time at which the last open stream closed. */
   #idleSinceMs: number;
   /** The stream whose header block is partly received (0 if none), and when that block started. */
-  #headOf = 0;
+  #partialHeadStreamId = 0;
   #headSinceMs = 0;
 
   constructor(accepted: Accepted) {
@@ -49,8 +49,8 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
   received(buffer: Buffer, length: number): void {
     this.#session.receive(length === buffer.length ? buffer : buffer.subarray(0, length));
     const { unfinishedHead } = this.#session;
-    if (unfinishedHead === this.#headOf) return;
-    this.#headOf = unfinishedHead;
+    if (unfinishedHead === this.#partialHeadStreamId) return;
+    this.#partialHeadStreamId = unfinishedHead;
     this.#headSinceMs = this.accepted.context.timers.nowMs;
   }
 
@@ -102,7 +102,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
    */
   #headTimedOut(): void {
     const session = this.#session;
-    const streamId = this.#headOf;
+    const streamId = this.#partialHeadStreamId;
     if ((streamId & 1) === 0 || !session.isIdle(streamId)) return;
     const user = session.accept(streamId)?.user;
     if (user instanceof ServerStream) user.headTimedOut();
@@ -121,7 +121,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     for (const { user, isClosed } of session.streams.all())
       if (!isClosed && user instanceof ServerStream) user.checkTimeouts(nowMs);
     const { headerMs, idleMs } = this.listener().spec.timeouts;
-    if (this.#headOf !== 0 && nowMs - this.#headSinceMs >= headerMs) this.#headTimedOut();
+    if (this.#partialHeadStreamId !== 0 && nowMs - this.#headSinceMs >= headerMs) this.#headTimedOut();
     const isIdle = session.streams.size === 0 && nowMs - this.#idleSinceMs >= idleMs;
     // Announce a drain early. Requests already in transit are served, and the client sends later ones elsewhere.
     if (isIdle || this.accepted.listener.closing()) session.goaway();

@@ -52,10 +52,10 @@ async function serve(connect: () => Promise<ClientHttp2Session>, until: (served:
   let session = await connect();
   for (; !until(served); served++) {
     if (session.closed || session.destroyed) session = await connect();
-    const answer = await http2Get(session, { ':path': '/' });
+    const response = await http2Get(session, { ':path': '/' });
     // A request that GOAWAY reports as unprocessed is retried rather than counted as a failure.
-    if (answer.headers[':status'] === undefined && session.closed) served--;
-    else if (answer.body !== 'https') throw new Error(`${answer.headers[':status']}, ended with ${answer.code}`);
+    if (response.headers[':status'] === undefined && session.closed) served--;
+    else if (response.body !== 'https') throw new Error(`${response.headers[':status']}, ended with ${response.code}`);
   }
   return served;
 }

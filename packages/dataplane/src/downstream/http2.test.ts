@@ -17,21 +17,21 @@ afterEach(() => {
   for (const session of sessions.splice(0)) session.destroy();
 });
 
-async function h2Bed(
-  answer: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
+async function http2Fixture(
+  respond: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
   options: HttpBedOptions = {},
 ) {
-  const parts = await bed(answer, options);
+  const parts = await bed(respond, options);
   const session = await http2Client(parts.port);
   sessions.push(session);
   return { ...parts, session };
 }
 
 it('serves HTTP/2 by prior knowledge and HTTP/1.1 on one port', async () => {
-  const { session, port, backend } = await h2Bed();
-  const answer = await http2Get(session, { ':path': '/a?b=c', 'x-one': '1' });
-  expect(answer.headers[':status']).toBe(200);
-  expect(answer.body).toBe('ok');
+  const { session, port, backend } = await http2Fixture();
+  const response = await http2Get(session, { ':path': '/a?b=c', 'x-one': '1' });
+  expect(response.headers[':status']).toBe(200);
+  expect(response.body).toBe('ok');
   expect(await rawRequest(port, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')).toContain('HTTP/1.1 200');
   expect(backend.received).toContain('GET /a?b=c HTTP/1.1\r\n');
   expect(backend.received).toContain('x-one: 1\r\n');
@@ -40,13 +40,15 @@ it('serves HTTP/2 by prior knowledge and HTTP/1.1 on one port', async () => {
 });
 
 it('serves many concurrent streams on one connection', async () => {
-  const { session } = await h2Bed((request) => `HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n${100 + (request % 900)}`);
-  const answers = await Promise.all(Array.from({ length: 100 }, () => http2Get(session, { ':path': '/' })));
-  expect(answers.every((answer) => answer.headers[':status'] === 200 && answer.body.length === 3)).toBe(true);
+  const { session } = await http2Fixture(
+    (request) => `HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n${100 + (request % 900)}`,
+  );
+  const responses = await Promise.all(Array.from({ length: 100 }, () => http2Get(session, { ':path': '/' })));
+  expect(responses.every((response) => response.headers[':status'] === 200 && response.body.length === 3)).toBe(true);
 });
 
 it('forwards a request body as chunks unless it has a Content-Length', async () => {
-  const { session, backend } = await h2Bed();
+  const { session, backend } = await http2Fixture();
   await http2Get(session, { ':path': '/chunked', ':method': 'POST' }, 'hello');
   await http2Get(session, { ':path': '/length', ':method': 'POST', 'content-length': '5' }, 'hello');
   const [chunked, length] = backend.received.split('POST /length');
@@ -57,7 +59,7 @@ it('forwards a request body as chunks unless it has a Content-Length', async () 
 });
 
 it('forwards trailers in both directions', async () => {
-  const { session, backend } = await h2Bed(
+  const { session, backend } = await http2Fixture(
     () => 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\nX-End: yes\r\n\r\n',
   );
   const stream = session.request({ ':path': '/', ':method': 'POST' }, {
@@ -66,22 +68,22 @@ it('forwards trailers in both directions', async () => {
   } as never);
   stream.on('wantTrailers', () => stream.sendTrailers({ 'x-sum': '42' }));
   stream.end('body');
-  const answer = await answerOf(stream);
-  expect(answer.body).toBe('ok');
-  expect(answer.trailers['x-end']).toBe('yes');
+  const response = await answerOf(stream);
+  expect(response.body).toBe('ok');
+  expect(response.trailers['x-end']).toBe('yes');
   expect(backend.received).toContain('0\r\nx-sum: 42\r\n\r\n');
 });
 
 it('forwards interim responses', async () => {
-  const { session } = await h2Bed(() => `HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n${OK_RESPONSE}`);
-  const answer = await http2Get(session, { ':path': '/' });
-  expect(answer.interim).toEqual([103]);
-  expect(answer.headers[':status']).toBe(200);
+  const { session } = await http2Fixture(() => `HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\n${OK_RESPONSE}`);
+  const response = await http2Get(session, { ':path': '/' });
+  expect(response.interim).toEqual([103]);
+  expect(response.headers[':status']).toBe(200);
 });
 
 it('sends no body in HEAD, 204 and 304 responses', async () => {
   const heads = ['200 OK\r\nContent-Length: 7', '204 No Content', '304 Not Modified\r\nContent-Length: 9'];
-  const { session } = await h2Bed((request) => `HTTP/1.1 ${heads[request]}\r\n\r\n`, {});
+  const { session } = await http2Fixture((request) => `HTTP/1.1 ${heads[request]}\r\n\r\n`, {});
   const head = await http2Get(session, { ':path': '/', ':method': 'HEAD' });
   expect(head.headers['content-length']).toBe('7');
   expect(head).toMatchObject({ body: '', code: 0 });
@@ -94,7 +96,7 @@ it('sends no body in HEAD, 204 and 304 responses', async () => {
 });
 
 it('streams server-sent events without buffering', async () => {
-  const { session, backend } = await h2Bed(() => null);
+  const { session, backend } = await http2Fixture(() => null);
   const stream = session.request({ ':path': '/events' });
   let body = '';
   stream.on('data', (chunk: Buffer) => (body += chunk.toString('latin1')));
@@ -110,17 +112,21 @@ it('streams server-sent events without buffering', async () => {
 
 it('transfers large bodies in both directions under flow control', async () => {
   const size = 3_000_000;
-  const { session, backend } = await h2Bed(
+  const { session, backend } = await http2Fixture(
     () => `HTTP/1.1 200 OK\r\nContent-Length: ${size}\r\n\r\n${'x'.repeat(size)}`,
   );
-  const answer = await http2Get(session, { ':path': '/', ':method': 'POST', 'content-length': size }, 'y'.repeat(size));
-  expect(answer.body.length).toBe(size);
+  const response = await http2Get(
+    session,
+    { ':path': '/', ':method': 'POST', 'content-length': size },
+    'y'.repeat(size),
+  );
+  expect(response.body.length).toBe(size);
   expect(backend.received.length).toBeGreaterThan(size);
 });
 
 it('stops reading from a backend if its client does not read', async () => {
   const size = 16_000_000;
-  const { session, backend } = await h2Bed(() => null);
+  const { session, backend } = await http2Fixture(() => null);
   const stream = session.request({ ':path': '/' });
   stream.on('error', () => {});
   const peer = await backend.peer();
@@ -143,23 +149,23 @@ it('stops reading from a backend if its client does not read', async () => {
 });
 
 it('closes the backend connection when the client resets its stream', async () => {
-  const { session, backend, proxy } = await h2Bed(() => null);
+  const { session, backend, proxy } = await http2Fixture(() => null);
   const stream = session.request({ ':path': '/' });
   stream.on('error', () => {});
   const peer = await backend.peer();
   await peer.contains('\r\n\r\n');
   stream.close(8);
-  await waitFor('the backend to be told', () => peer.closed || peer.ended);
+  await waitFor('the backend connection to close', () => peer.closed || peer.ended);
   await waitFor('nothing in flight', () => proxy.backend('app', 'b1').runtime.inFlight() === 0);
 });
 
 it('resets the stream if the backend disconnects in the middle of the body', async () => {
-  const { session, backend } = await h2Bed(() => 'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npart');
+  const { session, backend } = await http2Fixture(() => 'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npart');
   const stream = session.request({ ':path': '/' });
-  const answer = answerOf(stream);
+  const response = answerOf(stream);
   await new Promise((resolve) => stream.once('data', resolve));
   (await backend.peer()).socket.resetAndDestroy();
-  expect((await answer).code).toBe(2);
+  expect((await response).code).toBe(2);
   expect(
     (await http2Get(session, { ':path': '/', ':method': 'OPTIONS', 'max-forwards': '0' })).headers[':status'],
   ).toBe(200);
@@ -170,49 +176,52 @@ it('keeps the connection open after a proxy error response', async () => {
   const session = await http2Client(proxy.port);
   sessions.push(session);
   for (let count = 0; count < 2; count++) {
-    const answer = await http2Get(session, { ':path': '/' });
-    expect(answer.headers[':status']).toBe(502);
-    expect(answer.headers['x-flotilla-error']).toBe('upstream-connect-failure');
-    expect(answer.body).toContain('upstream-connect-failure');
+    const response = await http2Get(session, { ':path': '/' });
+    expect(response.headers[':status']).toBe(502);
+    expect(response.headers['x-flotilla-error']).toBe('upstream-connect-failure');
+    expect(response.body).toContain('upstream-connect-failure');
   }
 });
 
 it('sends GOAWAY on drain, finishes in-flight requests and closes', async () => {
-  const { session, backend, proxy } = await h2Bed(() => null);
-  const answer = http2Get(session, { ':path': '/' });
+  const { session, backend, proxy } = await http2Fixture(() => null);
+  const response = http2Get(session, { ':path': '/' });
   const peer = await backend.peer();
   await peer.contains('\r\n\r\n');
   const goaway = new Promise<number>((resolve) => session.once('goaway', (code) => resolve(code)));
   proxy.isDraining = true;
   expect(await goaway).toBe(0);
   peer.send(OK_RESPONSE);
-  expect((await answer).headers[':status']).toBe(200);
+  expect((await response).headers[':status']).toBe(200);
   await waitFor('the end of the connection', () => session.destroyed);
 });
 
 describe('two-phase GOAWAY on drain', () => {
-  it.each([true, false])('serves a request sent before the client saw GOAWAY (client acknowledges the PING: %s)', async (answersPing) => {
-    const { port, proxy, backend } = await bed(() => null);
-    const client = await RawHttp2.connect(port);
-    client.send(headers(1, getFields()));
-    const peer = await backend.peer();
-    await peer.contains('\r\n\r\n');
-    proxy.isDraining = true;
-    const lastIds = (): number[] => client.of(FRAME.goaway).map(({ payload }) => payload.readUInt32BE(0));
-    await waitFor('the notice', () => lastIds().length > 0);
-    client.send(headers(3, getFields()));
-    if (answersPing) client.send(frame(FRAME.ping, FLAG.ack, 0, Buffer.alloc(8)));
-    await waitFor('the last GOAWAY', () => lastIds().length > 1);
-    expect(lastIds()).toEqual([STREAM_ID_MAX, 3]);
-    // This request is sent after the final GOAWAY.
-    client.send(headers(5, getFields()));
-    await waitFor('both requests', () => backend.received.match(/GET/g)?.length === 2);
-    for (const one of backend.peers) one.send(OK_RESPONSE);
-    await client.peer.toEnd();
-    const answered = client.of(FRAME.headers).map(({ streamId }) => streamId);
-    expect(new Set(answered)).toEqual(new Set([1, 3]));
-    client.close();
-  });
+  it.each([true, false])(
+    'serves a request sent before the client saw GOAWAY (client acknowledges the PING: %s)',
+    async (acksPing) => {
+      const { port, proxy, backend } = await bed(() => null);
+      const client = await RawHttp2.connect(port);
+      client.send(headers(1, getFields()));
+      const peer = await backend.peer();
+      await peer.contains('\r\n\r\n');
+      proxy.isDraining = true;
+      const lastIds = (): number[] => client.of(FRAME.goaway).map(({ payload }) => payload.readUInt32BE(0));
+      await waitFor('the notice', () => lastIds().length > 0);
+      client.send(headers(3, getFields()));
+      if (acksPing) client.send(frame(FRAME.ping, FLAG.ack, 0, Buffer.alloc(8)));
+      await waitFor('the last GOAWAY', () => lastIds().length > 1);
+      expect(lastIds()).toEqual([STREAM_ID_MAX, 3]);
+      // This request is sent after the final GOAWAY.
+      client.send(headers(5, getFields()));
+      await waitFor('both requests', () => backend.received.match(/GET/g)?.length === 2);
+      for (const backendPeer of backend.peers) backendPeer.send(OK_RESPONSE);
+      await client.peer.toEnd();
+      const respondedIds = client.of(FRAME.headers).map(({ streamId }) => streamId);
+      expect(new Set(respondedIds)).toEqual(new Set([1, 3]));
+      client.close();
+    },
+  );
 });
 
 it('delivers the whole last response to a slow client during a drain', async () => {
@@ -236,18 +245,18 @@ it('delivers the whole last response to a slow client during a drain', async () 
   await waitFor('all requests', () => backend.received.match(/GET/g)?.length === lengths.length);
   proxy.isDraining = true;
   await new Promise((resolve) => setTimeout(resolve, 4_000));
-  const taken = clients.map(async (client) => {
+  const receivedLengths = clients.map(async (client) => {
     client.peer.socket.resume();
     await client.peer.toEnd();
     client.close();
     return client.of(FRAME.data).reduce((sum, { payload }) => sum + payload.length, 0);
   });
-  expect(await Promise.all(taken)).toEqual(lengths);
+  expect(await Promise.all(receivedLengths)).toEqual(lengths);
 }, 60_000);
 
 it('closes idle connections', async () => {
   const timeouts = { headerMs: 500, idleMs: 500, requestMs: 5_000, tunnelMs: 5_000, udpIdleMs: 5_000 };
-  const { session, port } = await h2Bed(() => OK_RESPONSE, { listener: { timeouts } });
+  const { session, port } = await http2Fixture(() => OK_RESPONSE, { listener: { timeouts } });
   expect((await http2Get(session, { ':path': '/' })).headers[':status']).toBe(200);
   await waitFor('the end of the connection', () => session.destroyed);
   // A connection that sends only part of the preface is closed too.

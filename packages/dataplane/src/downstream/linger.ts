@@ -16,7 +16,7 @@ export class Linger {
   }
 
   /** Counts discarded bytes. Returns false if the limit is exceeded. */
-  took(bytes: number): boolean {
+  discard(bytes: number): boolean {
     this.#bytes += bytes;
     return this.#bytes <= LINGER_MAX_BYTES;
   }

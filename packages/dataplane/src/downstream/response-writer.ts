@@ -23,7 +23,7 @@ interface Span {
 }
 
 /** The properties of the request that affect how its response is written. */
-export interface AnsweredRequest {
+export interface RequestTraits {
   readonly isHead: boolean;
   /** The Sec-WebSocket-Key generated for this request, or '' if it is not a WebSocket request. */
   readonly tunnelKey: string;
@@ -33,15 +33,15 @@ export class ResponseWriter implements MessageWriter {
   /** HTTP/2 frames delimit the body, so chunked encoding is not needed. */
   readonly framesBodies = true;
   readonly #stream: Http2Stream;
-  readonly #request: AnsweredRequest;
+  readonly #request: RequestTraits;
   #state: number = STATE.head;
   #items: (string | Span)[] = [];
   #trailers: string | null = null;
   /** Remaining body bytes, or UNKNOWN if the body runs until the trailers. */
-  #left = UNKNOWN;
+  #remainingBytes = UNKNOWN;
   #bytes = 0;
 
-  constructor(stream: Http2Stream, request: AnsweredRequest) {
+  constructor(stream: Http2Stream, request: RequestTraits) {
     this.#stream = stream;
     this.#request = request;
   }
@@ -119,7 +119,7 @@ export class ResponseWriter implements MessageWriter {
     const rest = isComplete && head.end < text.length ? text.slice(head.end) : '';
     this.#bytes += text.length - rest.length;
     if (isComplete) this.#head(head);
-    else this.#broken();
+    else this.#rejectResponse();
     giveResponseHead(head);
     if (rest !== '') this.#text(rest);
   }
@@ -136,19 +136,19 @@ export class ResponseWriter implements MessageWriter {
     }
     // The client would treat any 2xx as an established tunnel (RFC 8441 §5) and read the body as tunnel data.
     if (this.#request.tunnelKey !== '' && status < 300) {
-      this.#broken();
+      this.#rejectResponse();
       return;
     }
     const isBodiless = this.#request.isHead || status === 204 || status === 304 || head.contentLength === 0;
     this.#stream.headers(responseFields(head, status), isBodiless);
     this.#state = isBodiless ? STATE.ended : STATE.body;
-    this.#left = head.contentLength >= 0 ? head.contentLength : UNKNOWN;
+    this.#remainingBytes = head.contentLength >= 0 ? head.contentLength : UNKNOWN;
   }
 
   /** Verifies Sec-WebSocket-Accept, removes it, and converts the 101 to a 200 (RFC 8441 §5). */
   #switched(head: ResponseHead): void {
     if (!acceptsKey(this.#request.tunnelKey, head.field('sec-websocket-accept') ?? '')) {
-      this.#broken();
+      this.#rejectResponse();
       return;
     }
     const fields = responseFields(head, 200);
@@ -159,7 +159,7 @@ export class ResponseWriter implements MessageWriter {
   }
 
   /** Replaces an invalid backend response with a 502, and discards everything that follows. */
-  #broken(): void {
+  #rejectResponse(): void {
     const fields = [':status', '502', 'x-flotilla-error', 'upstream-invalid-response', 'content-length', '0'];
     this.#stream.headers(fields, true);
     this.#stream.abort(CODE.protocolError);
@@ -171,9 +171,9 @@ export class ResponseWriter implements MessageWriter {
     const length = span.end - span.start;
     this.#bytes += length;
     this.#stream.queue(span);
-    if (this.#state === STATE.tunnel || this.#left === UNKNOWN) return;
-    this.#left -= length;
-    if (this.#left > 0) return;
+    if (this.#state === STATE.tunnel || this.#remainingBytes === UNKNOWN) return;
+    this.#remainingBytes -= length;
+    if (this.#remainingBytes > 0) return;
     this.#stream.end();
     this.#state = STATE.ended;
   }

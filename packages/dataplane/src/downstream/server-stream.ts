@@ -23,7 +23,7 @@ import type { ListenerTable } from '../routing/table.ts';
 import { exchangeTimeout } from './exchange-timeout.ts';
 import { Linger } from './linger.ts';
 import { ResponseWriter } from './response-writer.ts';
-import type { AnsweredRequest } from './response-writer.ts';
+import type { RequestTraits } from './response-writer.ts';
 
 const CRLF = Buffer.from('\r\n');
 const LAST_CHUNK = Buffer.from('0\r\n');
@@ -39,7 +39,7 @@ export interface StreamClient {
   addresses(): ProxiedAddresses;
 }
 
-export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
+export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   readonly out: ResponseWriter;
   readonly remoteAddress: string;
   readonly scheme: 'http' | 'https';
@@ -61,7 +61,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
   /** True if a 408 was sent before the headers were complete. */
   #isOverdue = false;
   /** True if the client violated the protocol on this stream. */
-  #isCondemned = false;
+  #isMalformed = false;
   /** Coarse time at which the client last sent or read data. */
   #sinceMs: number;
   #linger: Linger | null = null;
@@ -106,9 +106,9 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     head.feedText(text);
     // Validate the assembled head again with the HTTP/1.1 parser, which must consume exactly this text.
     if (parseRequest(head) !== DONE || head.end !== text.length) {
-      const fault = head.fault ?? FAULT.headTooLarge;
+      const error = head.error ?? FAULT.headTooLarge;
       giveRequestHead(head);
-      this.#reject(fault);
+      this.#reject(error);
       return;
     }
     this.#head = head;
@@ -147,7 +147,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     }
     this.#bodyLeft -= length;
     // Forwarding more than Content-Length would let the client smuggle a second request to the backend.
-    if (this.#bodyLeft < 0) this.#violation();
+    if (this.#bodyLeft < 0) this.#rejectMalformed();
     else this.#pipeline.requestBytes(buffer, start, end);
   }
 
@@ -157,7 +157,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
 
   #trailers(fields: string[], endStream: boolean, tooLarge: boolean): void {
     const text = tooLarge || !endStream ? null : trailerText(fields);
-    if (text === null) this.#violation();
+    if (text === null) this.#rejectMalformed();
     else this.#endOfBody(text);
   }
 
@@ -170,8 +170,8 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     if (head === null) return;
     if (head.chunked) {
       this.#pipeline.requestBytes(LAST_CHUNK, 0, LAST_CHUNK.length);
-      if (!this.#pipeline.requestEnd(trailers)) this.#violation();
-    } else if (this.#bodyLeft > 0) this.#violation();
+      if (!this.#pipeline.requestEnd(trailers)) this.#rejectMalformed();
+    } else if (this.#bodyLeft > 0) this.#rejectMalformed();
     else this.#pipeline.requestEnd('');
   }
 
@@ -181,7 +181,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
 
   reset(): void {
     this.#pipeline.cancel();
-    this.#giveHead();
+    this.#releaseHead();
   }
 
   drained(): void {
@@ -190,17 +190,17 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
   }
 
   /** Handles a malformed message: sends an error response if still possible, and always resets the stream. */
-  #violation(): void {
-    this.#isCondemned = true;
+  #rejectMalformed(): void {
+    this.#isMalformed = true;
     this.#pipeline.fail(FAULT.badContentLength);
-    this.#stream.condemn();
+    this.#stream.resetMalformed();
   }
 
-  #reject(fault: Fault): void {
-    refuse(this, fault, this.#client.engine);
+  #reject(error: Fault): void {
+    refuse(this, error, this.#client.engine);
     // Oversized or slow headers are not protocol errors, and a reset would make clients discard the response.
-    if (fault.status === 431 || fault.status === 408) this.#stream.linger((bytes) => this.#lingering().took(bytes));
-    else this.#stream.condemn();
+    if (error.status === 431 || error.status === 408) this.#stream.linger((bytes) => this.#lingering().discard(bytes));
+    else this.#stream.resetMalformed();
   }
 
   // ---- calls from the pipeline ----
@@ -218,18 +218,18 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
   }
 
   exchangeDone(): void {
-    this.#giveHead();
+    this.#releaseHead();
     this.#sinceMs = this.#client.engine.context.timers.nowMs;
-    if (!this.#isCondemned) this.#stream.linger((bytes) => this.#lingering().took(bytes));
+    if (!this.#isMalformed) this.#stream.linger((bytes) => this.#lingering().discard(bytes));
   }
 
   abort(): void {
-    this.#giveHead();
-    if (!this.#isCondemned) this.#stream.reset(CODE.internalError);
+    this.#releaseHead();
+    if (!this.#isMalformed) this.#stream.reset(CODE.internalError);
   }
 
   startTunnel(): void {
-    this.#giveHead();
+    this.#releaseHead();
     this.#isTunnel = true;
     this.resumeReading();
   }
@@ -238,7 +238,7 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     this.out.end();
   }
 
-  #giveHead(): void {
+  #releaseHead(): void {
     const head = this.#head;
     this.#head = null;
     if (head !== null) giveRequestHead(head);
@@ -269,13 +269,13 @@ export class ServerStream implements ClientSide, StreamUser, AnsweredRequest {
     // The client's gRPC deadline applies if it is later than our timeout.
     if (!exchange.responseSent && nowMs - exchange.startedCoarseMs < deadlineMs) return;
     const readsBody = !exchange.requestDone && !this.#isPaused;
-    const fault = exchangeTimeout(exchange, {
+    const error = exchangeTimeout(exchange, {
       nowMs,
       clientSinceMs: this.#sinceMs,
       backendSinceMs: lastByteMs,
       readsBody,
     });
-    if (fault !== null) pipeline.fail(fault);
+    if (error !== null) pipeline.fail(error);
   }
 
   #lingering(): Linger {

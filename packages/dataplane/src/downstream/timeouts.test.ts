@@ -7,7 +7,7 @@ import { block, frame, getFields, headers, RawHttp2 } from '../testing/raw-http2
 import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
 const LONG_MS = 60_000;
-const timeouts = (some: object) => ({
+const timeouts = (overrides: object) => ({
   listener: {
     timeouts: {
       headerMs: LONG_MS,
@@ -15,7 +15,7 @@ const timeouts = (some: object) => ({
       requestMs: LONG_MS,
       tunnelMs: LONG_MS,
       udpIdleMs: LONG_MS,
-      ...some,
+      ...overrides,
     },
   },
 });
@@ -133,7 +133,7 @@ describe('incomplete HTTP/2 header block', () => {
     const client = await RawHttp2.connect(port);
     client.send(beginning);
     const drip = setInterval(() => client.send(drop), 40);
-    await waitFor('an answer', () => client.of(FRAME.headers).length > 0);
+    await waitFor('a response', () => client.of(FRAME.headers).length > 0);
     clearInterval(drip);
     await client.peer.toEnd();
     expect(client.peer.received).toContain('client-timeout');

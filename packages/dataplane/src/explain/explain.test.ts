@@ -63,7 +63,9 @@ test('marks the result as non-deterministic if the kernel may serve the listener
   const listeners = [listenerSpec('db', { protocol: 'tcp', engine: 'auto' })];
   const [pool] = explain({ ...snapshot, listeners }, { ...request, listener: 'db', host: '' })!.pools;
   expect(pool).toMatchObject({ choice: null, deterministic: false });
-  expect(pool?.why).toMatch(/client's address, with these shares; if the proxy serves the listener instead: b\d, maglev/);
+  expect(pool?.why).toMatch(
+    /client's address, with these shares; if the proxy serves the listener instead: b\d, maglev/,
+  );
 });
 
 test('reports that an empty pool has no available backend', () => {
@@ -93,12 +95,19 @@ describe('sessions', () => {
   test('honors a valid affinity cookie and ignores an expired or forged one', () => {
     const snapshot = snapshotWith({ affinity });
     const scope = { key: snapshot.settings.affinityKey, pool: 'app' };
-    const ask = (value: string) =>
+    const explainCookie = (value: string) =>
       explain(snapshot, { ...request, headers: [{ name: 'Cookie', value: `LB=${value}` }] })!.pools[0];
     const live = encodeCookie(scope, { backendId: 'b2', expiresMs: snapshot.logTimeMs + 5_000 });
-    expect(ask(live)).toMatchObject({ choice: 'b2', pin: 'b2', deterministic: true, why: 'pinned by cookie' });
-    expect(ask(encodeCookie(scope, { backendId: 'b2', expiresMs: snapshot.logTimeMs - 5_000 }))?.pin).toBeNull();
-    expect(ask(live.replace('b2', 'b3'))?.pin).toBeNull();
+    expect(explainCookie(live)).toMatchObject({
+      choice: 'b2',
+      pin: 'b2',
+      deterministic: true,
+      why: 'pinned by cookie',
+    });
+    expect(
+      explainCookie(encodeCookie(scope, { backendId: 'b2', expiresMs: snapshot.logTimeMs - 5_000 }))?.pin,
+    ).toBeNull();
+    expect(explainCookie(live.replace('b2', 'b3'))?.pin).toBeNull();
   });
 
   test('reports the pinned backend, or the initial choice for a new session', () => {

@@ -74,20 +74,20 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Exp
   const table = buildTable({ ...snapshot, listeners }, registry, inputs);
   const listener = table.listeners.get(request.listener);
   if (listener === undefined) return null;
-  const asked = contextOf(request);
+  const input = contextOf(request);
   const { protocol, engine } = listener.spec;
   const host = hostName(request.host);
-  const { path, header } = asked;
-  const place = readsRequests(protocol)
+  const { path, header } = input;
+  const located = readsRequests(protocol)
     ? listener.locate({ host, path, method: request.method, header })
     : { path, route: listener.matchSni(host) };
   const { index, revision } = snapshot;
-  if (place === null || place.route === null) {
-    const refusal = (place === null ? FAULT.ambiguousPath : FAULT.noRoute).reason;
+  if (located === null || located.route === null) {
+    const refusal = (located === null ? FAULT.ambiguousPath : FAULT.noRoute).reason;
     return { index, revision, route: -1, refusal, match: null, action: null, pools: [] };
   }
-  const { route } = place;
-  const context = { ...asked, path: place.path };
+  const { route } = located;
+  const context = { ...input, path: located.path };
   const pools = splitOf(route).flatMap(({ pool: name, ratio }) => {
     const pool = table.pools.get(name);
     return pool === undefined ? [] : [explainPool(pool, ratio, { engine, request, context, snapshot })];
@@ -110,14 +110,14 @@ function readsRequests(protocol: ListenerProtocol): boolean {
   }
 }
 
-interface Asked {
+interface DecisionInput {
   readonly engine: ListenerSpec['engine'];
   readonly request: ExplainRequest;
   readonly context: PickContext;
   readonly snapshot: RoutingSnapshot;
 }
 
-function explainPool(pool: BackendPool, splitRatio: number, asked: Asked): PoolExplanation {
+function explainPool(pool: BackendPool, splitRatio: number, input: DecisionInput): PoolExplanation {
   const { spec } = pool;
   const { tiers, failingOpen } = pool.plan();
   const [first] = tiers;
@@ -132,25 +132,26 @@ function explainPool(pool: BackendPool, splitRatio: number, asked: Asked): PoolE
   });
   const open = failingOpen ? '; all backends are down, and failOpen is set' : '';
   const common = { pool: spec.name, splitRatio, algorithm: spec.algorithm, candidates };
-  const decided = decide(pool, asked);
+  const decided = decide(pool, input);
   return { ...common, ...decided, why: decided.why + open };
 }
 
 type Decision = Pick<PoolExplanation, 'key' | 'pin' | 'choice' | 'deterministic' | 'why'>;
 
-function decide(pool: BackendPool, asked: Asked): Decision {
-  const byProxy = decideByProxy(pool, asked);
-  if (asked.engine === 'proxy' || pool.plan().tiers.length === 0) return byProxy;
+function decide(pool: BackendPool, input: DecisionInput): Decision {
+  const byProxy = decideByProxy(pool, input);
+  if (input.engine === 'proxy' || pool.plan().tiers.length === 0) return byProxy;
   const hashed = pool.kind.hashes || pool.spec.affinity?.type === 'source-ip' ? 'address' : 'address and port';
   const byKernel = `chosen in the kernel by a hash of the client's ${hashed}, with these shares`;
   const otherwise = byProxy.choice === null ? byProxy.why : `${byProxy.choice}, ${byProxy.why}`;
-  const why = asked.engine === 'auto' ? `${byKernel}; if the proxy serves the listener instead: ${otherwise}` : byKernel;
+  const why =
+    input.engine === 'auto' ? `${byKernel}; if the proxy serves the listener instead: ${otherwise}` : byKernel;
   return { key: '', pin: null, choice: null, deterministic: false, why };
 }
 
-function decideByProxy(pool: BackendPool, asked: Asked): Decision {
+function decideByProxy(pool: BackendPool, input: DecisionInput): Decision {
   const { spec } = pool;
-  const session = sessionOf(spec, asked);
+  const session = sessionOf(spec, input);
   const pinned = session.pin === null ? null : pool.backend(session.pin);
   if (pinned !== null && pool.servesPinned(pinned))
     return { ...session, choice: pinned.id, deterministic: true, why: `pinned by ${spec.affinity?.type}` };
@@ -164,16 +165,16 @@ function decideByProxy(pool: BackendPool, asked: Asked): Decision {
   if (pool.plan().tiers.length === 0)
     return { ...session, choice: null, deterministic: true, why: 'no backend is available' };
   if (session.key !== '' && spec.affinity?.type !== 'cookie') {
-    const choice = pool.pickByKey(session.key, asked.context)?.id ?? null;
+    const choice = pool.pickByKey(session.key, input.context)?.id ?? null;
     return { ...session, choice, deterministic: true, why: 'new session, assigned by rendezvous hash' };
   }
   if (pool.kind.hashes) {
-    const choice = pool.pick(asked.context)?.id ?? null;
+    const choice = pool.pick(input.context)?.id ?? null;
     const bounded = spec.boundedLoadRatio > 0;
     const why = bounded
       ? `${spec.algorithm} hash, unless the backend has reached its load limit`
       : `${spec.algorithm} hash`;
-    return { ...session, key: hashKey(spec.hash, asked.context), choice, deterministic: !bounded, why };
+    return { ...session, key: hashKey(spec.hash, input.context), choice, deterministic: !bounded, why };
   }
   return {
     ...session,
@@ -183,7 +184,7 @@ function decideByProxy(pool: BackendPool, asked: Asked): Decision {
   };
 }
 
-function sessionOf(spec: PoolSpec, { request, context, snapshot }: Asked): { key: string; pin: string | null } {
+function sessionOf(spec: PoolSpec, { request, context, snapshot }: DecisionInput): { key: string; pin: string | null } {
   const { affinity } = spec;
   if (affinity === null) return { key: '', pin: null };
   if (affinity.type === 'cookie') {

@@ -27,7 +27,7 @@ const STATE = {
 export const EXTENSION_START: number = STATE.nameFirst;
 /** The state after whitespace that may precede an extension. */
 export const EXTENSION_BLANK: number = STATE.blank;
-export const EXTENSION_FAULT = -1;
+export const EXTENSION_ERROR = -1;
 
 /** Returns the state after one more byte, or {@link EXTENSION_ERROR} if the byte is not allowed. */
 export function nextExtensionState(state: number, code: number): number {
@@ -35,7 +35,7 @@ export function nextExtensionState(state: number, code: number): number {
   if (isBlank(code) && state !== STATE.quoted && state !== STATE.escaped) return afterBlank(state);
   switch (state) {
     case STATE.nameFirst:
-      return (kind & TOKEN) !== 0 ? STATE.name : EXTENSION_FAULT;
+      return (kind & TOKEN) !== 0 ? STATE.name : EXTENSION_ERROR;
     case STATE.name:
       if ((kind & TOKEN) !== 0) return STATE.name;
       return code === EQUALS ? STATE.valueFirst : betweenExtensions(code);
@@ -43,15 +43,15 @@ export function nextExtensionState(state: number, code: number): number {
       return code === EQUALS ? STATE.valueFirst : betweenExtensions(code);
     case STATE.valueFirst:
       if (code === QUOTE) return STATE.quoted;
-      return (kind & TOKEN) !== 0 ? STATE.value : EXTENSION_FAULT;
+      return (kind & TOKEN) !== 0 ? STATE.value : EXTENSION_ERROR;
     case STATE.value:
       return (kind & TOKEN) !== 0 ? STATE.value : betweenExtensions(code);
     case STATE.quoted:
       if (code === QUOTE) return STATE.unquoted;
       if (code === BACKSLASH) return STATE.escaped;
-      return (kind & VALUE) !== 0 ? STATE.quoted : EXTENSION_FAULT;
+      return (kind & VALUE) !== 0 ? STATE.quoted : EXTENSION_ERROR;
     case STATE.escaped:
-      return (kind & VALUE) !== 0 ? STATE.quoted : EXTENSION_FAULT;
+      return (kind & VALUE) !== 0 ? STATE.quoted : EXTENSION_ERROR;
     default:
       return betweenExtensions(code);
   }
@@ -72,5 +72,5 @@ function afterBlank(state: number): number {
 }
 
 function betweenExtensions(code: number): number {
-  return code === SEMICOLON ? STATE.nameFirst : EXTENSION_FAULT;
+  return code === SEMICOLON ? STATE.nameFirst : EXTENSION_ERROR;
 }

@@ -9,7 +9,7 @@ import { CHUNK_EXTENSIONS_MAX_BYTES, CHUNK_SIZE_MAX_DIGITS, TRAILERS_MAX_BYTES }
 import { CR, HEX_VALUE, LF, SEMICOLON } from './bytes.ts';
 import {
   EXTENSION_BLANK,
-  EXTENSION_FAULT,
+  EXTENSION_ERROR,
   EXTENSION_START,
   isBlank,
   mayExtensionEnd,
@@ -172,7 +172,7 @@ export class ChunkedDecoder {
       return;
     }
     this.#extension = nextExtensionState(this.#extension, code);
-    if (this.#extension === EXTENSION_FAULT || ++this.#extensionBytes > CHUNK_EXTENSIONS_MAX_BYTES)
+    if (this.#extension === EXTENSION_ERROR || ++this.#extensionBytes > CHUNK_EXTENSIONS_MAX_BYTES)
       this.fault = isPadding ? FAULT.badChunkSize : FAULT.badChunkExtension;
   }
 

@@ -31,7 +31,7 @@ export const HOP_BY_HOP = [
  * Fields that are kept even if Connection lists them. Otherwise a client could strip headers that the proxy or the
  * backend relies on.
  */
-const NOT_NOMINATED = new Set([
+const PROTECTED_FIELDS = new Set([
   'host',
   'content-length',
   'transfer-encoding',
@@ -51,7 +51,9 @@ const NOT_NOMINATED = new Set([
 export function droppedNames(head: MessageHead, routeDrops: readonly string[]): readonly string[] {
   const listed = head.connectionNames;
   if (listed === null) return routeDrops;
-  const nominated = listed.map(foldName).filter((name) => !NOT_NOMINATED.has(name) && !name.startsWith('x-forwarded-'));
+  const nominated = listed
+    .map(foldName)
+    .filter((name) => !PROTECTED_FIELDS.has(name) && !name.startsWith('x-forwarded-'));
   return nominated.length === 0 ? routeDrops : [...routeDrops, ...nominated];
 }
 

@@ -22,7 +22,7 @@ export class MessageHead {
   position = 0;
   startLineDone = false;
   /** Why parsing failed, or null if it has not. */
-  fault: Fault | null = null;
+  error: Fault | null = null;
   /** The offset of the start line. Nonzero if the client sent an empty line first. */
   startLine = 0;
   fieldsStart = 0;
@@ -56,7 +56,7 @@ export class MessageHead {
     this.raw = '';
     this.position = 0;
     this.startLineDone = false;
-    this.fault = null;
+    this.error = null;
     this.startLine = 0;
     this.fieldCount = 0;
     this.foldCount = 0;
@@ -134,7 +134,7 @@ export class RequestHead extends MessageHead {
   hostAsSent = true;
   expectContinue = false;
   /** True if Authorization uses a scheme that authenticates the whole connection (NTLM or Negotiate). */
-  logsIn = false;
+  hasConnectionAuth = false;
   /** The Max-Forwards value of a TRACE or OPTIONS request, otherwise -1. */
   maxForwards = -1;
 
@@ -143,7 +143,7 @@ export class RequestHead extends MessageHead {
     this.targetAsSent = true;
     this.hostAsSent = true;
     this.expectContinue = false;
-    this.logsIn = false;
+    this.hasConnectionAuth = false;
     this.maxForwards = -1;
   }
 }

@@ -62,13 +62,13 @@ const NAMES: readonly (readonly [string, number])[] = [
   ['authorization', FIELD.authorization],
 ];
 
-interface Known {
+interface KnownField {
   readonly name: Uint8Array;
   readonly id: number;
 }
 
 /** Known names indexed by length. Most lengths have few candidates or none. */
-const BY_LENGTH: (readonly Known[] | undefined)[] = [];
+const BY_LENGTH: (readonly KnownField[] | undefined)[] = [];
 for (const [name] of NAMES)
   BY_LENGTH[name.length] = NAMES.filter(([other]) => other.length === name.length).map(([known, id]) => ({
     name: Buffer.from(known, 'latin1'),
@@ -103,6 +103,6 @@ function lookalikeId(bytes: Uint8Array, start: number, end: number): number {
   while (at < end && (FOLDED[bytes[at] as number] !== DASH || bytes[at] === DASH)) at++;
   if (at === end) return FIELD.other;
   const name = foldName(Buffer.from(bytes.subarray(start, end)).toString('latin1'));
-  const saysWhoIsThere = name.startsWith('x-forwarded-') || name === 'x-real-ip' || name === 'x-request-id';
-  return saysWhoIsThere ? FIELD.forwardedLookalike : FIELD.other;
+  const isForwardingField = name.startsWith('x-forwarded-') || name === 'x-real-ip' || name === 'x-request-id';
+  return isForwardingField ? FIELD.forwardedLookalike : FIELD.other;
 }

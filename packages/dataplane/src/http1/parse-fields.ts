@@ -16,8 +16,8 @@ export const DONE = 1;
 export const FAILED = 2;
 export type ParseResult = typeof MORE | typeof DONE | typeof FAILED;
 
-export function fail(head: MessageHead, fault: Fault): typeof FAILED {
-  head.fault = fault;
+export function fail(head: MessageHead, error: Fault): typeof FAILED {
+  head.error = error;
   return FAILED;
 }
 
@@ -84,7 +84,7 @@ function parseLine(head: MessageHead, readable: number, lenient: boolean, bareLf
   if (bytes[at] !== COLON) {
     if (nameEnd > start && lenient) while (at < end && isBlank(bytes[at] as number)) at++;
     if (at >= end) return needMore(head, lineStart);
-    if (bytes[at] !== COLON || nameEnd === start) return fail(head, nameFault(bytes[nameEnd], nameEnd === start));
+    if (bytes[at] !== COLON || nameEnd === start) return fail(head, nameError(bytes[nameEnd], nameEnd === start));
   } else if (nameEnd === start) {
     return fail(head, FAULT.badHeaderName);
   }
@@ -125,7 +125,7 @@ function isBlank(code: number): boolean {
   return code === SP || code === HTAB;
 }
 
-function nameFault(code: number | undefined, isEmpty: boolean): Fault {
+function nameError(code: number | undefined, isEmpty: boolean): Fault {
   if (code === LF) return FAULT.bareLf;
   if (code === undefined || !isBlank(code)) return FAULT.badHeaderName;
   return isEmpty ? FAULT.obsFold : FAULT.spaceBeforeColon;

@@ -21,8 +21,8 @@ export function parseRequest(head: RequestHead): ParseResult {
   }
   const result = parseFields(head, false);
   if (result !== DONE) return result;
-  const fault = applyRequestRules(head);
-  return fault === null ? DONE : fail(head, fault);
+  const error = applyRequestRules(head);
+  return error === null ? DONE : fail(head, error);
 }
 
 function parseRequestLine(head: RequestHead): ParseResult {
@@ -71,10 +71,10 @@ function parseVersion(head: RequestHead, start: number, end: number): ParseResul
   }
   const lineEnd = start + VERSION.length;
   if (lineEnd + 1 >= end) {
-    if (lineEnd < end && head.at(lineEnd) !== CR) return fail(head, lineFault(head, lineEnd));
+    if (lineEnd < end && head.at(lineEnd) !== CR) return fail(head, lineError(head, lineEnd));
     return needMore(head, head.startLine);
   }
-  if (head.at(lineEnd) !== CR || head.at(lineEnd + 1) !== LF) return fail(head, lineFault(head, lineEnd));
+  if (head.at(lineEnd) !== CR || head.at(lineEnd + 1) !== LF) return fail(head, lineError(head, lineEnd));
   if (head.at(start + 5) !== 0x31) return fail(head, FAULT.version);
   head.minorVersion = head.at(start + 7) === 0x30 ? 0 : 1;
   head.position = lineEnd + 2;
@@ -82,7 +82,7 @@ function parseVersion(head: RequestHead, start: number, end: number): ParseResul
   return DONE;
 }
 
-function lineFault(head: RequestHead, at: number) {
+function lineError(head: RequestHead, at: number) {
   const code = head.at(at);
   if (code === LF) return FAULT.bareLf;
   return code === CR ? FAULT.bareCr : FAULT.badRequestLine;

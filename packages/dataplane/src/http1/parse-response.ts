@@ -16,8 +16,8 @@ export function parseResponse(head: ResponseHead): ParseResult {
   }
   const result = parseFields(head, true);
   if (result !== DONE) return result;
-  const fault = applyResponseRules(head);
-  return fault === null ? DONE : fail(head, fault);
+  const error = applyResponseRules(head);
+  return error === null ? DONE : fail(head, error);
 }
 
 function parseStatusLine(head: ResponseHead): ParseResult {

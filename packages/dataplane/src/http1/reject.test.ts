@@ -169,21 +169,21 @@ const BODIES: readonly (readonly [string, string, number, string])[] = [
 describe('malformed requests', () => {
   test.each(CASES)('rejects a malformed request: %s', async (_, bytes, status, reason) => {
     const { backend, port } = await bed();
-    const answer = await rawRequest(port, `${bytes}GET /second HTTP/1.1\r\n${H}\r\n`);
-    expect(answer).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
-    expect(answer).toContain(`\r\nX-Flotilla-Error: ${reason}\r\n`);
-    expect(answer).toContain('\r\nConnection: close\r\n');
-    expect(answer).toContain(`{"error":{"code":"${reason}"`);
-    expect(answer.split('HTTP/1.1 ')).toHaveLength(2);
+    const response = await rawRequest(port, `${bytes}GET /second HTTP/1.1\r\n${H}\r\n`);
+    expect(response).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
+    expect(response).toContain(`\r\nX-Flotilla-Error: ${reason}\r\n`);
+    expect(response).toContain('\r\nConnection: close\r\n');
+    expect(response).toContain(`{"error":{"code":"${reason}"`);
+    expect(response.split('HTTP/1.1 ')).toHaveLength(2);
     expect(backend.received).toBe('');
   });
 
   test.each(BODIES)('rejects a malformed chunked body: %s', async (_, body, status, reason) => {
     const { backend, port } = await bed(() => null);
-    const answer = await rawRequest(port, CHUNKED + body);
-    expect(answer).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
-    expect(answer).toContain(`\r\nX-Flotilla-Error: ${reason}\r\n`);
-    expect(answer).toContain('\r\nConnection: close\r\n');
+    const response = await rawRequest(port, CHUNKED + body);
+    expect(response).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
+    expect(response).toContain(`\r\nX-Flotilla-Error: ${reason}\r\n`);
+    expect(response).toContain('\r\nConnection: close\r\n');
     expect(backend.received).not.toContain('\r\n0\r\n');
   });
 

@@ -16,17 +16,17 @@ export function applyRequestRules(head: RequestHead): Fault | null {
   for (let index = 0; index < head.fieldCount; index++) {
     const id = head.ids[index] as number;
     if (id === FIELD.other) continue;
-    let fault: Fault | null = null;
+    let error: Fault | null = null;
     if (id === FIELD.host) {
       if (++hosts > 1) return FAULT.badHost;
       if (!readHost(head, index)) return FAULT.badHost;
-    } else if (id === FIELD.contentLength) fault = readContentLength(head, index);
-    else if (id === FIELD.transferEncoding) fault = readTransferEncoding(head, index);
-    else if (id === FIELD.connection) fault = readConnection(head, index);
-    else if (id === FIELD.expect) fault = readExpect(head, index);
-    else if (id === FIELD.maxForwards) fault = readMaxForwards(head, index);
-    else if (id === FIELD.authorization) head.logsIn = isLoginOfConnection(head, index);
-    if (fault !== null) return fault;
+    } else if (id === FIELD.contentLength) error = readContentLength(head, index);
+    else if (id === FIELD.transferEncoding) error = readTransferEncoding(head, index);
+    else if (id === FIELD.connection) error = readConnection(head, index);
+    else if (id === FIELD.expect) error = readExpect(head, index);
+    else if (id === FIELD.maxForwards) error = readMaxForwards(head, index);
+    else if (id === FIELD.authorization) head.hasConnectionAuth = isConnectionAuth(head, index);
+    if (error !== null) return error;
   }
   if (hosts === 0) {
     if (head.minorVersion > 0) return FAULT.badHost;
@@ -89,7 +89,7 @@ function readExpect(head: RequestHead, index: number): Fault | null {
 }
 
 /** Detects NTLM and Negotiate, which authenticate all later requests on the same connection. */
-function isLoginOfConnection({ raw, valueStart }: RequestHead, index: number): boolean {
+function isConnectionAuth({ raw, valueStart }: RequestHead, index: number): boolean {
   const start = valueStart[index] as number;
   return equalsIgnoreCase(raw, start, start + 5, 'ntlm ') || equalsIgnoreCase(raw, start, start + 10, 'negotiate ');
 }
@@ -117,8 +117,8 @@ function target(head: RequestHead): Fault | null {
     if (head.target === '*') {
       if (head.method !== 'OPTIONS') return FAULT.badTarget;
     } else {
-      const fault = absoluteForm(head);
-      if (fault !== null) return fault;
+      const error = absoluteForm(head);
+      if (error !== null) return error;
     }
   }
   const question = head.target.indexOf('?');

@@ -13,11 +13,11 @@ export function applyResponseRules(head: ResponseHead): Fault | null {
   for (let index = 0; index < head.fieldCount; index++) {
     const id = head.ids[index] as number;
     if (id === FIELD.other) continue;
-    let fault: Fault | null = null;
-    if (id === FIELD.contentLength) fault = readLength(head, index);
-    else if (id === FIELD.transferEncoding) fault = readTransferEncoding(head, index);
-    else if (id === FIELD.connection) fault = readConnection(head, index);
-    if (fault !== null) return fault;
+    let error: Fault | null = null;
+    if (id === FIELD.contentLength) error = readLength(head, index);
+    else if (id === FIELD.transferEncoding) error = readTransferEncoding(head, index);
+    else if (id === FIELD.connection) error = readConnection(head, index);
+    if (error !== null) return error;
   }
   if (!head.chunked) return null;
   if (head.status < 200 || head.status === 204) {
@@ -39,11 +39,11 @@ export function applyResponseRules(head: ResponseHead): Fault | null {
 /** Accepts repeated Content-Length lines with equal values, and forwards only the first (RFC 9112 §6.3). */
 function readLength(head: ResponseHead, index: number): Fault | null {
   const { contentLength } = head;
-  if (!saysOneLength(head, index)) return FAULT.badContentLength;
+  if (!collapseLengthList(head, index)) return FAULT.badContentLength;
   if (contentLength === -1) return readContentLength(head, index);
   head.contentLength = -1;
-  const fault = readContentLength(head, index);
-  if (fault !== null) return fault;
+  const error = readContentLength(head, index);
+  if (error !== null) return error;
   if (head.contentLength !== contentLength) return FAULT.duplicateContentLength;
   // Mark the duplicate as hop-by-hop so that it is not forwarded.
   head.ids[index] = FIELD.connection;
@@ -51,7 +51,7 @@ function readLength(head: ResponseHead, index: number): Fault | null {
 }
 
 /** Collapses a list of equal lengths, such as `42, 42` (RFC 9110 §8.6). Returns false if they differ. */
-function saysOneLength(head: ResponseHead, index: number): boolean {
+function collapseLengthList(head: ResponseHead, index: number): boolean {
   const start = head.valueStart[index] as number;
   const comma = head.raw.indexOf(',', start);
   if (comma < 0 || comma >= (head.valueEnd[index] as number)) return true;

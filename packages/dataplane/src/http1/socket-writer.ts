@@ -116,7 +116,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     (this.#transfers ??= []).push(transfer);
   }
 
-  #giveTransfers(): void {
+  #releaseTransfers(): void {
     if (this.#transfers !== null) free(this.#transfers);
     this.#transfers = null;
   }
@@ -184,7 +184,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
   discard(): void {
     this.#text = this.#text.slice(0, this.#flushedLength);
     this.#parts = null;
-    this.#giveTransfers();
+    this.#releaseTransfers();
   }
 
   takeBytes(): number {

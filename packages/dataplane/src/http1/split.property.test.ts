@@ -56,8 +56,8 @@ const mutated = (messages: readonly string[]) =>
 const cuts = fc.array(fc.nat(200), { maxLength: 12 });
 
 function pieces(text: string, at: readonly number[]): string[] {
-  const places = [...new Set(at.map((place) => place % (text.length + 1)))].sort((a, b) => a - b);
-  const starts = [0, ...places];
+  const offsets = [...new Set(at.map((offset) => offset % (text.length + 1)))].sort((a, b) => a - b);
+  const starts = [0, ...offsets];
   return starts
     .map((start, index) => text.slice(start, starts[index + 1] ?? text.length))
     .filter((part) => part !== '');
@@ -75,7 +75,7 @@ function readHead<T extends RequestHead | ResponseHead>(
     if (result !== MORE) break;
   }
   const fields = Array.from({ length: head.fieldCount }, (_, at) => [head.name(at), head.value(at)]);
-  if (result !== DONE) return { result, fault: head.fault };
+  if (result !== DONE) return { result, error: head.error };
   const {
     raw: _raw,
     bytes: _bytes,
@@ -106,7 +106,7 @@ function readBody(parts: readonly string[], raw: boolean): object {
     if (decoder.done || decoder.fault !== null) break;
   }
   // The output before an error may depend on the split, but the error and its position must not.
-  if (decoder.fault !== null) return { fault: decoder.fault, consumed };
+  if (decoder.fault !== null) return { error: decoder.fault, consumed };
   return { out, consumed, done: decoder.done, trailers: decoder.trailers, contentBytes: decoder.contentBytes };
 }
 

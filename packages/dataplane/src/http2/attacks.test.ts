@@ -13,7 +13,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-async function rawBed() {
+async function rawFixture() {
   const parts = await bed();
   const client = await RawHttp2.connect(parts.port);
   closers.push(() => client.close());
@@ -46,11 +46,7 @@ describe('protocol violations', () => {
       CODE.protocolError,
     ],
     ['padding longer than its frame', [frame(FRAME.headers, END | FLAG.padded, 1, '\xff')], CODE.protocolError],
-    [
-      'an invalid header block',
-      [frame(FRAME.headers, END, 1, '\xff\xff\xff\xff\xff\xff\xff')],
-      CODE.compressionError,
-    ],
+    ['an invalid header block', [frame(FRAME.headers, END, 1, '\xff\xff\xff\xff\xff\xff\xff')], CODE.compressionError],
     ['an index beyond the tables', [frame(FRAME.headers, END, 1, Buffer.from([0xc0]))], CODE.compressionError],
     [
       'a table size beyond the limit',
@@ -95,18 +91,18 @@ describe('floods', () => {
     ['PRIORITY', () => frame(FRAME.priority, 0, 1, Buffer.alloc(5))],
     ['unknown', () => frame(0xbe, 0, 0, 'x')],
   ])('closes the connection on a flood of %s frames', async (_name, make) => {
-    const { client } = await rawBed();
+    const { client } = await rawFixture();
     await flood(client, () => many(50, make));
   });
 
   it('closes the connection on a flood of empty DATA frames', async () => {
-    const { client } = await rawBed();
+    const { client } = await rawFixture();
     client.send(headers(1, [[':method', 'POST'], ...getFields().slice(1)], FLAG.endHeaders));
     await flood(client, () => many(50, () => frame(FRAME.data, 0, 1)));
   });
 
   it('closes the connection on a Rapid Reset attack', async () => {
-    const { client, proxy } = await rawBed();
+    const { client, proxy } = await rawFixture();
     await flood(client, (round) =>
       many(10, (at) => {
         const id = (round * 10 + at) * 2 + 1;
@@ -138,7 +134,7 @@ describe('floods', () => {
 
   it('limits the count and total size of CONTINUATION frames', async () => {
     for (const payload of ['', 'x'.repeat(16_000)]) {
-      const { client, backend } = await rawBed();
+      const { client, backend } = await rawFixture();
       client.send(headers(1, getFields(), 0));
       await flood(client, () => many(5, () => frame(FRAME.continuation, 0, 1, payload)));
       expect(backend.received).toBe('');
@@ -146,11 +142,11 @@ describe('floods', () => {
   });
 
   it('responds with 431 to an HPACK bomb and keeps the connection usable', async () => {
-    const { client, backend } = await rawBed();
+    const { client, backend } = await rawFixture();
     // Add a 3,000-byte field to the table and reference it 8,000 times, so that 11 KB expand to 24 MB.
     const entry = Buffer.concat([Buffer.from([0x40, 1, 0x62, 127, 57 | 0x80, 22]), Buffer.alloc(3_000, 'x')]);
     client.send(frame(FRAME.headers, END, 1, Buffer.concat([block(getFields()), entry, Buffer.alloc(8_000, 0xbe)])));
-    await waitFor('an answer', () => client.of(FRAME.headers).length > 0 || client.goawayCode >= 0);
+    await waitFor('a response', () => client.of(FRAME.headers).length > 0 || client.goawayCode >= 0);
     expect(client.of(FRAME.headers)[0]?.payload.includes('431')).toBe(true);
     await client.stillServes(3);
     expect(backend.received.match(/ HTTP\/1\.1\r\n/g)?.length).toBe(1);
@@ -167,7 +163,7 @@ describe('floods', () => {
   });
 
   it('resets a client that exceeds its flow control window', async () => {
-    const { client } = await rawBed();
+    const { client } = await rawFixture();
     const silent = await bed(() => null);
     const other = await RawHttp2.connect(silent.port);
     closers.push(() => other.close());
@@ -186,20 +182,20 @@ describe('floods', () => {
 });
 
 it('advertises its limits in the initial SETTINGS frame', async () => {
-  const { client } = await rawBed();
+  const { client } = await rawFixture();
   await waitFor('SETTINGS', () => client.of(FRAME.settings).length > 0);
   const payload = client.of(FRAME.settings)[0]?.payload ?? Buffer.alloc(0);
-  const said = new Map<number, number>();
-  for (let at = 0; at < payload.length; at += 6) said.set(payload.readUInt16BE(at), payload.readUInt32BE(at + 2));
-  expect(said.get(SETTING.maxConcurrentStreams)).toBe(128);
-  expect(said.get(SETTING.maxHeaderListSize)).toBe(32_768);
-  expect(said.get(SETTING.enableConnectProtocol)).toBe(1);
+  const advertised = new Map<number, number>();
+  for (let at = 0; at < payload.length; at += 6) advertised.set(payload.readUInt16BE(at), payload.readUInt32BE(at + 2));
+  expect(advertised.get(SETTING.maxConcurrentStreams)).toBe(128);
+  expect(advertised.get(SETTING.maxHeaderListSize)).toBe(32_768);
+  expect(advertised.get(SETTING.enableConnectProtocol)).toBe(1);
 });
 
 it('applies the request body limit to DATA frames', async () => {
   const { port } = await bed(() => null, { listener: { maxRequestBodyBytes: 10 } });
   const session = await http2Client(port);
   closers.push(() => session.destroy());
-  const answer = await http2Get(session, { ':path': '/', ':method': 'POST' }, 'x'.repeat(11));
-  expect(answer.headers[':status']).toBe(413);
+  const response = await http2Get(session, { ':path': '/', ':method': 'POST' }, 'x'.repeat(11));
+  expect(response.headers[':status']).toBe(413);
 });

@@ -37,7 +37,10 @@ afterEach(async () => {
 // grpc-js creates the methods of a generic client at run time.
 type EchoClient = Client & Record<string, (...args: unknown[]) => never>;
 
-async function echoBed(calls: Record<string, (call: never, callback: never) => void>, options: HttpBedOptions = {}) {
+async function echoFixture(
+  calls: Record<string, (call: never, callback: never) => void>,
+  options: HttpBedOptions = {},
+) {
   const server = new Server();
   server.addService(service, calls as unknown as UntypedServiceImplementation);
   const port = await new Promise<number>((resolve, reject) => {
@@ -62,7 +65,7 @@ interface Call {
 
 describe('gRPC through the proxy', () => {
   it('proxies a unary call with metadata and trailers', async () => {
-    const { client } = await echoBed({
+    const { client } = await echoFixture({
       unary: (call: never, callback: never) => {
         const { request, metadata } = call as { request: Buffer; metadata: Metadata };
         const trailer = new Metadata();
@@ -74,7 +77,7 @@ describe('gRPC through the proxy', () => {
     const metadata = new Metadata();
     metadata.set('x-token', 'secret');
     let seen = '';
-    const answer = await new Promise<Buffer>((resolve, reject) => {
+    const response = await new Promise<Buffer>((resolve, reject) => {
       const call = client['unary']?.(Buffer.from('hello'), metadata, (error: ServiceError | null, value: Buffer) =>
         error === null ? resolve(value) : reject(error),
       ) as unknown as Call;
@@ -82,12 +85,12 @@ describe('gRPC through the proxy', () => {
         seen = ['x-seen', 'x-request-id'].map((name) => String(end.metadata.get(name)[0])).join();
       });
     });
-    expect(answer.toString()).toBe('<hello>');
+    expect(response.toString()).toBe('<hello>');
     await waitFor('the status', () => seen === 'secret,theirs');
   });
 
   it('preserves the code and message of a failed call', async () => {
-    const { client } = await echoBed({
+    const { client } = await echoFixture({
       unary: (_call: never, callback: never) =>
         (callback as (error: unknown) => void)({ code: status.FAILED_PRECONDITION, details: 'not today' }),
     });
@@ -99,25 +102,25 @@ describe('gRPC through the proxy', () => {
   });
 
   it('proxies a client streaming call', async () => {
-    const { client } = await echoBed({
+    const { client } = await echoFixture({
       upload: (call: never, callback: never) => {
         const parts: string[] = [];
         (call as Call).on('data', (part: Buffer) => parts.push(part.toString()));
         (call as Call).on('end', () => (callback as (...args: unknown[]) => void)(null, Buffer.from(parts.join('+'))));
       },
     });
-    const answer = await new Promise<Buffer>((resolve, reject) => {
+    const response = await new Promise<Buffer>((resolve, reject) => {
       const call = client['upload']?.((error: ServiceError | null, value: Buffer) =>
         error === null ? resolve(value) : reject(error),
       ) as unknown as Call;
       for (const part of ['a', 'b', 'c'.repeat(100_000)]) call.write(Buffer.from(part));
       call.end();
     });
-    expect(answer.toString()).toBe(`a+b+${'c'.repeat(100_000)}`);
+    expect(response.toString()).toBe(`a+b+${'c'.repeat(100_000)}`);
   });
 
   it('proxies a server streaming call', async () => {
-    const { client } = await echoBed({
+    const { client } = await echoFixture({
       download: (call: never) => {
         const stream = call as unknown as Call;
         for (let count = 0; count < 50; count++) stream.write(Buffer.from(`${count}`.repeat(1_000)));
@@ -133,20 +136,20 @@ describe('gRPC through the proxy', () => {
   });
 
   it('proxies a bidirectional stream message by message', async () => {
-    const { client } = await echoBed({
+    const { client } = await echoFixture({
       chat: (call: never) => {
         const stream = call as unknown as Call;
         stream.on('data', (part: Buffer) => stream.write(Buffer.from(part.toString().toUpperCase())));
         stream.on('end', () => stream.end());
       },
     });
-    const heard: string[] = [];
+    const received: string[] = [];
     const call = client['chat']?.() as unknown as Call;
-    call.on('data', (part: Buffer) => heard.push(part.toString()));
+    call.on('data', (part: Buffer) => received.push(part.toString()));
     const end = new Promise<{ code: number }>((resolve) => call.on('status', resolve));
     for (const word of ['one', 'two', 'three']) {
       call.write(Buffer.from(word));
-      await waitFor(word, () => heard.includes(word.toUpperCase()));
+      await waitFor(word, () => received.includes(word.toUpperCase()));
     }
     call.end();
     expect((await end).code).toBe(status.OK);
@@ -155,7 +158,7 @@ describe('gRPC through the proxy', () => {
   it('propagates a cancellation to the backend', async () => {
     let cancelled = false;
     let begun = false;
-    const { client, proxy } = await echoBed({
+    const { client, proxy } = await echoFixture({
       chat: (call: never) => {
         begun = true;
         (call as Call).on('cancelled', () => (cancelled = true));
@@ -172,7 +175,7 @@ describe('gRPC through the proxy', () => {
 
   it('propagates a deadline to the backend and ends the call when it expires', async () => {
     let remaining = 0;
-    const { client } = await echoBed({
+    const { client } = await echoFixture({
       unary: (call: never) => {
         remaining = (call as { getDeadline(): Date }).getDeadline().valueOf() - Date.now();
       },
@@ -187,7 +190,7 @@ describe('gRPC through the proxy', () => {
 
   it('lets a call without a deadline stay idle beyond the request timeout, even before its first response', async () => {
     const timeouts = { headerMs: 50, idleMs: 50, requestMs: 50, tunnelMs: 60_000, udpIdleMs: 1_000 };
-    const { client } = await echoBed(
+    const { client } = await echoFixture(
       {
         chat: (call: never) => {
           const stream = call as unknown as Call;
@@ -197,22 +200,22 @@ describe('gRPC through the proxy', () => {
       },
       { listener: { timeouts } },
     );
-    const heard: string[] = [];
+    const received: string[] = [];
     const call = client['chat']?.() as unknown as Call;
-    call.on('data', (part: Buffer) => heard.push(part.toString()));
+    call.on('data', (part: Buffer) => received.push(part.toString()));
     const end = new Promise<{ code: number }>((resolve) => call.on('status', resolve));
     for (const word of ['one', 'two']) {
-      const spokenMs = performance.now();
-      await waitFor('the idle period', () => performance.now() - spokenMs > 500);
+      const idleSinceMs = performance.now();
+      await waitFor('the idle period', () => performance.now() - idleSinceMs > 500);
       call.write(Buffer.from(word));
-      await waitFor(word, () => heard.includes(word));
+      await waitFor(word, () => received.includes(word));
     }
     call.end();
     expect((await end).code).toBe(status.OK);
   });
 
   it('returns UNAVAILABLE if the backend is down', async () => {
-    const { client, server } = await echoBed(
+    const { client, server } = await echoFixture(
       {},
       { pool: { retry: { attempts: 0, on: [], budgetRatio: 0, budgetMinCount: 0 } } },
     );

@@ -81,7 +81,7 @@ export class HpackEncoder {
         this.#literal(0x40, 0x3f, nameIndex, name, value);
         this.#table.add(name, value);
         this.#numbers.set(key, ++this.#added);
-        this.#forget();
+        this.#pruneNumbers();
         return;
       }
     }
@@ -98,7 +98,7 @@ export class HpackEncoder {
   }
 
   /** Removes evicted entries from the map once it is twice as large as the table can be. */
-  #forget(): void {
+  #pruneNumbers(): void {
     if (this.#numbers.size <= 256) return;
     for (const [key, number] of this.#numbers) if (this.#added - number >= this.#table.count) this.#numbers.delete(key);
   }

@@ -46,7 +46,7 @@ export class Inbound implements FrameSink {
   readonly #session: FrameHost;
   readonly #decoder = new HpackDecoder();
   readonly #block = new HeaderBlock();
-  #isSettled = false;
+  #hasSettings = false;
   /** The connection-level receive window. */
   #windowBytes = CONNECTION_WINDOW_BYTES;
 
@@ -71,12 +71,12 @@ export class Inbound implements FrameSink {
 
   #check({ type, flags, streamId }: FrameHeader): number {
     // The first frame must be SETTINGS, and no other frame may interrupt a header block.
-    if (!this.#isSettled && (type !== FRAME.settings || (flags & FLAG.ack) !== 0)) return CODE.protocolError;
+    if (!this.#hasSettings && (type !== FRAME.settings || (flags & FLAG.ack) !== 0)) return CODE.protocolError;
     const inBlock = this.#block.streamId !== 0;
     if (inBlock !== (type === FRAME.continuation)) return CODE.protocolError;
     if (inBlock && streamId !== this.#block.streamId) return CODE.protocolError;
-    const ofConnection = type === FRAME.settings || type === FRAME.ping || type === FRAME.goaway;
-    if (ofConnection) return streamId === 0 ? OK : CODE.protocolError;
+    const isConnectionFrame = type === FRAME.settings || type === FRAME.ping || type === FRAME.goaway;
+    if (isConnectionFrame) return streamId === 0 ? OK : CODE.protocolError;
     return streamId === 0 && type <= FRAME.pushPromise ? CODE.protocolError : OK;
   }
 
@@ -122,13 +122,13 @@ export class Inbound implements FrameSink {
       to -= buffer[from++] as number;
       if (to < from) return CODE.protocolError;
     }
-    if (!this.#take(end - start)) return CODE.flowControlError;
+    if (!this.#chargeWindow(end - start)) return CODE.flowControlError;
     const endStream = (flags & FLAG.endStream) !== 0;
     if (to > from) session.guard.message();
     else if (!endStream && !session.guard.control()) return CODE.enhanceYourCalm;
     const stream = session.streams.get(streamId);
     if (stream === undefined) {
-      return session.isIdle(streamId) ? CODE.protocolError : this.#late(streamId, OK);
+      return session.isIdle(streamId) ? CODE.protocolError : this.#closedStreamFrame(streamId, OK);
     }
     if (stream.remoteEnded) {
       session.streamError(stream, CODE.streamClosed);
@@ -143,7 +143,7 @@ export class Inbound implements FrameSink {
   }
 
   /** Charges the connection window and replenishes it right away. Backpressure uses only the stream windows. */
-  #take(bytes: number): boolean {
+  #chargeWindow(bytes: number): boolean {
     this.#windowBytes -= bytes;
     if (this.#windowBytes < 0) return false;
     if (this.#windowBytes < CONNECTION_WINDOW_BYTES / 2) {
@@ -203,7 +203,8 @@ export class Inbound implements FrameSink {
   #newStream(streamId: number): Http2Stream | number {
     const session = this.#session;
     // A skipped stream ID is implicitly closed (RFC 9113 §5.1.1).
-    if (!session.isIdle(streamId)) return this.#late(streamId, session.role === 'server' ? CODE.protocolError : OK);
+    if (!session.isIdle(streamId))
+      return this.#closedStreamFrame(streamId, session.role === 'server' ? CODE.protocolError : OK);
     if (session.role === 'client' || (streamId & 1) === 0) return CODE.protocolError;
     const stream = session.accept(streamId);
     if (stream !== null) return stream;
@@ -211,7 +212,7 @@ export class Inbound implements FrameSink {
   }
 
   /** Handles DATA or HEADERS on a closed stream. */
-  #late(streamId: number, codeOfUnknown: number): number {
+  #closedStreamFrame(streamId: number, codeIfUnknown: number): number {
     const session = this.#session;
     switch (session.closedStreams.ending(streamId)) {
       case ENDING.complete:
@@ -222,7 +223,7 @@ export class Inbound implements FrameSink {
       case ENDING.byUs:
         return this.#control();
       case ENDING.unknown:
-        return codeOfUnknown || this.#control();
+        return codeIfUnknown || this.#control();
     }
   }
 
@@ -230,7 +231,7 @@ export class Inbound implements FrameSink {
     if ((flags & FLAG.ack) !== 0) return end === start ? OK : CODE.frameSizeError;
     const session = this.#session;
     if (!session.guard.control()) return CODE.enhanceYourCalm;
-    this.#isSettled = true;
+    this.#hasSettings = true;
     const before = session.peer.initialWindowBytes;
     const code = session.peer.apply(buffer, start, end);
     if (code !== OK) return code;
@@ -272,7 +273,7 @@ export class Inbound implements FrameSink {
     const session = this.#session;
     const stream = session.streams.get(streamId);
     if (stream === undefined) return session.isIdle(streamId) ? CODE.protocolError : this.#control();
-    stream.isTakenBack = true;
+    stream.isResetByPeer = true;
     stream.lost(code, code === CODE.refusedStream);
     // Resets from a backend are not limited, because we opened those streams.
     return session.role === 'client' || session.guard.reset() ? OK : CODE.enhanceYourCalm;

@@ -14,7 +14,7 @@ afterEach(async () => {
   for (const close of closers.splice(0).reverse()) await close();
 });
 
-async function rawBed() {
+async function rawFixture() {
   const parts = await bed();
   const client = await RawHttp2.connect(parts.port);
   closers.push(() => client.close());
@@ -148,9 +148,9 @@ describe('malformed HTTP/2 requests', () => {
     ['an unknown expectation', getFields(['expect', '200-ok'])],
   ];
   it.each(cases)('does not forward a request with %s', async (_name, fields) => {
-    const { client, backend } = await rawBed();
+    const { client, backend } = await rawFixture();
     client.send(headers(1, fields));
-    await waitFor('an answer', () => client.of(FRAME.headers).length > 0 || client.resetCode(1) >= 0);
+    await waitFor('a response', () => client.of(FRAME.headers).length > 0 || client.resetCode(1) >= 0);
     await client.stillServes(3);
     expect(backend.received.match(/ HTTP\/1\.1\r\n/g)?.length).toBe(1);
     expect(backend.received).not.toContain('evil');
@@ -160,7 +160,7 @@ describe('malformed HTTP/2 requests', () => {
     ['more', '4', 'hello'],
     ['less', '6', 'hello'],
   ])('resets a stream that carries %s data than its Content-Length', async (_name, length, body) => {
-    const { client, backend } = await rawBed();
+    const { client, backend } = await rawFixture();
     client.send(headers(1, [[':method', 'POST'], ...getFields(['content-length', length]).slice(1)], FLAG.endHeaders));
     client.send(frame(FRAME.data, FLAG.endStream, 1, body));
     await waitFor('a reset', () => client.resetCode(1) >= 0);
@@ -172,7 +172,7 @@ describe('malformed HTTP/2 requests', () => {
   });
 
   it('resets a stream whose trailers contain a pseudo-header or lack END_STREAM', async () => {
-    const { client } = await rawBed();
+    const { client } = await rawFixture();
     const post: Fields = [[':method', 'POST'], ...getFields().slice(1)];
     client.send(headers(1, post, FLAG.endHeaders), headers(1, [[':path', '/x']]));
     client.send(headers(3, post, FLAG.endHeaders), headers(3, [['x-a', '1']], FLAG.endHeaders));
@@ -181,9 +181,9 @@ describe('malformed HTTP/2 requests', () => {
   });
 
   it('joins split cookies and forwards a single Host header', async () => {
-    const { client, backend } = await rawBed();
+    const { client, backend } = await rawFixture();
     client.send(headers(1, getFields(['cookie', 'a=1'], ['host', 'A'], ['cookie', 'b=2'])));
-    await waitFor('an answer', () => client.of(FRAME.headers).length > 0);
+    await waitFor('a response', () => client.of(FRAME.headers).length > 0);
     expect(backend.received).toContain('cookie: a=1; b=2\r\n');
     expect(backend.received.match(/host: /gi)?.length).toBe(2);
   });
@@ -219,8 +219,8 @@ describe('malformed HTTP/2 responses', () => {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     closers.push(() => server.close());
     const proxy = await startProxy([(server.address() as { port: number }).port], { upstream: { protocol: 'h2c' } });
-    const answer = await rawRequest(proxy.port, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
-    expect(answer).toContain('HTTP/1.1 502');
-    expect(answer).not.toContain('evil');
+    const response = await rawRequest(proxy.port, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
+    expect(response).toContain('HTTP/1.1 502');
+    expect(response).not.toContain('evil');
   });
 });

@@ -21,15 +21,15 @@ export class OpenStreams<T extends Numbered> {
   }
 
   get(id: number): T | undefined {
-    const stream = this.#open[this.#placeOf(id)];
+    const stream = this.#open[this.#lowerBound(id)];
     return stream?.id === id ? stream : undefined;
   }
 
   /** Returns false if the stream was not in the list. */
   remove(stream: T): boolean {
-    const place = this.#placeOf(stream.id);
-    if (this.#open[place] !== stream) return false;
-    this.#open.splice(place, 1);
+    const index = this.#lowerBound(stream.id);
+    if (this.#open[index] !== stream) return false;
+    this.#open.splice(index, 1);
     return true;
   }
 
@@ -43,7 +43,7 @@ export class OpenStreams<T extends Numbered> {
   }
 
   /** Returns the index of the first stream whose ID is at least `id`. */
-  #placeOf(id: number): number {
+  #lowerBound(id: number): number {
     let from = 0;
     let to = this.#open.length;
     while (from < to) {

@@ -30,7 +30,7 @@ export class Outbound {
   }
 
   /** Sends the connection preface and the initial SETTINGS. */
-  greet(role: Role): void {
+  sendPreface(role: Role): void {
     if (role === 'client') this.#output.raw(PREFACE);
     const settings = ownSettings(role);
     const at = this.#output.frame(FRAME.settings, 0, 0, settings.length * 3);

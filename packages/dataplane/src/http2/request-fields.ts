@@ -8,10 +8,10 @@
 import { BYTE_CLASS, TARGET, TOKEN, VALUE } from '../http1/bytes.ts';
 import { FAULT } from '../http1/faults.ts';
 import type { Fault } from '../http1/faults.ts';
-import { H2_FAULT } from './faults.ts';
+import { H2_ERROR } from './errors.ts';
 
 /** Connection-specific fields, which HTTP/2 forbids (RFC 9113 §8.2.2). `te` is checked separately. */
-const OF_A_CONNECTION = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade']);
+const CONNECTION_SPECIFIC = new Set(['connection', 'keep-alive', 'proxy-connection', 'transfer-encoding', 'upgrade']);
 
 interface Pseudo {
   method: string;
@@ -26,9 +26,9 @@ export function requestText(fields: readonly string[], endStream: boolean, tunne
   const pseudo: Pseudo = { method: '', scheme: '', authority: null, path: '', protocol: '' };
   let at = 0;
   for (; at < fields.length && (fields[at] as string).startsWith(':'); at += 2)
-    if (!takePseudo(pseudo, fields[at] as string, fields[at + 1] as string)) return H2_FAULT.pseudoField;
-  const fault = checkPseudo(pseudo);
-  if (fault !== null) return fault;
+    if (!takePseudo(pseudo, fields[at] as string, fields[at + 1] as string)) return H2_ERROR.pseudoField;
+  const error = checkPseudo(pseudo);
+  if (error !== null) return error;
   const lines = regularLines(fields, at, pseudo);
   if (typeof lines !== 'string') return lines;
   if (pseudo.method === 'CONNECT') return connectText(pseudo, lines, endStream ? '' : tunnelKey());
@@ -67,16 +67,16 @@ function takePseudo(pseudo: Pseudo, name: string, value: string): boolean {
 }
 
 function checkPseudo({ method, scheme, path, protocol }: Pseudo): Fault | null {
-  if (method === '') return H2_FAULT.pseudoField;
+  if (method === '') return H2_ERROR.pseudoField;
   if (method === 'CONNECT' && protocol === '') {
     // Supporting plain CONNECT would create an open proxy.
-    return scheme === '' && path === '' ? FAULT.connectUnsupported : H2_FAULT.pseudoField;
+    return scheme === '' && path === '' ? FAULT.connectUnsupported : H2_ERROR.pseudoField;
   }
   if (protocol !== '') {
-    if (method !== 'CONNECT') return H2_FAULT.pseudoField;
-    if (protocol !== 'websocket') return H2_FAULT.unknownProtocol;
+    if (method !== 'CONNECT') return H2_ERROR.pseudoField;
+    if (protocol !== 'websocket') return H2_ERROR.unknownProtocol;
   }
-  if (scheme === '' || path === '') return H2_FAULT.pseudoField;
+  if (scheme === '' || path === '') return H2_ERROR.pseudoField;
   // Allow only origin-form and `*`. An absolute form would add a second authority.
   if (!path.startsWith('/') && !(path === '*' && method === 'OPTIONS')) return FAULT.badTarget;
   return null;
@@ -90,10 +90,10 @@ function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): 
   for (let at = from; at < fields.length; at += 2) {
     const name = fields[at] as string;
     const value = fields[at + 1] as string;
-    const fault = checkField(name, value);
-    if (fault !== null) return fault;
+    const error = checkField(name, value);
+    if (error !== null) return error;
     if (name === 'host') {
-      if (host !== null && host.toLowerCase() !== value.toLowerCase()) return H2_FAULT.authority;
+      if (host !== null && host.toLowerCase() !== value.toLowerCase()) return H2_ERROR.authority;
       host ??= value;
     } else if (name === 'cookie') {
       // RFC 9113 §8.2.3: cookies that were split for compression must be joined for HTTP/1.1.
@@ -108,16 +108,16 @@ function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): 
 /** Converts an extended CONNECT to an HTTP/1.1 WebSocket upgrade. */
 function connectText({ path }: Pseudo, lines: string, key: string): string | Fault {
   if (key === '' || lines.includes('\r\ncontent-length: ') || lines.includes('\r\nsec-websocket-key: '))
-    return H2_FAULT.pseudoField;
+    return H2_ERROR.pseudoField;
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: ${key}\r\n`;
   return `GET ${path} HTTP/1.1${lines}${upgrade}\r\n`;
 }
 
 /** Validates one regular field of a request, a response or trailers. */
 export function checkField(name: string, value: string): Fault | null {
-  if (!isFieldName(name)) return name.startsWith(':') ? H2_FAULT.pseudoField : FAULT.badHeaderName;
+  if (!isFieldName(name)) return name.startsWith(':') ? H2_ERROR.pseudoField : FAULT.badHeaderName;
   if (!isValue(value)) return FAULT.badHeaderValue;
-  if (OF_A_CONNECTION.has(name) || (name === 'te' && value !== 'trailers')) return H2_FAULT.connectionField;
+  if (CONNECTION_SPECIFIC.has(name) || (name === 'te' && value !== 'trailers')) return H2_ERROR.connectionField;
   return null;
 }
 

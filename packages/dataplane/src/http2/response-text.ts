@@ -3,7 +3,7 @@
  * as for requests, and the HTTP/1.1 parser performs the remaining checks.
  */
 import { checkField } from './request-fields.ts';
-import { proofOf } from './websocket-key.ts';
+import { acceptValue } from './websocket-key.ts';
 
 export function responseText(fields: readonly string[], isEmpty: boolean): string | null {
   const status = statusOf(fields);
@@ -27,7 +27,7 @@ export function responseText(fields: readonly string[], isEmpty: boolean): strin
 export function switchingText(fields: readonly string[], key: string): string | null {
   const text = responseText(['', '101', ...fields.slice(2)], false);
   if (text === null) return null;
-  const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: ${proofOf(key)}\r\n`;
+  const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-accept: ${acceptValue(key)}\r\n`;
   return text.replace('HTTP/1.1 101 \r\n', `HTTP/1.1 101 Switching Protocols\r\n${upgrade}`);
 }
 

@@ -23,7 +23,7 @@ import type { Wire } from '../wire/wire.ts';
 /** How long a peer has to read the final GOAWAY before the socket is destroyed. */
 const LINGER_MS = 1_000;
 /** How long a peer has to read the remaining output after a graceful close. */
-const TAKE_MAX_MS = 75_000;
+const FLUSH_MAX_MS = 75_000;
 
 export interface SessionOwner {
   /** Called on a server when the client opens a stream. Return null to refuse it. */
@@ -57,17 +57,17 @@ export class Http2Session implements FrameHost, StreamHost {
   #lastPeerId = 0;
   #lastOpenedId = 0;
   #nextId = 1;
-  #isLeaving = false;
+  #isClosing = false;
   /** True after the final GOAWAY, which carries the last processed stream ID. */
   #sentGoaway = false;
   #receivedGoaway = false;
   #isEnded = false;
 
-  constructor(socket: Wire, role: Role, around: { readonly owner: SessionOwner; readonly nowMs: () => number }) {
+  constructor(socket: Wire, role: Role, options: { readonly owner: SessionOwner; readonly nowMs: () => number }) {
     this.role = role;
     this.socket = socket;
-    this.#owner = around.owner;
-    this.guard = new FloodGuard(around.nowMs);
+    this.#owner = options.owner;
+    this.guard = new FloodGuard(options.nowMs);
     this.out = new Outbound(socket);
     this.#prefaceLeft = role === 'server' ? PREFACE : '';
     socket.on('drain', () => this.resumeWaiting());
@@ -75,7 +75,7 @@ export class Http2Session implements FrameHost, StreamHost {
 
   /** Sends the preface and initial settings. A client's socket must be connected. */
   start(): void {
-    this.out.greet(this.role);
+    this.out.sendPreface(this.role);
     this.out.window(0, CONNECTION_WINDOW_BYTES - WINDOW_DEFAULT_BYTES);
   }
 
@@ -137,21 +137,21 @@ export class Http2Session implements FrameHost, StreamHost {
    * and still accepts requests that are in transit (RFC 9113 §6.8), because some clients do not retry unprocessed ones.
    */
   goaway(): void {
-    if (this.#isLeaving || this.#isEnded) return;
-    this.#isLeaving = true;
+    if (this.#isClosing || this.#isEnded) return;
+    this.#isClosing = true;
     if (this.role === 'client') {
-      this.#takeNoMore();
+      this.#sendFinalGoaway();
       return;
     }
     this.out.goaway(STREAM_ID_MAX, CODE.noError);
     // The acknowledgment arrives after every request that the client sent before it saw the GOAWAY.
     this.out.ping();
-    setTimeout(() => this.#takeNoMore(), GOAWAY_NOTICE_MS).unref();
+    setTimeout(() => this.#sendFinalGoaway(), GOAWAY_NOTICE_MS).unref();
   }
 
-  #takeNoMore(): void {
+  #sendFinalGoaway(): void {
     if (this.#sentGoaway || this.#isEnded) return;
-    this.#isLeaving = true;
+    this.#isClosing = true;
     this.#sentGoaway = true;
     this.out.goaway(this.#lastPeerId, CODE.noError);
     if (this.streams.size === 0) this.#finish(CODE.noError);
@@ -180,13 +180,13 @@ export class Http2Session implements FrameHost, StreamHost {
     this.out.flush();
     if (this.socket.destroyed) return;
     this.socket.end();
-    this.#letGo(code === CODE.noError ? TAKE_MAX_MS : LINGER_MS);
+    this.#destroyLater(code === CODE.noError ? FLUSH_MAX_MS : LINGER_MS);
   }
 
-  #letGo(leftMs: number): void {
+  #destroyLater(leftMs: number): void {
     setTimeout(() => {
       if (leftMs <= LINGER_MS || this.socket.writableLength === 0) this.socket.destroy();
-      else if (!this.socket.destroyed) this.#letGo(leftMs - LINGER_MS);
+      else if (!this.socket.destroyed) this.#destroyLater(leftMs - LINGER_MS);
     }, LINGER_MS).unref();
   }
 
@@ -238,7 +238,7 @@ export class Http2Session implements FrameHost, StreamHost {
   }
 
   pong(): void {
-    if (this.role === 'server' && this.#isLeaving) this.#takeNoMore();
+    if (this.role === 'server' && this.#isClosing) this.#sendFinalGoaway();
     else this.#owner.pong();
   }
 
@@ -252,11 +252,11 @@ export class Http2Session implements FrameHost, StreamHost {
   streamError(stream: Http2Stream, code: number): void {
     this.out.reset(stream.id, code);
     stream.lost(code, false);
-    this.offended();
+    this.peerCausedReset();
   }
 
   /** Counts a reset that the client provoked. It frees a stream slot just like a client's own reset (CVE-2025-8671). */
-  offended(): void {
+  peerCausedReset(): void {
     if (this.role === 'server' && !this.guard.reset()) this.fail(CODE.enhanceYourCalm);
   }
 
@@ -302,7 +302,7 @@ export class Http2Session implements FrameHost, StreamHost {
 
   closed(stream: Http2Stream): void {
     if (!this.streams.remove(stream)) return;
-    const byPeer = stream.isTakenBack ? ENDING.byPeer : ENDING.byUs;
+    const byPeer = stream.isResetByPeer ? ENDING.byPeer : ENDING.byUs;
     this.closedStreams.add(stream.id, stream.remoteEnded ? ENDING.complete : byPeer);
     this.#owner.released(stream);
     if (this.#sentGoaway && this.streams.size === 0) this.#finish(CODE.noError);

@@ -32,8 +32,8 @@ it.each([1, 2, 5, 9, 13, 24, 25, 100, 10_000])('parses requests that arrive in p
     peer.socket.write(bytes.subarray(at, at + size));
     await new Promise((resolve) => setImmediate(resolve));
   }
-  await waitFor('both answers', () => client.of(FRAME.headers).length === 2);
-  expect(client.of(FRAME.headers).every((one) => one.payload[0] === 0x88)).toBe(true);
+  await waitFor('both responses', () => client.of(FRAME.headers).length === 2);
+  expect(client.of(FRAME.headers).every((headersFrame) => headersFrame.payload[0] === 0x88)).toBe(true);
   const content = backend.received.replaceAll(/\r\n\r\n3\r\nabc\r\n3\r\ndef\r\n0\r\n\r\n/g, '<abcdef>');
   expect(content).toContain('<abcdef>');
   expect(backend.received).toMatch(/GET \/ HTTP\/1\.1\r\n/);

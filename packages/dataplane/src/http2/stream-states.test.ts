@@ -18,7 +18,7 @@ const post = (streamId: number) => headers(streamId, [[':method', 'POST'], ...ge
 const data = (streamId: number) => frame(FRAME.data, FLAG.endStream, streamId, 'test');
 const reset = (streamId: number) => frame(FRAME.rstStream, 0, streamId, word(CODE.cancel));
 
-async function rawBed() {
+async function rawFixture() {
   const parts = await bed();
   const client = await RawHttp2.connect(parts.port);
   closers.push(() => client.close());
@@ -29,20 +29,16 @@ describe('frames from a client', () => {
   it.each([
     ['DATA on a completed stream', [data(1)], CODE.streamClosed],
     ['HEADERS on a completed stream', [headers(1, getFields())], CODE.streamClosed],
-    [
-      'a request on a skipped stream ID',
-      [headers(5, getFields()), headers(3, getFields())],
-      CODE.protocolError,
-    ],
+    ['a request on a skipped stream ID', [headers(5, getFields()), headers(3, getFields())], CODE.protocolError],
     [
       'PRIORITY for a stream that depends on itself',
       [frame(FRAME.priority, 0, 3, Buffer.from([0, 0, 0, 3, 9]))],
       CODE.protocolError,
     ],
   ])('closes the connection if a client sends %s', async (_, frames, code) => {
-    const { client } = await rawBed();
+    const { client } = await rawFixture();
     await client.stillServes(1);
-    await waitFor('the end of the answer', () =>
+    await waitFor('the end of the response', () =>
       client.of(FRAME.data).some(({ flags }) => (flags & FLAG.endStream) !== 0),
     );
     client.send(...frames);
@@ -54,7 +50,7 @@ describe('frames from a client', () => {
     ['DATA', data(1)],
     ['HEADERS', headers(1, getFields())],
   ])('treats %s on a stream that the client has reset as a stream error', async (_, late) => {
-    const { client } = await rawBed();
+    const { client } = await rawFixture();
     client.send(post(1), reset(1), late);
     await waitFor('a reset', () => client.resetCode(1) >= 0);
     expect(client.resetCode(1)).toBe(CODE.streamClosed);
@@ -62,7 +58,7 @@ describe('frames from a client', () => {
   });
 
   it('ignores late frames on a stream that the proxy reset, even 200 streams later', async () => {
-    const { client } = await rawBed();
+    const { client } = await rawFixture();
     client.send(headers(1, [[':method', 'POST'], ...getFields(['connection', 'x']).slice(1)], FLAG.endHeaders));
     await waitFor('a reset', () => client.resetCode(1) >= 0);
     for (let id = 3; id < 403; id += 2) await client.stillServes(id);
@@ -90,9 +86,9 @@ describe('frames from a client', () => {
       reset(5),
     );
     client.send(frame(FRAME.ping, 0, 0, Buffer.alloc(8, 1)));
-    await waitFor('the answer to PING', () => client.of(FRAME.ping).some(({ payload }) => payload[0] === 1));
+    await waitFor('the PING acknowledgment', () => client.of(FRAME.ping).some(({ payload }) => payload[0] === 1));
     peer.send(OK_RESPONSE);
-    await waitFor('the answer', () => client.of(FRAME.data).some(({ payload }) => payload.toString() === 'ok'));
+    await waitFor('the response', () => client.of(FRAME.data).some(({ payload }) => payload.toString() === 'ok'));
     expect(client.of(FRAME.goaway)).toHaveLength(2);
   });
 });
@@ -101,7 +97,7 @@ describe('frames from a backend', () => {
   const ok = (flags: number) => frame(FRAME.headers, flags, 1, block([[':status', '200']]));
 
   /** Starts a backend that responds to the first request with `frames`. */
-  async function answering(frames: Buffer): Promise<RawHttp2> {
+  async function respondWith(frames: Buffer): Promise<RawHttp2> {
     const peers: RawHttp2[] = [];
     const server = createServer((socket: Socket) => {
       const peer = new RawHttp2(new RawPeer(socket));
@@ -129,7 +125,7 @@ describe('frames from a backend', () => {
     ['DATA', data(1)],
     ['HEADERS', ok(END)],
   ])('closes the connection if a backend sends %s on a completed stream', async (_, late) => {
-    const peer = await answering(Buffer.concat([ok(END), late]));
+    const peer = await respondWith(Buffer.concat([ok(END), late]));
     await waitFor('GOAWAY', () => peer.goawayCode >= 0);
     expect(peer.goawayCode).toBe(CODE.streamClosed);
   });
@@ -138,7 +134,7 @@ describe('frames from a backend', () => {
     ['DATA', data(1)],
     ['HEADERS', ok(END)],
   ])('treats %s on a stream that the backend has reset as a stream error', async (_, late) => {
-    const peer = await answering(Buffer.concat([ok(FLAG.endHeaders), reset(1), late]));
+    const peer = await respondWith(Buffer.concat([ok(FLAG.endHeaders), reset(1), late]));
     await waitFor('a reset', () => peer.resetCode(1) >= 0);
     expect(peer.resetCode(1)).toBe(CODE.streamClosed);
     expect(peer.goawayCode).toBe(-1);

@@ -32,7 +32,7 @@ export interface StreamHost {
   sendReset(streamId: number, code: number): void;
   sendWindow(streamId: number, bytes: number): void;
   /** Reports that the peer caused a stream error. */
-  offended(): void;
+  peerCausedReset(): void;
   /** Queues a blocked stream. Its `pump` is called when the connection has capacity and it is the stream's turn. */
   wait(stream: Http2Stream): void;
   /** Reports that the stream has ended in both directions or was reset. */
@@ -41,7 +41,7 @@ export interface StreamHost {
 
 const EMPTY = Buffer.alloc(0);
 /** The placeholder used until a handler is attached. */
-const NOBODY: StreamUser = { fields() {}, data() {}, ended() {}, flush() {}, reset() {}, drained() {} };
+const NO_USER: StreamUser = { fields() {}, data() {}, ended() {}, flush() {}, reset() {}, drained() {} };
 
 interface Pending {
   buffer: Buffer;
@@ -54,14 +54,14 @@ interface Pending {
 export class Http2Stream {
   readonly id: number;
   readonly #host: StreamHost;
-  user: StreamUser = NOBODY;
+  user: StreamUser = NO_USER;
   /** The stream-level send window. */
   sendWindow: number;
   isTouched = false;
   isWaiting = false;
   isClosed = false;
   remoteEnded = false;
-  isTakenBack = false;
+  isResetByPeer = false;
   localEnded = false;
   #receiveWindow = STREAM_WINDOW_BYTES;
   /** Bytes consumed since the last WINDOW_UPDATE. */
@@ -80,7 +80,7 @@ export class Http2Stream {
    */
   keepsWhole = false;
   #isAbandoned = false;
-  #throwAway: ((bytes: number) => boolean) | null = null;
+  #onDiscard: ((bytes: number) => boolean) | null = null;
 
   constructor(id: number, host: StreamHost, sendWindow: number) {
     this.id = id;
@@ -129,7 +129,7 @@ export class Http2Stream {
       this.#sendFrom(first, taken);
     }
     if (this.#pending.length === 0) this.#sendEnd();
-    else this.#keepBorrowed();
+    else this.#copyBorrowed();
     if (this.#wasCongested && this.#pendingBytes <= STREAM_PENDING_BYTES / 2) {
       this.#wasCongested = false;
       this.user.drained();
@@ -154,7 +154,7 @@ export class Http2Stream {
     this.#endLocal();
   }
 
-  #keepBorrowed(): void {
+  #copyBorrowed(): void {
     for (const pending of this.#pending) {
       if (!pending.isBorrowed) continue;
       pending.buffer = Buffer.concat([pending.buffer.subarray(pending.start, pending.end)]);
@@ -178,10 +178,10 @@ export class Http2Stream {
   }
 
   /** Resets the stream with PROTOCOL_ERROR, even if it is already closed. */
-  condemn(): void {
+  resetMalformed(): void {
     this.#host.sendReset(this.id, CODE.protocolError);
     this.#close();
-    this.#host.offended();
+    this.#host.peerCausedReset();
   }
 
   /** Resets the stream without notifying the handler. */
@@ -198,7 +198,7 @@ export class Http2Stream {
     this.#receiveWindow -= end - start;
     if (this.#receiveWindow < 0) return false;
     if (this.#isAbandoned) return true;
-    if (this.#throwAway !== null) this.#thrownAway(end - start);
+    if (this.#onDiscard !== null) this.#discard(end - start);
     else if (this.#paused) this.#held.push(Buffer.concat([buffer.subarray(start, end)]));
     else this.#deliver(buffer, start, end);
     return true;
@@ -208,16 +208,16 @@ export class Http2Stream {
   discarded(bytes: number): boolean {
     this.#receiveWindow -= bytes;
     if (this.#receiveWindow < 0) return false;
-    this.#opened(bytes);
+    this.#replenishWindow(bytes);
     return true;
   }
 
   #deliver(buffer: Buffer, start: number, end: number): void {
     this.user.data(buffer, start, end);
-    this.#opened(end - start);
+    this.#replenishWindow(end - start);
   }
 
-  #opened(bytes: number): void {
+  #replenishWindow(bytes: number): void {
     this.#consumed += bytes;
     if (this.#consumed < STREAM_WINDOW_BYTES / 2 || this.remoteEnded || this.isClosed) return;
     this.#host.sendWindow(this.id, this.#consumed);
@@ -226,10 +226,10 @@ export class Http2Stream {
   }
 
   /** Handles END_STREAM. `notify` is called after any buffered data has been delivered. */
-  receivedEnd(tell: () => void): void {
+  receivedEnd(notify: () => void): void {
     this.remoteEnded = true;
-    if (this.#paused && this.#held.length > 0) this.#heldEnd = tell;
-    else tell();
+    if (this.#paused && this.#held.length > 0) this.#heldEnd = notify;
+    else notify();
     if (this.localEnded) this.#close();
   }
 
@@ -245,16 +245,16 @@ export class Http2Stream {
    * Like {@link abandon}, but keeps the stream open for a peer that finishes sending before it reads. `onDiscard`
    * receives the number of discarded bytes and returns whether to accept more.
    */
-  linger(took: (bytes: number) => boolean): void {
+  linger(onDiscard: (bytes: number) => boolean): void {
     const held = this.#held.reduce((sum, { length }) => sum + length, 0);
-    this.#throwAway = took;
+    this.#onDiscard = onDiscard;
     this.#held = [];
     this.#heldEnd = null;
-    if (held > 0) this.#thrownAway(held);
+    if (held > 0) this.#discard(held);
   }
 
-  #thrownAway(bytes: number): void {
-    if (this.#throwAway?.(bytes) === true) this.#opened(bytes);
+  #discard(bytes: number): void {
+    if (this.#onDiscard?.(bytes) === true) this.#replenishWindow(bytes);
     else if (this.localEnded) this.reset(CODE.noError);
   }
 
@@ -270,9 +270,9 @@ export class Http2Stream {
       this.#deliver(buffer, 0, buffer.length);
     }
     if (this.#held.length > 0) return;
-    const tell = this.#heldEnd;
+    const notify = this.#heldEnd;
     this.#heldEnd = null;
-    tell?.();
+    notify?.();
     this.user.flush();
   }
 

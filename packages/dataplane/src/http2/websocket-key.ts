@@ -11,12 +11,12 @@ export function newKey(): string {
   return randomBytes(KEY_BYTES).toString('base64');
 }
 
-export function proofOf(key: string): string {
+export function acceptValue(key: string): string {
   return createHash('sha1')
     .update(key + SUFFIX)
     .digest('base64');
 }
 
-export function acceptsKey(key: string, proof: string): boolean {
-  return key !== '' && proofOf(key) === proof;
+export function acceptsKey(key: string, accept: string): boolean {
+  return key !== '' && acceptValue(key) === accept;
 }

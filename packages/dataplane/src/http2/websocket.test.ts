@@ -56,23 +56,26 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
     expect((await answerOf(stream)).headers[':status']).toBe(502);
   });
 
-  it.each(['200 OK', '201 Created', '204 No Content'])('responds with 502 if the backend answers a WebSocket upgrade with %s', async (status) => {
-    const body = status.startsWith('204') ? '' : 'Content-Length: 4\r\n\r\npage';
-    const { port } = await bed(() => `HTTP/1.1 ${status}\r\n${body === '' ? '\r\n' : body}`);
-    const session = await http2Client(port);
-    closers.push(() => session.destroy());
-    const answer = await answerOf(session.request(connect, { endStream: false }));
-    expect(answer.headers[':status']).toBe(502);
-    expect(answer.body).toBe('');
-  });
+  it.each(['200 OK', '201 Created', '204 No Content'])(
+    'responds with 502 if the backend answers a WebSocket upgrade with %s',
+    async (status) => {
+      const body = status.startsWith('204') ? '' : 'Content-Length: 4\r\n\r\npage';
+      const { port } = await bed(() => `HTTP/1.1 ${status}\r\n${body === '' ? '\r\n' : body}`);
+      const session = await http2Client(port);
+      closers.push(() => session.destroy());
+      const response = await answerOf(session.request(connect, { endStream: false }));
+      expect(response.headers[':status']).toBe(502);
+      expect(response.body).toBe('');
+    },
+  );
 
   it('forwards the response of a backend that rejects the upgrade', async () => {
     const { port } = await bed(() => 'HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno');
     const session = await http2Client(port);
     closers.push(() => session.destroy());
-    const answer = await answerOf(session.request(connect, { endStream: false }));
-    expect(answer.headers[':status']).toBe(403);
-    expect(answer.body).toBe('no');
+    const response = await answerOf(session.request(connect, { endStream: false }));
+    expect(response.headers[':status']).toBe(403);
+    expect(response.body).toBe('no');
   });
 
   it('closes the client connection if the backend ends the tunnel in its opening response', async () => {

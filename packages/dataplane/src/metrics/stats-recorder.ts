@@ -14,7 +14,7 @@ const BUCKETS_MS = DURATION_BUCKETS_SECONDS.map((seconds) => seconds * 1000);
 /** The index of the first duration bucket in a backend's counts, which start with the status classes. */
 const FIRST_BUCKET = CODE_CLASSES.length;
 /** Lower statuses denote upgrades (101) and layer 4 streams (0). */
-const ANSWER_MIN_STATUS = 200;
+const FINAL_STATUS_MIN = 200;
 
 const newCounts = (): number[] => Array.from({ length: FIRST_BUCKET + BUCKETS_MS.length + 1 }, () => 0);
 
@@ -52,7 +52,7 @@ export class ListenerStats {
     counts[at] = (counts[at] as number) + 1;
     let bucket = 0;
     while (bucket < BUCKETS_MS.length && durationMs > (BUCKETS_MS[bucket] as number)) bucket++;
-    const timed = status < ANSWER_MIN_STATUS ? stats.streams : counts;
+    const timed = status < FINAL_STATUS_MIN ? stats.streams : counts;
     timed[FIRST_BUCKET + bucket] = (timed[FIRST_BUCKET + bucket] as number) + 1;
     stats.sumMs += durationMs;
   }

@@ -8,7 +8,7 @@ import { mayUpgrade } from '../http1/upgrade.ts';
 import { LOOP_MAX_HOPS } from '../limits.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import type { Exchange } from './exchange.ts';
-import { faultReply } from './reply.ts';
+import { errorReply } from './reply.ts';
 import type { Reply } from './reply.ts';
 import { traceLine } from './trace-context.ts';
 
@@ -20,13 +20,13 @@ export function accept(exchange: Exchange): Reply | null {
   const { head, listener, client, engine } = exchange;
   exchange.trusted = listener.trustsProxy(client.remoteAddress);
   exchange.clientIp = client.remoteAddress;
-  if (exchange.trusted) believe(exchange);
+  if (exchange.trusted) resolveClientIp(exchange);
   const shedRatio = engine.context.shedRatio();
-  if (shedRatio > 0 && engine.context.random() < shedRatio) return faultReply(FAULT.overload);
+  if (shedRatio > 0 && engine.context.random() < shedRatio) return errorReply(FAULT.overload);
   const { maxRequestBodyBytes } = listener.spec;
-  if (maxRequestBodyBytes > 0 && head.contentLength > maxRequestBodyBytes) return faultReply(FAULT.bodyTooLarge);
-  if (head.maxForwards === 0) return endOfForwarding(head);
-  if (loops(exchange)) return faultReply(FAULT.loop);
+  if (maxRequestBodyBytes > 0 && head.contentLength > maxRequestBodyBytes) return errorReply(FAULT.bodyTooLarge);
+  if (head.maxForwards === 0) return maxForwardsReply(head);
+  if (isLoop(exchange)) return errorReply(FAULT.loop);
   exchange.traceLine = traceLine(exchange);
   // A request with a body is not upgraded, because the tunnel would have to start in the middle of it.
   exchange.upgradeRequested = exchange.requestDone && mayUpgrade(head);
@@ -34,7 +34,7 @@ export function accept(exchange: Exchange): Reply | null {
 }
 
 /** Sets the client IP to the last address in X-Forwarded-For that is not a trusted proxy. */
-function believe(exchange: Exchange): void {
+function resolveClientIp(exchange: Exchange): void {
   const forwardedFor = exchange.head.field('x-forwarded-for');
   if (forwardedFor === undefined) return;
   const addresses = forwardedFor.split(',');
@@ -53,7 +53,7 @@ function addressOf(entry: string): string {
 }
 
 /** Responds to an OPTIONS or TRACE request whose Max-Forwards is 0 (RFC 9110 §7.6.2). */
-function endOfForwarding(head: RequestHead): Reply {
+function maxForwardsReply(head: RequestHead): Reply {
   if (head.method === 'OPTIONS') return { status: 200, reason: '', fields: ALLOW, body: '' };
   let body = `${head.method} ${head.target} HTTP/1.${head.minorVersion}\r\n`;
   for (let index = 0; index < head.fieldCount; index++) {
@@ -64,7 +64,7 @@ function endOfForwarding(head: RequestHead): Reply {
 }
 
 /** Detects a forwarding loop by counting how often our name appears in Via (RFC 9110 §7.6.3). */
-function loops(exchange: Exchange): boolean {
+function isLoop(exchange: Exchange): boolean {
   const { head, engine } = exchange;
   if (head.indexOf(FIELD.via) < 0) return false;
   let hops = 0;

@@ -45,8 +45,8 @@ export class Attempt {
       return null;
     }
     const upstreams = upstreamPoolOf(backend, pool, engine.context);
-    const fault = upstreams.speaksHttp10 ? adaptToHttp10(exchange) : null;
-    if (fault !== null) return fault;
+    const error = upstreams.speaksHttp10 ? adaptToHttp10(exchange) : null;
+    if (error !== null) return error;
     this.queue = upstreams;
     const connection = upstreams.acquire(this.#request, fresh);
     if (connection === null) return null;

@@ -4,19 +4,19 @@
  */
 import { FAULT } from '../http1/faults.ts';
 import type { Exchange } from './exchange.ts';
-import { backendOfLogin } from './own-connection.ts';
-import { faultReply } from './reply.ts';
+import { authenticatedBackend } from './connection-auth.ts';
+import { errorReply } from './reply.ts';
 import type { Reply } from './reply.ts';
 
 export function chooseBackend(exchange: Exchange): Reply | null {
   const { pool } = exchange;
-  if (pool === null) return faultReply(FAULT.noBackend);
+  if (pool === null) return errorReply(FAULT.noBackend);
   const { affinity } = pool.spec;
   // A slot that another thread has freed goes to the requests that are already waiting.
   pool.waiting.queue?.serve();
   exchange.waitsForPool = false;
-  const ofLogin = exchange.own === null ? null : backendOfLogin(exchange, pool);
-  if (ofLogin !== null) exchange.backend = ofLogin;
+  const authenticated = exchange.own === null ? null : authenticatedBackend(exchange, pool);
+  if (authenticated !== null) exchange.backend = authenticated;
   else if (affinity === null) exchange.backend = pool.pick(exchange);
   else {
     const { engine } = exchange;
@@ -27,7 +27,7 @@ export function chooseBackend(exchange: Exchange): Reply | null {
   }
   // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
   if (exchange.backend === null && pool.spec.upstream.reconnectMs > 0) exchange.backend = exchange.tried.pop() ?? null;
-  return exchange.backend === null ? faultReply(FAULT.noBackend) : null;
+  return exchange.backend === null ? errorReply(FAULT.noBackend) : null;
 }
 
 /**

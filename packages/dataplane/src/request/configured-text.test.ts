@@ -47,22 +47,25 @@ describe('line breaks', () => {
     await backend.close();
   });
 
-  test.each([{ host: `a${BREAK}` }, { path: `/a${BREAK}` }])('escapes line breaks in the Location of the redirect %j', async (to) => {
-    const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [redirectTo(to)] } });
-    const got = await rawRequest(port, get());
-    expect(got).toMatch(/Location: http:\/\/a\S*%0D%0AX-Evil\S*\r\n/);
-    expect(got).not.toMatch(/\0|\nX-Evil/);
-  });
+  test.each([{ host: `a${BREAK}` }, { path: `/a${BREAK}` }])(
+    'escapes line breaks in the Location of the redirect %j',
+    async (to) => {
+      const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [redirectTo(to)] } });
+      const got = await rawRequest(port, get());
+      expect(got).toMatch(/Location: http:\/\/a\S*%0D%0AX-Evil\S*\r\n/);
+      expect(got).not.toMatch(/\0|\nX-Evil/);
+    },
+  );
 });
 
 test('encodes configured text outside Latin-1 so that strict clients accept it', async () => {
   const routes = [everywhere(' 100 Kč')];
   const { port, backend } = await bed(() => OK_RESPONSE, { listener: { routes } });
-  const answer = await new Promise<http.IncomingMessage>((resolve, reject) => {
+  const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
     http.get({ port, path: '/x' }, resolve).on('error', reject);
   });
-  answer.resume();
-  expect(Buffer.from(String(answer.headers['x-text']), 'latin1').toString('utf8')).toBe('a 100 Kčb');
+  response.resume();
+  expect(Buffer.from(String(response.headers['x-text']), 'latin1').toString('utf8')).toBe('a 100 Kčb');
   expect(backend.received).toContain('GET /p%20100%20K%C4%8D/x HTTP/1.1\r\n');
 });
 

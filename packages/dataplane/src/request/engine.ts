@@ -32,14 +32,14 @@ export class HttpEngine {
   #dateLine = '';
   #dateUntilMs = 0;
   /** Limits the logging of unsampled requests that the proxy failed. A few per second are enough during an outage. */
-  readonly faultLines: PerSecond;
+  readonly errorLines: PerSecond;
   readonly failureReports: PerSecond;
 
   constructor(context: DataplaneContext) {
     this.context = context;
     const clock = { nowMs: () => context.timers.nowMs, logNowMs: () => context.table().logNowMs() };
     this.affinity = new Affinity(clock, context.pins);
-    this.faultLines = new PerSecond(FAULTS_LOGGED_PER_SECOND_COUNT, clock.nowMs);
+    this.errorLines = new PerSecond(FAULTS_LOGGED_PER_SECOND_COUNT, clock.nowMs);
     this.failureReports = new PerSecond(FAILURES_REPORTED_PER_SECOND_COUNT, clock.nowMs);
   }
 

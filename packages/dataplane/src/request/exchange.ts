@@ -36,7 +36,7 @@ export class Exchange implements PickContext {
    */
   assignedMs = 0;
   sentMs = 0;
-  answeredMs = 0;
+  responseHeadMs = 0;
   /** The traceparent line that we generated for the backend, or '' if there is none. */
   traceLine = '';
   /** The IDs of the request's span, or null if no span is recorded. */
@@ -71,7 +71,7 @@ export class Exchange implements PickContext {
   /** True if the proxy sent 100 Continue itself, so that Expect must not be forwarded. */
   dropsExpect = false;
   /** True if the request or the response starts connection-based authentication (NTLM or Negotiate). */
-  logsIn = false;
+  hasConnectionAuth = false;
   /** The backend connection dedicated to this client after connection-based authentication. Outlives the request. */
   own: { readonly connection: UpstreamHandle; readonly backend: Backend } | null = null;
   status = 0;
@@ -143,7 +143,7 @@ export class Exchange implements PickContext {
     this.upstreamFraming = 'none';
     this.upgradeRequested = false;
     this.dropsExpect = false;
-    this.logsIn = head.logsIn;
+    this.hasConnectionAuth = head.hasConnectionAuth;
     this.status = 0;
     this.reason = '';
     this.attempts = 0;
@@ -157,7 +157,7 @@ export class Exchange implements PickContext {
     const { sampleRatio } = this.listener.spec.accessLog;
     this.isLogged = sampleRatio > 0 && (sampleRatio >= 1 || context.random() < sampleRatio);
     this.isTimed = this.isLogged || context.traces.isActive || context.spans !== undefined;
-    if (this.isTimed) this.assignedMs = this.sentMs = this.answeredMs = 0;
+    if (this.isTimed) this.assignedMs = this.sentMs = this.responseHeadMs = 0;
     this.path = head.path;
     this.query = head.query;
     if (this.tried.length > 0) this.tried = [];
@@ -171,8 +171,8 @@ export class Exchange implements PickContext {
     if (this.isTimed) this.sentMs = this.engine.context.nowMs();
   }
 
-  noteAnswered(): void {
-    if (this.isTimed) this.answeredMs = this.engine.context.nowMs();
+  noteResponseHead(): void {
+    if (this.isTimed) this.responseHeadMs = this.engine.context.nowMs();
   }
 
   /** Returns whether a response body of this size exceeds the listener's limit. */
@@ -182,7 +182,7 @@ export class Exchange implements PickContext {
   }
 
   /** Closes the dedicated backend connection. Called when the client disconnects. */
-  endOwnConnection(): void {
+  closeDedicatedConnection(): void {
     this.own?.connection.destroy();
     this.own = null;
   }

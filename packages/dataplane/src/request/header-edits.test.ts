@@ -52,8 +52,8 @@ test('removes edited headers from HTTP/2 requests and from trailers', async () =
 });
 
 test('removes an edited response header from the trailers too', async () => {
-  const answer = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX-Secret: 1\r\nX-Sum: 2\r\n\r\n';
-  const { port } = await bed(() => answer, options({ response: { set: [], remove: ['x-secret'] } }));
+  const response = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX-Secret: 1\r\nX-Sum: 2\r\n\r\n';
+  const { port } = await bed(() => response, options({ response: { set: [], remove: ['x-secret'] } }));
   const got = await rawRequest(port, get());
   expect(got).toContain('X-Sum: 2\r\n');
   expect(got).not.toContain('X-Secret');
@@ -65,16 +65,19 @@ describe('headers that the proxy also generates', () => {
     { name: 'x-forwarded-host', value: 'shop.example' },
   ];
 
-  test.each([[[]], [['127.0.0.0/8']]])('replaces generated forwarding headers instead of duplicating them (trusted proxies: %j)', async (trustedProxies) => {
-    const { listener } = options({ request: { set, remove: [] } });
-    const { port, backend } = await bed(() => OK_RESPONSE, { listener: { ...listener, trustedProxies } });
-    await rawRequest(port, get('X-Forwarded-Proto: http\r\n'));
-    expect(backend.received.match(/x-forwarded-(proto|host): .*/gi)).toEqual([
-      'X-Forwarded-Proto: https',
-      'x-forwarded-host: shop.example',
-    ]);
-    expect(backend.received).toMatch(/X-Forwarded-For: 127\.0\.0\.1\r\n[^]*X-Request-Id: /);
-  });
+  test.each([[[]], [['127.0.0.0/8']]])(
+    'replaces generated forwarding headers instead of duplicating them (trusted proxies: %j)',
+    async (trustedProxies) => {
+      const { listener } = options({ request: { set, remove: [] } });
+      const { port, backend } = await bed(() => OK_RESPONSE, { listener: { ...listener, trustedProxies } });
+      await rawRequest(port, get('X-Forwarded-Proto: http\r\n'));
+      expect(backend.received.match(/x-forwarded-(proto|host): .*/gi)).toEqual([
+        'X-Forwarded-Proto: https',
+        'x-forwarded-host: shop.example',
+      ]);
+      expect(backend.received).toMatch(/X-Forwarded-For: 127\.0\.0\.1\r\n[^]*X-Request-Id: /);
+    },
+  );
 
   test.each([
     [{ set: [{ name: 'X-Real-IP', value: 'hidden' }], remove: ['Via'] }, ['X-Real-IP: hidden']],

@@ -62,7 +62,7 @@ test('logs each HTTP/2 stream with its number of retries', async () => {
   const alive = await startBackend();
   const proxy = await startProxy([closed, alive.port], { listener: { accessLog } });
   const session = await http2Client(proxy.port);
-  for (let asked = 0; asked < 3; asked++) await http2Get(session, { ':path': `/${asked}` });
+  for (let count = 0; count < 3; count++) await http2Get(session, { ':path': `/${count}` });
   session.destroy();
   expect(proxy.accessLines.map(({ target, protocol, status }) => [target, protocol, status])).toEqual([
     ['/0', 'HTTP/2', 200],
@@ -76,8 +76,8 @@ test('samples requests at the configured ratio', async () => {
   const none = await bed(undefined, { listener: { accessLog: { sampleRatio: 0 } } });
   await rawRequest(none.port, get());
   expect(none.proxy.accessLines).toEqual([]);
-  const some = await bed(undefined, { listener: { accessLog: { sampleRatio: 0.5 } } });
-  for (let asked = 0; asked < 200; asked++) await rawRequest(some.port, get());
+  const sampled = await bed(undefined, { listener: { accessLog: { sampleRatio: 0.5 } } });
+  for (let count = 0; count < 200; count++) await rawRequest(sampled.port, get());
   // Allow six standard deviations in either direction.
-  expect(Math.abs(some.proxy.accessLines.length - 100)).toBeLessThan(43);
+  expect(Math.abs(sampled.proxy.accessLines.length - 100)).toBeLessThan(43);
 });

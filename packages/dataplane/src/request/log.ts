@@ -29,8 +29,8 @@ function writeLine(exchange: Exchange, durationMs: number, bytesOut: number): vo
   const ids = [exchange.requestId, exchange.clientRequestId];
   const line = (): object => accessLine(exchange, durationMs, bytesOut);
   const isTraced = context.traces.isActive && context.traces.report({ client: clientOf(exchange), path, ids }, line);
-  const isFault = status >= 500 && reason !== '';
-  if (isLogged || isTraced || (isFault && engine.faultLines.take())) context.accessLog(line());
+  const isProxyError = status >= 500 && reason !== '';
+  if (isLogged || isTraced || (isProxyError && engine.errorLines.take())) context.accessLog(line());
   if (status >= 500 && engine.failureReports.take()) context.reportFailure(line());
 }
 
@@ -73,11 +73,11 @@ export function recordOutcome(exchange: Exchange, failed: boolean): void {
     exchange.engine.context.reportOutlier(backend);
 }
 
-const UNTIMED = { assignedMs: 0, sentMs: 0, answeredMs: 0 };
+const UNTIMED = { assignedMs: 0, sentMs: 0, responseHeadMs: 0 };
 
 function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): object {
   const { head, client, listener, pool, backend, startedMs, isTimed } = exchange;
-  const { assignedMs, sentMs, answeredMs } = isTimed ? exchange : UNTIMED;
+  const { assignedMs, sentMs, responseHeadMs } = isTimed ? exchange : UNTIMED;
   return {
     listener: listener.spec.name,
     client: clientOf(exchange),
@@ -96,8 +96,8 @@ function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): o
     durationMs: rounded(durationMs),
     queueMs: phase(startedMs, assignedMs),
     connectMs: phase(assignedMs, sentMs),
-    headMs: phase(sentMs, answeredMs),
-    bodyMs: phase(answeredMs, startedMs + durationMs),
+    headMs: phase(sentMs, responseHeadMs),
+    bodyMs: phase(responseHeadMs, startedMs + durationMs),
     bytesIn: exchange.bytesIn,
     bytesOut,
   };

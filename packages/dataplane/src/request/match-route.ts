@@ -4,7 +4,7 @@ import { isOddPath } from '../routing/path-reading.ts';
 import type { RouteTable } from '../routing/table.ts';
 import type { Exchange } from './exchange.ts';
 import { redirectReply } from './redirect.ts';
-import { faultReply } from './reply.ts';
+import { errorReply } from './reply.ts';
 import type { Reply } from './reply.ts';
 
 export function matchRoute(exchange: Exchange): Reply | null {
@@ -13,8 +13,8 @@ export function matchRoute(exchange: Exchange): Reply | null {
     listener.readsPaths && isOddPath(head.path)
       ? locate(exchange)
       : listener.matchHttp(exchange.hostName(), head.path, head.method, exchange.header);
-  if (route === undefined) return faultReply(FAULT.ambiguousPath);
-  if (route === null) return faultReply(FAULT.noRoute);
+  if (route === undefined) return errorReply(FAULT.ambiguousPath);
+  if (route === null) return errorReply(FAULT.noRoute);
   exchange.route = route;
   const { action } = route.spec;
   switch (action.type) {
@@ -22,7 +22,7 @@ export function matchRoute(exchange: Exchange): Reply | null {
       return redirectReply(exchange, action);
     case 'pool':
       exchange.pool = route.pool(engine.context.random);
-      return exchange.pool === null ? faultReply(FAULT.noRoute) : null;
+      return exchange.pool === null ? errorReply(FAULT.noRoute) : null;
   }
 }
 
@@ -31,13 +31,13 @@ export function matchRoute(exchange: Exchange): Reply | null {
  */
 function locate(exchange: Exchange): RouteTable | null | undefined {
   const { head, listener, header } = exchange;
-  const place = listener.locate({ host: exchange.hostName(), path: head.path, method: head.method, header });
-  if (place === null) return undefined;
-  if (place.path !== head.path) {
-    head.target = place.path + head.target.slice(head.path.length);
+  const located = listener.locate({ host: exchange.hostName(), path: head.path, method: head.method, header });
+  if (located === null) return undefined;
+  if (located.path !== head.path) {
+    head.target = located.path + head.target.slice(head.path.length);
     head.targetAsSent = false;
-    head.path = place.path;
-    exchange.path = place.path;
+    head.path = located.path;
+    exchange.path = located.path;
   }
-  return place.route;
+  return located.route;
 }

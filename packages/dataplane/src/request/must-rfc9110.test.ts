@@ -134,11 +134,11 @@ describe('RFC 9110', () => {
   test.each(['a\0b', 'a\rb', 'a\nb', 'a\r\rb', 'a\n\nb', '\x0b', '\x7f'])(
     'MUST 11: rejects the header value %j in both directions',
     async (value) => {
-      const asked = await through(get(`X: ${value}\r\n`));
-      expect(asked.got).toMatch(/^HTTP\/1\.1 400 /);
-      expect(asked.sent).toBe('');
-      const answered = await through(get(), response(`X: ${value}\r\n`));
-      expect(answered.got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: upstream-invalid-response/);
+      const badRequest = await through(get(`X: ${value}\r\n`));
+      expect(badRequest.got).toMatch(/^HTTP\/1\.1 400 /);
+      expect(badRequest.sent).toBe('');
+      const badResponse = await through(get(), response(`X: ${value}\r\n`));
+      expect(badResponse.got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: upstream-invalid-response/);
     },
   );
 

@@ -71,8 +71,10 @@ describe('RFC 9112', () => {
     'MUST 28: rejects a request with %s, but reads such a response as chunked and closes its connection',
     async (_, version, fields) => {
       await isRefused(`POST / ${version}\r\nHost: a\r\n${fields}`, 400);
-      const answer = `${version} 200 OK\r\n${fields}\r\n2\r\nok\r\n0\r\n\r\n`;
-      const { backend, port } = await bed((request) => (request === 0 ? `${answer}${OK_RESPONSE}` : OK_RESPONSE));
+      const chunkedResponse = `${version} 200 OK\r\n${fields}\r\n2\r\nok\r\n0\r\n\r\n`;
+      const { backend, port } = await bed((request) =>
+        request === 0 ? `${chunkedResponse}${OK_RESPONSE}` : OK_RESPONSE,
+      );
       const client = await rawClient(port);
       client.send('GET /1 HTTP/1.1\r\nHost: a\r\n\r\n');
       await client.contains('\r\n\r\n2\r\nok\r\n0\r\n\r\n');
@@ -111,8 +113,8 @@ describe('RFC 9112', () => {
       );
       expect(got).toMatch(/^HTTP\/1\.1 400 /);
       expect(sent).not.toContain('\r\n0\r\n');
-      const answered = await through(get(), `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}`);
-      expect(answered.got).not.toMatch(/\r\n0\r\n/);
+      const badResponse = await through(get(), `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${chunks}`);
+      expect(badResponse.got).not.toMatch(/\r\n0\r\n/);
     },
   );
 

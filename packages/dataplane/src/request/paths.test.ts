@@ -70,44 +70,44 @@ const REFUSED = [
 ];
 
 /** Requests each target in origin-form, in absolute-form and over HTTP/2, and also runs explain on it. */
-async function everyWay(targets: readonly string[]) {
+async function requestAllForms(targets: readonly string[]) {
   const { port, backend } = await bed(echo, { listener: { routes: ROUTES } });
   const session = await http2Client(port);
   const snapshot = bedSnapshot([backend.port], { listener: { routes: ROUTES } });
-  const answers = [];
+  const results = [];
   for (const target of targets) {
-    const asked = { listener: 'web', method: 'GET', host: 'a', path: target, clientIp: '192.0.2.1', headers: [] };
-    answers.push({
+    const query = { listener: 'web', method: 'GET', host: 'a', path: target, clientIp: '192.0.2.1', headers: [] };
+    results.push({
       target,
       plain: await rawRequest(port, get('', target)),
       absolute: await rawRequest(port, get('', `http://a${target}`)),
-      second: await http2Get(session, { ':path': target }),
-      explained: explain(snapshot, asked),
+      http2: await http2Get(session, { ':path': target }),
+      explained: explain(snapshot, query),
     });
   }
   session.destroy();
-  return { answers, received: backend.received };
+  return { results, received: backend.received };
 }
 
 test('selects the same route for a path over HTTP/1.1, over HTTP/2 and in explain', async () => {
-  const { answers } = await everyWay(PATHS.map(([target]) => target));
-  for (const [at, { target, plain, absolute, second, explained }] of answers.entries()) {
+  const { results } = await requestAllForms(PATHS.map(([target]) => target));
+  for (const [at, { target, plain, absolute, http2, explained }] of results.entries()) {
     const [, route = '', seen = ''] = PATHS[at] ?? [];
     const line = `GET ${seen} HTTP/1.1`;
     expect(plain, target).toContain(`X-Route: ${route}\r\n`);
     expect(plain.slice(plain.indexOf('\r\n\r\n') + 4), target).toBe(line);
     expect(absolute.slice(absolute.indexOf('\r\n\r\n') + 4), target).toBe(line);
-    expect([second.headers['x-route'], second.body], target).toEqual([route, line]);
+    expect([http2.headers['x-route'], http2.body], target).toEqual([route, line]);
     expect(explained, target).toMatchObject({ route: NAMES.indexOf(route), refusal: '' });
   }
 });
 
 test('rejects a path that servers interpret differently', async () => {
-  const { answers, received } = await everyWay(REFUSED);
-  for (const { target, plain, absolute, second, explained } of answers) {
+  const { results, received } = await requestAllForms(REFUSED);
+  for (const { target, plain, absolute, http2, explained } of results) {
     expect(plain, target).toMatch(/^HTTP\/1\.1 400 [^]*X-Flotilla-Error: ambiguous-path/);
     expect(absolute, target).toContain('X-Flotilla-Error: ambiguous-path');
-    expect(second.headers['x-flotilla-error'], target).toBe('ambiguous-path');
+    expect(http2.headers['x-flotilla-error'], target).toBe('ambiguous-path');
     expect(explained, target).toMatchObject({ route: -1, refusal: 'ambiguous-path' });
   }
   expect(received).toBe('');
@@ -167,7 +167,7 @@ test('uses the normalized path in redirects and the access log', async () => {
     action: { type: 'redirect', scheme: null, host: 'new.example', path: null, status: 308 },
   };
   const proxy = await startProxy([1], { listener: { routes: [moved], accessLog: { sampleRatio: 1 } } });
-  const answer = await rawRequest(proxy.port, get('', '/x/../old/a?b'));
-  expect(answer).toContain('Location: http://new.example/old/a?b\r\n');
+  const response = await rawRequest(proxy.port, get('', '/x/../old/a?b'));
+  expect(response).toContain('Location: http://new.example/old/a?b\r\n');
   expect(proxy.accessLines[0]).toMatchObject({ target: '/old/a?b', status: 308 });
 });

@@ -18,10 +18,10 @@ import { Exchange } from './exchange.ts';
 import { requestTrailers } from './forward.ts';
 import { missedBody } from './http10.ts';
 import { log, observeLatency, recordOutcome } from './log.ts';
-import { giveBack } from './own-connection.ts';
+import { releaseConnection } from './connection-auth.ts';
 import { decide } from './phases.ts';
 import { ReplayBuffer } from './replay-buffer.ts';
-import { answerText, faultReply } from './reply.ts';
+import { localReplyText, errorReply } from './reply.ts';
 import type { Reply } from './reply.ts';
 import { interimHeadText, mayPersist, responseHeadText, switchingHeadText, writeContent, writeEnd } from './respond.ts';
 import { afterConnectFailure, afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
@@ -119,11 +119,11 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   }
 
   /** Fails the request because its body is malformed or too large, or a timeout has expired. */
-  fail(fault: Fault): void {
+  fail(error: Fault): void {
     if (!this.#active) return;
     this.#attempt.drop();
-    if (this.exchange.responseSent) this.#abort(fault.reason);
-    else this.#reply(faultReply(fault));
+    if (this.exchange.responseSent) this.#abort(error.reason);
+    else this.#reply(errorReply(error));
   }
 
   /** Cancels the request because the client has disconnected. */
@@ -160,8 +160,8 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
 
   leaveQueue(): void {
     this.#attempt.queue = null;
-    if (this.exchange.backend === null) this.#reply(faultReply(FAULT.noBackend));
-    else this.#again(false);
+    if (this.exchange.backend === null) this.#reply(errorReply(FAULT.noBackend));
+    else this.#retry(false);
   }
 
   assigned(connection: UpstreamHandle): void {
@@ -174,25 +174,25 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     connection.out.flush();
   }
 
-  connectFailed(fault: Fault): void {
+  connectFailed(error: Fault): void {
     this.#attempt.connection = null;
     this.#attempt.queue = null;
     const { exchange } = this;
-    if (fault !== FAULT.queueFull && fault !== FAULT.queueTimeout) recordOutcome(exchange, true);
-    if (afterConnectFailure(exchange, fault)) this.#again(false);
-    else this.#reply(faultReply(fault));
+    if (error !== FAULT.queueFull && error !== FAULT.queueTimeout) recordOutcome(exchange, true);
+    if (afterConnectFailure(exchange, error)) this.#retry(false);
+    else this.#reply(errorReply(error));
   }
 
-  requestRefused(fault: Fault, goingAway: boolean): void {
+  requestRefused(error: Fault, goingAway: boolean): void {
     this.#attempt.connection = null;
     this.#attempt.cancelTimer();
     const { exchange } = this;
     const step = afterRefusal(exchange, goingAway, this.#replay);
-    if (step === 'same' || (step === 'another' && chooseBackend(exchange) === null)) this.#again(true);
-    else this.#reply(faultReply(fault));
+    if (step === 'same' || (step === 'another' && chooseBackend(exchange) === null)) this.#retry(true);
+    else this.#reply(errorReply(error));
   }
 
-  responseFailed(fault: Fault, headSeen: boolean): void {
+  responseFailed(error: Fault, headSeen: boolean): void {
     const connection = this.#attempt.connection;
     this.#attempt.connection = null;
     const { exchange } = this;
@@ -203,13 +203,13 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     }
     if (exchange.responseSent) {
       recordOutcome(exchange, true);
-      this.#abort(fault.reason);
+      this.#abort(error.reason);
       return;
     }
     this.#client.out.discard();
     exchange.responded = false;
-    if (connection !== null && !headSeen && afterStale(exchange, connection, this.#replay)) this.#again(true);
-    else this.#tryAnother('reset', fault);
+    if (connection !== null && !headSeen && afterStale(exchange, connection, this.#replay)) this.#retry(true);
+    else this.#tryAnother('reset', error);
   }
 
   interimResponse(head: ResponseHead): void {
@@ -230,7 +230,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     recordOutcome(exchange, failed);
     if (failed && afterStatus(exchange, head.status, this.#replay)) {
       this.#attempt.drop();
-      this.#again(false);
+      this.#retry(false);
       return true;
     }
     if (framing === 'length' && exchange.isTooLong(head.contentLength))
@@ -248,14 +248,14 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   responseEnd(trailers: string): void {
     const { exchange } = this;
     const connection = this.#attempt.connection;
-    const fault = writeEnd(exchange, trailers);
-    if (fault !== null) {
-      this.#refuseResponse(fault);
+    const error = writeEnd(exchange, trailers);
+    if (error !== null) {
+      this.#refuseResponse(error);
       return;
     }
     this.responseFlush();
     this.#attempt.connection = null;
-    if (connection !== null) giveBack(exchange, connection);
+    if (connection !== null) releaseConnection(exchange, connection);
     const keepAlive = exchange.responseKeepAlive && exchange.requestDone;
     this.#finish();
     this.#client.exchangeDone(keepAlive);
@@ -304,19 +304,19 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   /**
    * Rejects a response that must not be forwarded. Always returns true, so that `responseHead` can return the result.
    */
-  #refuseResponse(fault: Fault): boolean {
+  #refuseResponse(error: Fault): boolean {
     this.#attempt.drop();
-    this.responseFailed(fault, true);
+    this.responseFailed(error, true);
     return true;
   }
 
   #dispatch(fresh: boolean): void {
-    const fault = this.#attempt.start(fresh);
-    if (fault !== null) this.#reply(faultReply(fault));
+    const error = this.#attempt.start(fresh);
+    if (error !== null) this.#reply(errorReply(error));
   }
 
   /** Starts another attempt and flushes it, since no client event will do so. */
-  #again(fresh: boolean): void {
+  #retry(fresh: boolean): void {
     this.#dispatch(fresh);
     this.requestFlush();
   }
@@ -328,11 +328,11 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     this.#tryAnother('timeout', FAULT.upstreamTimeout);
   }
 
-  #tryAnother(on: 'reset' | 'timeout', fault: Fault): void {
+  #tryAnother(on: 'reset' | 'timeout', error: Fault): void {
     const { exchange } = this;
     recordOutcome(exchange, true);
-    if (afterFailure(exchange, on, this.#replay) && chooseBackend(exchange) === null) this.#again(false);
-    else this.#reply(faultReply(fault));
+    if (afterFailure(exchange, on, this.#replay) && chooseBackend(exchange) === null) this.#retry(false);
+    else this.#reply(errorReply(error));
   }
 
   #reply(reply: Reply): void {
@@ -342,7 +342,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     exchange.status = reply.status;
     exchange.reason = reply.reason;
     const keepAlive = mayPersist(exchange) && exchange.head.minorVersion === 1;
-    client.out.text(answerText(exchange, reply, keepAlive));
+    client.out.text(localReplyText(exchange, reply, keepAlive));
     client.out.flush();
     this.#finish();
     client.exchangeDone(keepAlive);

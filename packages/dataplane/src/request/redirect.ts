@@ -20,9 +20,9 @@ function authority({ head, client }: Exchange, { host }: Redirect, scheme: strin
   // A value with a slash is not a valid host, but existing configurations use it to add a path prefix.
   if (host !== null) return host.includes('/') ? targetText(host) : hostText(host);
   // An HTTP/1.0 client may send no Host. With an empty authority, the first path segment would be read as the host.
-  const asked = head.host === '' ? ownAddress(client.addresses()) : head.host;
+  const requested = head.host === '' ? ownAddress(client.addresses()) : head.host;
   // Drop the port if the scheme changes, because it belongs to the original scheme.
-  return scheme === client.scheme ? asked : withoutPort(asked);
+  return scheme === client.scheme ? requested : withoutPort(requested);
 }
 
 function ownAddress({ destinationAddress: ip, destinationPort: port }: ReturnType<Exchange['client']['addresses']>) {

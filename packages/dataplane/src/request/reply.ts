@@ -38,15 +38,15 @@ const PHRASES: Readonly<Record<number, string>> = {
 
 const RETRY_AFTER = 'Retry-After: 1\r\n';
 
-export function faultReply(fault: Fault): Reply {
-  const body = `{"error":{"code":"${fault.reason}","status":${fault.status}}}\n`;
-  const retryAfter = fault.status === 503 ? RETRY_AFTER : '';
-  const fields = `Content-Type: application/json\r\nX-Flotilla-Error: ${fault.reason}\r\n${retryAfter}`;
-  return { status: fault.status, reason: fault.reason, fields, body };
+export function errorReply(error: Fault): Reply {
+  const body = `{"error":{"code":"${error.reason}","status":${error.status}}}\n`;
+  const retryAfter = error.status === 503 ? RETRY_AFTER : '';
+  const fields = `Content-Type: application/json\r\nX-Flotilla-Error: ${error.reason}\r\n${retryAfter}`;
+  return { status: error.status, reason: error.reason, fields, body };
 }
 
 /** Serializes the reply to a valid request, omitting the body for HEAD. */
-export function answerText(exchange: Exchange, reply: Reply, keepAlive: boolean): string {
+export function localReplyText(exchange: Exchange, reply: Reply, keepAlive: boolean): string {
   const lines = exchange.engine.dateLine() + requestIdLine(exchange);
   return replyText(reply, lines, keepAlive, exchange.head.method !== 'HEAD');
 }
@@ -60,13 +60,13 @@ function replyText(reply: Reply, lines: string, keepAlive: boolean, withBody: bo
 }
 
 /** Responds to a malformed request, then counts and logs it. The caller must close the connection or stream. */
-export function refuse(client: ClientSide, fault: Fault, engine: HttpEngine): void {
+export function refuse(client: ClientSide, error: Fault, engine: HttpEngine): void {
   const { out, stats } = client;
   const requestId = engine.nextRequestId();
-  stats.request('', '', fault.status, 0);
-  stats.error(fault.reason);
-  out.text(replyText(faultReply(fault), engine.dateLine() + idLine(requestId), false, true));
+  stats.request('', '', error.status, 0);
+  stats.error(error.reason);
+  out.text(replyText(errorReply(error), engine.dateLine() + idLine(requestId), false, true));
   out.flush();
   stats.bytesOut += out.takeBytes();
-  logRefused(client, engine.context, { requestId, status: fault.status, reason: fault.reason });
+  logRefused(client, engine.context, { requestId, status: error.status, reason: error.reason });
 }

@@ -7,7 +7,7 @@ import { forwardableTrailers } from '../http1/trailers.ts';
 import { FIELD } from '../http1/known-fields.ts';
 import type { BodyFraming } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
-import { asksForLogin } from './own-connection.ts';
+import { offersConnectionAuth } from './connection-auth.ts';
 import { routeEdits } from './route-edits.ts';
 
 const MASK = fieldMask(...HOP_BY_HOP);
@@ -25,8 +25,8 @@ export function responseHeadText(exchange: Exchange, head: ResponseHead, framing
   const { engine, route } = exchange;
   const request = exchange.head;
   exchange.status = head.status;
-  exchange.noteAnswered();
-  if (head.status === 401 && asksForLogin(head)) exchange.logsIn = true;
+  exchange.noteResponseHead();
+  if (head.status === 401 && offersConnectionAuth(head)) exchange.hasConnectionAuth = true;
   exchange.upstreamFraming = framing;
   exchange.responseFraming = framingFor(exchange, framing);
   exchange.responseKeepAlive = exchange.responseFraming !== 'close' && mayPersist(exchange);

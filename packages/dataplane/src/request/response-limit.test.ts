@@ -15,8 +15,8 @@ describe('oversized responses', () => {
     ['with a Content-Length', withLength(1_001)],
     ['in one chunk', inChunks(1_100)],
     ['delimited by connection close', () => `HTTP/1.1 200 OK\r\n\r\n${'x'.repeat(2_000)}`],
-  ])('replaces an oversized response %s with a 502', async (_, answer) => {
-    const { proxy, port } = await bed(answer, { listener });
+  ])('replaces an oversized response %s with a 502', async (_, response) => {
+    const { proxy, port } = await bed(response, { listener });
     const got = await rawRequest(port, get());
     expect(got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: response-too-large\r\n/);
     expect(got).not.toContain('xxx');
@@ -46,14 +46,14 @@ describe('oversized responses', () => {
   test('sends an HTTP/2 client a 502 for an oversized response', async () => {
     const { port } = await bed(withLength(1_001), { listener });
     const session = await http2Client(port);
-    const answer = await answerOf(session.request({ ':path': '/' }));
-    expect(answer.headers[':status']).toBe(502);
-    expect(answer.headers['x-flotilla-error']).toBe('response-too-large');
+    const response = await answerOf(session.request({ ':path': '/' }));
+    expect(response.headers[':status']).toBe(502);
+    expect(response.headers['x-flotilla-error']).toBe('response-too-large');
     session.destroy();
   });
 });
 
 test('forwards consecutive responses of exactly the maximum size', async () => {
   const { port } = await bed(withLength(1_000), { listener });
-  for (let asked = 0; asked < 2; asked++) expect(await rawRequest(port, get())).toMatch(/x{1000}$/);
+  for (let count = 0; count < 2; count++) expect(await rawRequest(port, get())).toMatch(/x{1000}$/);
 });

@@ -74,7 +74,7 @@ describe('stale connections', () => {
     const client = await rawClient(proxy.port);
     for (let count = 1; count <= 4; count++) {
       client.send(`PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\nx`);
-      await client.until(`answer ${count}`, (received) => received.split('\r\n\r\nok').length === count + 1);
+      await client.until(`response ${count}`, (received) => received.split('\r\n\r\nok').length === count + 1);
     }
     expect(client.received).not.toContain('502');
     expect(proxy.stats.snapshot().retries).toContainEqual(['app', 'stale-connection', expect.any(Number)]);
@@ -95,13 +95,13 @@ describe('stale connections', () => {
     const proxy = await startProxy([backend.port], { pool: retry([], { attempts: 0 }) });
     const client = await rawClient(proxy.port);
     for (let count = 1; count <= 20; count += 2) {
-      const answered = (answers: number) => (received: string) => received.split('\r\n\r\nok').length > answers;
+      const hasResponses = (responses: number) => (received: string) => received.split('\r\n\r\nok').length > responses;
       client.send('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
-      await client.until(`answer ${count}`, answered(count));
+      await client.until(`response ${count}`, hasResponses(count));
       // The proxy sees the request and the close of the pooled connection in the same event loop turn.
       client.send('POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 4\r\n\r\nonce');
       backend.peers.at(-1)?.socket.destroy();
-      await client.until(`answer ${count + 1}`, answered(count + 1));
+      await client.until(`response ${count + 1}`, hasResponses(count + 1));
     }
     expect(backend.received.match(/once/g)).toHaveLength(10);
     expect(proxy.stats.snapshot().retries).toContainEqual(['app', 'stale-connection', expect.any(Number)]);
@@ -167,8 +167,8 @@ describe('failures after the request was sent', () => {
     const good = await startBackend(named('good'));
     const proxy = await startProxy([bad.port, good.port], { pool: retry(['reset']) });
     const body = 'x'.repeat(300_000);
-    const answers = [await rawRequest(proxy.port, post(body, KEY)), await rawRequest(proxy.port, post(body, KEY))];
-    expect(answers.filter((answer) => answer.startsWith('HTTP/1.1 502 '))).toHaveLength(1);
+    const responses = [await rawRequest(proxy.port, post(body, KEY)), await rawRequest(proxy.port, post(body, KEY))];
+    expect(responses.filter((response) => response.startsWith('HTTP/1.1 502 '))).toHaveLength(1);
     expect(good.received.split(body)).toHaveLength(2);
   });
 

@@ -28,14 +28,14 @@ type RetryOn = RetrySpec['on'][number];
 /**
  * Marks the backend as suspect, unless the error came from the queue, and chooses another one if a retry is allowed.
  */
-export function afterConnectFailure(exchange: Exchange, fault: Fault): boolean {
+export function afterConnectFailure(exchange: Exchange, error: Fault): boolean {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null) return false;
   exchange.tried.push(backend);
-  const queued = fault === FAULT.queueFull || fault === FAULT.queueTimeout;
+  const queued = error === FAULT.queueFull || error === FAULT.queueTimeout;
   if (!queued) backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
   // A request that has timed out in a queue is not queued again.
-  if (fault === FAULT.queueTimeout)
+  if (error === FAULT.queueTimeout)
     return chooseAnotherBackend(exchange, true) && tryAgain(exchange, 'connect-failure');
   return tryAgain(exchange, 'connect-failure') && chooseAnotherBackend(exchange);
 }

@@ -30,7 +30,7 @@ export interface RouteEdits {
 /** Framing headers cannot be edited, because that could turn a body into a smuggled message. */
 const FRAMING = ['content-length', 'transfer-encoding'];
 const REAL_IP = 'x-real-ip';
-const OURS = [
+const GENERATED_FIELDS = [
   'x-forwarded-for',
   'x-forwarded-proto',
   'x-forwarded-host',
@@ -68,7 +68,7 @@ function prepare({ set, remove }: HeaderEdits, untouched: readonly string[]): Pr
     drop,
     hidesRequestId: drop.includes('x-request-id'),
     add: lines.map(({ name, value }) => fieldLine(name, value)).join(''),
-    replaced: [...names.filter((name) => OURS.includes(name)), ...(removesRealIp ? [REAL_IP] : [])],
+    replaced: [...names.filter((name) => GENERATED_FIELDS.includes(name)), ...(removesRealIp ? [REAL_IP] : [])],
   };
 }
 

@@ -11,12 +11,12 @@ const context = (flags: string): string => `traceparent: 00-${TRACE}-${PARENT}-$
 const SENT = /\r\ntraceparent: 00-([0-9a-f]{32})-([0-9a-f]{16})-(\d\d)\r\n/;
 const started = { traceContext: { startRatio: 1 } };
 
-interface Asked {
+interface Result {
   readonly received: string;
   readonly spans: readonly Record<string, unknown>[];
 }
 
-async function ask(fields: string, options: HttpBedOptions = {}, target = '/where?secret=1'): Promise<Asked> {
+async function send(fields: string, options: HttpBedOptions = {}, target = '/where?secret=1'): Promise<Result> {
   const { backend, proxy, port } = await bed(undefined, { spans: true, ...options });
   await rawRequest(port, get(fields, target));
   return { received: backend.received, spans: proxy.spans ?? [] };
@@ -29,7 +29,7 @@ function attributes(span: Record<string, unknown> | undefined): Record<string, u
 }
 
 test('continues the client trace and passes the proxy span to the backend as its parent', async () => {
-  const { received, spans } = await ask(context('01'));
+  const { received, spans } = await send(context('01'));
   const [, traceId, spanId, flags] = SENT.exec(received) ?? [];
   expect([traceId, flags]).toEqual([TRACE, '01']);
   expect(spanId).not.toBe(PARENT);
@@ -48,28 +48,28 @@ test('continues the client trace and passes the proxy span to the backend as its
 });
 
 test('forwards only the sampled and random trace flags', async () => {
-  expect(SENT.exec((await ask(context('ff'))).received)?.[3]).toBe('03');
+  expect(SENT.exec((await send(context('ff'))).received)?.[3]).toBe('03');
 });
 
 test('records no span for an unsampled request and forwards its context unchanged', async () => {
-  const { received, spans } = await ask(context('00'), { listener: started });
+  const { received, spans } = await send(context('00'), { listener: started });
   expect(received).toContain(context('00'));
   expect(spans).toEqual([]);
-  expect((await ask('')).spans).toEqual([]);
+  expect((await send('')).spans).toEqual([]);
 });
 
 test('records a root span for a trace that the listener starts', async () => {
-  const { received, spans } = await ask('', { listener: started });
+  const { received, spans } = await send('', { listener: started });
   const [, traceId, spanId] = SENT.exec(received) ?? [];
   expect(spans).toMatchObject([{ traceId, spanId }]);
   expect(spans[0]).not.toHaveProperty('parentSpanId');
 });
 
 test('records the phases of a request as ordered span events', async () => {
-  const [span] = (await ask(context('01'))).spans;
+  const [span] = (await send(context('01'))).spans;
   const events = (span?.['events'] ?? []) as { name: string; timeUnixNano: string }[];
   expect(events.map(({ name }) => name)).toEqual(['connection to the backend', 'request sent', 'response begins']);
-  const times = [span?.['startTimeUnixNano'], ...events.map((one) => one.timeUnixNano), span?.['endTimeUnixNano']];
+  const times = [span?.['startTimeUnixNano'], ...events.map((event) => event.timeUnixNano), span?.['endTimeUnixNano']];
   const ms = times.map((time) => Number(time) / 1e6);
   expect(ms).toEqual(ms.toSorted((a, b) => a - b));
   expect(Math.abs((ms[0] ?? 0) - Date.now())).toBeLessThan(60_000);

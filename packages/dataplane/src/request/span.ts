@@ -20,7 +20,7 @@ export function spanOf(exchange: Exchange, ids: SpanIds, durationMs: number): ob
   const { head, route, status, reason, startedMs } = exchange;
   const method = METHODS.has(head.method) ? head.method : '_OTHER';
   const match = route?.spec.match;
-  const place = match?.path ?? match?.pathPrefix ?? '';
+  const routePath = match?.path ?? match?.pathPrefix ?? '';
   // Convert monotonic times to wall clock times, anchored at the end of the request.
   const offsetMs = Date.now() - startedMs - durationMs;
   const event = (name: string, atMs: number): object[] =>
@@ -29,21 +29,21 @@ export function spanOf(exchange: Exchange, ids: SpanIds, durationMs: number): ob
     traceId: ids.traceId,
     spanId: ids.spanId,
     ...(ids.parentId === '' ? {} : { parentSpanId: ids.parentId }),
-    name: `${method === '_OTHER' ? 'HTTP' : method}${place === '' ? '' : ` ${place}`}`,
+    name: `${method === '_OTHER' ? 'HTTP' : method}${routePath === '' ? '' : ` ${routePath}`}`,
     kind: SERVER,
     startTimeUnixNano: nanos(offsetMs + startedMs),
     endTimeUnixNano: nanos(offsetMs + startedMs + durationMs),
-    attributes: attributes(exchange, method, place),
+    attributes: attributes(exchange, method, routePath),
     events: [
       ...event('connection to the backend', exchange.assignedMs),
       ...event('request sent', exchange.sentMs),
-      ...event('response begins', exchange.answeredMs),
+      ...event('response begins', exchange.responseHeadMs),
     ],
     ...(status >= FAILURE_STATUS ? { status: { code: FAILED, message: reason } } : {}),
   };
 }
 
-function attributes(exchange: Exchange, method: string, place: string): Attribute[] {
+function attributes(exchange: Exchange, method: string, routePath: string): Attribute[] {
   const { head, client, listener, pool, backend, status, reason, attempts } = exchange;
   if (exchange.requestId === '') identify(exchange);
   const failure = reason === '' && status >= FAILURE_STATUS ? String(status) : reason;
@@ -52,7 +52,7 @@ function attributes(exchange: Exchange, method: string, place: string): Attribut
     ...(method === head.method ? [] : [text('http.request.method_original', head.method)]),
     text('url.scheme', client.scheme),
     text('url.path', exchange.path),
-    ...(place === '' ? [] : [text('http.route', place)]),
+    ...(routePath === '' ? [] : [text('http.route', routePath)]),
     text('server.address', hostName(head.host)),
     text('client.address', exchange.clientIp),
     text('network.protocol.version', client.out.framesBodies ? '2' : `1.${head.minorVersion}`),

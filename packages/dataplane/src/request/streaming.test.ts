@@ -34,7 +34,7 @@ describe('keep-alive and pipelining', () => {
     const client = await rawClient(port);
     for (let count = 1; count <= 5; count++) {
       client.send(`GET /${count} HTTP/1.1\r\n${H}\r\n`);
-      await client.until(`${count} answers`, (received) => received.split('\r\n\r\nok').length === count + 1);
+      await client.until(`${count} responses`, (received) => received.split('\r\n\r\nok').length === count + 1);
     }
     expect(backend.peers).toHaveLength(1);
   });
@@ -53,7 +53,7 @@ describe('keep-alive and pipelining', () => {
     const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [] } });
     const client = await rawClient(port);
     client.send(`GET / HTTP/1.1\r\n${H}\r\n`.repeat(1_000));
-    const got = await client.until('1000 answers', (received) => received.split('HTTP/1.1 503').length > 1_000);
+    const got = await client.until('1000 responses', (received) => received.split('HTTP/1.1 503').length > 1_000);
     expect(got.match(/no-route\r\n/g)).toHaveLength(1_000);
   });
 });
@@ -177,8 +177,8 @@ describe('closing connections', () => {
     const { backend, port } = await bed();
     const client = await rawClient(port);
     const own = 'OPTIONS * HTTP/1.1\r\nHost: a\r\nMax-Forwards: 0\r\n\r\n';
-    const asked = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
-    client.socket.end(own + asked + own + asked + asked);
+    const forwarded = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
+    client.socket.end(own + forwarded + own + forwarded + forwarded);
     expect((await client.toEnd()).match(/HTTP\/1\.1 200 OK/g)).toHaveLength(5);
     expect(backend.received.match(/GET/g)).toHaveLength(3);
     await waitFor('the end of the connection', () => client.closed);
@@ -297,6 +297,6 @@ test('delivers concurrent large bodies intact to slow and fast clients', async (
   for (const client of clients.slice(0, 6)) client.socket.pause();
   await Promise.all(clients.slice(6).map((client) => client.toEnd()));
   for (const client of clients) client.socket.resume();
-  const answers = await Promise.all(clients.map((client) => client.toEnd()));
-  answers.forEach((answer, request) => expect(answer.endsWith(`\r\n\r\n${body(request)}`)).toBe(true));
+  const responses = await Promise.all(clients.map((client) => client.toEnd()));
+  responses.forEach((response, request) => expect(response.endsWith(`\r\n\r\n${body(request)}`)).toBe(true));
 });

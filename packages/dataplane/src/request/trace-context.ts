@@ -29,7 +29,7 @@ export function traceLine(exchange: Exchange): string {
   if (startRatio === 0 && spans === undefined) return '';
   const given = exchange.head.field('traceparent');
   const givenId = traceIdOf(given);
-  if (givenId !== '') return given === undefined || spans === undefined ? '' : belowOurs(exchange, givenId, given);
+  if (givenId !== '') return given === undefined || spans === undefined ? '' : startChildSpan(exchange, givenId, given);
   if (startRatio === 0 || (startRatio < 1 && random() >= startRatio)) return '';
   const ids = randomBytes(24).toString('hex');
   const [traceId, spanId] = [ids.slice(0, TRACE_ID_LENGTH), ids.slice(TRACE_ID_LENGTH)];
@@ -38,7 +38,7 @@ export function traceLine(exchange: Exchange): string {
 }
 
 /** Starts a child span if the caller sampled the trace, and returns its traceparent line. */
-function belowOurs(exchange: Exchange, traceId: string, traceparent: string): string {
+function startChildSpan(exchange: Exchange, traceId: string, traceparent: string): string {
   const flags = Number.parseInt(traceparent.slice(FLAGS_AT, LENGTH), 16);
   if ((flags & SAMPLED) === 0 || exchange.engine.context.spans?.mayBegin() !== true) return '';
   const spanId = randomBytes(8).toString('hex');

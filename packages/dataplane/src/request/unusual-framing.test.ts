@@ -6,13 +6,13 @@ import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 const CHUNKED = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n';
 
 test('forwards a chunked 204 without a body and without retrying the request', async () => {
-  const answer = () => 'HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n';
-  const backends = [await startBackend(answer), await startBackend(answer)];
+  const response = () => 'HTTP/1.1 204 No Content\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n';
+  const backends = [await startBackend(response), await startBackend(response)];
   const { port } = await startProxy(backends.map((backend) => backend.port));
   const client = await rawClient(port);
   for (let count = 1; count <= 4; count++) {
     client.send('DELETE / HTTP/1.1\r\nHost: a\r\n\r\n');
-    await client.until(`${count} answers`, (received) => received.split('HTTP/1.1 204').length === count + 1);
+    await client.until(`${count} responses`, (received) => received.split('HTTP/1.1 204').length === count + 1);
   }
   expect(client.received).not.toContain('Transfer-Encoding');
   expect(backends.map((backend) => backend.received.match(/DELETE/g)?.length)).toEqual([2, 2]);
@@ -71,15 +71,15 @@ test('accepts whitespace around the chunk extensions of a request', async () => 
 });
 
 /** Sends the backend response in two parts, once for each split point, and returns what the client receives. */
-async function splitAnywhere(answer: string): Promise<string[]> {
+async function splitAnywhere(response: string): Promise<string[]> {
   let cut = 0;
   const { port } = await bed((_, { socket }) => {
-    socket.write(answer.slice(0, cut));
-    setImmediate(() => socket.write(answer.slice(cut)));
+    socket.write(response.slice(0, cut));
+    setImmediate(() => socket.write(response.slice(cut)));
     return null;
   });
   const got: string[] = [];
-  for (; cut <= answer.length; cut++) got.push(await rawRequest(port, get()));
+  for (; cut <= response.length; cut++) got.push(await rawRequest(port, get()));
   return got;
 }
 
@@ -87,14 +87,14 @@ test.each([
   ['bare LF line endings', 'HTTP/1.1 200 OK\nX: 1\nContent-Length: 2\n\nok'],
   ['bare LF line endings and no reason phrase', 'HTTP/1.1 200\nX: 1\nContent-Length: 2\n\nok'],
   ['a list of equal lengths', 'HTTP/1.1 200 OK\r\nX: 1\r\nContent-Length: 2 ,2\r\n\r\nok'],
-])('normalizes a response with %s', async (_, answer) => {
-  for (const got of await splitAnywhere(answer))
+])('normalizes a response with %s', async (_, response) => {
+  for (const got of await splitAnywhere(response))
     expect(got).toMatch(/^HTTP\/1\.1 200 (?:OK)?\r\nX: 1\r\nContent-Length: 2\r\n(?:\S+: .*\r\n)+\r\nok$/);
 });
 
 test('unfolds a multi-line response header however it is split', async () => {
-  const answer = 'HTTP/1.1 200 OK\r\nX: a;\r\n\tb\r\n c\r\nY:\r\n d\r\nContent-Length: 10\r\n\r\n body\r\n ok';
-  for (const got of await splitAnywhere(answer))
+  const response = 'HTTP/1.1 200 OK\r\nX: a;\r\n\tb\r\n c\r\nY:\r\n d\r\nContent-Length: 10\r\n\r\n body\r\n ok';
+  for (const got of await splitAnywhere(response))
     expect(got).toMatch(/\r\nX: a; {2}\tb {3}c\r\nY: d\r\nContent-Length: 10\r\n[^]*\r\n\r\n body\r\n ok$/);
 });
 

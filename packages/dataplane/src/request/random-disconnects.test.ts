@@ -8,7 +8,7 @@ import { startBackend, startProxy } from '../testing/http-bed.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const CHUNKED = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n';
-const ANSWERS = [
+const RESPONSES = [
   OK_RESPONSE,
   CHUNKED,
   'HTTP/1.1 503 No\r\nContent-Length: 0\r\n\r\n',
@@ -31,18 +31,18 @@ const scenario = fc.record({
   request: fc.constantFrom(...REQUESTS),
   requestCut: fc.nat(120),
   leave: fc.constantFrom('reset', 'fin', 'wait'),
-  answer: fc.constantFrom(...ANSWERS),
-  answerCut: fc.nat(100_100),
+  response: fc.constantFrom(...RESPONSES),
+  responseCut: fc.nat(100_100),
   end: fc.constantFrom('reset', 'fin', 'keep'),
 });
 
 test('leaks nothing and keeps serving when clients and backends disconnect at any point', async () => {
-  let next: { answer: string; end: string } = { answer: OK_RESPONSE, end: 'keep' };
+  let next: { response: string; end: string } = { response: OK_RESPONSE, end: 'keep' };
   const backends = await Promise.all(
     [0, 1].map(() =>
       startBackend((_, peer) => {
-        const { answer, end } = next;
-        peer.send(answer);
+        const { response, end } = next;
+        peer.send(response);
         if (end === 'fin') peer.socket.end();
         if (end === 'reset') peer.socket.resetAndDestroy();
         return null;
@@ -56,13 +56,13 @@ test('leaks nothing and keeps serving when clients and backends disconnect at an
   const proxy = await startProxy(ports, { pool: { retry }, listener: { timeouts } });
   const inFlight = () => proxy.backend('app', 'b1').runtime.inFlight() + proxy.backend('app', 'b2').runtime.inFlight();
   await fc.assert(
-    fc.asyncProperty(scenario, async ({ request, requestCut, leave, answer, answerCut, end }) => {
-      next = { answer: answer.slice(0, answerCut), end };
+    fc.asyncProperty(scenario, async ({ request, requestCut, leave, response, responseCut, end }) => {
+      next = { response: response.slice(0, responseCut), end };
       const client = await rawClient(proxy.port);
       client.send(requestCut > request.length ? request : request.slice(0, requestCut));
       if (leave === 'fin') client.socket.end();
       if (leave === 'wait' && requestCut > request.length && end !== 'keep')
-        await waitFor('an answer or an end', () => client.received !== '' || client.ended || client.closed, {
+        await waitFor('a response or an end', () => client.received !== '' || client.ended || client.closed, {
           everyMs: 1,
         });
       client.socket.resetAndDestroy();
@@ -70,7 +70,7 @@ test('leaks nothing and keeps serving when clients and backends disconnect at an
     }),
     { numRuns: 120, seed: 7 },
   );
-  next = { answer: OK_RESPONSE, end: 'keep' };
+  next = { response: OK_RESPONSE, end: 'keep' };
   expect(await rawRequest(proxy.port, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n')).toContain(
     '\r\n\r\nok',
   );

@@ -57,18 +57,21 @@ describe('HTTP/1.1', () => {
     expect(backend.peers).toHaveLength(1);
   });
 
-  test.each(['', EVENTS])('cancels a request when its TLS client disconnects after the response %j', async (response) => {
-    const tls = { cert: CERTIFICATE_ONE.certPem, key: CERTIFICATE_ONE.keyPem };
-    const { backend, port } = await bed(() => null, { listener: { timeouts }, tls });
-    const client = connect({ port, host: '127.0.0.1', rejectUnauthorized: false });
-    client.write(get());
-    const peer = await backend.peer();
-    peer.send(response);
-    if (response !== '') await once(client, 'data');
-    client.destroy();
-    await cancelled(peer);
-    expect(backend.peers).toHaveLength(1);
-  });
+  test.each(['', EVENTS])(
+    'cancels a request when its TLS client disconnects after the response %j',
+    async (response) => {
+      const tls = { cert: CERTIFICATE_ONE.certPem, key: CERTIFICATE_ONE.keyPem };
+      const { backend, port } = await bed(() => null, { listener: { timeouts }, tls });
+      const client = connect({ port, host: '127.0.0.1', rejectUnauthorized: false });
+      client.write(get());
+      const peer = await backend.peer();
+      peer.send(response);
+      if (response !== '') await once(client, 'data');
+      client.destroy();
+      await cancelled(peer);
+      expect(backend.peers).toHaveLength(1);
+    },
+  );
 
   test('a client that closes only its sending side gets the whole response', async () => {
     const { client, peer } = await request(get());

@@ -56,7 +56,7 @@ async function startServer(withTls: boolean, later: (socket: Socket) => void = (
 }
 
 /** Returns a client that has completed one request, which leaves a backend connection in the pool. */
-async function clientWithAnswer(port: number) {
+async function warmedUpClient(port: number) {
   const client = await rawClient(port);
   closers.push(() => client.socket.destroy());
   client.send(GET);
@@ -75,7 +75,7 @@ describe.each([
     const { port, sockets } = await startServer(isTls);
     const proxy = await startProxy([port], { upstream });
     for (let round = 0; round < ROUNDS; round++) {
-      const client = await clientWithAnswer(proxy.port);
+      const client = await warmedUpClient(proxy.port);
       // The proxy sees the request and the close of the pooled connection in the same event loop turn.
       client.send(post(length));
       sockets.at(-1)?.destroy();
@@ -88,7 +88,7 @@ describe.each([
     for (const end of ['end', ...(isTls ? [] : ['resetAndDestroy' as const])] as const) {
       const { port, sockets } = await startServer(isTls, (socket) => socket[end]());
       const proxy = await startProxy([port], { upstream });
-      const client = await clientWithAnswer(proxy.port);
+      const client = await warmedUpClient(proxy.port);
       client.send(post(length));
       expect(await client.contains('\r\n\r\n')).toMatch(/^HTTP\/1\.1 502 [^]*upstream-reset/);
       expect(sockets).toHaveLength(1);

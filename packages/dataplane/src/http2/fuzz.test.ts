@@ -33,7 +33,7 @@ const goodFrame = fc.constantFrom(
   headers(1, [[':status', '200']], 4),
   headers(1, [[':status', '200']]),
   frame(FRAME.headers, 4, 1, block([[':status', '103']])),
-  frame(FRAME.data, 1, 1, 'answer'),
+  frame(FRAME.data, 1, 1, 'response'),
 );
 const conversation = fc.array(fc.oneof(anyFrame, goodFrame, goodFrame), { maxLength: 12 });
 
@@ -54,14 +54,14 @@ it('survives random frames from a client', async () => {
 });
 
 it('survives random frames from a backend', async () => {
-  let answer: Buffer = Buffer.alloc(0);
+  let response: Buffer = Buffer.alloc(0);
   const sockets = new Set<Socket>();
   const server = createServer((socket) => {
     sockets.add(socket);
     socket.on('error', () => {});
     socket.write(frame(FRAME.settings, 0, 0));
     socket.on('data', (chunk) => {
-      if (chunk.includes('x-forwarded-for')) socket.end(answer);
+      if (chunk.includes('x-forwarded-for')) socket.end(response);
     });
   });
   closers.push(() => {
@@ -72,7 +72,7 @@ it('survives random frames from a backend', async () => {
   const proxy = await startProxy([(server.address() as AddressInfo).port], { upstream: { protocol: 'h2c' } });
   await fc.assert(
     fc.asyncProperty(conversation, async (frames) => {
-      answer = Buffer.concat(frames);
+      response = Buffer.concat(frames);
       const text = await rawRequest(
         proxy.port,
         'POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 1\r\n\r\nx',

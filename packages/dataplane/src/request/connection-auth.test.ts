@@ -27,7 +27,7 @@ async function startWindowsLike(
     if (token === 'hello') users.set(socket, '');
     const user = users.get(socket) ?? '';
     const challenge = token === 'hello' ? 'NTLM challenge' : 'Basic realm="a", NTLM';
-    if (user === '') response.writeHead(401, { 'WWW-Authenticate': challenge }).end('nobody');
+    if (user === '') response.writeHead(401, { 'WWW-Authenticate': challenge }).end('anonymous');
     else response.end(`you are ${user}`);
   });
   server.listen(0, '127.0.0.1');
@@ -36,27 +36,27 @@ async function startWindowsLike(
   return { port: (server.address() as AddressInfo).port, users };
 }
 
-async function ask(client: RawPeer, authorization = ''): Promise<string> {
+async function requestAs(client: RawPeer, authorization = ''): Promise<string> {
   const before = client.received.length;
   const line = authorization === '' ? '' : `Authorization: ${authorization}\r\n`;
   client.send(`GET / HTTP/1.1\r\nHost: a\r\n${line}\r\n`);
-  const answer = await client.until('an answer', (received) => /nobody|you are \w+/.test(received.slice(before)));
-  return /nobody|you are \w+/.exec(answer.slice(before))?.[0] ?? '';
+  const text = await client.until('a response', (received) => /anonymous|you are \w+/.test(received.slice(before)));
+  return /anonymous|you are \w+/.exec(text.slice(before))?.[0] ?? '';
 }
 
-const ANYBODY = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
+const ANONYMOUS = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 
 test('keeps an NTLM login private to its client with several backends and other clients', async () => {
   const users = new Map<Socket, string>();
   const backends = [await startWindowsLike(users), await startWindowsLike(users)];
   const { port } = await startProxy(backends.map((backend) => backend.port));
   const alice = await rawClient(port);
-  expect(await ask(alice)).toBe('nobody');
-  expect(await ask(alice, 'NTLM hello')).toBe('nobody');
-  expect(await rawRequest(port, ANYBODY)).toContain('nobody');
-  expect(await ask(alice, 'NTLM alice')).toBe('you are alice');
-  for (let count = 0; count < 4; count++) expect(await rawRequest(port, ANYBODY)).toContain('nobody');
-  expect(await ask(alice)).toBe('you are alice');
+  expect(await requestAs(alice)).toBe('anonymous');
+  expect(await requestAs(alice, 'NTLM hello')).toBe('anonymous');
+  expect(await rawRequest(port, ANONYMOUS)).toContain('anonymous');
+  expect(await requestAs(alice, 'NTLM alice')).toBe('you are alice');
+  for (let count = 0; count < 4; count++) expect(await rawRequest(port, ANONYMOUS)).toContain('anonymous');
+  expect(await requestAs(alice)).toBe('you are alice');
   alice.socket.destroy();
   await waitFor('the end of her connection', () => ![...users.values()].includes('alice'));
 });
@@ -65,12 +65,12 @@ test('keeps a Negotiate login private to its client over HTTP/1.1 and HTTP/2', a
   const { port: backend } = await startWindowsLike();
   const { port } = await startProxy([backend]);
   const bob = await rawClient(port);
-  expect(await ask(bob, 'Negotiate bob')).toBe('you are bob');
-  expect(await rawRequest(port, ANYBODY)).toContain('nobody');
-  expect(await ask(bob)).toBe('you are bob');
+  expect(await requestAs(bob, 'Negotiate bob')).toBe('you are bob');
+  expect(await rawRequest(port, ANONYMOUS)).toContain('anonymous');
+  expect(await requestAs(bob)).toBe('you are bob');
   const session = await http2Client(port);
   expect((await http2Get(session, { ':path': '/', authorization: 'Negotiate carol' })).body).toBe('you are carol');
   session.destroy();
-  expect(await rawRequest(port, ANYBODY)).toContain('nobody');
+  expect(await rawRequest(port, ANONYMOUS)).toContain('anonymous');
   bob.socket.destroy();
 });

@@ -7,19 +7,19 @@ import type { Backend, Pool } from '../routing/table.ts';
 import type { UpstreamHandle } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
 
-export function asksForLogin(head: ResponseHead): boolean {
+export function offersConnectionAuth(head: ResponseHead): boolean {
   for (let at = 0; at < head.fieldCount; at++)
     if (head.isNamed(at, 'www-authenticate') && /(?:^|, *)(?:ntlm|negotiate)\b/i.test(head.value(at))) return true;
   return false;
 }
 
 /** Releases, dedicates or closes a backend connection after the response is complete. */
-export function giveBack(exchange: Exchange, connection: UpstreamHandle): void {
+export function releaseConnection(exchange: Exchange, connection: UpstreamHandle): void {
   const { client, own, backend } = exchange;
-  const isOwn = exchange.logsIn || own?.connection === connection;
+  const isDedicated = exchange.hasConnectionAuth || own?.connection === connection;
   // An HTTP/2 stream carries only one request, so an authenticated connection cannot be kept for it.
-  if (!exchange.requestDone || (isOwn && client.out.framesBodies)) connection.destroy();
-  else if (!isOwn || backend === null) connection.release();
+  if (!exchange.requestDone || (isDedicated && client.out.framesBodies)) connection.destroy();
+  else if (!isDedicated || backend === null) connection.release();
   else {
     if (own !== null && own.connection !== connection) own.connection.destroy();
     exchange.own = { connection, backend };
@@ -28,7 +28,7 @@ export function giveBack(exchange: Exchange, connection: UpstreamHandle): void {
 }
 
 /** Returns the backend that the client is authenticated to, if it can still serve pinned sessions. */
-export function backendOfLogin({ own, tried }: Exchange, pool: Pool): Backend | null {
+export function authenticatedBackend({ own, tried }: Exchange, pool: Pool): Backend | null {
   if (own === null || own.backend.pool !== pool.spec.name || tried.length > 0) return null;
   const backend = pool.backend(own.backend.id);
   return backend !== null && pool.servesPinned(backend) ? backend : null;
