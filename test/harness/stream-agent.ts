@@ -11,12 +11,23 @@ import { createSocket } from 'node:dgram';
 import { connect, createServer, isIPv6, type Socket } from 'node:net';
 
 export type StreamKind = 'echo' | 'idle' | 'udp' | 'download';
-
+/**
+ * Benchmarks and release runs send densely. An ordinary test run sends less, because 250 dense streams take half a
+ * core, and on a busy machine the starved servers then accept no connection within the timeout.
+ */
+const IS_DENSE = process.env['VITEST'] === undefined || process.env['FLOTILLA_TEST_RELEASE'] === '1';
+const ECHO_INTERVAL_MS = IS_DENSE ? 50 : 150;
+const SEND_INTERVAL_MS: Readonly<Record<StreamKind, number>> = {
+  echo: ECHO_INTERVAL_MS,
+  udp: ECHO_INTERVAL_MS,
+  idle: 25_000,
+  download: 0,
+};
 const SEND_INTERVAL_MS: Readonly<Record<StreamKind, number>> = { echo: 50, udp: 50, idle: 25_000, download: 0 };
 const TIMEOUT_MS = 10_000;
 const SLOW_MS = 200;
 const DOWNLOAD = 'd';
-const CHUNK = Buffer.alloc(4_096, DOWNLOAD);
+const CHUNK_INTERVAL_MS = IS_DENSE ? 5 : 25;
 const CHUNK_INTERVAL_MS = 5;
 
 export interface StreamReport {
