@@ -1,2 +1,2 @@
-/** Listeners, request phases, balancing, upstream pools: everything that a proxy thread does. `./table` is the pure part. */
+/** The data plane, which runs in the proxy threads. `./table` exports the routing logic, which does no I/O. */
 export { runProxyThread } from './thread/proxy-thread.ts';

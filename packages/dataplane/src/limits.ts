@@ -1,77 +1,78 @@
 /**
- * Every bound of the HTTP engine that is not a setting, with its unit in its name.
+ * Fixed limits of the HTTP engine. Each name ends with its unit.
  *
- * They exist so that no peer, client or backend, decides how much memory or time it takes from this thread.
+ * They keep a client or backend from consuming unbounded memory or time on a proxy thread.
  */
 
-/** A request or response head, start line included. */
+/** Maximum size of a request or response head, including the start line. */
 export const HEAD_MAX_BYTES = 32_768;
-/** Fields of one head. */
+/** Maximum number of header fields in a message. */
 export const FIELDS_MAX_COUNT = 128;
 export const TARGET_MAX_BYTES = 16_384;
-/** Longest method name that is passed on; a longer one is 501. */
+/** Maximum length of a method name. A longer one gets a 501 response. */
 export const METHOD_MAX_BYTES = 64;
-/** Hexadecimal digits of a chunk size, with the zeros that some write before it. */
+/** Maximum number of hex digits in a chunk size, including leading zeros. */
 export const CHUNK_SIZE_MAX_DIGITS = 16;
-/** Chunk extensions are dropped, but reading past them is not free: so much more of them than of content, in one body. */
+/** Chunk extensions are discarded but cost time to parse. In one body, they may exceed the content by this much. */
 export const CHUNK_EXTENSIONS_MAX_BYTES = 16_384;
 export const TRAILERS_MAX_BYTES = 16_384;
-/** Digits of a Content-Length: 15 of them stay an exact integer. */
+/** Maximum number of digits in Content-Length. Any 15-digit number is a safe integer. */
 export const CONTENT_LENGTH_MAX_DIGITS = 15;
 
-/** Up to here a head and its body travel as one Latin-1 string: node writes that from the stack, without a copy on the heap. */
+/** Up to this size, head and body are written as one Latin-1 string, which Node.js sends without a heap copy. */
 export const COALESCE_MAX_BYTES = 16_384;
-/** A span of a body above this stays a buffer: as text it would be copied three times. */
+/** Body fragments above this size stay buffers, because converting them to strings would copy them three times. */
 export const SPAN_AS_TEXT_MAX_BYTES = 4_096;
-/** Unsent bytes of one socket above which its source is paused. */
+/** Backpressure threshold: when a socket has more unsent bytes than this, its source is paused. */
 export const BACKPRESSURE_BYTES = 262_144;
-/** Pipelined bytes behind the running request above which the client is paused. */
+/** The client is paused when more pipelined bytes than this are buffered behind the current request. */
 export const PIPELINE_BUFFER_MAX_BYTES = 65_536;
-/** A request body is kept for another try up to here. */
+/** Request bodies up to this size are buffered for retries. */
 export const REPLAY_MAX_BYTES = 65_536;
-/** Whether a kept connection still leads to its backend is looked at after 1 ms, then half as often each time, down to this. */
-export const ARRIVAL_LOOK_MAX_MS = 256;
+/** Delivery on a reused connection is checked after 1 ms, and the interval then doubles up to this maximum. */
+export const DELIVERY_POLL_MAX_MS = 256;
 
 /**
- * An answer can overtake its request: many clients send a whole body before they look for one, and a reset would take it from them. So the
- * rest is read and thrown away until the client has been silent for this long, or went on for that long or that much.
+ * Lingering close. A response may be sent before the request is complete, but many clients read it only after sending
+ * the whole body, and a reset would discard it. So the rest of the body is read and dropped until the client has been
+ * idle for LINGER_MAX_MS or reaches the total time or size limit.
  */
 export const LINGER_MAX_MS = 2_000;
 export const LINGER_TOTAL_MAX_MS = 30_000;
 export const LINGER_MAX_BYTES = 67_108_864;
-/** Most idle connections kept to one backend by one thread. */
+/** Maximum number of idle connections per backend and thread. */
 export const UPSTREAM_IDLE_MAX_COUNT = 1_024;
-/** A connection that was used within this time is not closed for being idle: servers wait for seconds. */
+/** A backend is assumed not to close a connection used this recently, since idle timeouts are several seconds. */
 export const UPSTREAM_RECENT_MS = 1_000;
-/** How often a queue looks for slots that other threads have freed. */
+/** How often a queue polls for slots that other threads have freed. */
 export const QUEUE_POLL_MS = 20;
-/** After this time without the end of its response, a client that sent FIN is probed: see `downstream/half-close.ts`. */
+/** A client that sent FIN is probed if its response is not complete by then. See `downstream/half-close.ts`. */
 export const HALF_CLOSE_PROBE_MS = 200;
-/** How often a pool looks for idle connections that are too old. */
+/** How often a pool checks for expired idle connections. */
 export const UPSTREAM_SWEEP_MS = 500;
-/** How often the name of a backend to which connections are kept is looked up, as HAProxy does … */
+/** How often the host name of a backend with pooled connections is resolved again. HAProxy uses the same interval. */
 export const NAME_REFRESH_MS = 10_000;
-/** … and how many names at once. */
+/** Maximum number of concurrent DNS lookups for these refreshes. */
 export const NAME_LOOKUPS_MAX_COUNT = 1;
-/** A backend that refuses connections is tried again this often while requests wait for it. */
-export const KNOCK_MS = 50;
-/** Requests waiting for a connection where the pool sets no bound itself. */
+/** How often a backend that refuses connections is probed while requests wait for it. */
+export const RECONNECT_PROBE_MS = 50;
+/** Maximum number of requests that wait for a connection, unless the pool sets its own limit. */
 export const PENDING_DEFAULT_MAX_COUNT = 1_024;
-/** A backend that refused a connection is passed over for this long where another can serve. */
+/** A backend that refused a connection is skipped for this long if another one is available. */
 export const SUSPECT_MS = 2_000;
-/** A backend that answered with HTTP/1.0 is spared what that does not know for this long. */
+/** After an HTTP/1.0 response, HTTP/1.1 features are not used with that backend for this long. */
 export const HTTP10_REMEMBERED_MS = 60_000;
-/** Requests that we failed get a line of the access log where the listener logs none, so many a second. */
+/** Rate limit for logging proxy errors to the access log on listeners that have access logging off. */
 export const FAULTS_LOGGED_PER_SECOND_COUNT = 10;
-/** Failed requests that one thread reports for `flotilla failures`. */
+/** Rate limit per thread for reporting failed requests to `flotilla failures`. */
 export const FAILURES_REPORTED_PER_SECOND_COUNT = 100;
-/** Backends whose counters go into one message to the control thread. */
+/** Maximum number of backends whose counters are sent in one message to the control thread. */
 export const STATS_PART_BACKENDS_COUNT = 256;
-/** Requests of one proxy thread that become spans, whatever their clients ask for. */
+/** Rate limit per thread for trace spans, even if clients request sampling. */
 export const SPANS_PER_SECOND_COUNT = 500;
-/** Interim (1xx) responses to one request. */
+/** Maximum number of interim (1xx) responses to one request. */
 export const INTERIM_MAX_COUNT = 32;
-/** Our own name in Via this many times: the request goes in circles. */
+/** A request is considered a loop if Via contains this proxy's name this many times. */
 export const LOOP_MAX_HOPS = 4;
 /** Window of the retry budget. */
 export const RETRY_BUDGET_WINDOW_MS = 10_000;

@@ -1,4 +1,4 @@
-/** Sessions of every kind: pinned, kept through drains and detours, given up by the dead, strict or not. */
+/** Tests every affinity type: pinning, draining, temporary fallback, failed backends and strict mode. */
 import { describe, expect, test } from 'vitest';
 import type { AffinitySpec, BackendSpec } from '@flotilla/shared';
 import { applyDelta } from '../routing/apply-delta.ts';
@@ -12,7 +12,7 @@ import { MemoryPinTable } from './pin-table.ts';
 
 const HOUR_MS = 3_600_000;
 
-class Site {
+class Fixture {
   nowMs = 1_000;
   logNowMs = 1_700_000_000_000;
   table: LiveTable;
@@ -40,7 +40,7 @@ class Site {
     this.table = applyDelta(this.table, head, [{ pool: 'app', id, weight, state, verdict, upSinceMs }]);
   }
 
-  ask(
+  choose(
     request: {
       cookie?: string;
       clientIp?: string;
@@ -64,20 +64,23 @@ class Site {
   }
 }
 
-/** `NAME=value` of a Set-Cookie line, as a client sends it back. */
-function sentBack(setCookie: string): string {
+/** Extracts `NAME=value` from a Set-Cookie line, as a client would send it back. */
+function cookieFrom(setCookie: string): string {
   return setCookie.slice('Set-Cookie: '.length, setCookie.indexOf(';'));
 }
 
 describe('cookie', () => {
-  test('is set once, with its attributes, and leads back', () => {
-    const site = new Site({});
-    const first = site.ask();
+  test('sets the cookie once and routes later requests to the same backend', () => {
+    const fixture = new Fixture({});
+    const first = fixture.choose();
     expect(first.setCookie).toMatch(
       /^Set-Cookie: LB=b1\.[^;]+; Path=\/; Max-Age=3600; HttpOnly; SameSite=Lax; Secure\r\n$/,
     );
     for (let turn = 0; turn < 6; turn++)
-      expect(site.ask({ cookie: `x=1; ${sentBack(first.setCookie)}` })).toEqual({ id: first.id, setCookie: '' });
+      expect(fixture.choose({ cookie: `x=1; ${cookieFrom(first.setCookie)}` })).toEqual({
+        id: first.id,
+        setCookie: '',
+      });
   });
 
   test.each([
@@ -88,71 +91,74 @@ describe('cookie', () => {
       false,
       'Path=/shop; Domain=a.test; Max-Age=3600; SameSite=Strict',
     ],
-  ] as const)('has the attributes of %o', (cookie, isSecure, attributes) => {
-    const site = new Site({ cookie: { ...affinitySpec().cookie, ...cookie } });
-    const { setCookie } = site.ask({ isSecure });
+  ] as const)('sets the cookie attributes for %o', (cookie, isSecure, attributes) => {
+    const fixture = new Fixture({ cookie: { ...affinitySpec().cookie, ...cookie } });
+    const { setCookie } = fixture.choose({ isSecure });
     expect(setCookie.slice(setCookie.indexOf('; ') + 2)).toBe(`${attributes}\r\n`);
   });
 
-  test('is renewed when half its time is gone, and worthless when all is', () => {
-    const site = new Site({});
-    const first = site.ask();
-    site.logNowMs += HOUR_MS * 0.6;
-    const renewed = site.ask({ cookie: sentBack(first.setCookie) });
+  test('renews the cookie after half its TTL and ignores an expired one', () => {
+    const fixture = new Fixture({});
+    const first = fixture.choose();
+    fixture.logNowMs += HOUR_MS * 0.6;
+    const renewed = fixture.choose({ cookie: cookieFrom(first.setCookie) });
     expect(renewed.id).toBe(first.id);
     expect(renewed.setCookie).not.toBe('');
-    site.logNowMs += HOUR_MS * 0.6;
-    expect(site.ask({ cookie: sentBack(first.setCookie) }).id).not.toBe(first.id);
-    expect(site.ask({ cookie: sentBack(renewed.setCookie) }).id).toBe(first.id);
+    fixture.logNowMs += HOUR_MS * 0.6;
+    expect(fixture.choose({ cookie: cookieFrom(first.setCookie) }).id).not.toBe(first.id);
+    expect(fixture.choose({ cookie: cookieFrom(renewed.setCookie) }).id).toBe(first.id);
   });
 
-  test('forged, it is as good as none', () => {
-    const site = new Site({});
-    const answers = Array.from({ length: 6 }, () => site.ask({ cookie: 'LB=b3.zzzzzz.AAAAAAAAAAAAAAAAAAAAAA' }).id);
-    expect(new Set(answers).size).toBe(3);
+  test('ignores a forged cookie', () => {
+    const fixture = new Fixture({});
+    const chosenIds = Array.from(
+      { length: 6 },
+      () => fixture.choose({ cookie: 'LB=b3.zzzzzz.AAAAAAAAAAAAAAAAAAAAAA' }).id,
+    );
+    expect(new Set(chosenIds).size).toBe(3);
   });
 
   test('a draining backend keeps its sessions and gets no new ones', () => {
-    const site = new Site({});
-    const first = site.ask();
-    site.set(first.id!, { state: 'draining' });
-    expect(site.ask({ cookie: sentBack(first.setCookie) })).toEqual({ id: first.id, setCookie: '' });
-    for (let turn = 0; turn < 6; turn++) expect(site.ask().id).not.toBe(first.id);
+    const fixture = new Fixture({});
+    const first = fixture.choose();
+    fixture.set(first.id!, { state: 'draining' });
+    expect(fixture.choose({ cookie: cookieFrom(first.setCookie) })).toEqual({ id: first.id, setCookie: '' });
+    for (let turn = 0; turn < 6; turn++) expect(fixture.choose().id).not.toBe(first.id);
   });
 
   test.each([{ verdict: 'down' }, { verdict: 'ejected' }, { state: 'maintenance' }] as const)(
-    'a backend with %o gives its sessions up, and they are pinned anew',
+    'moves sessions to a new backend if theirs has %o',
     (change) => {
-      const site = new Site({});
-      const first = site.ask();
-      site.set(first.id!, change);
-      const second = site.ask({ cookie: sentBack(first.setCookie) });
+      const fixture = new Fixture({});
+      const first = fixture.choose();
+      fixture.set(first.id!, change);
+      const second = fixture.choose({ cookie: cookieFrom(first.setCookie) });
       expect(second.id).not.toBe(first.id);
-      expect(sentBack(second.setCookie)).toContain(`LB=${second.id}.`);
+      expect(cookieFrom(second.setCookie)).toContain(`LB=${second.id}.`);
     },
   );
 
-  test('a failed try is a detour, not a new pin', () => {
-    const site = new Site({});
-    const first = site.ask();
-    const cookie = sentBack(first.setCookie);
-    const detour = site.ask({ cookie, tried: [site.backend(first.id!)] });
+  test('keeps the pin when a failed attempt falls back to another backend', () => {
+    const fixture = new Fixture({});
+    const first = fixture.choose();
+    const cookie = cookieFrom(first.setCookie);
+    const detour = fixture.choose({ cookie, tried: [fixture.backend(first.id!)] });
     expect(detour.id).not.toBe(first.id);
     expect(detour.setCookie).toBe('');
-    site.backend(first.id!).runtime.suspectUntilMs = 2_000;
-    expect(site.ask({ cookie }).id).not.toBe(first.id);
-    site.nowMs = 2_001;
-    expect(site.ask({ cookie }).id).toBe(first.id);
+    fixture.backend(first.id!).runtime.suspectUntilMs = 2_000;
+    expect(fixture.choose({ cookie }).id).not.toBe(first.id);
+    fixture.nowMs = 2_001;
+    expect(fixture.choose({ cookie }).id).toBe(first.id);
   });
 
-  test('strict: nobody else, also when it is down or was tried', () => {
-    const site = new Site({ strict: true });
-    const first = site.ask();
-    const cookie = sentBack(first.setCookie);
-    expect(site.ask({ cookie, tried: [site.backend(first.id!)] }).id).toBeNull();
-    site.set(first.id!, { verdict: 'down' });
-    expect(site.ask({ cookie })).toEqual({ id: null, setCookie: '' });
-    expect(site.ask().id).not.toBeNull();
+  test('strict affinity never falls back, even if the backend is down or was already tried', () => {
+    const fixture = new Fixture({ strict: true });
+    const first = fixture.choose();
+    const cookie = cookieFrom(first.setCookie);
+    expect(fixture.choose({ cookie, tried: [fixture.backend(first.id!)] }).id).toBeNull();
+    fixture.set(first.id!, { verdict: 'down' });
+    expect(fixture.choose({ cookie })).toEqual({ id: null, setCookie: '' });
+    expect(fixture.choose().id).not.toBeNull();
   });
 });
 
@@ -164,38 +170,38 @@ describe.each([
   const settings = { type, name: type === 'cookie-learn' ? 'X-User' : 'x-user' };
   const keys = Array.from({ length: 60 }, (_, key) => key);
 
-  test('two nodes that never spoke agree on the first choice', () => {
-    const [here, there] = [new Site(settings), new Site(settings, ['b3', 'b1', 'b2'])];
-    const answers = keys.map((key) => here.ask(request(key)).id);
-    expect(keys.map((key) => there.ask(request(key)).id)).toEqual(answers);
-    expect(new Set(answers).size).toBe(3);
+  test('independent nodes choose the same backend for a new session', () => {
+    const [firstNode, secondNode] = [new Fixture(settings), new Fixture(settings, ['b3', 'b1', 'b2'])];
+    const chosenIds = keys.map((key) => firstNode.choose(request(key)).id);
+    expect(keys.map((key) => secondNode.choose(request(key)).id)).toEqual(chosenIds);
+    expect(new Set(chosenIds).size).toBe(3);
   });
 
-  test('a pin holds when weights change, and through a drain; not through a death', () => {
-    const site = new Site(settings);
-    const before = keys.map((key) => site.ask(request(key)).id);
-    site.set('b1', { weight: 1 });
-    site.set('b2', { state: 'draining' });
-    expect(keys.map((key) => site.ask(request(key)).id)).toEqual(before);
-    site.set('b3', { verdict: 'down' });
-    const after = keys.map((key) => site.ask(request(key)).id);
-    expect(after.every((id, at) => (before[at] === 'b3' ? id === 'b1' : id === before[at]))).toBe(true);
+  test('a pin survives weight changes and draining, but moves when its backend goes down', () => {
+    const fixture = new Fixture(settings);
+    const before = keys.map((key) => fixture.choose(request(key)).id);
+    fixture.set('b1', { weight: 1 });
+    fixture.set('b2', { state: 'draining' });
+    expect(keys.map((key) => fixture.choose(request(key)).id)).toEqual(before);
+    fixture.set('b3', { verdict: 'down' });
+    const after = keys.map((key) => fixture.choose(request(key)).id);
+    expect(after.every((id, index) => (before[index] === 'b3' ? id === 'b1' : id === before[index]))).toBe(true);
   });
 });
 
-test('cookie-learn takes the session from the answer of the application', () => {
-  const site = new Site({ type: 'cookie-learn', name: 'SESSION' });
-  const pool = site.table.pools.get('app')!;
-  site.affinity.learn(pool, site.backend('b2'), ['other=1', 'SESSION=abc; Path=/; HttpOnly']);
-  site.affinity.learn(pool, site.backend('b3'), ['SESSION=def']);
-  expect(site.ask({ cookie: 'SESSION=abc' }).id).toBe('b2');
-  expect(site.ask({ cookie: 'a=b; SESSION=def' }).id).toBe('b3');
-  site.logNowMs += HOUR_MS + 1;
-  const [unpinned] = [site.ask({ cookie: 'SESSION=abc' }).id];
-  expect(unpinned).toBe(new Site({ type: 'cookie-learn', name: 'SESSION' }).ask({ cookie: 'SESSION=abc' }).id);
+test("cookie-learn pins the session from the backend's Set-Cookie header", () => {
+  const fixture = new Fixture({ type: 'cookie-learn', name: 'SESSION' });
+  const pool = fixture.table.pools.get('app')!;
+  fixture.affinity.learn(pool, fixture.backend('b2'), ['other=1', 'SESSION=abc; Path=/; HttpOnly']);
+  fixture.affinity.learn(pool, fixture.backend('b3'), ['SESSION=def']);
+  expect(fixture.choose({ cookie: 'SESSION=abc' }).id).toBe('b2');
+  expect(fixture.choose({ cookie: 'a=b; SESSION=def' }).id).toBe('b3');
+  fixture.logNowMs += HOUR_MS + 1;
+  const [unpinned] = [fixture.choose({ cookie: 'SESSION=abc' }).id];
+  expect(unpinned).toBe(new Fixture({ type: 'cookie-learn', name: 'SESSION' }).choose({ cookie: 'SESSION=abc' }).id);
 });
 
-test('the pin table forgets the oldest when it is full', () => {
+test('the pin table evicts the oldest pin when it is full', () => {
   const pins = new MemoryPinTable(2);
   for (const key of ['a', 'b', 'c']) pins.set({ pool: 'app', key, backendId: 'b1', ttlMs: 100 }, 0);
   expect(['a', 'b', 'c'].map((key) => pins.get('app', key, 50))).toEqual([null, 'b1', 'b1']);

@@ -1,8 +1,9 @@
 /**
- * Sticky sessions: finds the backend that a session is pinned to, and pins it to the one that was chosen.
+ * Sticky sessions: looks up the backend that a session is pinned to, or chooses one and pins the session to it.
  *
- * A pinned session stays while its backend may serve it, also while that drains; it is given up when the backend is down, in
- * maintenance or gone. A backend that only this node cannot reach just now costs the session one detour, not its pin.
+ * A session stays on its backend while that backend can serve it, even during a drain. The pin is dropped if the
+ * backend is down, in maintenance or removed. If only this node cannot reach the backend, the request goes to another
+ * backend and the pin is kept.
  */
 import type { AffinitySpec } from '@flotilla/shared';
 import { cookieValue } from '../balancing/hash-key.ts';
@@ -13,20 +14,20 @@ import type { PinTable } from './pin-table.ts';
 import { sessionKey } from './session-key.ts';
 
 const PINS_MAX_COUNT = 65_536;
-/** A cookie is renewed when this much of its time is left. */
+/** A cookie is renewed when this fraction of its TTL remains. */
 const RENEW_RATIO = 0.5;
 
 export interface SessionChoice {
-  /** null: nobody can serve it, or only another one and the policy is strict. */
+  /** Null if no backend is available, or if affinity is strict and the pinned backend is unavailable. */
   readonly backend: Backend | null;
-  /** The cookie to set if this backend answers, as a field line with its end; '' for none. */
+  /** The Set-Cookie line, including CRLF, to add if this backend responds. Empty if there is none. */
   readonly setCookie: string;
 }
 
 export interface SessionClock {
-  /** Monotonic, as suspicion is measured. */
+  /** Monotonic time, used to check whether a backend is still suspect. */
   nowMs(): number;
-  /** Replicated time, as pins and cookies expire. */
+  /** Replicated log time, used for the expiry of pins and cookies. */
   logNowMs(): number;
 }
 
@@ -49,12 +50,12 @@ export class Affinity {
   choose(pool: Pool, affinity: AffinitySpec, request: SessionRequest): SessionChoice {
     if (affinity.type === 'cookie') return this.#byCookie(pool, affinity, request);
     const key = sessionKey(affinity, request.pick);
-    // Before an application has set its cookie there is no session yet.
+    // There is no session until the application has set its cookie.
     if (key === null) return { backend: pool.pick(request.pick), setCookie: '' };
     return { backend: this.#byPin(pool, affinity, { key, pick: request.pick }), setCookie: '' };
   }
 
-  /** For cookie-learn: the application has just set its session cookie. `setCookies`: values of its Set-Cookie fields. */
+  /** For cookie-learn: pins the session that the backend created. `setCookies` holds its Set-Cookie values. */
   learn(pool: Pool, backend: Backend, setCookies: readonly string[]): void {
     const { affinity } = pool.spec;
     if (affinity?.type !== 'cookie-learn') return;
@@ -68,14 +69,14 @@ export class Affinity {
   }
 
   #byCookie(pool: Pool, affinity: AffinitySpec, { pick, isSecure, affinityKey }: SessionRequest): SessionChoice {
-    // Without a key anybody could sign: no stickiness rather than one that clients steer.
+    // Without a signing key, clients could forge cookies and choose their backend, so disable stickiness.
     if (affinityKey === '') return { backend: pool.pick(pick), setCookie: '' };
     const scope = { key: affinityKey, pool: pool.spec.name };
     const logNowMs = this.#clock.logNowMs();
     const value = cookieValue(pick.header('cookie'), affinity.name);
     const content = value === null ? null : this.#cookies.read(scope, value);
     const pinned = content === null || content.expiresMs <= logNowMs ? null : pool.backend(content.backendId);
-    const { backend, keepsPin } = this.#follow(pool, pinned, { strict: affinity.strict, pick });
+    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict: affinity.strict, pick });
     const isFresh = content !== null && content.expiresMs - logNowMs > affinity.ttlMs * RENEW_RATIO;
     if (backend === null || (keepsPin && (isFresh || backend !== pinned))) return { backend, setCookie: '' };
     const fresh = encodeCookie(scope, { backendId: backend.id, expiresMs: logNowMs + affinity.ttlMs });
@@ -88,9 +89,10 @@ export class Affinity {
     const id = this.#pins.get(pool.spec.name, key, logNowMs);
     const { unconfirmed } = this.#pins;
     const pinned = id === null ? null : pool.backend(id);
-    const { backend, keepsPin } = this.#follow(pool, pinned, { strict: affinity.strict, pick, key });
+    const { backend, keepsPin } = this.#resolvePin(pool, pinned, { strict: affinity.strict, pick, key });
     if (backend !== null && (!keepsPin || backend === pinned)) {
-      // What everybody would choose without the pin can do without it; what is committed, or was, cannot.
+      // A pin is optional if every node would choose the same backend without it. A pin that is or was committed is
+      // always needed.
       const isFirst =
         (id === null && pick.tried.length === 0) || (unconfirmed && pool.pickByKey(key, pick) === backend);
       const pin = { pool: pool.spec.name, key, backendId: backend.id, ttlMs: affinity.ttlMs, isNeeded: !isFirst };
@@ -99,8 +101,8 @@ export class Affinity {
     return backend;
   }
 
-  /** `keepsPin`: the session stays pinned as it was, whoever serves this one request. */
-  #follow(
+  /** Chooses the backend for one request. `keepsPin` is true if the pin stays, even if another backend is used. */
+  #resolvePin(
     pool: Pool,
     pinned: Backend | null,
     session: { readonly strict: boolean; readonly pick: PickContext; readonly key?: string },

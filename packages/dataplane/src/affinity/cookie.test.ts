@@ -1,4 +1,4 @@
-/** The signed cookie: what comes back, and that nothing else does. */
+/** Tests that affinity cookies round-trip and that forged ones are rejected. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CookieReader, decodeCookie, encodeCookie } from './cookie.ts';
@@ -6,35 +6,35 @@ import { CookieReader, decodeCookie, encodeCookie } from './cookie.ts';
 const scope = { key: 'secret', pool: 'app' };
 const content = { backendId: 'b1', expiresMs: 1_700_000_000_000 };
 
-test('is read back by whoever has the key', () => {
+test('decodes a cookie that was signed with the same key', () => {
   expect(decodeCookie(scope, encodeCookie(scope, content))).toEqual(content);
 });
 
-test('of another key, another pool or another hand is none', () => {
+test('rejects a cookie with the wrong key, the wrong pool or modified content', () => {
   const value = encodeCookie(scope, content);
   expect(decodeCookie({ ...scope, key: 'other' }, value)).toBeNull();
   expect(decodeCookie({ ...scope, pool: 'other' }, value)).toBeNull();
   expect(decodeCookie(scope, value.replace('b1', 'b2'))).toBeNull();
   expect(decodeCookie(scope, `${value}.x`)).toBeNull();
-  for (const nonsense of ['', '.', 'b1', 'b1..', 'b1.zz.', `${value}=`])
-    expect(decodeCookie(scope, nonsense)).toBeNull();
+  for (const malformed of ['', '.', 'b1', 'b1..', 'b1.zz.', `${value}=`])
+    expect(decodeCookie(scope, malformed)).toBeNull();
 });
 
-test('with any other character it is none', () => {
+test('rejects a cookie with any single character changed', () => {
   const value = encodeCookie(scope, content);
   fc.assert(
     fc.property(
       fc.nat(value.length - 1),
       fc.constantFrom('a', 'b', 'X', 'Z', '0', '9', '-', '_', '.'),
-      (at, character) => {
-        fc.pre(value[at] !== character);
-        expect(decodeCookie(scope, value.slice(0, at) + character + value.slice(at + 1))).toBeNull();
+      (index, character) => {
+        fc.pre(value[index] !== character);
+        expect(decodeCookie(scope, value.slice(0, index) + character + value.slice(index + 1))).toBeNull();
       },
     ),
   );
 });
 
-test('the reader remembers nothing across a change of the key', () => {
+test('the reader does not reuse cached results for another key or pool', () => {
   const reader = new CookieReader();
   const value = encodeCookie(scope, content);
   expect(reader.read(scope, value)).toEqual(content);

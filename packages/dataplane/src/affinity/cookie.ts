@@ -1,8 +1,9 @@
 /**
- * The affinity cookie: names a backend, says until when, and is signed, so that only this cluster can have made it. Any node
- * reads it without asking anybody; a forged, foreign or expired one is as good as none.
+ * The affinity cookie, which holds a backend ID and an expiry time, signed with the cluster's key. Any node can verify
+ * it locally. A forged or expired cookie, or one from another cluster, is ignored.
  *
- * `<backend id>.<expiry in seconds, base 36>.<HMAC-SHA-256, 128 bits, base64url>`; the pool's name is signed too.
+ * Format: `<backend id>.<expiry in seconds, base 36>.<HMAC-SHA-256, 128 bits, base64url>`. The signature also covers
+ * the pool name.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { AffinitySpec } from '@flotilla/shared';
@@ -10,7 +11,7 @@ import type { AffinitySpec } from '@flotilla/shared';
 const MAC_BYTES = 16;
 const SECOND_MS = 1_000;
 const SAME_SITE = { lax: 'Lax', strict: 'Strict', none: 'None' } as const;
-/** Verified values that are remembered, so that a busy session costs one HMAC, not one per request. */
+/** Size of the cache of verified cookies, which saves an HMAC on each request of a busy session. */
 const VERIFIED_MAX_COUNT = 8_192;
 
 export interface CookieScope {
@@ -20,7 +21,7 @@ export interface CookieScope {
 
 export interface CookieContent {
   readonly backendId: string;
-  /** Log time. */
+  /** Expiry in log time. */
   readonly expiresMs: number;
 }
 
@@ -29,7 +30,7 @@ export function encodeCookie(scope: CookieScope, content: CookieContent): string
   return `${content.backendId}.${expiry}.${mac(scope, content.backendId, expiry).toString('base64url')}`;
 }
 
-/** Null for whatever this cluster did not make for this pool. Expiry is the caller's question. */
+/** Returns null unless this cluster signed the value for this pool. The caller must check the expiry. */
 export function decodeCookie(scope: CookieScope, value: string): CookieContent | null {
   const [backendId = '', expiry = '', signature = '', ...rest] = value.split('.');
   if (rest.length > 0 || backendId === '' || !/^[0-9a-z]{1,10}$/.test(expiry)) return null;
@@ -43,7 +44,7 @@ function mac({ key, pool }: CookieScope, backendId: string, expiry: string): Buf
   return createHmac('sha256', key).update(`${pool}\0${backendId}\0${expiry}`).digest().subarray(0, MAC_BYTES);
 }
 
-/** What follows the value in `Set-Cookie`. `isSecure`: the client speaks TLS. */
+/** Returns the attributes that follow the value in `Set-Cookie`. `isSecure` is true if the client uses TLS. */
 export function cookieAttributes({ ttlMs, cookie }: AffinitySpec, isSecure: boolean): string {
   const { sameSite, secure, domain, path, httpOnly } = cookie;
   const isForTls = secure === 'always' || (secure === 'auto' && isSecure);
@@ -57,7 +58,7 @@ export function cookieAttributes({ ttlMs, cookie }: AffinitySpec, isSecure: bool
   ].join('; ');
 }
 
-/** Remembers what was verified; forgets everything when the key changes or it gets too much. */
+/** Decodes cookies and caches the valid ones. The cache is cleared when it is full or the key changes. */
 export class CookieReader {
   #key = '';
   readonly #verified = new Map<string, CookieContent>();
@@ -67,14 +68,14 @@ export class CookieReader {
       this.#verified.clear();
       this.#key = scope.key;
     }
-    const memo = `${scope.pool} ${value}`;
-    const known = this.#verified.get(memo);
-    if (known !== undefined) return known;
+    const cacheKey = `${scope.pool} ${value}`;
+    const cached = this.#verified.get(cacheKey);
+    if (cached !== undefined) return cached;
     const content = decodeCookie(scope, value);
-    // Only what is genuine: a flood of forgeries must not push out what is.
+    // Cache only valid cookies, so that a flood of forged ones cannot evict them.
     if (content === null) return null;
     if (this.#verified.size >= VERIFIED_MAX_COUNT) this.#verified.clear();
-    this.#verified.set(memo, content);
+    this.#verified.set(cacheKey, content);
     return content;
   }
 }

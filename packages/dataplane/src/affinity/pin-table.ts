@@ -1,16 +1,17 @@
 /**
- * The port to the pin table: which backend a source address, a header value or an application's own cookie is pinned to.
+ * The pin table interface, which maps a source address, header value or application cookie to a backend.
  *
- * Answers at once from what this thread knows; a request is never held for a pin. The in-memory form here knows this thread
- * only: where pins are not shared, the deterministic first choice makes threads and nodes agree while the pool stays as it is.
+ * Lookups are synchronous, so a request never waits for a pin. The in-memory implementation is local to one thread.
+ * Without shared pins, threads and nodes still agree while the pool is unchanged, because the first choice is
+ * deterministic.
  */
 
 export interface PinTable {
-  /** Id of the backend, or null. `nowMs` is log time. */
+  /** Returns the ID of the pinned backend, or null. `nowMs` is log time. */
   get(pool: string, key: string, nowMs: number): string | null;
-  /** Whether the last answer of `get` is this thread's own choice, which others cannot know yet. */
+  /** Whether the last result of `get` was a local pin that other threads cannot see yet. */
   readonly unconfirmed: boolean;
-  /** Pins, or moves a pin, or prolongs it. */
+  /** Creates, moves or extends a pin. */
   set(pin: Pin, nowMs: number): void;
 }
 
@@ -19,7 +20,7 @@ export interface Pin {
   readonly key: string;
   readonly backendId: string;
   readonly ttlMs: number;
-  /** False: everybody makes the same choice without the pin, so that it may be left out when there are too many. */
+  /** False if every node would choose the same backend without the pin. Such pins may be dropped under load. */
   readonly isNeeded?: boolean;
 }
 
@@ -33,7 +34,7 @@ export class MemoryPinTable implements PinTable {
   readonly #entries = new Map<string, Entry>();
   readonly #maxCount: number;
 
-  /** When full, the pins that were set longest ago make room. */
+  /** When the table is full, the least recently set pins are evicted. */
   constructor(maxCount: number) {
     this.#maxCount = maxCount;
   }
@@ -48,12 +49,12 @@ export class MemoryPinTable implements PinTable {
   }
 
   set({ pool, key, backendId, ttlMs }: Pin, nowMs: number): void {
-    const place = keyOf(pool, key);
-    const known = this.#entries.get(place);
-    // Most requests only prolong: no sooner than when a quarter of the time is gone.
-    if (known?.backendId === backendId && known.expiresMs - nowMs > ttlMs * 0.75) return;
-    this.#entries.delete(place);
-    this.#entries.set(place, { backendId, expiresMs: nowMs + ttlMs });
+    const mapKey = keyOf(pool, key);
+    const existing = this.#entries.get(mapKey);
+    // Most requests only extend the pin. Skip that until a quarter of the TTL has elapsed.
+    if (existing?.backendId === backendId && existing.expiresMs - nowMs > ttlMs * 0.75) return;
+    this.#entries.delete(mapKey);
+    this.#entries.set(mapKey, { backendId, expiresMs: nowMs + ttlMs });
     for (const oldest of this.#entries.keys()) {
       if (this.#entries.size <= this.#maxCount) break;
       this.#entries.delete(oldest);

@@ -1,9 +1,9 @@
-/** What identifies a session in the pin table: the source address, a header, or the application's own cookie. */
+/** Extracts a session's key in the pin table: the source address, a header or an application cookie. */
 import type { AffinitySpec } from '@flotilla/shared';
 import { cookieValue } from '../balancing/hash-key.ts';
 import type { PickContext } from '../routing/table.ts';
 
-/** null: the request belongs to no session yet. */
+/** Returns null if the request does not belong to a session yet. */
 export function sessionKey(affinity: AffinitySpec, request: PickContext): string | null {
   switch (affinity.type) {
     case 'source-ip':

@@ -1,4 +1,4 @@
-/** A proxy thread's view of the pins: committed ones first, its own until they show, proposals in batches, bounds. */
+/** Tests a proxy thread's pin table: committed pins, local pins, batched proposals and size limits. */
 import { encodeKey, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PinWriter } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -10,11 +10,11 @@ import { SharedPinTable } from './shared-pin-table.ts';
 const NOW_MS = 1_700_000_000_000;
 const TTL_MS = 100_000;
 
-class Thread {
+class ThreadFixture {
   nowMs = NOW_MS;
   readonly writer = new PinWriter(100);
   readonly proposed: number[][] = [];
-  /** Of each batch: how many were proposed and how many did not fit. */
+  /** For each batch, the number of pins that were proposed and the number that did not fit. */
   readonly batches: { readonly count: number; readonly skipped: number }[] = [];
   readonly pins: SharedPinTable;
   table = tableOf(['b1', 'b2', 'b3']);
@@ -24,8 +24,8 @@ class Thread {
       pool: (name) => this.table.pools.get(name),
       logNowMs: () => this.nowMs,
       propose: (words, skipped) => {
-        for (let at = 0; at < words.length; at += PIN_PROPOSAL_WORDS)
-          this.proposed.push([...words.subarray(at, at + PIN_PROPOSAL_WORDS)]);
+        for (let offset = 0; offset < words.length; offset += PIN_PROPOSAL_WORDS)
+          this.proposed.push([...words.subarray(offset, offset + PIN_PROPOSAL_WORDS)]);
         this.batches.push({ count: words.length / PIN_PROPOSAL_WORDS, skipped });
       },
     });
@@ -40,10 +40,10 @@ class Thread {
     return this.pins.get('app', key, this.nowMs);
   }
 
-  /** What is chosen without a pin, perhaps with more backends. */
-  first(key: string, more: readonly string[] = []): string | null {
+  /** Returns the backend chosen without a pin, optionally after adding backends to the pool. */
+  first(key: string, extraIds: readonly string[] = []): string | null {
     const pick = { clientIp: '', path: '', query: '', header: () => undefined, tried: [] };
-    const pool = tableOf(['b1', 'b2', 'b3', ...more]).pools.get('app');
+    const pool = tableOf(['b1', 'b2', 'b3', ...extraIds]).pools.get('app');
     return pool?.pickByKey(key, pick)?.id ?? null;
   }
 
@@ -66,37 +66,37 @@ function keyOf(key: string) {
   return out;
 }
 
-let thread: Thread;
+let thread: ThreadFixture;
 afterEach(() => thread.pins.close());
 
-describe('a choice of this thread', () => {
-  it('is remembered within bounds also where clients choose long keys', () => {
-    thread = new Thread();
+describe('local pins', () => {
+  it('limits the memory of local pins if clients send long keys', () => {
+    thread = new ThreadFixture();
     const keyAt = (number: number): string => `${number}`.padStart(16_384, 'x');
     for (let number = 0; number < 530; number += 1) thread.set(keyAt(number), 'b1');
-    expect(thread.pins.ownCount).toBe(512);
+    expect(thread.pins.localCount).toBe(512);
     expect([thread.get(keyAt(0)), thread.get(keyAt(529))]).toEqual([null, 'b1']);
-    // Said again, a choice counts once.
+    // Setting a pin again does not count its key twice.
     thread.nowMs += 2_000;
     for (let number = 500; number < 530; number += 1) thread.set(keyAt(number), 'b1');
-    expect(thread.pins.ownCount).toBe(512);
+    expect(thread.pins.localCount).toBe(512);
   });
 
-  it('holds until the table has an answer, which then holds instead', () => {
-    thread = new Thread();
+  it('uses a local pin until a committed pin replaces it', () => {
+    thread = new ThreadFixture();
     expect([thread.get('k'), thread.pins.unconfirmed]).toEqual([null, false]);
     thread.set('k', 'b1');
     expect([thread.get('k'), thread.pins.unconfirmed]).toEqual(['b1', true]);
     thread.commit('k', 2);
     expect([thread.get('k'), thread.pins.unconfirmed]).toEqual(['b2', false]);
     thread.pins.confirm();
-    expect(thread.pins.ownCount).toBe(0);
+    expect(thread.pins.localCount).toBe(0);
     thread.writer.delete(keyOf('k'));
     expect(thread.get('k')).toBeNull();
   });
 
-  it('is proposed once, again when it was not heard, at once when it has become necessary', async () => {
-    thread = new Thread();
+  it('proposes a pin once, and again after a timeout or as soon as it becomes needed', async () => {
+    thread = new ThreadFixture();
     thread.set('k', 'b1');
     thread.set('k', 'b1');
     await waitFor('the proposal', () => thread.proposed.length === 1);
@@ -111,10 +111,10 @@ describe('a choice of this thread', () => {
     expect(thread.proposed.map((words) => words[5])).toEqual([1, 1 | PIN_NEEDED, 1]);
   });
 
-  it('becomes necessary when others would choose otherwise now', async () => {
-    thread = new Thread();
+  it('proposes a pin as needed once a pool change alters the default choice', async () => {
+    thread = new ThreadFixture();
     const key = Array.from({ length: 50 }, (_, n) => `k${n}`).find(
-      (each) => thread.first(each) !== thread.first(each, ['b4']),
+      (candidate) => thread.first(candidate) !== thread.first(candidate, ['b4']),
     );
     const backend = thread.first(key ?? '') ?? '';
     thread.set(key ?? '', backend);
@@ -127,28 +127,28 @@ describe('a choice of this thread', () => {
     expect(thread.get(key ?? '')).toBe(backend);
   });
 
-  it('ends with its time', () => {
-    thread = new Thread();
+  it('expires a local pin after its TTL', () => {
+    thread = new ThreadFixture();
     thread.set('k', 'b1');
     thread.nowMs += TTL_MS;
-    expect([thread.get('k'), thread.pins.ownCount]).toEqual([null, 0]);
+    expect([thread.get('k'), thread.pins.localCount]).toEqual([null, 0]);
   });
 
-  it('is one of a bounded number, and of a bounded batch', async () => {
-    thread = new Thread();
+  it('limits the number of local pins and the size of a batch', async () => {
+    thread = new ThreadFixture();
     for (let key = 0; key < 70_000; key++) thread.set(`k${key}`, 'b1');
-    expect(thread.pins.ownCount).toBe(65_536);
+    expect(thread.pins.localCount).toBe(65_536);
     expect([thread.get('k0'), thread.get('k69999')]).toEqual([null, 'b1']);
     await waitFor('the batch', () => thread.batches.length > 0);
     expect(thread.batches[0]?.count).toBe(2_048);
-    // At least: on a slow machine own choices were looked through before the batch left, and some proposed again.
+    // This is a lower bound: on a slow machine, `confirm` may run before the batch is sent and propose some pins again.
     expect(thread.batches[0]?.skipped).toBeGreaterThanOrEqual(70_000 - 2_048);
   });
 });
 
-describe('a committed pin', () => {
-  it('is prolonged when some of its time is gone, not before', async () => {
-    thread = new Thread();
+describe('committed pins', () => {
+  it('extends a committed pin only after a quarter of its TTL has elapsed', async () => {
+    thread = new ThreadFixture();
     thread.commit('k', 2);
     thread.nowMs += TTL_MS * 0.2;
     thread.set('k', 'b2', true);
@@ -158,18 +158,18 @@ describe('a committed pin', () => {
     expect(thread.proposed.map((words) => words[5])).toEqual([2 | PIN_NEEDED]);
   });
 
-  it('of a backend that is gone is none', () => {
-    thread = new Thread();
+  it('ignores a committed pin whose backend was removed', () => {
+    thread = new ThreadFixture();
     thread.commit('k', 2);
     expect(thread.get('k')).toBe('b2');
     thread.table = tableOf(['b1', 'b3']);
     expect(thread.get('k')).toBeNull();
     thread.set('k', 'b2');
-    expect(thread.pins.ownCount).toBe(0);
+    expect(thread.pins.localCount).toBe(0);
   });
 
-  it('is of the table that was given last', () => {
-    thread = new Thread();
+  it('reads committed pins from the most recently attached table', () => {
+    thread = new ThreadFixture();
     thread.commit('k', 2);
     thread.pins.attach(new PinWriter(10).memory);
     expect(thread.get('k')).toBeNull();

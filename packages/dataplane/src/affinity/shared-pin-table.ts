@@ -1,40 +1,41 @@
 /**
- * The pin table as a proxy thread has it: the node's committed pins in shared memory, and a small memory of what this thread has
- * chosen itself and not seen there yet.
+ * A proxy thread's pin table: the node's committed pins in shared memory, plus local pins that this thread has chosen
+ * but has not yet seen committed.
  *
- * Committed pins come first. What is chosen here is proposed to the control thread in batches and nobody waits for it; until it
- * shows, the session stays where it is on this thread, and other threads make the same first choice.
+ * Committed pins take precedence. Local pins are proposed to the control thread in batches, and requests do not wait
+ * for the commit. Until then, this thread uses its local pin, and other threads make the same deterministic first
+ * choice.
  */
 import { encodeKey, newPinKey, PIN_NEEDED, PIN_PROPOSAL_WORDS, PinReader } from '@flotilla/shared';
 import type { FoundPin } from '@flotilla/shared';
 import type { PickContext, Pool } from '../routing/table.ts';
 import type { Pin, PinTable } from './pin-table.ts';
 
-/** Own choices that are remembered; the oldest make room. */
-const OWN_MAX_COUNT = 65_536;
-/** And of their keys, which clients choose: a header may be some kilobytes long. */
-const OWN_KEYS_MAX_CHARS = 8_388_608;
-/** Between choosing and proposing. */
+/** Maximum number of local pins. The oldest are evicted first. */
+const LOCAL_MAX_COUNT = 65_536;
+/** Maximum total length of the keys of local pins. Clients control the keys, and a header can be kilobytes long. */
+const LOCAL_KEYS_MAX_CHARS = 8_388_608;
+/** How long proposals are collected before a batch is sent. */
 const BATCH_MS = 4;
 const BATCH_MAX_COUNT = 2_048;
-/** A session that asks again and is not in the table by then is proposed again. */
+/** If a pin is still uncommitted after this long, the session's next request proposes it again. */
 const PROPOSE_AGAIN_MS = 1_000;
-/** A committed pin is prolonged once this much of its time is gone. */
+/** A committed pin is extended once this fraction of its TTL has elapsed. */
 const REFRESH_RATIO = 0.25;
-/** How often, and how many of, the own choices are compared with the table. */
+/** How often local pins are checked against the committed table, and how many per pass. */
 const CONFIRM_MS = 100;
 const CONFIRM_COUNT = 2_048;
 const SECOND_MS = 1_000;
 
-/** A choice by key alone asks nothing of the request. */
-const NOBODY: PickContext = { clientIp: '', path: '', query: '', header: () => undefined, tried: [] };
+/** Placeholder for `pickByKey`, which needs no data from the request. */
+const EMPTY_REQUEST: PickContext = { clientIp: '', path: '', query: '', header: () => undefined, tried: [] };
 
-interface Own {
+interface LocalPin {
   readonly pool: string;
   readonly key: string;
   readonly backendId: string;
   readonly isNeeded: boolean;
-  /** Log time. */
+  /** Both times are log time. */
   readonly proposedMs: number;
   readonly expiresMs: number;
 }
@@ -47,17 +48,17 @@ export interface SharedPinOptions {
 
 export class SharedPinTable implements PinTable {
   readonly #options: SharedPinOptions;
-  readonly #own = new Map<string, Own>();
-  #ownKeyChars = 0;
+  readonly #local = new Map<string, LocalPin>();
+  #localKeyChars = 0;
   readonly #key = newPinKey();
   #reader: PinReader | null = null;
-  /** By slot: whose it was when last seen. */
+  /** Cache of backend IDs by slot. Entries may be stale. */
   readonly #ids: string[] = [];
   readonly #batch = new Int32Array(BATCH_MAX_COUNT * PIN_PROPOSAL_WORDS);
   #batched = 0;
   #skipped = 0;
   #flush: NodeJS.Timeout | null = null;
-  #confirming: IterableIterator<[string, Own]> | null = null;
+  #confirming: IterableIterator<[string, LocalPin]> | null = null;
   readonly #confirm: NodeJS.Timeout;
   unconfirmed = false;
 
@@ -67,7 +68,7 @@ export class SharedPinTable implements PinTable {
     this.#confirm.unref();
   }
 
-  /** Reads this table from now on. */
+  /** Switches to the committed table in `memory`. */
   attach(memory: SharedArrayBuffer | null): void {
     this.#reader = memory === null ? null : new PinReader(memory);
   }
@@ -79,16 +80,16 @@ export class SharedPinTable implements PinTable {
       const id = this.#idOf(pool, committed.backend);
       if (id !== null) return id;
     }
-    if (this.#own.size === 0) return null;
-    const place = placeOf(pool, key);
-    const own = this.#own.get(place);
-    if (own === undefined) return null;
-    if (own.expiresMs <= nowMs) {
-      this.#forget(place, own);
+    if (this.#local.size === 0) return null;
+    const mapKey = mapKeyOf(pool, key);
+    const local = this.#local.get(mapKey);
+    if (local === undefined) return null;
+    if (local.expiresMs <= nowMs) {
+      this.#remove(mapKey, local);
       return null;
     }
     this.unconfirmed = true;
-    return own.backendId;
+    return local.backendId;
   }
 
   set(pin: Pin, nowMs: number): void {
@@ -98,35 +99,37 @@ export class SharedPinTable implements PinTable {
     const committed = this.#committed(pool, key, nowMs);
     const isSame = committed?.backend === slot;
     if (isSame && committed.expiresS * SECOND_MS - nowMs > ttlMs * (1 - REFRESH_RATIO)) return;
-    const place = placeOf(pool, key);
-    const own = this.#own.get(place);
-    const isKnown = own?.backendId === backendId && (own.isNeeded || !isNeeded);
-    if (isKnown && nowMs - own.proposedMs < PROPOSE_AGAIN_MS) return;
-    if (own !== undefined) this.#forget(place, own);
-    this.#own.set(place, { pool, key, backendId, isNeeded, proposedMs: nowMs, expiresMs: nowMs + ttlMs });
-    this.#ownKeyChars += key.length;
-    if (this.#own.size > OWN_MAX_COUNT || this.#ownKeyChars > OWN_KEYS_MAX_CHARS) this.#forgetOldest();
+    const mapKey = mapKeyOf(pool, key);
+    const local = this.#local.get(mapKey);
+    const isKnown = local?.backendId === backendId && (local.isNeeded || !isNeeded);
+    if (isKnown && nowMs - local.proposedMs < PROPOSE_AGAIN_MS) return;
+    if (local !== undefined) this.#remove(mapKey, local);
+    this.#local.set(mapKey, { pool, key, backendId, isNeeded, proposedMs: nowMs, expiresMs: nowMs + ttlMs });
+    this.#localKeyChars += key.length;
+    if (this.#local.size > LOCAL_MAX_COUNT || this.#localKeyChars > LOCAL_KEYS_MAX_CHARS) this.#evictOldest();
     this.#propose(pool, key, isNeeded ? slot | PIN_NEEDED : slot);
   }
 
   /**
-   * Forgets own choices that the table has an answer for, whichever: a pin that is taken away later must not live on here. What is
-   * not there, because there was too much, and would be chosen otherwise now, is proposed as needed: before other nodes do.
+   * Removes local pins whose key has a committed pin, to any backend, so that they cannot outlive its deletion. If an
+   * optional pin was dropped under load and the default choice has since changed, proposes it again as needed, before
+   * other nodes pin the session elsewhere.
    */
   confirm(): void {
-    if (this.#own.size === 0 || this.#reader === null) return;
+    if (this.#local.size === 0 || this.#reader === null) return;
     const nowMs = this.#options.logNowMs();
-    this.#confirming ??= this.#own.entries();
+    this.#confirming ??= this.#local.entries();
     for (let left = CONFIRM_COUNT; left > 0; left--) {
       const next = this.#confirming.next();
       if (next.done === true) {
         this.#confirming = null;
         return;
       }
-      const [place, own] = next.value;
-      if (own.expiresMs <= nowMs || this.#committed(own.pool, own.key, nowMs) !== null) this.#forget(place, own);
-      else if (!own.isNeeded && this.#isOtherwiseNow(own))
-        this.set({ ...own, ttlMs: own.expiresMs - nowMs, isNeeded: true }, nowMs);
+      const [mapKey, local] = next.value;
+      if (local.expiresMs <= nowMs || this.#committed(local.pool, local.key, nowMs) !== null)
+        this.#remove(mapKey, local);
+      else if (!local.isNeeded && this.#hasChoiceChanged(local))
+        this.set({ ...local, ttlMs: local.expiresMs - nowMs, isNeeded: true }, nowMs);
     }
   }
 
@@ -135,16 +138,16 @@ export class SharedPinTable implements PinTable {
     if (this.#flush !== null) clearTimeout(this.#flush);
   }
 
-  /** Own choices that are not in the table, as far as was looked. */
-  get ownCount(): number {
-    return this.#own.size;
+  /** The number of local pins that have not yet been seen in the committed table. */
+  get localCount(): number {
+    return this.#local.size;
   }
 
-  #isOtherwiseNow({ pool: name, key, backendId }: Own): boolean {
+  #hasChoiceChanged({ pool: name, key, backendId }: LocalPin): boolean {
     const pool = this.#options.pool(name);
     const backend = pool?.backend(backendId) ?? null;
     if (pool === undefined || backend === null || !pool.servesPinned(backend)) return false;
-    return pool.pickByKey(key, NOBODY)?.id !== backendId;
+    return pool.pickByKey(key, EMPTY_REQUEST)?.id !== backendId;
   }
 
   #committed(pool: string, key: string, nowMs: number): FoundPin | null {
@@ -154,23 +157,23 @@ export class SharedPinTable implements PinTable {
   #idOf(poolName: string, slot: number): string | null {
     const pool = this.#options.pool(poolName);
     if (pool === undefined) return null;
-    const known = this.#ids[slot];
-    if (known !== undefined && pool.backend(known)?.slot === slot) return known;
+    const cachedId = this.#ids[slot];
+    if (cachedId !== undefined && pool.backend(cachedId)?.slot === slot) return cachedId;
     const found = pool.backends.find((backend) => backend.slot === slot);
     if (found === undefined) return null;
     this.#ids[slot] = found.id;
     return found.id;
   }
 
-  #forget(place: string, own: Own): void {
-    this.#own.delete(place);
-    this.#ownKeyChars -= own.key.length;
+  #remove(mapKey: string, local: LocalPin): void {
+    this.#local.delete(mapKey);
+    this.#localKeyChars -= local.key.length;
   }
 
-  #forgetOldest(): void {
-    for (const [place, own] of this.#own) {
-      if (this.#own.size <= OWN_MAX_COUNT && this.#ownKeyChars <= OWN_KEYS_MAX_CHARS) return;
-      this.#forget(place, own);
+  #evictOldest(): void {
+    for (const [mapKey, local] of this.#local) {
+      if (this.#local.size <= LOCAL_MAX_COUNT && this.#localKeyChars <= LOCAL_KEYS_MAX_CHARS) return;
+      this.#remove(mapKey, local);
     }
   }
 
@@ -195,6 +198,6 @@ export class SharedPinTable implements PinTable {
   }
 }
 
-function placeOf(pool: string, key: string): string {
+function mapKeyOf(pool: string, key: string): string {
   return `${pool}\0${key}`;
 }

@@ -1,7 +1,9 @@
 /**
- * Consistent hashing with bounded loads (Mirrokni et al. 2018): nobody carries more than `ratio` times the share of its weight.
+ * Consistent hashing with bounded loads (Mirrokni et al. 2018): no backend carries more than `ratio` times its weighted
+ * share of the load.
  *
- * Gives the hashing choosers one more reason to skip. The loads are this node's, so a bounded choice is local, not the same on every node.
+ * Implemented as an extra skip condition for the hashing choosers. Loads are measured per node, so different nodes may
+ * choose different backends.
  */
 import type { LoadOf, Skip } from './chooser.ts';
 
@@ -11,7 +13,10 @@ export interface Bound {
   readonly loadOf: LoadOf;
 }
 
-/** Skips whoever is at the cap or skipped by `skip`. Never skips all that `skip` leaves: a cap is at least the mean. */
+/**
+ * Extends `skip` to candidates that are at their cap. If `skip` leaves any candidate, so does the result, because the
+ * cap is never below the mean load.
+ */
 export function boundedSkip(bound: Bound, skip: Skip | null): Skip {
   const { ratio, weights, loadOf } = bound;
   let totalLoad = 1;

@@ -1,15 +1,16 @@
 /**
- * What every algorithm is: a choice of one index among weighted candidates. Weights are positive integers.
+ * The interface of all balancing algorithms: choose one index among candidates with positive integer weights.
  *
- * A chooser knows nothing of verdicts, tiers or suspicion; `routing/backend-pool.ts` gives it only candidates that may serve and
- * says by `skip` which of them not to take this time. Without a skip (nearly always) the fast path runs.
+ * A chooser knows nothing about verdicts, tiers or suspect backends. `routing/backend-pool.ts` passes only eligible
+ * candidates, and uses `skip` to exclude some from a single choice. `skip` is nearly always null, which is the fast
+ * path.
  */
 
 /** True for a candidate that must not be chosen this time. */
 export type Skip = (index: number) => boolean;
 
 export interface Chooser {
-  /** `keyHash` is an unsigned 32-bit hash, used by the hashing algorithms only. -1: all are skipped. */
+  /** Returns -1 if all candidates are skipped. `keyHash` is an unsigned 32-bit hash that only hashing uses. */
   choose(keyHash: number, skip: Skip | null): number;
 }
 

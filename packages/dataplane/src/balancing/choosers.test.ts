@@ -1,6 +1,6 @@
 /**
- * What every algorithm must keep, over all of them: shares by weight, skips respected, and for the hashing ones the same
- * answer whatever the order, and no more disruption than theory asks for.
+ * Tests the properties common to all algorithms: traffic follows the weights, and skipped candidates are never chosen.
+ * Hashing algorithms must also be stable across versions and move few keys when the pool changes.
  */
 import { hash32 } from '@flotilla/shared';
 import fc from 'fast-check';
@@ -50,14 +50,14 @@ describe.each(Object.entries(ALL))('%s', (_name, build) => {
     [[1000, 1, 500]],
     [[7]],
     [Array.from({ length: 100 }, (_, i) => (i % 5) + 1)],
-  ])('shares within 1 %% of weight: %#', (weights) => {
+  ])('distributes picks within 1 %% of the weights: %#', (weights) => {
     const total = weights.reduce((sum, weight) => sum + weight, 0);
     const actual = shares(build(weights), weights.length, 60_000);
     for (const [index, weight] of weights.entries())
       expect(Math.abs(actual[index]! - weight / total)).toBeLessThan(0.01);
   });
 
-  test('never chooses a skipped one, finds the last unskipped one, and says when there is none', () => {
+  test('never chooses a skipped candidate, and returns -1 only if all are skipped', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ weight: fc.integer({ min: 1, max: 1000 }), skip: fc.boolean() }), {
@@ -76,67 +76,67 @@ describe.each(Object.entries(ALL))('%s', (_name, build) => {
     );
   });
 
-  test('an empty pool has no answer', () => {
+  test('returns -1 for an empty pool', () => {
     expect(build([]).choose(1, null)).toBe(-1);
   });
 });
 
-describe.each(Object.entries(HASHING))('%s, as a hash', (_name, build) => {
+describe.each(Object.entries(HASHING))('%s hashing', (_name, build) => {
   const KEYS = 20_000;
-  const answers = (ids: readonly string[], weights: readonly number[]): string[] => {
+  const assignments = (ids: readonly string[], weights: readonly number[]): string[] => {
     const chooser = build(weights, ids);
     return Array.from({ length: KEYS }, (_, key) => ids[chooser.choose(keyHash(key), null)]!);
   };
   const moved = (before: readonly string[], after: readonly string[]): number =>
     before.filter((id, key) => id !== after[key]).length / KEYS;
 
-  test('gives the answers that it always gave', () => {
-    // Frozen: another answer here would move every client of every cluster at the next upgrade.
+  test('maps keys to the same backends as earlier versions', () => {
+    // These values must not change, or an upgrade would move the clients of every cluster to other backends.
     const frozen = build === HASHING.rendezvous ? 'ddddbaaaacadcbadabdddbbd' : 'dbdbdddbdbddccbabaadaddb';
-    const some = answers(['a', 'b', 'c', 'd'], [100, 100, 50, 200]).slice(0, 24).join('');
-    expect(some).toBe(frozen);
+    const actual = assignments(['a', 'b', 'c', 'd'], [100, 100, 50, 200]).slice(0, 24).join('');
+    expect(actual).toBe(frozen);
   });
 
-  test('a backend that leaves moves its own keys and few others', () => {
+  test('removing a backend moves its own keys and few others', () => {
     const ids = idsFor(Array.from({ length: 10 }));
-    const before = answers(
+    const before = assignments(
       ids,
       ids.map(() => 100),
     );
-    const left = ids.filter((id) => id !== 'b00004');
-    const after = answers(
-      left,
-      left.map(() => 100),
+    const remaining = ids.filter((id) => id !== 'b00004');
+    const after = assignments(
+      remaining,
+      remaining.map(() => 100),
     );
     const mustMove = before.filter((id) => id === 'b00004').length / KEYS;
-    // Rendezvous moves no other; Maglev's paper measures a few percent.
+    // Rendezvous moves no other keys. The Maglev paper measures a few percent.
     expect(moved(before, after)).toBeLessThan(mustMove + (build === HASHING.rendezvous ? 1e-9 : 0.06));
   });
 
-  test('a weight that grows draws keys in and moves few others (none with rendezvous)', () => {
+  test('raising a weight moves keys to that backend and few elsewhere (none with rendezvous)', () => {
     const ids = idsFor(Array.from({ length: 8 }));
-    const before = answers(
+    const before = assignments(
       ids,
       ids.map(() => 100),
     );
-    const after = answers(
+    const after = assignments(
       ids,
       ids.map((id) => (id === 'b00002' ? 200 : 100)),
     );
-    const strayed = before.filter((id, key) => id !== after[key] && after[key] !== 'b00002').length / KEYS;
-    expect(strayed).toBeLessThan(build === HASHING.rendezvous ? 1e-9 : 0.1);
+    const movedElsewhere = before.filter((id, key) => id !== after[key] && after[key] !== 'b00002').length / KEYS;
+    expect(movedElsewhere).toBeLessThan(build === HASHING.rendezvous ? 1e-9 : 0.1);
     expect(after.filter((id) => id === 'b00002').length).toBeGreaterThan(before.filter((id) => id === 'b00002').length);
   });
 });
 
 describe('smooth round-robin', () => {
-  test('spreads the heavy one as nginx does', () => {
+  test('interleaves the heaviest backend with the others as nginx does', () => {
     const chooser = smoothRoundRobin([5, 1, 1], () => 0);
     const turns = Array.from({ length: 7 }, () => 'abc'[chooser.choose(0, null)]).join('');
     expect(turns).toBe('aabacaa');
   });
 
-  test('a large pool keeps exact shares', () => {
+  test('distributes picks exactly by weight in a large pool', () => {
     const weights = Array.from({ length: 1_000 }, (_, index) => (index % 3) + 1);
     const total = weights.reduce((sum, weight) => sum + weight, 0);
     const chooser = smoothRoundRobin(weights, () => 0);
@@ -150,7 +150,7 @@ describe('smooth round-robin', () => {
 });
 
 describe('load-aware', () => {
-  test('least connections takes the lowest load per weight', () => {
+  test('least connections chooses the lowest load per weight', () => {
     const loads = [10, 4, 3];
     const chooser = leastConnections(
       [100, 100, 50],
@@ -162,7 +162,7 @@ describe('load-aware', () => {
     expect(chooser.choose(0, null)).toBe(2);
   });
 
-  test('two choices keep a slow backend from piling up', () => {
+  test('p2c keeps the load evenly spread', () => {
     const loads = [0, 0, 0, 0];
     const chooser = p2c([1, 1, 1, 1], (index) => loads[index]!, seededRandom(9));
     for (let turn = 0; turn < 400; turn++) {
@@ -172,7 +172,7 @@ describe('load-aware', () => {
     expect(Math.max(...loads) - Math.min(...loads)).toBeLessThan(10);
   });
 
-  test('ewma avoids the one whose answers take long', () => {
+  test('ewma avoids the backend with high latency', () => {
     const latencies = [5, 5, 500];
     const chooser = peakEwma([1, 1, 1], {
       loadOf: idle,

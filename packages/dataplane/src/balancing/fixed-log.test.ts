@@ -1,4 +1,4 @@
-/** The fixed-point logarithm against the platform's, and at its ends. */
+/** Compares the fixed-point logarithm with Math.log2 and tests its boundary values. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LOG_ONE, negativeLog2 } from './fixed-log.ts';
@@ -12,7 +12,7 @@ test('agrees with Math.log2 to the seventh digit', () => {
   );
 });
 
-test('is an integer, exact at powers of two, and falls as the hash rises', () => {
+test('returns integers that are exact at powers of two and decrease as the hash increases', () => {
   expect(negativeLog2(0)).toBe(32 * LOG_ONE);
   expect(negativeLog2(0xffff_ffff)).toBe(0);
   expect(negativeLog2(0x7fff_ffff)).toBe(LOG_ONE);

@@ -1,7 +1,7 @@
 /**
- * The text that a hashing pool hashes: from the source address, the path, a header, a cookie or a query parameter.
+ * Extracts the hash key from a request: the source address, the path, a header, a cookie or a query parameter.
  *
- * Where the request does not have it, the source address stands in: still the same answer on every node.
+ * If the request lacks the configured value, the source address is used, so all nodes still choose the same backend.
  */
 import type { HashSource } from '@flotilla/shared';
 
@@ -27,12 +27,12 @@ export function hashKey(source: HashSource, request: HashableRequest): string {
   }
 }
 
-/** The first cookie of that name, as sent. */
+/** Returns the raw value of the first cookie with this name, or null. */
 export function cookieValue(header: string | undefined, name: string): string | null {
   return header === undefined ? null : pairValue(header, ';', name);
 }
 
-/** The first parameter of that name, as sent: not decoded, because two spellings need not be one key. */
+/** Returns the first query parameter with this name. It is not decoded, so different encodings are different keys. */
 function queryValue(query: string, name: string): string | null {
   return pairValue(query.startsWith('?') ? query.slice(1) : query, '&', name);
 }

@@ -1,10 +1,10 @@
-/** The hash against frozen answers, and the keys that requests give to it. */
+/** Tests the hash function against fixed values, and the extraction of hash keys from requests. */
 import { combine32, hash32 } from '@flotilla/shared';
 import { describe, expect, test } from 'vitest';
 import { cookieValue, hashKey } from './hash-key.ts';
 
 describe('hash32', () => {
-  test('never changes: these answers are part of the contract between nodes', () => {
+  test('returns fixed values, which all nodes and versions must agree on', () => {
     expect(['', 'a', 'ab', 'abc', '10.0.0.1', 'grüße'].map((text) => hash32(text, 1))).toMatchInlineSnapshot(`
       [
         1364076727,
@@ -51,11 +51,11 @@ describe('hashKey', () => {
     [{ on: 'query', name: 'missing' } as const, '10.0.0.1'],
     [{ on: 'cookie', name: 'ession' } as const, '10.0.0.1'],
     [{ on: 'header', name: 'x-other' } as const, '10.0.0.1'],
-  ])('%o', (source, key) => {
+  ])('extracts the hash key for %o', (source, key) => {
     expect(hashKey(source, request)).toBe(key);
   });
 
-  test('a cookie is found at the end, without a space, and empty', () => {
+  test('finds a cookie that is last, empty or not preceded by a space', () => {
     expect(cookieValue('a=1;b=2', 'b')).toBe('2');
     expect(cookieValue('b=', 'b')).toBe('');
     expect(cookieValue('bb=1', 'b')).toBeNull();

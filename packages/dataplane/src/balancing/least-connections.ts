@@ -1,6 +1,6 @@
 /**
- * Least connections: the lowest load per weight; among equals the turn of smooth round-robin, so that an idle pool is shared
- * by weight. The load comes from memory shared by all threads of the node: a local algorithm, not the same on every node.
+ * Least connections: chooses the lowest load per weight. Ties are broken by smooth round-robin, so an idle pool is
+ * still balanced by weight. The load is shared by all threads of a node, but not between nodes.
  */
 import type { Chooser, LoadOf } from './chooser.ts';
 
@@ -8,8 +8,8 @@ export function leastConnections(weights: readonly number[], loadOf: LoadOf, ran
   const credit = Float64Array.from(weights, (weight) => Math.floor(random() * weight));
   const loads = new Float64Array(weights.length);
 
-  /** One turn of smooth round-robin among those that stand as well as `best`. */
-  function turn(best: number): number {
+  /** Runs one round of smooth round-robin among the candidates that are tied with `best`. */
+  function breakTie(best: number): number {
     const bestLoad = loads[best] as number;
     const bestWeight = weights[best] as number;
     let chosen = -1;
@@ -18,12 +18,12 @@ export function leastConnections(weights: readonly number[], loadOf: LoadOf, ran
     for (let index = best; index < loads.length; index++) {
       const weight = weights[index] as number;
       if ((loads[index] as number) * bestWeight !== bestLoad * weight) continue;
-      const mine = (credit[index] as number) + weight;
-      credit[index] = mine;
+      const newCredit = (credit[index] as number) + weight;
+      credit[index] = newCredit;
       total += weight;
-      if (mine > chosenCredit) {
+      if (newCredit > chosenCredit) {
         chosen = index;
-        chosenCredit = mine;
+        chosenCredit = newCredit;
       }
     }
     credit[chosen] = chosenCredit - total;
@@ -35,22 +35,22 @@ export function leastConnections(weights: readonly number[], loadOf: LoadOf, ran
       let best = -1;
       let bestLoad = 0;
       let bestWeight = 1;
-      let equals = 0;
+      let tieCount = 0;
       for (let index = 0; index < loads.length; index++) {
         const load = skip?.(index) === true ? Infinity : loadOf(index);
         loads[index] = load;
         if (load === Infinity) continue;
         const weight = weights[index] as number;
-        // load / weight compared without dividing: exact in integers.
+        // Cross-multiply to compare load / weight exactly in integers.
         const difference = load * bestWeight - bestLoad * weight;
         if (best < 0 || difference < 0) {
           best = index;
           bestLoad = load;
           bestWeight = weight;
-          equals = 1;
-        } else if (difference === 0) equals++;
+          tieCount = 1;
+        } else if (difference === 0) tieCount++;
       }
-      return equals <= 1 ? best : turn(best);
+      return tieCount <= 1 ? best : breakTie(best);
     },
   };
 }

@@ -1,18 +1,18 @@
 /**
- * Maglev hashing: a pick is one read of a table, see `maglevTable`. The table has at least a hundred places per candidate (up to
- * 6,553 of them), so that shares are within a percent.
+ * Maglev hashing: each pick is one table lookup (see `maglevTable`). With up to 6,553 candidates, the table has at
+ * least 100 slots per candidate, which keeps shares within one percent.
  */
 import { maglevTable } from '@flotilla/shared';
 import type { Chooser } from './chooser.ts';
 
-/** Primes. Few steps, because a change of the size moves every key; no more, because a larger table is no longer quick to fill. */
+/** Table sizes, all prime. There are few because resizing moves every key. Larger tables take too long to fill. */
 const TABLE_SIZES = [16_381, 65_537, 655_373] as const;
-const PLACES_PER_CANDIDATE = 100;
+const SLOTS_PER_CANDIDATE = 100;
 
-/** `ids` must be sorted: the order decides who fills first. */
+/** `ids` must be sorted, because their order determines how the table is filled. */
 export function maglev(ids: readonly string[], weights: readonly number[]): Chooser {
   const size = tableSize(ids.length);
-  // Filled when first asked: of a thousand pools only those with traffic pay.
+  // Built on first use, so that pools without traffic cost nothing.
   let table: Int32Array | null = null;
   return {
     choose(keyHash, skip) {
@@ -30,5 +30,5 @@ export function maglev(ids: readonly string[], weights: readonly number[]): Choo
 }
 
 function tableSize(count: number): number {
-  return TABLE_SIZES.find((size) => size >= count * PLACES_PER_CANDIDATE) ?? TABLE_SIZES[TABLE_SIZES.length - 1] ?? 1;
+  return TABLE_SIZES.find((size) => size >= count * SLOTS_PER_CANDIDATE) ?? TABLE_SIZES[TABLE_SIZES.length - 1] ?? 1;
 }

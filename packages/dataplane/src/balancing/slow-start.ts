@@ -1,8 +1,9 @@
 /**
- * Slow start: the weight of a backend that has just come up rises in steps to its full value, measured in log time, so that
- * every node ramps it alike whatever its own clock says.
+ * Slow start: raises the weight of a backend that has just come up in steps to its full value. It uses log time, so all
+ * nodes ramp alike regardless of their clocks.
  *
- * Not for the hashing algorithms: every step would move keys twice. Never zero: a backend without any work does not warm up.
+ * Hashing algorithms do not use it, because every step would move keys. The weight is never zero, because a backend
+ * without traffic does not warm up.
  */
 
 /** Weights are scaled by this so that a weight of 1 can ramp too. */
@@ -19,7 +20,7 @@ export function rampedWeight(weight: number, ramp: Ramp): number {
   return weight * rampStep(ramp);
 }
 
-/** Log time of its next step; Infinity when it is at full weight. */
+/** Returns the log time of the next step, or Infinity if the backend is at full weight. */
 export function nextRampStepMs(ramp: Ramp): number {
   const step = rampStep(ramp);
   if (step === RAMP_STEP_COUNT) return Infinity;

@@ -1,16 +1,17 @@
 /**
- * Smooth weighted round-robin, as nginx does it: each turn every candidate gains its weight, the richest is chosen and pays
- * the sum of all. With weights 5, 1, 1 that gives a a b a c a a, not a a a a a b c.
+ * Smooth weighted round-robin, as in nginx. In each round, every candidate's credit grows by its weight. The candidate
+ * with the most credit is chosen, and the total weight is subtracted from its credit. Weights 5, 1, 1 give a a b a c a
+ * a rather than a a a a a b c.
  *
- * A turn costs one pass over the candidates, so a large pool is split into groups of about the square root of its size:
- * one smooth round-robin chooses the group by the group's weight, another the candidate in it. Shares stay exact.
+ * A round scans all candidates, so a large pool of n is split into groups of about sqrt(n). One round-robin chooses the
+ * group by its total weight, and another chooses within the group. Shares stay exact.
  */
 import type { Chooser, Skip } from './chooser.ts';
 
-/** Up to here one flat pass is cheaper than two short ones. */
+/** Up to this pool size, a single scan is cheaper than two levels. */
 const FLAT_MAX_COUNT = 64;
 
-/** `random` sets the starting phase: frequent rebuilds must not favour the first candidate. */
+/** `random` sets the initial credits, so that frequent rebuilds do not favor the first candidate. */
 export function smoothRoundRobin(weights: readonly number[], random: () => number): Chooser {
   if (weights.length <= FLAT_MAX_COUNT) return flat(weights, random);
   const size = Math.ceil(Math.sqrt(weights.length));
@@ -27,7 +28,7 @@ export function smoothRoundRobin(weights: readonly number[], random: () => numbe
         const group = outer.choose(keyHash, null);
         return (starts[group] as number) + (groups[group] as Chooser).choose(keyHash, null);
       }
-      // A group whose every candidate is skipped answers -1 and is itself skipped on the next round.
+      // If all candidates of a group are skipped, exclude the group and choose again.
       const empty = new Set<number>();
       for (;;) {
         const group = outer.choose(keyHash, empty.size === 0 ? null : (index) => empty.has(index));
@@ -46,7 +47,7 @@ function flat(weights: readonly number[], random: () => number): Chooser {
   return { choose: (_keyHash, skip) => smoothTurn(weights, credit, skip) };
 }
 
-/** One turn over the unskipped; `credit` is the state, one number per candidate. */
+/** Runs one round over the candidates that are not skipped, and updates their entries in `credit`. */
 function smoothTurn(weights: readonly number[], credit: Float64Array, skip: Skip | null): number {
   let best = -1;
   let bestCredit = -Infinity;
@@ -54,12 +55,12 @@ function smoothTurn(weights: readonly number[], credit: Float64Array, skip: Skip
   for (let index = 0; index < weights.length; index++) {
     if (skip?.(index)) continue;
     const weight = weights[index] as number;
-    const mine = (credit[index] as number) + weight;
-    credit[index] = mine;
+    const newCredit = (credit[index] as number) + weight;
+    credit[index] = newCredit;
     total += weight;
-    if (mine > bestCredit) {
+    if (newCredit > bestCredit) {
       best = index;
-      bestCredit = mine;
+      bestCredit = newCredit;
     }
   }
   if (best >= 0) credit[best] = bestCredit - total;

@@ -1,7 +1,8 @@
 /**
- * The power of two choices: two different candidates drawn by weight, the better one taken.
+ * Power of two choices: draws two distinct candidates by weight and chooses the cheaper one.
  *
- * `p2c` compares load per weight, `peakEwma` the expected wait: latency average times queue per weight. Both are local by nature.
+ * `p2c` compares load per weight. `peakEwma` compares the expected wait, which is average latency times load per
+ * weight. Both use only this node's measurements.
  */
 import type { Chooser, LoadOf, Skip } from './chooser.ts';
 import { drawUnskipped, weightedRandom } from './weighted-random.ts';
@@ -19,7 +20,7 @@ export interface EwmaInputs {
   readonly random: () => number;
 }
 
-/** A candidate that was never measured has latency 0 and is thus tried soon, but a queue on it counts from the first request. */
+/** An unmeasured candidate gets a tiny nonzero latency, so it is tried soon but its load still counts. */
 export function peakEwma(weights: readonly number[], inputs: EwmaInputs): Chooser {
   const { loadOf, latencyMsOf, random } = inputs;
   const UNMEASURED_MS = 0.001;
@@ -35,7 +36,7 @@ export function peakEwma(weights: readonly number[], inputs: EwmaInputs): Choose
 
 interface Comparison {
   readonly random: () => number;
-  /** Nothing tells them apart: the first draw, already by weight, stands. */
+  /** True if both candidates are idle and equal. The first draw is then used, since it already follows the weights. */
   readonly idle: (first: number, second: number) => boolean;
 }
 
@@ -43,9 +44,9 @@ function twoChoices(weights: readonly number[], cost: (index: number) => number,
   const { random, idle } = comparison;
   const draw = weightedRandom(weights, random);
 
-  function other(first: number, skip: Skip | null): number {
+  function drawSecond(first: number, skip: Skip | null): number {
     if (skip === null) {
-      // Nearly always the first or second draw; a dominating weight would make it long.
+      // One or two draws nearly always suffice. Limit the attempts in case one weight dominates.
       for (let attempt = 0; attempt < 3; attempt++) {
         const second = draw.choose(0, null);
         if (second !== first) return second;
@@ -58,7 +59,7 @@ function twoChoices(weights: readonly number[], cost: (index: number) => number,
     choose(keyHash, skip) {
       const first = draw.choose(keyHash, skip);
       if (first < 0 || weights.length === 1) return first;
-      const second = other(first, skip);
+      const second = drawSecond(first, skip);
       if (second < 0 || idle(first, second)) return first;
       return cost(second) < cost(first) ? second : first;
     },

@@ -1,4 +1,4 @@
-/** Weighted random: a binary search in the running sums of the weights. */
+/** Weighted random choice, using a binary search over the cumulative weights. */
 import type { Chooser, Skip } from './chooser.ts';
 
 export function weightedRandom(weights: readonly number[], random: () => number): Chooser {
@@ -29,7 +29,7 @@ export function weightedRandom(weights: readonly number[], random: () => number)
   };
 }
 
-/** The rare path of several algorithms: a weighted draw among those that are not skipped, in two passes. */
+/** Draws by weight among the candidates that are not skipped. This is the slow path of several algorithms. */
 export function drawUnskipped(weights: readonly number[], skip: Skip, random: () => number): number {
   let total = 0;
   for (let index = 0; index < weights.length; index++) if (!skip(index)) total += weights[index] as number;

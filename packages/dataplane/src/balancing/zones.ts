@@ -1,8 +1,8 @@
 /**
- * Zones: work stays in the node's own zone while that zone can carry it, and spills to the others when it cannot.
+ * Zone-aware balancing: keeps traffic in the node's zone if that zone has at least half the weight of an average zone,
+ * and otherwise spreads it over all zones.
  *
- * "Can carry it" means at least half of what an average zone has. Only for algorithms that are local anyway: a hash must give the
- * same answer on every node, wherever it stands.
+ * Hashing algorithms do not use it, because they must choose the same backend on every node.
  */
 
 const MIN_OF_AVERAGE_RATIO = 0.5;
@@ -12,19 +12,23 @@ export interface Zoned {
   readonly weight: number;
 }
 
-/** The members in the order in which they should serve: one group, or the own zone before the rest. */
-export function splitByZone<T>(members: readonly T[], own: string, zoned: (member: T) => Zoned): (readonly T[])[] {
-  if (own === '') return [members];
+/** Groups members in order of preference: either all in one group, or the local zone followed by the rest. */
+export function splitByZone<T>(
+  members: readonly T[],
+  localZone: string,
+  zoned: (member: T) => Zoned,
+): (readonly T[])[] {
+  if (localZone === '') return [members];
   const zones = new Set<string>();
   let total = 0;
-  let ownWeight = 0;
+  let localWeight = 0;
   for (const member of members) {
     const { zone, weight } = zoned(member);
     zones.add(zone);
     total += weight;
-    if (zone === own) ownWeight += weight;
+    if (zone === localZone) localWeight += weight;
   }
-  if (zones.size < 2 || ownWeight * zones.size < total * MIN_OF_AVERAGE_RATIO) return [members];
-  const inOwn = (member: T): boolean => zoned(member).zone === own;
-  return [members.filter(inOwn), members.filter((member) => !inOwn(member))];
+  if (zones.size < 2 || localWeight * zones.size < total * MIN_OF_AVERAGE_RATIO) return [members];
+  const isLocal = (member: T): boolean => zoned(member).zone === localZone;
+  return [members.filter(isLocal), members.filter((member) => !isLocal(member))];
 }

@@ -1,4 +1,4 @@
-/** Listeners that share a port by their addresses, on real proxy threads. Linux has all of 127.0.0.0/8 on its loopback interface. */
+/** Tests listeners that share a port on different addresses. Relies on Linux routing all of 127.0.0.0/8 to loopback. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { Agent, get } from 'node:http';
@@ -21,15 +21,17 @@ let index = 0;
 const pools: PoolSpec[] = [];
 const cleanups: (() => unknown)[] = [];
 
-/** Each listener has the pool of its name. Its backends respond with that name; over UDP also with the port of the session. */
+/**
+ * Routes each listener to the pool of the same name, whose backend replies with that name (UDP adds the source port).
+ */
 async function configure(
   listeners: Record<string, Partial<ListenerSpec>>,
-  more: Partial<RoutingSnapshot> = {},
+  overrides: Partial<RoutingSnapshot> = {},
 ): Promise<void> {
   const specs = Object.entries(listeners).map(([name, spec]) =>
     listenerSpec(name, { port, routes: [routeTo(spec.protocol === 'udp' ? `udp-${name}` : name)], ...spec }),
   );
-  await threads.follow(routingSnapshot({ index: ++index, listeners: specs, pools, ...more }));
+  await threads.follow(routingSnapshot({ index: ++index, listeners: specs, pools, ...overrides }));
 }
 
 function request(host: string, agent: Agent | false = false): Promise<string> {
@@ -74,7 +76,7 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
     for (const cleanup of cleanups) await cleanup();
   });
 
-  test('serve HTTP, TCP and TLS on one port, and a listener without addresses takes the rest', async () => {
+  test('serves HTTP, TCP and TLS on one port, with a listener without addresses as the fallback', async () => {
     const certificate = { name: 'c', ...(await (await TestAuthority.create()).issue('shop.test')) };
     const tls = {
       certificates: ['c'],
@@ -92,13 +94,13 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
     expect(await text(response)).toBe('b');
   });
 
-  test('bind addresses that the machine lacks, and leave the port on other addresses to other programs', async () => {
+  test('binds non-local addresses and leaves the port free on other addresses', async () => {
     const other = createServer();
     await once(other.listen(port, B), 'listening');
     onTestFinished(() => void other.close());
     const addresses = [A, '10.254.254.254', 'fd00:dead::1'];
     await configure({ a: { addresses }, b: { protocol: 'udp', addresses } });
-    const states = threads.threads.flatMap((thread) => thread.of('listener').filter((one) => one.port === port));
+    const states = threads.threads.flatMap((thread) => thread.of('listener').filter((state) => state.port === port));
     expect(states.map(({ bound, error }) => error || bound)).toEqual([true, true, true, true]);
     expect([await request(A), await request(OTHER)]).toEqual(['a', 'ECONNREFUSED']);
   });
@@ -109,7 +111,7 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
     expect(await udpClient('udp6')('::1')).toMatch(/^::1 a /);
   });
 
-  test('a change of addresses keeps open connections and refuses no new one', async () => {
+  test('changing addresses keeps open connections and refuses no new ones', async () => {
     await configure({ a: { addresses: [A, B] } });
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
     onTestFinished(() => agent.destroy());
@@ -135,30 +137,30 @@ describe.skipIf(process.platform !== 'linux')('listeners with addresses', () => 
     await waitFor('the wildcard socket to close', async () => (await request(OTHER)) === 'ECONNREFUSED');
   });
 
-  test('UDP replies come from the address that the client used, with a session for each', async () => {
+  test('sends UDP replies from the address that the client used, with one session per address', async () => {
     await configure({ a: { protocol: 'udp', addresses: [A] }, rest: { protocol: 'udp' } });
-    const ask = udpClient();
-    const replies = [await ask(A), await ask(B), await ask(OTHER)].map((reply) => reply.split(' '));
+    const send = udpClient();
+    const replies = [await send(A), await send(B), await send(OTHER)].map((reply) => reply.split(' '));
     expect(replies.map(([source, name]) => `${source} ${name}`)).toEqual([`${A} a`, `${B} rest`, `${OTHER} rest`]);
     expect(new Set(replies.map(([, , session]) => session)).size).toBe(3);
   });
 
   test.each([
     ['a wildcard socket', []],
-    ['a socket of their own', [A]],
+    ['a dedicated socket', [A]],
   ])('UDP sessions on %s survive changes of addresses', async (_, addresses) => {
     const udp = { protocol: 'udp' } as const;
     await configure({ a: { ...udp, addresses } });
     const clients = Array.from({ length: 8 }, () => udpClient());
-    const askAll = () => Promise.all(clients.map((ask) => ask(A)));
-    const before = await askAll();
+    const sendAll = () => Promise.all(clients.map((send) => send(A)));
+    const before = await sendAll();
     for (const listeners of [
       { a: { ...udp, addresses: [A, B] } },
       { a: udp },
       { a: udp, b: { ...udp, addresses: [A] } },
     ]) {
       await configure(listeners);
-      expect(await askAll()).toEqual(before);
+      expect(await sendAll()).toEqual(before);
     }
     expect(await udpClient()(A)).toMatch(`${A} b `);
   });

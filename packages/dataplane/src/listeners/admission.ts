@@ -1,9 +1,9 @@
 /**
- * How many connections may be open: per listener and per client address of a listener (IPv6: per /64).
+ * Enforces connection limits per listener and per client address (per /64 for IPv6).
  *
- * The limits of the configuration are per node; each thread admits its share of a listener's, because SO_REUSEPORT spreads
- * connections evenly. A single client's few connections are not spread evenly, so each thread admits a client's full number:
- * a node with N threads lets a client have at most N times its limit, and never refuses one below it.
+ * Configured limits apply per node. Each thread admits an equal share of a listener's limit, because SO_REUSEPORT
+ * spreads connections evenly. The few connections of a single client are not spread evenly, so each thread admits the
+ * full client limit. With N threads, a client can open up to N times its limit and is never refused below it.
  */
 
 export class Admission {
@@ -13,7 +13,7 @@ export class Admission {
   readonly #listeners = new Map<string, number>();
   readonly #clients = new Map<string, number>();
 
-  /** `connections` is the node's shared count per thread; this thread's starts at 0 again after a crash. */
+  /** `connections` holds the node's connection count per thread. This thread's entry is reset in case it crashed. */
   constructor(connections: SharedArrayBuffer, threadId: number) {
     this.#open = new Int32Array(connections);
     this.#threadCount = Math.max(1, this.#open.length);
@@ -21,12 +21,12 @@ export class Admission {
     if (threadId < this.#open.length) Atomics.store(this.#open, threadId, 0);
   }
 
-  /** What this thread admits of a limit of the node; 0: none. */
+  /** Returns this thread's share of a per-node limit. A limit of 0 means unlimited. */
   share(limit: number): number {
     return limit > 0 ? Math.ceil(limit / this.#threadCount) : Infinity;
   }
 
-  /** `limit` 0: none. Every true must be followed by one {@link leaveListener}. */
+  /** Admits a connection to a listener. A `limit` of 0 means unlimited. If true, call {@link leaveListener} later. */
   enterListener(listener: string, limit: number): boolean {
     const open = this.#listeners.get(listener) ?? 0;
     if (open >= this.share(limit)) return false;
@@ -40,7 +40,7 @@ export class Admission {
     this.#count(-1);
   }
 
-  /** `limit` 0: none. Every true must be followed by one {@link leaveClient}. */
+  /** Admits a connection from a client. A `limit` of 0 means unlimited. If true, call {@link leaveClient} later. */
   enterClient(listener: string, client: string, limit: number): boolean {
     const key = `${listener} ${client}`;
     const open = this.#clients.get(key) ?? 0;
@@ -52,7 +52,7 @@ export class Admission {
   leaveClient(listener: string, client: string): void {
     const key = `${listener} ${client}`;
     const open = this.#clients.get(key) ?? 0;
-    // Addresses are unbounded: a client without connections is forgotten.
+    // Remove clients without connections, or the map would grow without bound.
     if (open <= 1) this.#clients.delete(key);
     else this.#clients.set(key, open - 1);
   }

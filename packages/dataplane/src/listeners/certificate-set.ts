@@ -1,8 +1,9 @@
 /**
- * Chooses the certificates of one listener by server name, and creates their TLS contexts on first use.
+ * Chooses a listener's certificates by server name, and creates their TLS contexts on first use.
  *
- * Candidates are those with the exact name, then one-label wildcards, each in the order of the configuration. Valid ones come before
- * all others. The best one of each key algorithm is offered to OpenSSL, which selects one that the client supports.
+ * Exact names are preferred over single-label wildcards, each in configuration order. Currently valid certificates are
+ * preferred over all others. The best one of each key algorithm is offered to OpenSSL, which selects one that the
+ * client supports.
  */
 import { createSecureContext } from 'node:tls';
 import type { SecureContext, SecureContextOptions, Server } from 'node:tls';
@@ -11,7 +12,7 @@ import { TLS_CONTEXTS_MAX_COUNT } from './limits.ts';
 
 type Material = Pick<SecureContextOptions, 'cert' | 'key'>;
 
-/** What is created from certificates, by the name of the first one. The least recently used entry comes first. */
+/** An LRU cache of objects built from certificates, keyed by the name of the first certificate. */
 class Cache<T> {
   readonly #entries = new Map<string, { readonly certificates: readonly Certificate[]; readonly value: T }>();
 
@@ -20,7 +21,7 @@ class Cache<T> {
     let entry = this.#entries.get(key);
     if (
       entry?.certificates.length !== certificates.length ||
-      entry.certificates.some((one, at) => one !== certificates[at])
+      entry.certificates.some((certificate, index) => certificate !== certificates[index])
     ) {
       const material = {
         cert: certificates.map(({ certPem }) => certPem),
@@ -59,7 +60,7 @@ export class CertificateSet {
     return this.#store?.hasAlternatives === true;
   }
 
-  /** Null if no certificate has this name. Throws if the chosen one cannot be used. */
+  /** Returns null if no certificate matches the name. Throws if the chosen one cannot be used. */
   contextFor(serverName: string): SecureContext | null {
     const [best] = this.#choose(serverName.toLowerCase(), Date.now());
     if (best === undefined) return null;
@@ -67,8 +68,8 @@ export class CertificateSet {
   }
 
   /**
-   * Null unless this name has certificates with different key algorithms. These need a server of their own: Node.js takes only one
-   * certificate from a context that is selected during the handshake.
+   * Returns a dedicated server if the name has certificates with different key algorithms, and null otherwise. Node.js
+   * uses only one certificate from a context that is selected during the handshake.
    */
   serverFor(serverName: string, create: (options: SecureContextOptions) => Server): Server | null {
     const chosen = this.#choose(serverName, Date.now());
@@ -93,6 +94,6 @@ export class CertificateSet {
   #listed(host: string): Certificate[] {
     const positionOf = ({ name }: Certificate): number => this.#positionOf(name);
     const all = this.#store?.forHost(host) ?? [];
-    return all.filter((one) => positionOf(one) >= 0).sort((a, b) => positionOf(a) - positionOf(b));
+    return all.filter((certificate) => positionOf(certificate) >= 0).sort((a, b) => positionOf(a) - positionOf(b));
   }
 }

@@ -1,16 +1,14 @@
-/**
- * The backend of a raw stream or a UDP session: its client has an address to be known by, and no cookies or fields.
- */
+/** Chooses the backend for a TCP stream or UDP session, which is identified only by its client address. */
 import type { DataplaneContext } from '../base/context.ts';
 import { engineOf } from '../request/engine.ts';
 import type { Backend, PickContext, Pool } from '../routing/table.ts';
 
-/** What a choice may look at where there is no request. `tried` grows with every backend that could not be had. */
+/** Creates a pick context without HTTP data. The caller adds each backend that fails to `tried`. */
 export function pickByAddress(clientIp: string): PickContext {
   return { clientIp, path: '', query: '', header: () => undefined, tried: [] };
 }
 
-/** The backend that the client's address is pinned to, or a new choice; other kinds of affinity leave it to the algorithm. */
+/** Returns the backend that the client address is pinned to, or picks one. Only source-ip affinity has an effect. */
 export function chooseByAddress(context: DataplaneContext, pool: Pool, pick: PickContext): Backend | null {
   const { affinity } = pool.spec;
   if (affinity === null) return pool.pick(pick);

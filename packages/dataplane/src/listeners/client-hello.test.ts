@@ -1,4 +1,4 @@
-/** The ClientHello of a real client, in any number of pieces and records, and bytes that are none. */
+/** Tests the ClientHello parser with real, fragmented and malformed input. */
 import { connect } from 'node:tls';
 import { Duplex } from 'node:stream';
 import fc from 'fast-check';
@@ -6,7 +6,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { CLIENT_HELLO_MAX_BYTES } from './limits.ts';
 import { parseClientHello } from './client-hello.ts';
 
-/** What Node's own TLS client sends first. */
+/** Captures the ClientHello of the Node.js TLS client. */
 async function clientHello(servername: string | undefined): Promise<Buffer> {
   return new Promise((resolve) => {
     const socket = new Duplex({
@@ -21,12 +21,12 @@ async function clientHello(servername: string | undefined): Promise<Buffer> {
   });
 }
 
-/** The same handshake bytes in records of `size`. */
+/** Splits the handshake into records of `size` bytes. */
 function inRecords(hello: Buffer, size: number): Buffer {
   const payload = hello.subarray(5);
   const parts: Buffer[] = [];
-  for (let at = 0; at < payload.length; at += size) {
-    const part = payload.subarray(at, at + size);
+  for (let offset = 0; offset < payload.length; offset += size) {
+    const part = payload.subarray(offset, offset + size);
     parts.push(Buffer.from([22, 3, 1, part.length >> 8, part.length & 0xff]), part);
   }
   return Buffer.concat(parts);
@@ -37,15 +37,15 @@ beforeAll(async () => {
   hello = await clientHello('App.Example.com');
 });
 
-test('finds the server name, in lower case', () => {
+test('extracts the server name in lowercase', () => {
   expect(parseClientHello(hello)).toEqual({ type: 'hello', serverName: 'app.example.com' });
 });
 
-test('no name is an empty one', async () => {
+test('returns an empty server name if the client sends no SNI', async () => {
   expect(parseClientHello(await clientHello(undefined))).toEqual({ type: 'hello', serverName: '' });
 });
 
-test('every part of it asks for more, however it is cut into records', () => {
+test('requests more bytes for an incomplete ClientHello with any record size', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 600 }), (size) => {
       const bytes = inRecords(hello, size);
@@ -57,7 +57,7 @@ test('every part of it asks for more, however it is cut into records', () => {
   );
 });
 
-describe('refuses', () => {
+describe('invalid input', () => {
   test.each([
     ['plain HTTP', Buffer.from('GET / HTTP/1.1\r\n')],
     ['an SSLv2 hello', Buffer.from([0x80, 0x2e, 1, 0, 2])],
@@ -65,11 +65,11 @@ describe('refuses', () => {
     ['an empty record', Buffer.from([22, 3, 1, 0, 0])],
     ['an oversize record', Buffer.from([22, 3, 1, 0x40, 1])],
     ['another handshake message', Buffer.from([22, 3, 1, 0, 4, 2, 0, 0, 0])],
-  ])('%s', (_name, bytes) => {
+  ])('rejects %s', (_name, bytes) => {
     expect(parseClientHello(bytes)).toMatchObject({ type: 'error', reason: 'client-hello-malformed' });
   });
 
-  test('an endless one', () => {
+  test('rejects a ClientHello that exceeds the size limit', () => {
     expect(parseClientHello(Buffer.from([22, 3, 1, 0, 4, 1, 0xff, 0xff, 0xff]))).toMatchObject({ type: 'error' });
     const tiny = inRecords(
       Buffer.concat([hello.subarray(0, 5), Buffer.from([1, 0, 0x3f, 0x00]), Buffer.alloc(16_000)]),
@@ -79,18 +79,18 @@ describe('refuses', () => {
     expect(parseClientHello(tiny)).toMatchObject({ reason: 'client-hello-too-large' });
   });
 
-  test('a name with other bytes than a host name has', () => {
-    const at = hello.indexOf('App.Example.com');
+  test('rejects a server name with invalid characters', () => {
+    const offset = hello.indexOf('App.Example.com');
     const bad = Buffer.from(hello);
-    bad.write('\0', at);
+    bad.write('\0', offset);
     expect(parseClientHello(bad)).toMatchObject({ type: 'error' });
   });
 
-  test('nothing else: any flipped byte gives an answer, never an exception', () => {
+  test('never throws on a corrupted byte', () => {
     fc.assert(
-      fc.property(fc.nat(hello.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
+      fc.property(fc.nat(hello.length - 1), fc.integer({ min: 1, max: 255 }), (offset, flip) => {
         const bytes = Buffer.from(hello);
-        bytes[at]! ^= flip;
+        bytes[offset]! ^= flip;
         expect(['hello', 'more', 'error']).toContain(parseClientHello(bytes).type);
       }),
       { numRuns: 500 },

@@ -1,18 +1,19 @@
 /**
- * Reads the server name out of a TLS ClientHello (RFC 8446 §4.1.2, RFC 6066 §3) without ending the connection: bounded and strict.
+ * Extracts the server name from a TLS ClientHello (RFC 8446 §4.1.2, RFC 6066 §3) without terminating TLS.
  *
- * Pure: bytes so far in, a verdict out. It checks the forms that it walks over; whether the rest is sound is the backend's business.
+ * The parser is pure and takes all bytes received so far. It strictly validates the structures that it traverses and
+ * leaves the rest to the backend.
  */
 import { CLIENT_HELLO_MAX_BYTES } from './limits.ts';
 
 export type ClientHelloResult =
   | { readonly type: 'more' }
   | { readonly type: 'error'; readonly reason: string }
-  /** '' where the client names no server. Lower case. */
+  /** `serverName` is lowercase, and empty if the client sent no SNI. */
   | { readonly type: 'hello'; readonly serverName: string };
 
 const RECORD_HANDSHAKE = 22;
-/** Of SSL 3 and every TLS: the first byte of the version. */
+/** The first version byte in SSL 3 and all TLS versions. */
 const RECORD_VERSION_MAJOR = 3;
 const RECORD_HEADER_BYTES = 5;
 const RECORD_MAX_BYTES = 16_384;
@@ -30,15 +31,15 @@ export function parseClientHello(bytes: Buffer): ClientHelloResult {
   const handshake = handshakeBytes(bytes);
   if (!Buffer.isBuffer(handshake)) return handshake;
   const cursor = new Cursor(handshake, HANDSHAKE_HEADER_BYTES);
-  // Version and random, then session id, cipher suites and compression methods: each a vector with its length in front.
+  // Skip the version and random, then the length-prefixed session ID, cipher suites and compression methods.
   cursor.skip(2 + 32);
   cursor.skip(cursor.uint(1));
   cursor.skip(cursor.uint(2));
   cursor.skip(cursor.uint(1));
   if (cursor.failed) return MALFORMED;
-  if (cursor.left === 0) return { type: 'hello', serverName: '' };
-  if (cursor.uint(2) !== cursor.left) return MALFORMED;
-  while (!cursor.failed && cursor.left > 0) {
+  if (cursor.remaining === 0) return { type: 'hello', serverName: '' };
+  if (cursor.uint(2) !== cursor.remaining) return MALFORMED;
+  while (!cursor.failed && cursor.remaining > 0) {
     const type = cursor.uint(2);
     const extension = cursor.take(cursor.uint(2));
     if (extension !== null && type === EXTENSION_SERVER_NAME) return serverName(extension);
@@ -46,46 +47,49 @@ export function parseClientHello(bytes: Buffer): ClientHelloResult {
   return cursor.failed ? MALFORMED : { type: 'hello', serverName: '' };
 }
 
-/** The ClientHello message alone, put together from its records. */
+/** Reassembles the ClientHello message from its records. */
 function handshakeBytes(bytes: Buffer): Buffer | ClientHelloResult {
   const parts: Buffer[] = [];
-  let haveBytes = 0;
-  /** Of the whole message; null until its own header is there. */
+  let receivedBytes = 0;
+  /** Length of the whole message, or null until the handshake header has arrived. */
   let messageBytes: number | null = null;
-  for (let at = 0; ; ) {
-    const contentBytes = recordContentBytes(bytes, at);
+  for (let offset = 0; ; ) {
+    const contentBytes = recordContentBytes(bytes, offset);
     if (contentBytes === null) return MALFORMED;
     if (contentBytes === 0) break;
-    const start = at + RECORD_HEADER_BYTES;
+    const start = offset + RECORD_HEADER_BYTES;
     const part = bytes.subarray(start, start + contentBytes);
-    if (at === 0 && part.length > 0 && part[0] !== CLIENT_HELLO) return MALFORMED;
+    if (offset === 0 && part.length > 0 && part[0] !== CLIENT_HELLO) return MALFORMED;
     parts.push(part);
-    haveBytes += part.length;
-    if (messageBytes === null && haveBytes >= HANDSHAKE_HEADER_BYTES) {
+    receivedBytes += part.length;
+    if (messageBytes === null && receivedBytes >= HANDSHAKE_HEADER_BYTES) {
       messageBytes = HANDSHAKE_HEADER_BYTES + Buffer.concat(parts).readUIntBE(1, 3);
       if (messageBytes > CLIENT_HELLO_MAX_BYTES) return TOO_LARGE;
     }
-    if (messageBytes !== null && haveBytes >= messageBytes) return Buffer.concat(parts, messageBytes);
+    if (messageBytes !== null && receivedBytes >= messageBytes) return Buffer.concat(parts, messageBytes);
     if (part.length < contentBytes) break;
-    at = start + contentBytes;
+    offset = start + contentBytes;
   }
-  // Many tiny records: their headers count too.
+  // Record headers count toward the limit, in case a client sends many tiny records.
   return bytes.length > CLIENT_HELLO_MAX_BYTES ? TOO_LARGE : MORE;
 }
 
-/** What the record at `at` holds by its header; 0 while that is not whole; null where it is no record of a handshake, said at once. */
-function recordContentBytes(bytes: Buffer, at: number): number | null {
-  if (bytes.length > at && bytes[at] !== RECORD_HANDSHAKE) return null;
-  if (bytes.length > at + 1 && bytes[at + 1] !== RECORD_VERSION_MAJOR) return null;
-  if (bytes.length < at + RECORD_HEADER_BYTES) return 0;
-  const contentBytes = bytes.readUInt16BE(at + 3);
+/**
+ * Returns the content length of the record at `offset`, or 0 if its header is incomplete. Returns null as soon as the
+ * bytes cannot be a valid handshake record.
+ */
+function recordContentBytes(bytes: Buffer, offset: number): number | null {
+  if (bytes.length > offset && bytes[offset] !== RECORD_HANDSHAKE) return null;
+  if (bytes.length > offset + 1 && bytes[offset + 1] !== RECORD_VERSION_MAJOR) return null;
+  if (bytes.length < offset + RECORD_HEADER_BYTES) return 0;
+  const contentBytes = bytes.readUInt16BE(offset + 3);
   return contentBytes === 0 || contentBytes > RECORD_MAX_BYTES ? null : contentBytes;
 }
 
 function serverName(extension: Buffer): ClientHelloResult {
   const cursor = new Cursor(extension, 0);
-  if (cursor.uint(2) !== cursor.left) return MALFORMED;
-  while (!cursor.failed && cursor.left > 0) {
+  if (cursor.uint(2) !== cursor.remaining) return MALFORMED;
+  while (!cursor.failed && cursor.remaining > 0) {
     const type = cursor.uint(1);
     const name = cursor.take(cursor.uint(2));
     if (name === null) return MALFORMED;
@@ -96,7 +100,7 @@ function serverName(extension: Buffer): ClientHelloResult {
   return cursor.failed ? MALFORMED : { type: 'hello', serverName: '' };
 }
 
-/** Letters, digits, hyphen, dot and underscore: what host names are made of in practice. */
+/** Accepts the characters that host names use in practice: letters, digits, hyphen, dot and underscore. */
 function isHostByte(byte: number): boolean {
   const lower = byte | 0x20;
   return (
@@ -108,19 +112,19 @@ function isHostByte(byte: number): boolean {
   );
 }
 
-/** Walks bytes and remembers whether it ever stepped past the end, so that callers check once. */
+/** A byte reader that records any read past the end in `failed`, so that callers need to check only once. */
 class Cursor {
   readonly #bytes: Buffer;
-  #at: number;
+  #offset: number;
   failed = false;
 
-  constructor(bytes: Buffer, at: number) {
+  constructor(bytes: Buffer, offset: number) {
     this.#bytes = bytes;
-    this.#at = at;
+    this.#offset = offset;
   }
 
-  get left(): number {
-    return this.#bytes.length - this.#at;
+  get remaining(): number {
+    return this.#bytes.length - this.#offset;
   }
 
   uint(size: 1 | 2): number {
@@ -133,11 +137,11 @@ class Cursor {
   }
 
   take(count: number): Buffer | null {
-    if (this.failed || count > this.left) {
+    if (this.failed || count > this.remaining) {
       this.failed = true;
       return null;
     }
-    this.#at += count;
-    return this.#bytes.subarray(this.#at - count, this.#at);
+    this.#offset += count;
+    return this.#bytes.subarray(this.#offset - count, this.#offset);
   }
 }

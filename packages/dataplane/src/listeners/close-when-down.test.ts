@@ -1,4 +1,4 @@
-/** Raw streams whose backend goes down while they are open. */
+/** Tests TCP streams whose backend goes down while they are open. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
@@ -21,12 +21,12 @@ async function echo(): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-async function say(socket: Socket): Promise<string> {
-  socket.write('ahoy');
+async function roundTrip(socket: Socket): Promise<string> {
+  socket.write('ping');
   return String((await once(socket, 'data'))[0]);
 }
 
-test('end where the pool has closeWhenDown, and go on where it has not', async () => {
+test('closes streams to a down backend only if the pool sets closeWhenDown', async () => {
   const threads = startProxyThreads();
   cleanups.push(() => threads.close());
   const [cutPort = 0, keptPort = 0] = await freePorts(2);
@@ -46,16 +46,16 @@ test('end where the pool has closeWhenDown, and go on where it has not', async (
   await threads.follow(snapshot(1, 'up'));
   const [cut, kept] = [connect(cutPort, '127.0.0.1'), connect(keptPort, '127.0.0.1')];
   for (const socket of [cut, kept]) cleanups.push(() => socket.destroy());
-  expect([await say(cut), await say(kept)]).toEqual(['ahoy', 'ahoy']);
-  // A change that leaves it up ends nothing.
+  expect([await roundTrip(cut), await roundTrip(kept)]).toEqual(['ping', 'ping']);
+  // An update in which the backend stays up closes no stream.
   await threads.follow(snapshot(2, 'up'));
-  expect(await say(cut)).toBe('ahoy');
+  expect(await roundTrip(cut)).toBe('ping');
   const closed = once(cut, 'close');
   await threads.follow(snapshot(3, 'down'));
   await closed;
   const [thread] = threads.threads;
-  await waitFor('its reason', async () =>
+  await waitFor('the backend-down error', async () =>
     (await thread?.stats())?.errors.some(([, reason]) => reason === 'backend-down'),
   );
-  expect(await say(kept)).toBe('ahoy');
+  expect(await roundTrip(kept)).toBe('ping');
 });

@@ -1,4 +1,4 @@
-/** IPv6 on both sides of real proxy threads: HTTP, raw streams and UDP, PROXY headers with addresses of that family. */
+/** Tests HTTP, TCP, UDP and PROXY headers over IPv6 on both sides of real proxy threads. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
@@ -10,26 +10,28 @@ import type { ListenerSpec, PoolSpec } from '@flotilla/shared';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { backendSpec, listenerSpec, poolSpec, routingSnapshot } from '../testing/snapshots.ts';
 
-const hasIpv6 = Object.values(networkInterfaces()).some((each) => each?.some(({ address }) => address === '::1'));
-if (!hasIpv6) console.log('no IPv6 here: its tests are left out');
+const hasIpv6 = Object.values(networkInterfaces()).some((addresses) =>
+  addresses?.some(({ address }) => address === '::1'),
+);
+if (!hasIpv6) console.log('IPv6 is not available, skipping IPv6 tests');
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
-async function listening(server: Server): Promise<number> {
+async function listen(server: Server): Promise<number> {
   server.listen(0, '::1');
   await once(server, 'listening');
   cleanups.push(() => server.close());
   return (server.address() as AddressInfo).port;
 }
 
-/** Says what it was sent, as far as the first read brings it. */
-const mirror = (answer: (received: string) => string): Server =>
+/** Creates a server that replies to the first chunk it receives and then closes the connection. */
+const replyingServer = (respond: (received: string) => string): Server =>
   createServer((socket) => {
     socket.on('error', () => socket.destroy());
-    socket.once('data', (chunk: Buffer) => socket.end(answer(chunk.toString('latin1'))));
+    socket.once('data', (chunk: Buffer) => socket.end(respond(chunk.toString('latin1'))));
   });
 
 async function proxy(
@@ -50,7 +52,7 @@ async function proxy(
   return port;
 }
 
-async function talk(port: number, text: string): Promise<string> {
+async function exchange(port: number, text: string): Promise<string> {
   const socket = connect(port, '::1');
   cleanups.push(() => socket.destroy());
   socket.write(text);
@@ -61,19 +63,19 @@ async function talk(port: number, text: string): Promise<string> {
 }
 
 describe.skipIf(!hasIpv6)('IPv6', () => {
-  test('http: the client is known by its address, a missing Host is written in brackets', async () => {
-    const answer = (received: string) =>
+  test('forwards the IPv6 client address and brackets the address in a generated Host header', async () => {
+    const respond = (received: string) =>
       `HTTP/1.1 200 OK\r\nContent-Length: ${received.length}\r\nConnection: close\r\n\r\n${received}`;
-    const port = await proxy(await listening(mirror(answer)), {});
-    const got = await talk(port, 'GET / HTTP/1.0\r\n\r\n');
-    expect(got).toContain('X-Forwarded-For: ::1\r\n');
-    expect(got).toMatch(/\r\nHost: \[::1\]:\d+\r\n/);
+    const port = await proxy(await listen(replyingServer(respond)), {});
+    const response = await exchange(port, 'GET / HTTP/1.0\r\n\r\n');
+    expect(response).toContain('X-Forwarded-For: ::1\r\n');
+    expect(response).toMatch(/\r\nHost: \[::1\]:\d+\r\n/);
   });
 
   test.each([
     ['v1', /^PROXY TCP6 ::1 ::1 \d+ \d+\r\nhello$/],
     ['v2', /^\r\n\r\n\0\r\nQUIT\n\x21\x21\0\x24[^]{36}hello$/],
-  ] as const)('tcp: a PROXY header of version %s', async (proxyProtocol, header) => {
+  ] as const)('sends a PROXY %s header with IPv6 addresses', async (proxyProtocol, header) => {
     const pool = { upstream: { ...poolSpec('x').upstream, proxyProtocol } };
     const backend = createServer((socket) => {
       let received = '';
@@ -83,11 +85,11 @@ describe.skipIf(!hasIpv6)('IPv6', () => {
         if (received.endsWith('hello')) socket.end(received, 'latin1');
       });
     });
-    const port = await proxy(await listening(backend), { protocol: 'tcp' }, pool);
-    expect(await talk(port, 'hello')).toMatch(header);
+    const port = await proxy(await listen(backend), { protocol: 'tcp' }, pool);
+    expect(await exchange(port, 'hello')).toMatch(header);
   });
 
-  test('udp', async () => {
+  test('proxies UDP over IPv6', async () => {
     const backend = createSocket('udp6');
     backend.on('message', (message, from) => backend.send(`<${message.toString()}>`, from.port, from.address));
     backend.bind(0, '::1');
@@ -96,8 +98,8 @@ describe.skipIf(!hasIpv6)('IPv6', () => {
     const port = await proxy(backend.address().port, { protocol: 'udp' });
     const client = createSocket('udp6');
     cleanups.push(() => client.close());
-    client.send('ahoy', port, '::1');
-    const [answer] = (await once(client, 'message')) as [Buffer];
-    expect(answer.toString()).toBe('<ahoy>');
+    client.send('ping', port, '::1');
+    const [reply] = (await once(client, 'message')) as [Buffer];
+    expect(reply.toString()).toBe('<ping>');
   });
 });

@@ -1,6 +1,6 @@
 /**
- * The listeners of one proxy thread, made to follow a table: what stays is never touched, what is new is bound, what is gone
- * stops accepting and finishes what it has.
+ * Reconciles the listeners of one proxy thread with the routing table. Unchanged listeners keep their sockets, new ones
+ * are bound, and removed ones stop accepting and drain.
  */
 import { canonicalIp, type ListenerSpec } from '@flotilla/shared';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
@@ -20,7 +20,7 @@ export interface ListenerState {
   readonly name: string;
   readonly port: number;
   readonly bound: boolean;
-  /** '' when all is well; with `bound` true, what of the newest settings it cannot follow. */
+  /** Empty if there is no error. If `bound` is true, it describes new settings that could not be applied. */
   readonly error: string;
 }
 
@@ -37,11 +37,11 @@ export class ListenerSet {
   readonly #binding: Binding;
   readonly #report: (state: ListenerState) => void;
   readonly #active = new Map<string, Listener>();
-  /** By {@link portKey}. */
+  /** Keyed by {@link portKey}. */
   readonly #ports = new Map<string, PortGroup<StreamListener> | PortGroup<UdpListener>>();
   readonly #states = new Map<string, ListenerState>();
-  /** Removed, with connections left. */
-  readonly #leaving = new Set<Listener>();
+  /** Removed listeners that still have connections. */
+  readonly #draining = new Set<Listener>();
 
   constructor(
     environment: ListenerEnvironment,
@@ -53,8 +53,8 @@ export class ListenerSet {
     this.#report = report;
   }
 
-  /** Resolves when every listener of the table is bound, or has failed and said why. Calls must not overlap. */
-  async follow(table: RoutingTable): Promise<void> {
+  /** Resolves when every listener in the table is bound or has reported an error. Calls must not overlap. */
+  async reconcile(table: RoutingTable): Promise<void> {
     for (const [name, listener] of this.#active) {
       const next = table.listeners.get(name)?.spec;
       const continues =
@@ -64,7 +64,7 @@ export class ListenerSet {
     for (const name of this.#states.keys()) if (!table.listeners.has(name)) this.#states.delete(name);
     const byPort = Map.groupBy(table.listeners.values(), ({ spec }) => portKey(spec));
     const keys = new Set([...this.#ports.keys(), ...byPort.keys()]);
-    await Promise.all([...keys].map((key) => this.#followPort(key, byPort.get(key) ?? [], table)));
+    await Promise.all([...keys].map((key) => this.#reconcilePort(key, byPort.get(key) ?? [], table)));
   }
 
   /** Whether a socket could not be bound. The caller retries, because the other process may release the port. */
@@ -72,7 +72,7 @@ export class ListenerSet {
     return this.states().some((state) => !state.bound) || [...this.#ports.values()].some((port) => port.hasErrors);
   }
 
-  /** Told again to a new control thread. */
+  /** Returns the state of every listener, to be resent after the control thread restarts. */
   states(): readonly ListenerState[] {
     return [...this.#states.values()];
   }
@@ -90,16 +90,20 @@ export class ListenerSet {
     for (const listener of this.#all()) listener.closeConnections();
   }
 
-  /** Ends what is left and says how many that were. */
+  /** Destroys the remaining connections and returns their number. */
   destroyConnections(): number {
     return this.#all().reduce((sum, listener) => sum + listener.destroyConnections(), 0);
   }
 
   #all(): Listener[] {
-    return [...this.#active.values(), ...this.#leaving];
+    return [...this.#active.values(), ...this.#draining];
   }
 
-  async #followPort(key: string, tables: readonly ListenerTable[], { virtualAddresses }: RoutingTable): Promise<void> {
+  async #reconcilePort(
+    key: string,
+    tables: readonly ListenerTable[],
+    { virtualAddresses }: RoutingTable,
+  ): Promise<void> {
     const [name, number] = key.split('/');
     const transport = name === 'udp' ? 'udp' : 'tcp';
     const { bindAddress, portOffset } = this.#binding;
@@ -124,7 +128,9 @@ export class ListenerSet {
     }
   }
 
-  /** Creates or updates a listener, and returns '' or what is wrong with its TLS settings. A new one does not start then. */
+  /**
+   * Creates or updates a listener. Returns '' or the error in its TLS settings, which keeps a new one from starting.
+   */
   #update(table: ListenerTable): string {
     const { name, engine, protocol } = table.spec;
     if (engine === 'kernel') return '';
@@ -160,10 +166,10 @@ export class ListenerSet {
   }
 
   #setState(state: ListenerState): void {
-    const known = this.#states.get(state.name);
+    const previous = this.#states.get(state.name);
     this.#states.set(state.name, state);
     const { port, bound, error } = state;
-    if (known === undefined || known.port !== port || known.bound !== bound || known.error !== error)
+    if (previous === undefined || previous.port !== port || previous.bound !== bound || previous.error !== error)
       this.#report(state);
   }
 
@@ -172,12 +178,12 @@ export class ListenerSet {
     this.#states.delete(name);
     listener.stopAccepting();
     if (listener.connectionCount === 0) return;
-    this.#leaving.add(listener);
+    this.#draining.add(listener);
     const { timers } = this.#environment.context;
     timers.after(REMOVED_LISTENER_DEADLINE_MS * DRAIN_CLOSE_IDLE_RATIO, () => listener.closeConnections());
     timers.after(REMOVED_LISTENER_DEADLINE_MS, () => {
       listener.destroyConnections();
-      this.#leaving.delete(listener);
+      this.#draining.delete(listener);
     });
   }
 }

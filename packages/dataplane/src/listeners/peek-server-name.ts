@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import { parseClientHello } from './client-hello.ts';
 
-/** The name is empty if the ClientHello has none or is invalid. A socket that sends none in time is destroyed. */
+/** Passes '' if the ClientHello has no name or is invalid. Destroys the socket if no ClientHello arrives in time. */
 export function peekServerName(socket: Socket, timeoutMs: number, done: (serverName: string) => void): void {
   let seen: Buffer = Buffer.alloc(0);
   const destroy = (): void => void socket.destroy();

@@ -1,6 +1,6 @@
 /**
- * The sockets of one port and transport on a proxy thread, reconciled with a {@link PortPlan}. A socket stays open while a
- * listener gets clients through it, so a change of addresses loses no connection that waits to be accepted.
+ * Reconciles a proxy thread's sockets for one port and transport with a {@link PortPlan}. A socket stays open while any
+ * listener uses it, so changing addresses loses no connection in the accept queue.
  */
 import type { ListeningAddress, Logger } from '@flotilla/shared/runtime';
 import type { Timer, Timers } from '../base/timers.ts';
@@ -9,7 +9,7 @@ import { REPLACED_SOCKET_LINGER_MS } from './limits.ts';
 import type { PlannedSocket, PortPlan } from './port-plan.ts';
 
 export interface PortGroupOptions<L> {
-  /** With the node's offset. */
+  /** The port to bind, including the node's port offset. */
   readonly port: number;
   readonly bindAddress: string;
   readonly timers: Timers;
@@ -20,10 +20,10 @@ export interface PortGroupOptions<L> {
 
 export class PortGroup<L> {
   readonly #options: PortGroupOptions<L>;
-  /** By host. */
+  /** Open sockets by host. */
   readonly #endpoints = new Map<string, Endpoint<L>>();
   readonly #lingering = new Map<string, Timer>();
-  /** By host, for planned sockets that could not be opened. */
+  /** Errors of planned sockets that could not be opened, by host. */
   #errors = new Map<string, string>();
 
   constructor(options: PortGroupOptions<L>) {
@@ -47,14 +47,16 @@ export class PortGroup<L> {
     const existing = [...this.#endpoints];
     for (const [host, endpoint] of existing) {
       endpoint.target = this.#target(plan, host);
-      if (wanted.has(host)) this.#keep(host, endpoint);
+      if (wanted.has(host)) this.#cancelClose(host, endpoint);
     }
     const errors = await Promise.all(planned.map((socket) => this.#open(plan, socket)));
-    this.#errors = new Map(planned.flatMap(({ host }, at) => (errors[at] ? [[host, errors[at]]] : [])));
-    // Only now, so that every address has a socket all the time.
+    this.#errors = new Map(planned.flatMap(({ host }, index) => (errors[index] ? [[host, errors[index]]] : [])));
+    // Close old sockets only after opening the new ones, so that every address always has a socket.
     for (const [host, endpoint] of existing) if (!wanted.has(host)) this.#retire(host, endpoint, plan);
     return new Map(
-      planned.flatMap(({ requiredBy }, at) => requiredBy.flatMap((name) => (errors[at] ? [[name, errors[at]]] : []))),
+      planned.flatMap(({ requiredBy }, index) =>
+        requiredBy.flatMap((name) => (errors[index] ? [[name, errors[index]]] : [])),
+      ),
     );
   }
 
@@ -84,15 +86,15 @@ export class PortGroup<L> {
     return error;
   }
 
-  #keep(host: string, endpoint: Endpoint<L>): void {
+  #cancelClose(host: string, endpoint: Endpoint<L>): void {
     this.#lingering.get(host)?.cancel();
     this.#lingering.delete(host);
-    endpoint.keep();
+    endpoint.cancelClose();
   }
 
   #retire(host: string, endpoint: Endpoint<L>, plan: PortPlan): void {
     if (!plan.isShared(host) || !plan.servesThrough(host)) {
-      this.#keep(host, endpoint);
+      this.#cancelClose(host, endpoint);
       endpoint.close();
     } else if (!this.#lingering.has(host)) {
       const close = (): void => {

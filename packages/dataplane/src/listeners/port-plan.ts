@@ -1,6 +1,6 @@
 /**
- * Decides which sockets the listeners of one port need, and which listener gets what arrives at each address. Pure: the sockets
- * are in `port-group.ts`.
+ * Decides which sockets the listeners of one port need, and which listener serves each local address. It does no I/O;
+ * `port-group.ts` manages the sockets.
  */
 import { bindCovers, isWildcard, wildcardFor } from '@flotilla/shared';
 
@@ -12,29 +12,31 @@ interface PlannedListener {
 }
 
 export interface PortInputs {
-  /** All with the same port and transport. */
+  /** The listeners on this port and transport. */
   readonly listeners: readonly PlannedListener[];
   readonly virtualAddresses: readonly string[];
-  /** Canonical. */
+  /** The node's bind address in canonical form. */
   readonly bindAddress: string;
   readonly transport: 'tcp' | 'udp';
-  /** False if a wildcard socket cannot tell at which address something arrived. */
+  /** False if a wildcard socket cannot report the destination address of incoming traffic. */
   readonly seesLocalAddress: boolean;
 }
 
 export interface PlannedSocket {
   readonly host: string;
-  /** Listeners that are not bound without it. Empty if it only extends a listener to virtual addresses of the other IP family. */
+  /**
+   * Listeners that need this socket. Empty if it only extends a listener to virtual addresses of the other IP family.
+   */
   readonly requiredBy: readonly string[];
 }
 
 export class PortPlan {
   readonly #inputs: PortInputs;
-  /** By IP address. Null if the proxy does not serve the owner: its clients must not reach another listener. */
+  /** Listener names by IP address. Null if the proxy does not serve that listener, so its clients are rejected. */
   readonly #owners = new Map<string, string | null>();
   /** The listener without addresses, if the proxy serves it. */
   readonly #fallback: string | null;
-  /** Virtual addresses that the fallback gets although its bind socket does not serve them. */
+  /** Virtual addresses that belong to the fallback listener but are not covered by the bind address. */
   readonly #implicit: ReadonlySet<string>;
   readonly #needsWildcard: ReadonlySet<string>;
 
@@ -48,8 +50,9 @@ export class PortPlan {
     const extensible = this.#fallback !== null && isWildcard(bindAddress) ? virtualAddresses : [];
     const implicit = extensible.filter((ip) => !this.#owners.has(ip) && !this.#covers(bindAddress, ip));
     this.#implicit = new Set(implicit);
-    // Handovers and anycast pass on TCP packets that belong to no local connection. Their rules recognize these by `socket wildcard`,
-    // because nftables has no other way to tell a listening socket from a connection. UDP only saves sockets this way.
+    // Handovers and anycast forward TCP packets that belong to no local connection. Their rules match these with
+    // `socket wildcard`, the only way in nftables to distinguish a listening socket from a connection. For UDP, a
+    // wildcard merely saves sockets.
     this.#needsWildcard = new Set(transport === 'tcp' ? virtualAddresses : seesLocalAddress ? implicit : []);
   }
 
@@ -60,7 +63,7 @@ export class PortPlan {
     return bindCovers(this.#inputs.bindAddress, ip) || this.#implicit.has(ip) ? this.#fallback : null;
   }
 
-  /** Whether the listener for a socket depends on the local address of each connection. If not, it is `listenerAt(host)`. */
+  /** Whether a socket's listener depends on each connection's local address. If not, it is `listenerAt(host)`. */
   isShared(host: string): boolean {
     if (!isWildcard(host) || !this.#inputs.seesLocalAddress) return false;
     return host !== this.#inputs.bindAddress || this.#owners.size > 0;
@@ -70,16 +73,16 @@ export class PortPlan {
   isWorthKeeping(host: string): boolean {
     const isUdp = this.#inputs.transport === 'udp';
     if (!isWildcard(host)) return this.listenerAt(host) !== null && (isUdp || !this.#needsWildcard.has(host));
-    // With other sockets, the kernel would distribute the clients differently among the threads, which have their sessions.
+    // Replacing the sockets would make the kernel send clients to threads that do not have their sessions.
     return isUdp && this.servesThrough(host);
   }
 
-  /** Whether a listener still has an address that this socket receives. */
+  /** Whether this socket receives traffic for any address that a listener serves. */
   servesThrough(host: string): boolean {
     return this.#targets().some(({ ip }) => this.#covers(host, ip));
   }
 
-  /** `kept`: hosts of open sockets that stay in any case. */
+  /** Returns the sockets to open. `kept` lists the hosts of open sockets that will stay open anyway. */
   sockets(kept: readonly string[] = []): PlannedSocket[] {
     const { bindAddress } = this.#inputs;
     const targets = this.#targets();

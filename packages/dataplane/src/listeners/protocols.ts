@@ -1,6 +1,6 @@
-/** Which protocol speaks on which kind of listener. */
+/** Maps each listener protocol to its connection handler. */
 import type { ListenerProtocol } from '@flotilla/shared';
 import type { ProtocolHandler } from '../base/connection.ts';
 
-/** udp has no connections: `udp-listener.ts`. */
+/** UDP has no connections and is handled in `udp-listener.ts`. */
 export type Protocols = Readonly<Record<Exclude<ListenerProtocol, 'udp'>, ProtocolHandler>>;

@@ -1,4 +1,4 @@
-/** Reads the PROXY header at the start of a connection and puts back what follows it, within a time and a size. */
+/** Reads the PROXY header at the start of a connection, with time and size limits, and puts back the bytes after it. */
 import type { Endpoints } from '../base/connection.ts';
 import type { Timers } from '../base/timers.ts';
 import type { Wire } from '../wire/wire.ts';
@@ -19,13 +19,13 @@ export function readProxyHeader(
   function finish(outcome: ProxyHeaderOutcome): void {
     timer.cancel();
     socket.off('data', read);
-    socket.off('close', gone);
-    socket.off('end', gone);
+    socket.off('close', onClose);
+    socket.off('end', onClose);
     socket.pause();
     done(outcome);
   }
 
-  function gone(): void {
+  function onClose(): void {
     finish({ type: 'error', reason: 'proxy-header-missing' });
   }
 
@@ -39,11 +39,11 @@ export function readProxyHeader(
     }
     const rest = received.subarray(result.length);
     finish({ type: 'header', endpoints: result.endpoints });
-    // After the protocol has attached: it sees one uninterrupted stream.
+    // Put the rest back after the protocol handler has attached, so that it sees one continuous stream.
     if (rest.length > 0) socket.unshift(rest);
   }
 
   socket.on('data', read);
-  socket.once('close', gone);
-  socket.once('end', gone);
+  socket.once('close', onClose);
+  socket.once('end', onClose);
 }

@@ -1,4 +1,4 @@
-/** The PROXY protocol by its specification: what is a header, what needs more bytes, and everything that is refused. */
+/** Tests the PROXY protocol parser against the specification with valid, incomplete and malformed headers. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { proxyHeader } from '../upstream/proxy-header-out.ts';
@@ -30,7 +30,7 @@ describe('version 1', () => {
     ['PROXY TCP6 ::ffff:192.0.2.1 ::ffff:198.51.100.2 8080 443\r\n', V4],
     ['PROXY UNKNOWN\r\n', null],
     ['PROXY UNKNOWN ffff:f...f:ffff ffff:f...f:ffff 65535 65535\r\n', null],
-  ])('%j', (line, endpoints) => {
+  ])('parses %j', (line, endpoints) => {
     const result = parseProxyHeader(latin1(`${line}GET / HTTP/1.1`));
     expect(result).toMatchObject({ type: 'header', endpoints, length: line.length });
   });
@@ -52,7 +52,7 @@ describe('version 1', () => {
     `PROXY UNKNOWN ${'x'.repeat(200)}\r\n`,
     `PROXY UNKNOWN ${'x'.repeat(200)}`,
     'proxy TCP4 192.0.2.1 198.51.100.2 8080 443\r\n',
-  ])('refuses %j', (line) => {
+  ])('rejects %j', (line) => {
     expect(parseProxyHeader(latin1(line))).toEqual({ type: 'error', reason: 'proxy-header-malformed' });
   });
 });
@@ -62,7 +62,7 @@ describe('version 2', () => {
 
   test.each([
     ['TCP over IPv4', v2(0x21, 0x11, V4_BODY), V4],
-    ['with extensions', v2(0x21, 0x11, [...V4_BODY, ...tlv]), V4],
+    ['a header with extensions', v2(0x21, 0x11, [...V4_BODY, ...tlv]), V4],
     ['UDP over IPv4', v2(0x21, 0x12, V4_BODY), V4],
     [
       'TCP over IPv6',
@@ -82,13 +82,9 @@ describe('version 2', () => {
       ]),
       { clientIp: '2001:db8::1', localIp: '::1', clientPort: 9, localPort: 10 },
     ],
+    ['IPv4-mapped addresses', v2(0x21, 0x21, [...MAPPED, ...V4_BODY.slice(0, 4), ...MAPPED, ...V4_BODY.slice(4)]), V4],
     [
-      'IPv4 in its mapped form',
-      v2(0x21, 0x21, [...MAPPED, ...V4_BODY.slice(0, 4), ...MAPPED, ...V4_BODY.slice(4)]),
-      V4,
-    ],
-    [
-      'a unix socket',
+      'Unix socket addresses',
       v2(
         0x21,
         0x31,
@@ -98,45 +94,50 @@ describe('version 2', () => {
     ],
     ['LOCAL', v2(0x20, 0x00, []), null],
     ['LOCAL with addresses', v2(0x20, 0x11, V4_BODY), null],
-    ['LOCAL with whatever', v2(0x20, 0x11, [1, 2, 3]), null],
-    ['LOCAL with half an extension', v2(0x20, 0x11, [...V4_BODY, 4]), null],
-    ['LOCAL of an unknown family', v2(0x20, 0x41, [1]), null],
-    ['unspecified', v2(0x21, 0x00, [1, 2, 3]), null],
-  ])('%s', (_name, header, endpoints) => {
+    ['LOCAL with arbitrary bytes', v2(0x20, 0x11, [1, 2, 3]), null],
+    ['LOCAL with a truncated extension', v2(0x20, 0x11, [...V4_BODY, 4]), null],
+    ['LOCAL with an unknown family', v2(0x20, 0x41, [1]), null],
+    ['an unspecified family', v2(0x21, 0x00, [1, 2, 3]), null],
+  ])('parses %s', (_name, header, endpoints) => {
     const result = parseProxyHeader(Buffer.concat([header, latin1('rest')]));
     expect(result).toMatchObject({ type: 'header', endpoints, length: header.length });
   });
 
-  test('keeps the extensions', () => {
+  test('preserves the extensions of a v2 header', () => {
     const result = parseProxyHeader(v2(0x21, 0x11, [...V4_BODY, ...tlv]));
     expect(result.type === 'header' ? [...(result.endpoints?.extensions ?? [])] : null).toEqual(tlv);
   });
 
   test.each([
-    ['another signature', latin1('\r\n\r\n\0\r\nQUIX\n')],
+    ['a wrong signature', latin1('\r\n\r\n\0\r\nQUIX\n')],
     ['version 1 in the binary form', v2(0x11, 0x11, V4_BODY)],
     ['an unknown command', v2(0x22, 0x11, V4_BODY)],
     ['an unknown family', v2(0x21, 0x41, V4_BODY)],
-    ['addresses cut short', v2(0x21, 0x11, V4_BODY.slice(0, 11))],
-    ['an extension past the end', v2(0x21, 0x11, [...V4_BODY, 4, 0, 9, 1])],
-    ['half an extension', v2(0x21, 0x11, [...V4_BODY, 4])],
-    ['too much of it', Buffer.concat([latin1(SIGNATURE), Buffer.from([0x21, 0x11, 0xff, 0xff])])],
-  ])('refuses %s', (_name, header) => {
+    ['truncated addresses', v2(0x21, 0x11, V4_BODY.slice(0, 11))],
+    ['an extension that overruns the header', v2(0x21, 0x11, [...V4_BODY, 4, 0, 9, 1])],
+    ['a truncated extension', v2(0x21, 0x11, [...V4_BODY, 4])],
+    ['an oversized header', Buffer.concat([latin1(SIGNATURE), Buffer.from([0x21, 0x11, 0xff, 0xff])])],
+  ])('rejects %s', (_name, header) => {
     expect(parseProxyHeader(header)).toEqual({ type: 'error', reason: 'proxy-header-malformed' });
   });
 });
 
-test.each(['v1', 'v2'] as const)('%s of an IPv4 client at an IPv6 address of ours names both', (version) => {
-  const ends = { sourceAddress: '192.0.2.1', sourcePort: 1, destinationAddress: '2001:db8::1', destinationPort: 2 };
-  const header = latin1(proxyHeader(version, { ...ends, extensions: Buffer.alloc(0) }));
+test.each(['v1', 'v2'] as const)('%s round-trips an IPv4 client with an IPv6 local address', (version) => {
+  const addresses = {
+    sourceAddress: '192.0.2.1',
+    sourcePort: 1,
+    destinationAddress: '2001:db8::1',
+    destinationPort: 2,
+  };
+  const header = latin1(proxyHeader(version, { ...addresses, extensions: Buffer.alloc(0) }));
   const endpoints = { clientIp: '192.0.2.1', clientPort: 1, localIp: '2001:db8::1', localPort: 2 };
   expect(parseProxyHeader(header)).toMatchObject({ type: 'header', endpoints });
 });
 
-/** None; the server name; two of them. */
+/** Zero, one (the server name) and two extensions. */
 const EXTENSIONS = [[], [0x02, 0, 1, 0x61], [0x02, 0, 1, 0x61, 0xe0, 0, 0]];
 
-test.each(['v1', 'v2'] as const)('reads what we write, %s, and asks for more of every part of it', (version) => {
+test.each(['v1', 'v2'] as const)('%s round-trips any header and waits for more bytes on a partial one', (version) => {
   const port = fc.integer({ min: 0, max: 65_535 });
   const pair = fc.oneof(fc.tuple(fc.ipV4(), fc.ipV4()), fc.tuple(fc.ipV6(), fc.ipV6()));
   fc.assert(

@@ -1,8 +1,8 @@
 /**
- * A strict parser of the PROXY protocol, versions 1 and 2 (haproxy.org/download/2.9/doc/proxy-protocol.txt).
+ * A strict parser for versions 1 and 2 of the PROXY protocol (haproxy.org/download/2.9/doc/proxy-protocol.txt).
  *
- * Pure: bytes in, a verdict out. Whether a peer may speak it at all is the listener's question. Extensions (TLVs) are checked
- * for their form and kept as bytes: what a first proxy knows of the client (its server name, its certificate) goes on to the last.
+ * It does no I/O, and the listener decides which peers may send a header. Extensions (TLVs) are checked for valid
+ * framing and kept as raw bytes, so that details such as the client's server name or certificate can be forwarded.
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import { NO_EXTENSIONS } from '../base/connection.ts';
@@ -14,18 +14,18 @@ export type ProxyHeaderResult =
   /** More bytes are needed. */
   | { readonly type: 'more' }
   | { readonly type: 'error'; readonly reason: string }
-  /** `endpoints` is null for LOCAL and UNKNOWN: the connection speaks for itself. */
+  /** `endpoints` is null for LOCAL and UNKNOWN. The connection's own addresses then apply. */
   | { readonly type: 'header'; readonly endpoints: Endpoints | null; readonly length: number };
 
 const V2_SIGNATURE = Buffer.from('\r\n\r\n\0\r\nQUIT\n', 'latin1');
 const V2_FIXED_BYTES = 16;
-/** The byte after the signature: version 2, and whether the proxy speaks for itself or for a client. */
+/** Values of the byte after the signature: version 2 with the LOCAL or PROXY command. */
 const V2_LOCAL = 0x20;
 const V2_PROXY = 0x21;
-/** The byte after that: family and transport. Those above UDP over IPv6 are sockets of Unix, which have no address for us. */
+/** Values of the family and transport byte. Those above UDP over IPv6 are Unix sockets, which have no IP address. */
 const V2_UNSPECIFIED = 0x00;
 const V2_UDP_IPV6 = 0x22;
-/** Bytes of both addresses and ports of each family and transport; others are not defined. */
+/** Size of the address block for each valid family and transport. */
 const V2_ADDRESSES_BYTES: ReadonlyMap<number, number> = new Map([
   [V2_UNSPECIFIED, 0],
   [0x11, 12],
@@ -49,12 +49,12 @@ function malformed(): ProxyHeaderResult {
   return { type: 'error', reason: 'proxy-header-malformed' };
 }
 
-/** A sound header that names no client. */
-function nobody(length: number): ProxyHeaderResult {
+/** The result for a valid header without client addresses. */
+function withoutEndpoints(length: number): ProxyHeaderResult {
   return { type: 'header', endpoints: null, length };
 }
 
-/** True also while the bytes so far could become the signature. */
+/** Also returns true if `bytes` is an incomplete prefix of the signature. */
 function startsWith(bytes: Buffer, signature: Buffer): boolean {
   const length = Math.min(bytes.length, signature.length);
   return bytes.compare(signature, 0, length, 0, length) === 0;
@@ -67,7 +67,7 @@ function parseV1(bytes: Buffer): ProxyHeaderResult {
   if (length > PROXY_V1_MAX_BYTES) return malformed();
   const words = bytes.toString('latin1', 0, end).split(' ');
   const family = words[1];
-  if (family === 'UNKNOWN') return nobody(length);
+  if (family === 'UNKNOWN') return withoutEndpoints(length);
   const [, , clientIp = '', localIp = '', clientPortText = '', localPortText = ''] = words;
   const isAddress = family === 'TCP4' ? isIPv4 : family === 'TCP6' ? isIPv6 : null;
   if (isAddress === null || words.length !== 6 || !isAddress(clientIp) || !isAddress(localIp)) return malformed();
@@ -80,7 +80,7 @@ function parseV1(bytes: Buffer): ProxyHeaderResult {
 
 function v1Port(text: string): number {
   const port = Number(text);
-  // Number() also takes '', '0x1f' and ' 80': the round trip does not.
+  // Number() also accepts '', '0x1f' and ' 80'. Comparing with the original text rejects them.
   return String(port) === text && Number.isInteger(port) && port >= 0 && port <= 65_535 ? port : -1;
 }
 
@@ -92,35 +92,35 @@ function parseV2(bytes: Buffer): ProxyHeaderResult {
   const length = V2_FIXED_BYTES + bytes.readUInt16BE(14);
   if (length > PROXY_V2_MAX_BYTES) return malformed();
   if (bytes.length < length) return MORE;
-  // The receiver must accept it and discard all of it, the family too (§2.2).
-  if (command === V2_LOCAL) return nobody(length);
+  // For LOCAL, the receiver must accept the header and ignore its content, including the family (§2.2).
+  if (command === V2_LOCAL) return withoutEndpoints(length);
   const addressesBytes = V2_ADDRESSES_BYTES.get(family);
   if (addressesBytes === undefined || length - V2_FIXED_BYTES < addressesBytes) return malformed();
   const tlvs = bytes.subarray(V2_FIXED_BYTES + addressesBytes, length);
-  // An unspecified family has no addresses, so all the rest may be anything.
+  // With an unspecified family, the rest of the header has no defined format.
   if (family !== V2_UNSPECIFIED && !areTlvs(tlvs)) return malformed();
-  if (family === V2_UNSPECIFIED || family > V2_UDP_IPV6) return nobody(length);
+  if (family === V2_UNSPECIFIED || family > V2_UDP_IPV6) return withoutEndpoints(length);
   const addresses = v2Addresses(bytes, addressesBytes === V2_IPV4_ADDRESSES_BYTES ? 4 : 16);
   return { type: 'header', endpoints: { ...addresses, extensions: Buffer.from(tlvs) }, length };
 }
 
 function v2Addresses(bytes: Buffer, size: 4 | 16): Omit<Endpoints, 'extensions'> {
-  const at = V2_FIXED_BYTES;
+  const offset = V2_FIXED_BYTES;
   return {
-    clientIp: ipText(bytes.subarray(at, at + size)),
-    localIp: ipText(bytes.subarray(at + size, at + 2 * size)),
-    clientPort: bytes.readUInt16BE(at + 2 * size),
-    localPort: bytes.readUInt16BE(at + 2 * size + 2),
+    clientIp: ipText(bytes.subarray(offset, offset + size)),
+    localIp: ipText(bytes.subarray(offset + size, offset + 2 * size)),
+    clientPort: bytes.readUInt16BE(offset + 2 * size),
+    localPort: bytes.readUInt16BE(offset + 2 * size + 2),
   };
 }
 
-/** An IPv4 client of a dual-stack socket of the first proxy is that IPv4 client. */
+/** Formats an address. A dual-stack proxy reports IPv4 clients as IPv4-mapped, so those are converted to IPv4. */
 function ipText(bytes: Buffer): string {
   return canonicalAddress(addressText(bytes));
 }
 
 function areTlvs(bytes: Buffer): boolean {
-  let at = 0;
-  while (at + 3 <= bytes.length) at += 3 + bytes.readUInt16BE(at + 1);
-  return at === bytes.length;
+  let offset = 0;
+  while (offset + 3 <= bytes.length) offset += 3 + bytes.readUInt16BE(offset + 1);
+  return offset === bytes.length;
 }

@@ -1,8 +1,8 @@
 /**
- * One listener over TCP on one proxy thread, whatever it speaks on top: admits a connection, finds out who the client is, hands the
- * connection to the protocol, ages it, and drains. Its connections come from the sockets in `tcp-endpoint.ts`.
+ * A TCP-based listener on one proxy thread. It admits connections from the sockets in `tcp-endpoint.ts`, identifies the
+ * client, passes the connection to its protocol handler, and enforces connection age limits and drains.
  *
- * A change of configuration only replaces its table; only another port makes another listener.
+ * A configuration change replaces only its table. A new listener is created only if the port or transport changes.
  */
 import { Socket } from 'node:net';
 import { NO_EXTENSIONS } from '../base/connection.ts';
@@ -29,10 +29,10 @@ export interface ListenerEnvironment {
 
 interface Tracked extends Placed {
   readonly socket: Wire;
-  /** null while a PROXY header or a TLS handshake is awaited. */
+  /** Null while waiting for a PROXY header or the TLS handshake. */
   connection: ClientConnection | null;
   age: Timer | null;
-  /** Counted under this address or network; null: not counted yet. */
+  /** The address or network that counts toward the per-client limit. Null until the client is identified. */
   client: string | null;
 }
 
@@ -53,7 +53,7 @@ export class StreamListener implements ListenerHandle {
     this.#tls = new TlsTermination(this.name);
   }
 
-  /** New connections and requests follow this table; answers '' or why its TLS settings cannot be followed. */
+  /** Applies the table to new connections and requests. Returns '' or the error in its TLS settings. */
   update(table: ListenerTable): string {
     this.#table = table;
     return this.#configureTls();
@@ -75,7 +75,7 @@ export class StreamListener implements ListenerHandle {
     return this.#connections.count;
   }
 
-  /** Gets no more connections; what is open may go on until it is closed or destroyed. */
+  /** Marks the listener as closing. Open connections continue until they are closed or destroyed. */
   stopAccepting(): void {
     this.#removed = true;
   }
@@ -84,7 +84,7 @@ export class StreamListener implements ListenerHandle {
     for (const { connection } of this.#connections.all()) connection?.close();
   }
 
-  /** Ends what is left at the end of a drain, counts it, and says how many that were. */
+  /** Destroys the connections that remain at the drain deadline, counts them as errors and returns their number. */
   destroyConnections(): number {
     const open = this.#connections.all();
     for (const { connection, socket } of open) {
@@ -118,9 +118,9 @@ export class StreamListener implements ListenerHandle {
     const tracked: Tracked = { socket, connection: null, age: null, client: null, position: -1 };
     this.#connections.add(tracked);
     this.stats.open++;
-    socket.on('close', () => this.#closed(tracked));
+    socket.on('close', () => this.#onClosed(tracked));
     if (!this.#table.trustsProxyProtocol(peerIp)) {
-      this.#identified(tracked, new SocketEndpoints(socket, peerIp));
+      this.#onClientIdentified(tracked, new SocketEndpoints(socket, peerIp));
       return;
     }
     readProxyHeader(
@@ -128,12 +128,12 @@ export class StreamListener implements ListenerHandle {
       { timers: this.#environment.context.timers, timeoutMs: spec.timeouts.headerMs },
       (result) => {
         if (result.type === 'error') this.#reject(socket, result.reason);
-        else this.#identified(tracked, result.endpoints ?? new SocketEndpoints(socket, peerIp));
+        else this.#onClientIdentified(tracked, result.endpoints ?? new SocketEndpoints(socket, peerIp));
       },
     );
   }
 
-  #closed(tracked: Tracked): void {
+  #onClosed(tracked: Tracked): void {
     const { admission } = this.#environment;
     this.#connections.remove(tracked);
     this.stats.open--;
@@ -142,8 +142,8 @@ export class StreamListener implements ListenerHandle {
     if (tracked.client !== null) admission.leaveClient(this.name, tracked.client);
   }
 
-  /** Who the client is is known: the limit per client counts, then TLS or the protocol begins. */
-  #identified(tracked: Tracked, endpoints: Endpoints): void {
+  /** Enforces the per-client limit, then starts the TLS handshake or the protocol handler. */
+  #onClientIdentified(tracked: Tracked, endpoints: Endpoints): void {
     const { admission } = this.#environment;
     const { spec } = this.#table;
     const { socket } = tracked;
@@ -157,7 +157,7 @@ export class StreamListener implements ListenerHandle {
       this.#start(tracked, { socket, endpoints, tls: null });
       return;
     }
-    // Accepted as something else, and its listener speaks TLS since then.
+    // The listener was changed to HTTPS after this connection was accepted as plaintext.
     if (!(socket instanceof Socket)) {
       this.#reject(socket, 'tls-handshake');
       return;
@@ -173,7 +173,7 @@ export class StreamListener implements ListenerHandle {
     const { context, protocols } = this.#environment;
     const { spec } = this.#table;
     if (spec.protocol === 'udp') return;
-    // Reading the PROXY header paused it; before the protocol, which may pause it again.
+    // Reading the PROXY header paused the socket. Resume it first, because the protocol handler may pause it again.
     if (client.socket.isPaused()) client.socket.resume();
     const connection = protocols[spec.protocol]({ ...client, listener: this, context });
     tracked.connection = connection;
@@ -191,7 +191,7 @@ export class StreamListener implements ListenerHandle {
   }
 }
 
-/** Our own end is asked of the kernel only where somebody wants to know it: a system call less for most connections. */
+/** The addresses of a socket. The local address is read on demand, which saves most connections a system call. */
 class SocketEndpoints implements Endpoints {
   readonly clientIp: string;
   readonly clientPort: number;

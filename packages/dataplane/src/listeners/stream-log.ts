@@ -1,15 +1,13 @@
-/**
- * The line of the access log for what is no request: a raw stream or a UDP session, written when it ends.
- */
+/** Writes the access log entry for a TCP stream or UDP session when it ends. */
 import type { ListenerSpec } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Backend } from '../routing/table.ts';
 
 export interface EndedStream {
   readonly client: string;
-  /** What a client of a `tls` listener asked for; '' elsewhere. */
+  /** The SNI name on a `tls` listener, otherwise ''. */
   readonly serverName: string;
-  /** Why it was ended, '' where its ends did that. */
+  /** The reason why the proxy ended the stream, or '' if the client or backend did. */
   readonly reason: string;
   readonly backend: Backend | null;
   readonly startedMs: number;
@@ -17,7 +15,7 @@ export interface EndedStream {
   readonly bytesOut: number;
 }
 
-/** Status is 0, as in the metrics: a stream has none. */
+/** Streams have no HTTP status, so the entry has status 0, as in the metrics. */
 export function logStream(context: DataplaneContext, spec: ListenerSpec, stream: EndedStream): void {
   const { sampleRatio } = spec.accessLog;
   if (sampleRatio === 0 || (sampleRatio < 1 && context.random() >= sampleRatio)) return;

@@ -1,6 +1,5 @@
-/** Raw streams through real proxy threads: echo with backpressure, half-close, retries, SNI passthrough, PROXY in and out, UDP, limits. */
+/** Tests TCP and TLS passthrough on real proxy threads, including limits and the PROXY protocol. */
 import { createHash, randomBytes } from 'node:crypto';
-import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
@@ -18,7 +17,7 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
-async function listening(onSocket: (socket: Socket) => void): Promise<number> {
+async function listen(onSocket: (socket: Socket) => void): Promise<number> {
   const server = createServer({ allowHalfOpen: true }, (socket) => {
     socket.on('error', () => socket.destroy());
     cleanups.push(() => socket.destroy());
@@ -30,7 +29,7 @@ async function listening(onSocket: (socket: Socket) => void): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-const echo = (): Promise<number> => listening((socket) => socket.pipe(socket));
+const echo = (): Promise<number> => listen((socket) => socket.pipe(socket));
 
 async function start(
   ports: readonly number[],
@@ -78,7 +77,7 @@ async function errorsOf(threads: TestProxyThreads): Promise<string[]> {
 }
 
 describe('tcp', () => {
-  test('32 MiB there and back, through a half-close, byte for byte', async () => {
+  test('echoes 32 MiB intact across a half-close', async () => {
     const { port } = await start([await echo()]);
     const socket = await dial(port);
     const sent = randomBytes(32 * 1024 * 1024);
@@ -91,12 +90,12 @@ describe('tcp', () => {
     ).toBe(createHash('sha256').update(sent).digest('hex'));
   });
 
-  test('a backend that says its last word first gets all that comes after it, however late it reads', async () => {
-    // Of which of them a part is with the proxy and not with the kernel depends on the machine.
-    const lengths = Array.from({ length: 32 }, (_, at) => (at + 1) * 200_000);
+  test('delivers all data to a backend that half-closes first and reads late', async () => {
+    // Use many sizes, since the point at which data stays in the proxy instead of the kernel depends on the machine.
+    const lengths = Array.from({ length: 32 }, (_, index) => (index + 1) * 200_000);
     const backends: Socket[] = [];
     const { port } = await start([
-      await listening((socket) => {
+      await listen((socket) => {
         socket.pause();
         socket.end('bye');
         backends.push(socket);
@@ -104,7 +103,7 @@ describe('tcp', () => {
     ]);
     const clients = await Promise.all(lengths.map(() => dial(port)));
     await Promise.all(clients.map((client) => ended(client)));
-    clients.forEach((client, at) => client.end(Buffer.alloc(lengths[at] ?? 0, 'x')));
+    clients.forEach((client, index) => client.end(Buffer.alloc(lengths[index] ?? 0, 'x')));
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     const received = await Promise.all(
       backends.map(async (socket) => {
@@ -117,36 +116,36 @@ describe('tcp', () => {
     expect(received.toSorted((a, b) => a - b)).toEqual(lengths);
   });
 
-  test('a reader that stops stops the sender, at a bounded amount', async () => {
+  test('applies backpressure to the sender when the reader pauses', async () => {
     let accepted = 0;
-    const source = await listening((socket) => {
+    const source = await listen((socket) => {
       const chunk = Buffer.alloc(65_536);
-      const more = (): void => {
+      const writeMore = (): void => {
         do accepted += chunk.length;
         while (socket.write(chunk));
       };
-      socket.on('drain', more);
-      more();
+      socket.on('drain', writeMore);
+      writeMore();
     });
     const { port } = await start([source]);
     const socket = await dial(port);
     socket.pause();
     let last = -1;
     await waitFor(
-      'the source to stand still',
+      'the source to stall',
       () => {
-        const still = accepted === last;
+        const hasStalled = accepted === last;
         last = accepted;
-        return still && accepted > 0;
+        return hasStalled && accepted > 0;
       },
       { everyMs: 300 },
     );
     expect(accepted).toBeLessThan(32 * 1024 * 1024);
     socket.resume();
-    await waitFor('the source to go on', () => accepted > last + 8 * 1024 * 1024);
+    await waitFor('the source to resume', () => accepted > last + 8 * 1024 * 1024);
   });
 
-  test('a backend that refuses is passed over, and the next one gets the stream', async () => {
+  test('retries the next backend when one refuses the connection', async () => {
     const [closed = 0] = await freePorts(1);
     const { threads, port } = await start([closed, await echo()]);
     for (let attempt = 0; attempt < 4; attempt++) {
@@ -155,21 +154,21 @@ describe('tcp', () => {
       expect((await readAll(socket)).toString()).toBe('hello');
     }
     expect(await errorsOf(threads)).toEqual([]);
-    // Refused once; suspected after that.
+    // The backend refuses once and is then skipped as suspect.
     expect((await threads.threads[0]!.stats()).retries).toEqual([['app', 'connect-failure', 1]]);
     await waitFor('nothing in flight', () =>
       new Int32Array(threads.memory.inFlight).slice(0, 2).every((count) => count === 0),
     );
   });
 
-  test('no backend at all closes the stream and counts it', async () => {
+  test('closes the stream and counts an error if no backend is reachable', async () => {
     const [closed = 0] = await freePorts(1);
     const { threads, port } = await start([closed]);
     await ended(await dial(port));
     expect(await errorsOf(threads)).toEqual(['no-backend']);
   });
 
-  test('a stream that is idle for too long ends', async () => {
+  test('closes a stream after the idle timeout', async () => {
     const timeouts = { headerMs: 100, idleMs: 100, requestMs: 100, tunnelMs: 100, udpIdleMs: 100 };
     const { threads, port } = await start([await echo()], { listener: { timeouts } });
     await ended(await dial(port));
@@ -193,20 +192,20 @@ describe('tcp', () => {
 });
 
 describe('limits', () => {
-  test('connections of a listener', async () => {
+  test('enforces the connection limit of a listener', async () => {
     const { threads, port } = await start([await echo()], { listener: { maxConnections: 2 } });
     const [first] = [await dial(port), await dial(port)];
-    await waitFor('both', () => new Int32Array(threads.memory.connections)[0] === 2);
+    await waitFor('both connections', () => new Int32Array(threads.memory.connections)[0] === 2);
     await ended(await dial(port));
     expect(await errorsOf(threads)).toEqual(['max-connections']);
     first.destroy();
-    await waitFor('a free place', () => new Int32Array(threads.memory.connections)[0] === 1);
+    await waitFor('a free slot', () => new Int32Array(threads.memory.connections)[0] === 1);
     const next = await dial(port);
     next.write('x');
     expect(String((await once(next, 'data'))[0])).toBe('x');
   });
 
-  test('connections of a client', async () => {
+  test('enforces the connection limit per client', async () => {
     const { threads, port } = await start([await echo()], { listener: { maxConnectionsPerClient: 1 } });
     const first = await dial(port);
     first.write('x');
@@ -215,21 +214,21 @@ describe('limits', () => {
     expect(await errorsOf(threads)).toEqual(['max-connections-per-client']);
   });
 
-  test('connections of a client: the /64 of an IPv6 address is one, the next one another', async () => {
+  test('counts all addresses in an IPv6 /64 as one client', async () => {
     const listener = { maxConnectionsPerClient: 1, proxyProtocol: { accept: true, trusted: ['127.0.0.0/8'] } };
     const { threads, port } = await start([await echo()], { listener });
-    const from = async (ip: string): Promise<Socket> => {
+    const connectFrom = async (ip: string): Promise<Socket> => {
       const socket = await dial(port);
       socket.write(`PROXY TCP6 ${ip} ::1 1 2\r\nx`);
       return socket;
     };
-    await once(await from('2001:db8:0:1::1'), 'data');
-    await ended(await from('2001:db8:0:1:ffff::2'));
-    await once(await from('2001:db8:0:2::1'), 'data');
+    await once(await connectFrom('2001:db8:0:1::1'), 'data');
+    await ended(await connectFrom('2001:db8:0:1:ffff::2'));
+    await once(await connectFrom('2001:db8:0:2::1'), 'data');
     expect(await errorsOf(threads)).toEqual(['max-connections-per-client']);
   });
 
-  test('age ends a stream', async () => {
+  test('closes a stream at the maximum connection age', async () => {
     const { threads, port } = await start([await echo()], { listener: { maxConnectionAgeMs: 100 } });
     await ended(await dial(port));
     expect(await errorsOf(threads)).toEqual(['connection-age']);
@@ -239,14 +238,14 @@ describe('limits', () => {
 describe('the PROXY protocol', () => {
   const proxyProtocol = { accept: true, trusted: ['127.0.0.0/8'] };
 
-  test.each(['v1', 'v2'] as const)('in and out again as %s: the backend sees the first client', async (version) => {
+  test.each(['v1', 'v2'] as const)('forwards the original client address in a PROXY %s header', async (version) => {
     const { port } = await start([await echo()], {
       listener: { proxyProtocol },
       pool: { upstream: { ...poolSpec('x').upstream, proxyProtocol: version } },
     });
     const socket = await dial(port);
     const received = readAll(socket);
-    // In one piece with the first bytes, which must not be lost.
+    // Send the header and the first payload bytes in one write. The payload must not be lost.
     socket.end('PROXY TCP4 192.0.2.1 198.51.100.2 1000 443\r\nhello');
     const text = (await received).toString('latin1');
     expect(text.endsWith('hello')).toBe(true);
@@ -257,26 +256,26 @@ describe('the PROXY protocol', () => {
     ).toBe(true);
   });
 
-  test('version 2 passes on what the first proxy knows of the client, without the checksum over its own header', async () => {
+  test('forwards PROXY v2 extensions except for the checksum', async () => {
     const { port } = await start([await echo()], {
       listener: { proxyProtocol },
       pool: { upstream: { ...poolSpec('x').upstream, proxyProtocol: 'v2' } },
     });
     const socket = await dial(port);
     const received = readAll(socket);
-    const ends = [192, 0, 2, 1, 198, 51, 100, 2, 3, 232, 1, 187];
+    const addressBlock = [192, 0, 2, 1, 198, 51, 100, 2, 3, 232, 1, 187];
     const serverName = [0x02, 0, 1, 0x61];
     const checksum = [0x03, 0, 4, 1, 2, 3, 4];
     const header = (extensions: number[]): Buffer =>
       Buffer.concat([
         Buffer.from('\r\n\r\n\0\r\nQUIT\n\x21\x11', 'latin1'),
-        Buffer.from([0, ends.length + extensions.length, ...ends, ...extensions]),
+        Buffer.from([0, addressBlock.length + extensions.length, ...addressBlock, ...extensions]),
       ]);
     socket.end(Buffer.concat([header([...checksum, ...serverName]), Buffer.from('hello')]));
     expect(await received).toEqual(Buffer.concat([header(serverName), Buffer.from('hello')]));
   });
 
-  test('a trusted peer without a header is refused', async () => {
+  test('rejects a trusted peer that sends no PROXY header', async () => {
     const { threads, port } = await start([await echo()], { listener: { proxyProtocol } });
     const socket = await dial(port);
     socket.write('GET / HTTP/1.1\r\n');
@@ -284,7 +283,7 @@ describe('the PROXY protocol', () => {
     expect(await errorsOf(threads)).toEqual(['proxy-header-malformed']);
   });
 
-  test('from a stranger it is not a header but bytes', async () => {
+  test('treats a PROXY header from an untrusted peer as payload', async () => {
     const listener = { proxyProtocol: { accept: true, trusted: ['192.0.2.0/24'] } };
     const { port } = await start([await echo()], { listener });
     const socket = await dial(port);
@@ -294,9 +293,9 @@ describe('the PROXY protocol', () => {
   });
 });
 
-test('tls passes through by server name, end to end', async () => {
+test('routes TLS passthrough connections by server name', async () => {
   const authority = await TestAuthority.create();
-  const secure = async (name: string): Promise<number> => {
+  const startTlsBackend = async (name: string): Promise<number> => {
     const { certPem, keyPem } = await authority.issue(name);
     const server = createTlsServer({ cert: certPem, key: keyPem }, (socket) => {
       socket.on('error', () => {});
@@ -311,89 +310,36 @@ test('tls passes through by server name, end to end', async () => {
   cleanups.push(() => threads.close());
   const [port = 0] = await freePorts(1);
   const pools = [
-    poolSpec('one', { backends: [backendSpec('b1', { port: await secure('one.example.com') })] }),
-    poolSpec('two', { backends: [backendSpec('b1', { port: await secure('a.two.example.com'), slot: 1 })] }),
+    poolSpec('one', { backends: [backendSpec('b1', { port: await startTlsBackend('one.example.com') })] }),
+    poolSpec('two', { backends: [backendSpec('b1', { port: await startTlsBackend('a.two.example.com'), slot: 1 })] }),
   ];
   const routes = [routeTo('one', { sni: 'one.example.com' }), routeTo('two', { sni: '*.two.example.com' })];
   await threads.follow(routingSnapshot({ listeners: [listenerSpec('sni', { port, protocol: 'tls', routes })], pools }));
-  const ask = async (servername: string): Promise<string> => {
+  const send = async (servername: string): Promise<string> => {
     const socket = connectTls({ host: '127.0.0.1', port, servername, ca: authority.certPem });
     cleanups.push(() => socket.destroy());
     const [chunk] = (await once(socket, 'data')) as [Buffer];
     return chunk.toString();
   };
-  expect(await ask('one.example.com')).toBe('one.example.com');
-  expect(await ask('a.two.example.com')).toBe('a.two.example.com');
-  await expect(ask('three.example.com')).rejects.toThrow();
+  expect(await send('one.example.com')).toBe('one.example.com');
+  expect(await send('a.two.example.com')).toBe('a.two.example.com');
+  await expect(send('three.example.com')).rejects.toThrow();
 });
 
-/** What a thread sent toward its access log. */
-function accessLines(threads: TestProxyThreads): Record<string, unknown>[] {
-  const lines: Record<string, unknown>[] = [];
-  threads.threads[0]!.worker.on('message', ({ type, text }: { type: string; text: string }) => {
-    if (type !== 'access-log') return;
-    for (const line of text.trimEnd().split('\n')) lines.push((JSON.parse(line) as { access: object }).access as never);
-  });
-  return lines;
-}
-
-test('a stream has its line in the access log, also one that found no backend', async () => {
+test('writes an access log entry for each stream, even if no backend is available', async () => {
   const listener = { accessLog: { sampleRatio: 1 } };
   const { threads, port } = await start([await echo()], { listener });
-  const lines = accessLines(threads);
+  const lines = threads.threads[0]!.collectAccessLog();
   const socket = await dial(port);
   const received = readAll(socket);
   socket.end('hello');
   await received;
-  await waitFor('its line', () => lines.length > 0);
+  await waitFor('the log entry', () => lines.length > 0);
   const stream = { listener: 'raw', client: '127.0.0.1', protocol: 'tcp', serverName: '', status: 0 };
   expect(lines[0]).toMatchObject({ ...stream, reason: '', pool: 'app', backend: 'b1', bytesIn: 5, bytesOut: 5 });
-  const lost = await start([], { listener });
-  const ofLost = accessLines(lost.threads);
-  await ended(await dial(lost.port));
-  await waitFor('its line', () => ofLost.length > 0);
-  expect(ofLost[0]).toMatchObject({ ...stream, reason: 'no-backend', backend: '', bytesIn: 0, bytesOut: 0 });
-});
-
-test('udp: each client has its session, its backend, and an end', async () => {
-  const backend = async (name: string): Promise<number> => {
-    const socket = createSocket('udp4');
-    socket.on('message', (message, from) => socket.send(`${name}:${message.toString()}`, from.port, from.address));
-    socket.bind(0, '127.0.0.1');
-    await once(socket, 'listening');
-    cleanups.push(() => socket.close());
-    return socket.address().port;
-  };
-  const timeouts = { headerMs: 100, idleMs: 100, requestMs: 100, tunnelMs: 100, udpIdleMs: 1_000 };
-  const { threads, port } = await start([await backend('one'), await backend('two')], {
-    listener: { protocol: 'udp', timeouts, accessLog: { sampleRatio: 1 } },
-  });
-  const lines = accessLines(threads);
-  const client = createSocket('udp4');
-  cleanups.push(() => client.close());
-  const ask = async (text: string): Promise<string> => {
-    client.send(text, port, '127.0.0.1');
-    const [answer] = (await once(client, 'message')) as [Buffer];
-    return answer.toString();
-  };
-  const first = await ask('a');
-  expect(await ask('b')).toBe(`${first.slice(0, 3)}:b`);
-  expect((await threads.threads[0]!.stats()).connections).toEqual([['raw', 1]]);
-  await waitFor('the session to end', async () => (await threads.threads[0]!.stats()).connections[0]?.[1] === 0);
-  expect(new Int32Array(threads.memory.inFlight).slice(0, 2)).toEqual(new Int32Array([0, 0]));
-  await waitFor('its line', () => lines.length > 0);
-  expect(lines).toEqual([
-    expect.objectContaining({
-      protocol: 'udp',
-      client: '127.0.0.1',
-      backend: expect.stringMatching(/^b[12]$/),
-      bytesIn: 2,
-    }),
-  ]);
-  // Two clients at the same address get two sessions, so two more log lines.
-  const second = createSocket('udp4');
-  cleanups.push(() => second.close());
-  for (const socket of [client, second]) socket.send('c', port, '127.0.0.1');
-  await waitFor('a log line for each client', () => lines.length === 3);
-  expect(new Set(lines.slice(1).map((line) => line['backend']))).toEqual(new Set(['b1', 'b2']));
+  const noBackend = await start([], { listener });
+  const noBackendLines = noBackend.threads.threads[0]!.collectAccessLog();
+  await ended(await dial(noBackend.port));
+  await waitFor('the log entry', () => noBackendLines.length > 0);
+  expect(noBackendLines[0]).toMatchObject({ ...stream, reason: 'no-backend', backend: '', bytesIn: 0, bytesOut: 0 });
 });

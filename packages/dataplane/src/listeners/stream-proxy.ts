@@ -1,7 +1,8 @@
 /**
- * Proxies a raw stream (`tcp`, or `tls` passed through by SNI): bytes both ways with backpressure, half-close kept, an idle limit.
+ * Proxies a raw stream (`tcp`, or `tls` routed by SNI) in both directions, with backpressure, half-close support and an
+ * idle timeout.
  *
- * It never looks at the bytes, but for the ClientHello of a `tls` listener, which is passed on as it came.
+ * The payload is not inspected, except for the ClientHello on a `tls` listener, which is forwarded unchanged.
  */
 import type { Socket } from 'node:net';
 import { proxiedAddresses } from '../base/connection.ts';
@@ -14,7 +15,7 @@ import { writesOf } from '../wire/handle-writes.ts';
 import { receive } from '../wire/wire.ts';
 import type { Wire } from '../wire/wire.ts';
 import { parseClientHello } from './client-hello.ts';
-import { BACKEND_LOOK_MS } from './limits.ts';
+import { BACKEND_POLL_MS } from './limits.ts';
 import { logStream } from './stream-log.ts';
 import { connectUpstream } from './stream-upstream.ts';
 import type { Upstream } from './stream-upstream.ts';
@@ -23,36 +24,36 @@ export class StreamProxy implements ClientConnection {
   readonly #accepted: Accepted;
   readonly #startedMs: number;
   #upstream: Upstream | null = null;
-  #giveUp: () => void = () => {};
+  #cancelConnect: () => void = () => {};
   #idle: Timer | null = null;
   #idleMs = 0;
-  #watch: Timer | null = null;
+  #backendCheck: Timer | null = null;
   #serverName = '';
   #clientEnded = false;
   #reason = '';
   #bytesIn = 0;
   #bytesOut = 0;
-  /** By the coarse clock. */
+  /** Time of the last activity, from the coarse clock. */
   #lastByteMs = 0;
 
   constructor(accepted: Accepted) {
     this.#accepted = accepted;
     this.#startedMs = accepted.context.nowMs();
-    accepted.socket.once('close', (hadError) => this.#closed(hadError));
+    accepted.socket.once('close', (hadError) => this.#onClosed(hadError));
     const { spec } = accepted.listener.table();
     if (spec.protocol === 'tls') this.#readClientHello(spec.timeouts.headerMs);
     else this.#route('', null);
   }
 
-  /** A stream is under way from its first moment to its last. */
+  /** A stream is never idle for the purpose of a drain. */
   idle(): boolean {
     return false;
   }
 
-  /** Streams end by themselves or at the deadline of a drain. */
+  /** Does nothing: a stream runs until a peer closes it or the drain deadline passes. */
   close(): void {}
 
-  /** Orderly: both sides see the end of the stream, not a reset. */
+  /** Closes the stream at its maximum age. Both sides see a normal close rather than a reset. */
   expire(): void {
     this.#fail('connection-age');
   }
@@ -84,7 +85,7 @@ export class StreamProxy implements ClientConnection {
   #route(serverName: string, head: Buffer | null): void {
     const { socket, context, listener } = this.#accepted;
     this.#serverName = serverName;
-    // Not before there is somewhere to send it.
+    // Stop reading until the backend connection is established.
     socket.pause();
     const route = listener.table().matchSni(serverName);
     const pool = route?.pool(() => context.random()) ?? null;
@@ -92,7 +93,7 @@ export class StreamProxy implements ClientConnection {
       this.#fail('no-route');
       return;
     }
-    this.#giveUp = connectUpstream(this.#accepted, pool, (upstream) => {
+    this.#cancelConnect = connectUpstream(this.#accepted, pool, (upstream) => {
       if (upstream === null) this.#fail('no-backend');
       else this.#established(upstream, pool, head);
     });
@@ -100,7 +101,7 @@ export class StreamProxy implements ClientConnection {
 
   #established(upstream: Upstream, pool: Pool, head: Buffer | null): void {
     const { socket: client, context, endpoints, listener } = this.#accepted;
-    this.#giveUp = () => {};
+    this.#cancelConnect = () => {};
     this.#upstream = upstream;
     const toUpstream = new SocketWriter(upstream.socket);
     const toClient = new SocketWriter(client);
@@ -112,12 +113,12 @@ export class StreamProxy implements ClientConnection {
     this.#lastByteMs = context.nowMs();
     this.#idle = context.timers.after(this.#idleMs, () => this.#checkIdle());
     if (pool.spec.closeWhenDown)
-      this.#watch = context.timers.after(BACKEND_LOOK_MS, () => this.#checkBackend(upstream));
+      this.#backendCheck = context.timers.after(BACKEND_POLL_MS, () => this.#checkBackend(upstream));
     const { stats } = listener;
     const received = (buffer: Buffer, length: number): void => {
       stats.bytesIn += length;
       this.#bytesIn += length;
-      this.#pass(buffer, length, client, toUpstream);
+      this.#forward(buffer, length, client, toUpstream);
     };
     if (head !== null) received(head, head.length);
     else toUpstream.flush();
@@ -125,7 +126,7 @@ export class StreamProxy implements ClientConnection {
     upstream.receiver = (buffer, length) => {
       stats.bytesOut += length;
       this.#bytesOut += length;
-      this.#pass(buffer, length, upstream.socket, toClient);
+      this.#forward(buffer, length, upstream.socket, toClient);
     };
     client.on('end', () => {
       this.#clientEnded = true;
@@ -141,14 +142,14 @@ export class StreamProxy implements ClientConnection {
     client.resume();
   }
 
-  #pass(buffer: Buffer, length: number, from: Wire, to: SocketWriter): void {
+  #forward(buffer: Buffer, length: number, from: Wire, to: SocketWriter): void {
     this.#lastByteMs = this.#accepted.context.timers.nowMs;
     to.copy(buffer, 0, length);
     to.flush();
     if (to.isCongested) from.pause();
   }
 
-  /** The timer was set at the first byte; later ones only note their time. */
+  /** Activity only records a timestamp, so when the timer fires, check it and restart the timer if time remains. */
   #checkIdle(): void {
     const { context } = this.#accepted;
     const leftMs = this.#lastByteMs + this.#idleMs - context.nowMs();
@@ -156,13 +157,14 @@ export class StreamProxy implements ClientConnection {
     else context.timers.restart(this.#idle, leftMs);
   }
 
-  /** It may have left the configuration too. */
+  /** Closes the stream if its backend is down, in maintenance or no longer configured. */
   #checkBackend({ backend }: Upstream): void {
     const { context } = this.#accepted;
-    const now = context.table().pools.get(backend.pool)?.backend(backend.id);
-    const isUp = now?.runtime === backend.runtime && !now.runtime.locallyDown && now.spec.verdict !== 'down';
-    if (!isUp || now.spec.state === 'maintenance') this.#fail('backend-down');
-    else if (this.#watch !== null) context.timers.restart(this.#watch, BACKEND_LOOK_MS);
+    const current = context.table().pools.get(backend.pool)?.backend(backend.id);
+    const isUp =
+      current?.runtime === backend.runtime && !current.runtime.locallyDown && current.spec.verdict !== 'down';
+    if (!isUp || current.spec.state === 'maintenance') this.#fail('backend-down');
+    else if (this.#backendCheck !== null) context.timers.restart(this.#backendCheck, BACKEND_POLL_MS);
   }
 
   #fail(reason: string): void {
@@ -171,24 +173,24 @@ export class StreamProxy implements ClientConnection {
     this.#accepted.socket.destroy();
   }
 
-  /** What the client said before its end reaches the backend, for as long as an idle stream may last. */
-  #deliver(upstream: Socket): void {
-    const giveUp = this.#accepted.context.timers.after(this.#idleMs, () => upstream.destroy());
-    upstream.once('close', () => giveUp.cancel());
-    // A thread that ends does not wait for it.
+  /** Sends the client's remaining data to the backend and then closes, waiting at most the idle timeout. */
+  #flushAndClose(upstream: Socket): void {
+    const deadline = this.#accepted.context.timers.after(this.#idleMs, () => upstream.destroy());
+    upstream.once('close', () => deadline.cancel());
+    // Do not keep the thread alive for this socket.
     upstream.unref();
     upstream.destroySoon();
   }
 
-  /** Both directions are over, or the client's end was lost. */
-  #closed(hadError: boolean): void {
+  /** Runs when the client socket closes, either normally or after an error. */
+  #onClosed(hadError: boolean): void {
     this.#idle?.cancel();
-    this.#watch?.cancel();
-    this.#giveUp();
+    this.#backendCheck?.cancel();
+    this.#cancelConnect();
     const { context, listener, endpoints } = this.#accepted;
     const { backend, socket } = this.#upstream ?? { backend: null, socket: null };
     if (hadError || !this.#clientEnded || this.#reason !== '') socket?.destroy();
-    else if (socket !== null) this.#deliver(socket);
+    else if (socket !== null) this.#flushAndClose(socket);
     if (backend !== null) listener.stats.request(backend.pool, backend.id, 0, context.nowMs() - this.#startedMs);
     logStream(context, listener.table().spec, {
       client: endpoints.clientIp,

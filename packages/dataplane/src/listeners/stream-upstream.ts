@@ -1,6 +1,6 @@
 /**
- * A connection to a backend for a raw stream: chosen, tried, and tried elsewhere when it cannot be had. Nothing of the client's
- * bytes has been sent before it is established, so trying another backend is always safe.
+ * Connects a raw stream to a backend, and retries other backends on failure. No client data is sent before the
+ * connection is established, so a retry is always safe.
  */
 import { isIP } from 'node:net';
 import type { Socket } from 'node:net';
@@ -18,16 +18,19 @@ import { chooseByAddress, pickByAddress } from './choose-by-address.ts';
 export interface Upstream {
   readonly backend: Backend;
   readonly socket: Socket;
-  /** Gets what comes from the backend, lent for the call. */
+  /** Receives data from the backend. The buffer is valid only during the call. */
   receiver: (buffer: Buffer, length: number) => void;
 }
 
-/** Calls `done` once: with a connected upstream whose backend counts it as in flight, or with null. Answers a function that gives up. */
+/**
+ * Calls `done` once, with a connected upstream that counts as in flight on its backend, or with null. Returns a
+ * function that cancels the attempt.
+ */
 export function connectUpstream(accepted: Accepted, pool: Pool, done: (upstream: Upstream | null) => void): () => void {
   const { context, endpoints } = accepted;
   const pick = pickByAddress(endpoints.clientIp);
   let current: Socket | null = null;
-  let cancelled = false;
+  let isCanceled = false;
 
   function attempt(): void {
     const backend = pick.tried.length > pool.spec.retry.attempts ? null : chooseByAddress(context, pool, pick);
@@ -44,7 +47,7 @@ export function connectUpstream(accepted: Accepted, pool: Pool, done: (upstream:
     const failed = (): void => {
       timer.cancel();
       backend.runtime.end();
-      if (cancelled) return;
+      if (isCanceled) return;
       backend.runtime.suspectUntilMs = context.nowMs() + SUSPECT_MS;
       backend.runtime.consecutiveErrors++;
       context.reportOutlier(backend);
@@ -64,7 +67,7 @@ export function connectUpstream(accepted: Accepted, pool: Pool, done: (upstream:
 
   attempt();
   return () => {
-    cancelled = true;
+    isCanceled = true;
     current?.destroy();
   };
 }
@@ -80,7 +83,7 @@ function dial(accepted: Accepted, backend: Backend, spec: PoolSpec): Upstream {
   return upstream;
 }
 
-/** Unlike an HTTP upstream it names no protocol (ALPN is the two ends' own business) and keeps half-open streams. */
+/** Opens a TLS connection. Unlike an HTTP upstream, it offers no ALPN protocol and allows half-open streams. */
 function dialSecure({ context, endpoints }: Accepted, backend: Backend, spec: PoolSpec, tls: UpstreamTls): Socket {
   const secure = secureContext(tls, context.table().certificates);
   const servername = tls.serverName ?? (isIP(backend.host) === 0 ? backend.host : '');

@@ -1,4 +1,4 @@
-/** One listening TCP socket of a proxy thread, bound with SO_REUSEPORT. It passes each connection to the listener for its address. */
+/** A listening TCP socket, bound with SO_REUSEPORT. Passes each connection to the listener for its local address. */
 import { once } from 'node:events';
 import type { Server } from 'node:net';
 import { errorText } from '@flotilla/shared';
@@ -52,7 +52,7 @@ export class TcpEndpoint implements Endpoint<StreamListener> {
     } catch (error) {
       return cannotListenText('tcp', this.#address, errorText(error));
     }
-    // An accept that fails (no file descriptors left) costs that connection, not the thread.
+    // A failed accept (for example EMFILE) must lose only that connection, not crash the thread.
     server.on('error', (error) => this.#log.error({ err: error, host, port }, 'accept'));
     this.#server = server;
     if (this.#isClosed) this.close();
@@ -63,20 +63,20 @@ export class TcpEndpoint implements Endpoint<StreamListener> {
     return this.#server !== null;
   }
 
-  /** Differs from the requested port if that is 0. */
+  /** The actual port, which the kernel chooses if port 0 was requested. */
   get boundPort(): number {
     const address = this.#server?.address();
     return typeof address === 'object' && address !== null ? address.port : 0;
   }
 
-  /** Accepted connections do not need the listening socket. */
+  /** Closes immediately, because accepted connections do not depend on the listening socket. */
   close(): void {
     this.#isClosed = true;
     this.#server?.close();
     this.#server = null;
   }
 
-  keep(): void {}
+  cancelClose(): void {}
 
   #needsTls(client: TcpHandle): boolean {
     const { target } = this;

@@ -1,4 +1,4 @@
-/** TLS termination on real proxy threads: SNI, replacement, resumption across threads, client certificates, versions. */
+/** Tests TLS termination on real proxy threads: SNI, rotation, resumption, client certificates and versions. */
 import { once } from 'node:events';
 import { connect as connectPlain } from 'node:net';
 import { connect } from 'node:tls';
@@ -15,7 +15,7 @@ import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '.
 
 let authority: TestAuthority;
 let certificates: CertificateSpec[];
-/** Further certificates for two.example.com. */
+/** Additional certificates for two.example.com. */
 let alternatives: CertificateSpec[];
 beforeAll(async () => {
   authority = await TestAuthority.create();
@@ -79,12 +79,12 @@ async function get(socket: TLSSocket): Promise<string> {
   let text = '';
   socket.on('data', (chunk: Buffer) => (text += chunk.toString()));
   socket.write('GET / HTTP/1.1\r\nHost: one.example.com\r\n\r\n');
-  await waitFor('the answer', () => text.includes('\r\n\r\n') && text.includes('}'));
+  await waitFor('the response', () => text.includes('\r\n\r\n') && text.includes('}'));
   return text;
 }
 
 function withTls({ listeners: [listener] }: RoutingSnapshot, tls: Partial<ListenerTls>): ListenerSpec {
-  if (listener === undefined || listener.tls === null) throw new Error('a listener without TLS');
+  if (listener === undefined || listener.tls === null) throw new Error('the listener has no TLS settings');
   return { ...listener, tls: { ...listener.tls, ...tls } };
 }
 
@@ -95,7 +95,7 @@ describe('certificates', () => {
     ['one.example.com', 'CN=one.example.com'],
     ['two.example.com', 'CN=two.example.com'],
     ['deep.two.example.com', 'CN=two.example.com'],
-  ])('%s gets %s, and is served', async (servername, expected) => {
+  ])('serves %s with the certificate %s', async (servername, expected) => {
     const { port } = await start();
     const socket = await dial(port, { servername, ALPNProtocols: ['http/1.1'] });
     expect(subject(socket)).toBe(expected);
@@ -103,7 +103,7 @@ describe('certificates', () => {
     expect(await get(socket)).toContain('"x-forwarded-proto":"https"');
   });
 
-  test('an unknown name gets the first one', async () => {
+  test('serves the first certificate for an unknown server name', async () => {
     const { port } = await start();
     const socket = await dial(port, { servername: 'other.example.org', checkServerIdentity: () => undefined });
     expect(subject(socket)).toBe('CN=one.example.com');
@@ -129,7 +129,7 @@ describe('certificates', () => {
     expect([subject(socket), socket.alpnProtocol]).toEqual(['CN=two.example.com', 'h2']);
   });
 
-  test('are replaced without closing what is open', async () => {
+  test('replaces a certificate without closing open connections', async () => {
     const { threads, port, snapshot } = await start();
     const before = await dial(port);
     const renewed = { name: 'one', ...(await authority.issue('one.example.com')) };
@@ -143,7 +143,7 @@ describe('certificates', () => {
     expect(threads.threads[0]?.of('listener')).toHaveLength(1);
   });
 
-  test('that cannot be used are reported, and the old ones serve on', async () => {
+  test('reports an invalid certificate and keeps serving the previous one', async () => {
     const { threads, port, snapshot } = await start();
     const broken = [{ name: 'one', certPem: 'no certificate', keyPem: 'no key' }, ...certificates.slice(1)];
     await threads.follow({ ...snapshot, index: 2, certificates: broken });
@@ -154,7 +154,7 @@ describe('certificates', () => {
   });
 });
 
-test('a session resumes on whichever thread comes next', async () => {
+test('resumes a TLS session on any thread', async () => {
   const { port } = await start({}, 2);
   const first = await dial(port, { maxVersion: 'TLSv1.2' });
   const session = first.getSession();
@@ -167,33 +167,35 @@ test('a session resumes on whichever thread comes next', async () => {
   expect(reused).toEqual(Array.from({ length: 12 }, () => true));
 });
 
-test('a version below the least is refused', async () => {
+test('rejects a TLS version below the minimum', async () => {
   const { port } = await start({ minVersion: '1.3' });
   await expect(dial(port, { maxVersion: 'TLSv1.2' })).rejects.toThrow(/protocol version/i);
   expect((await dial(port)).getProtocol()).toBe('TLSv1.3');
 });
 
 describe('client certificates', () => {
-  test('are required: none or a stranger is refused, ours is served', async () => {
+  test('requires a client certificate signed by the configured CA', async () => {
     const { port } = await start({ clientCa: 'corp' });
-    const ours = await authority.issue('alice');
-    const stranger = await (await TestAuthority.create('Stranger')).issue('mallory');
+    const trusted = await authority.issue('alice');
+    const untrusted = await (await TestAuthority.create('Untrusted')).issue('mallory');
     const options = (certificate: { certPem: string; keyPem: string }) => ({
       cert: certificate.certPem,
       key: certificate.keyPem,
       maxVersion: 'TLSv1.2' as const,
     });
-    const answer = await get(await dial(port, options(ours)));
-    const fingerprint = new X509Certificate(ours.certPem).fingerprint256.replaceAll(':', '').toLowerCase();
-    expect(answer).toContain(`"x-forwarded-client-cert":"Hash=${fingerprint};Subject=\\"CN=alice\\""`);
-    await expect(dial(port, options(stranger))).rejects.toThrow();
+    const response = await get(await dial(port, options(trusted)));
+    const fingerprint = new X509Certificate(trusted.certPem).fingerprint256.replaceAll(':', '').toLowerCase();
+    expect(response).toContain(`"x-forwarded-client-cert":"Hash=${fingerprint};Subject=\\"CN=alice\\""`);
+    await expect(dial(port, options(untrusted))).rejects.toThrow();
     await expect(dial(port, { maxVersion: 'TLSv1.2' })).rejects.toThrow();
   });
 
-  test('may be signed by an intermediate CA that is trusted without its root', async () => {
+  test('accepts client certificates from an intermediate CA that is trusted without its root', async () => {
     const [team, other] = [await authority.issueAuthority('Team'), await authority.issueAuthority('Other team')];
     const { threads, port, snapshot } = await start({ clientCa: 'corp' });
-    const withTeam = certificates.map((one) => (one.name === 'corp' ? { ...one, certPem: team.certPem } : one));
+    const withTeam = certificates.map((certificate) =>
+      certificate.name === 'corp' ? { ...certificate, certPem: team.certPem } : certificate,
+    );
     await threads.follow({ ...snapshot, index: 2, certificates: withTeam });
     const dialAs = async (issuer: TestAuthority): Promise<TLSSocket> => {
       const { certPem, keyPem } = await issuer.issue('client');
@@ -204,74 +206,74 @@ describe('client certificates', () => {
     await waitFor('the end of the connection', () => refused.destroyed);
   });
 
-  test('may be optional', async () => {
+  test('serves a client without a certificate if clientAuth is optional', async () => {
     const { port } = await start({ clientCa: 'corp', clientAuth: 'optional' });
     expect(await get(await dial(port))).toContain('200 OK');
   });
 
-  describe.each(['TLSv1.2', 'TLSv1.3'] as const)('are not replaced by a session (%s)', (version) => {
-    const only = { minVersion: version, maxVersion: version };
+  describe.each(['TLSv1.2', 'TLSv1.3'] as const)('session resumption (%s)', (version) => {
+    const versionOptions = { minVersion: version, maxVersion: version };
 
     async function sessionOf(port: number, options: ConnectionOptions): Promise<Buffer> {
-      const socket = await dial(port, { ...only, ...options });
-      const kept: Buffer[] = [];
-      socket.on('session', (session: Buffer) => kept.push(session));
+      const socket = await dial(port, { ...versionOptions, ...options });
+      const sessions: Buffer[] = [];
+      socket.on('session', (session: Buffer) => sessions.push(session));
       expect(await get(socket)).toContain('200 OK');
-      return kept.at(-1) ?? (socket.getSession() as Buffer);
+      return sessions.at(-1) ?? (socket.getSession() as Buffer);
     }
 
-    /** What the server says to a request on a connection that brings the session; '' where it says nothing. */
-    async function answerWith(port: number, session: Buffer): Promise<string> {
+    /** Sends a request on a connection that offers the session. Returns the response, or '' if there is none. */
+    async function requestWithSession(port: number, session: Buffer): Promise<string> {
       const socket = connect({
         host: '127.0.0.1',
         port,
         ca: authority.certPem,
         servername: 'one.example.com',
-        ...only,
+        ...versionOptions,
         session,
       });
       cleanups.push(() => socket.destroy());
       let text = '';
-      let isOver = false;
+      let isClosed = false;
       socket.on('data', (chunk: Buffer) => (text += chunk.toString()));
       socket.on('error', () => {});
-      socket.on('close', () => (isOver = true));
+      socket.on('close', () => (isClosed = true));
       socket.write('GET / HTTP/1.1\r\nHost: one.example.com\r\n\r\n');
-      await waitFor('an answer, or the end', () => isOver || text.includes('}'));
+      await waitFor('a response or a close', () => isClosed || text.includes('}'));
       return text;
     }
 
-    test('that began when none were asked for', async () => {
+    test('rejects a session created before client certificates were required', async () => {
       const { threads, port, snapshot } = await start();
       const session = await sessionOf(port, {});
-      expect(await answerWith(port, session)).toContain('200 OK');
+      expect(await requestWithSession(port, session)).toContain('200 OK');
       await threads.follow({ ...snapshot, index: 2, listeners: [withTls(snapshot, { clientCa: 'corp' })] });
-      expect(await answerWith(port, session)).toBe('');
+      expect(await requestWithSession(port, session)).toBe('');
     });
 
-    test('of an authority that is not asked any more', async () => {
+    test('rejects a session whose client CA is no longer trusted', async () => {
       const { threads, port, snapshot } = await start({ clientCa: 'corp' });
       const alice = await authority.issue('alice');
       const session = await sessionOf(port, { cert: alice.certPem, key: alice.keyPem });
-      expect(await answerWith(port, session)).toContain('CN=alice');
-      const another = { name: 'corp', certPem: (await TestAuthority.create('Another')).certPem, keyPem: '' };
-      await threads.follow({ ...snapshot, index: 2, certificates: [...certificates.slice(0, 2), another] });
-      expect(await answerWith(port, session)).toBe('');
+      expect(await requestWithSession(port, session)).toContain('CN=alice');
+      const otherCa = { name: 'corp', certPem: (await TestAuthority.create('Another')).certPem, keyPem: '' };
+      await threads.follow({ ...snapshot, index: 2, certificates: [...certificates.slice(0, 2), otherCa] });
+      expect(await requestWithSession(port, session)).toBe('');
     });
 
-    test('of a certificate that has expired meanwhile', async () => {
+    test('rejects a session whose client certificate has expired', async () => {
       const { port } = await start({ clientCa: 'corp' });
       const notAfter = new Date(Math.ceil(Date.now() / 1_000) * 1_000 + 5_000);
       const alice = await authority.issue('alice', ['alice'], notAfter);
       const session = await sessionOf(port, { cert: alice.certPem, key: alice.keyPem });
-      expect(await answerWith(port, session)).toContain('CN=alice');
-      await waitFor('the end of the certificate', () => Date.now() > notAfter.getTime());
-      expect(await answerWith(port, session)).toBe('');
+      expect(await requestWithSession(port, session)).toContain('CN=alice');
+      await waitFor('the certificate to expire', () => Date.now() > notAfter.getTime());
+      expect(await requestWithSession(port, session)).toBe('');
     });
   });
 });
 
-test('what is no TLS is closed and counted', async () => {
+test('closes a plaintext connection and counts a handshake error', async () => {
   const { threads, port } = await start();
   const socket = connectPlain(port, '127.0.0.1');
   socket.on('error', () => {});
@@ -285,7 +287,7 @@ test('what is no TLS is closed and counted', async () => {
   expect(errors).toEqual([['secure', 'tls-handshake', 1]]);
 });
 
-test('a PROXY header before the handshake names the client, also in one piece with the first record', async () => {
+test('reads a PROXY header that arrives in the same packet as the ClientHello', async () => {
   const { port } = await start({}, 1, { proxyProtocol: { accept: true, trusted: ['127.0.0.1'] } });
   const plain = connectPlain(port, '127.0.0.1');
   await once(plain, 'connect');

@@ -1,9 +1,10 @@
 /**
- * TLS termination of one listener: certificates by SNI, replaced without touching what is open, optional client certificates.
+ * TLS termination for one listener, with certificate selection by SNI, certificate rotation that keeps connections
+ * open, and optional client certificates.
  *
- * A `tls.Server` that never listens does the handshakes of sockets accepted elsewhere, so one listener can change its settings
- * (or read a PROXY header first) without another bind. New settings make a new server; handshakes under way keep theirs.
- * Session tickets are encrypted with a key that all nodes derive alike: a session resumes on any thread of any node.
+ * Handshakes run on a `tls.Server` that never listens, so the listener can change its settings or read a PROXY header
+ * first without rebinding. New settings create a new server, and handshakes in progress finish on the old one. All
+ * nodes derive the same session ticket key, so a session can resume on any thread of any node.
  */
 import { createHash, hkdfSync } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -22,7 +23,9 @@ export type HandshakeOutcome =
   | { readonly type: 'error'; readonly reason: string }
   | { readonly type: 'done'; readonly socket: Wire; readonly identity: TlsIdentity };
 
-/** Forward secrecy and AEAD only, in the order of Mozilla's intermediate profile; TLS 1.3 has its own list. */
+/**
+ * Only AEAD ciphers with forward secrecy, in the order of Mozilla's intermediate profile. TLS 1.3 suites come first.
+ */
 const CIPHERS = [
   'TLS_AES_128_GCM_SHA256',
   'TLS_AES_256_GCM_SHA384',
@@ -41,20 +44,23 @@ interface Current {
   readonly spec: ListenerSpec;
   readonly server: Server;
   readonly set: CertificateSet;
-  /** What the server and the set were created from. */
+  /** The serialized settings that `server` and `set` were built from, used to detect changes. */
   readonly setKey: string;
   readonly fallback: Certificate;
 }
 
-/** A handshake under way. */
+/** A handshake in progress. */
 interface Pending {
-  /** Null once it was called: a former table of the map may refer to this long after (`base/roster.ts`), but not to a connection. */
+  /**
+   * Cleared after the call. The Map's old hash table can retain this object for a long time (see `base/roster.ts`), and
+   * it must not keep the connection alive.
+   */
   done: ((outcome: HandshakeOutcome) => void) | null;
 }
 
 export class TlsTermination {
   readonly #listener: string;
-  /** By the peer's address: TLS sockets do not expose the socket beneath. */
+  /** Keyed by peer address, because a TLS socket does not expose its underlying socket. */
   readonly #pending = new Map<string, Pending>();
   #current: Current | null = null;
 
@@ -62,23 +68,23 @@ export class TlsTermination {
     this.#listener = listener;
   }
 
-  /** Follows new settings from the next handshake on; answers '' or why it goes on with the old ones. */
+  /** Applies new settings to future handshakes. Returns '', or an error message if the old settings stay in effect. */
   configure(spec: ListenerSpec, certificates: Certificates, ticketSecret: string): string {
     const { tls } = spec;
-    if (tls === null) return 'a https listener needs tls settings';
+    if (tls === null) return 'an https listener requires tls settings';
     try {
-      const clientCa = tls.clientCa === null ? '' : required(certificates, tls.clientCa).certPem;
-      const fallback = required(certificates, tls.certificates[0] ?? '');
+      const clientCa = tls.clientCa === null ? '' : requireCertificate(certificates, tls.clientCa).certPem;
+      const fallback = requireCertificate(certificates, tls.certificates[0] ?? '');
       const setKey = JSON.stringify([{ ...tls, certificates: [] }, clientCa, spec.timeouts.headerMs, ticketSecret]);
-      const before = this.#current;
-      if (setKey !== before?.setKey || fallback !== before.fallback) {
+      const previous = this.#current;
+      if (setKey !== previous?.setKey || fallback !== previous.fallback) {
         const options = contextOptions(tls, { listener: this.#listener, ticketSecret, clientCa });
-        const set = setKey === before?.setKey ? before.set : new CertificateSet(options);
+        const set = setKey === previous?.setKey ? previous.set : new CertificateSet(options);
         const server = this.#createServer(spec, set, { ...options, cert: fallback.certPem, key: fallback.keyPem });
         this.#current = { spec, server, set, setKey, fallback };
       }
     } catch (error) {
-      return `cannot use its TLS settings: ${errorText(error)}`;
+      return `invalid TLS settings: ${errorText(error)}`;
     }
     this.#current?.set.update(tls.certificates, certificates);
     return '';
@@ -104,7 +110,7 @@ export class TlsTermination {
           socket,
         );
       } catch {
-        // OpenSSL refuses one of the certificates.
+        // OpenSSL rejected one of the certificates, so fall back to the default server.
         server.emit('connection', socket);
       }
     });
@@ -135,8 +141,8 @@ export class TlsTermination {
       ...(tls.clientCa === null ? {} : { requestCert: true, rejectUnauthorized: tls.clientAuth === 'require' }),
     });
     server.on('secureConnection', (socket) => {
-      if (isOutdated(socket)) {
-        // Not from within OpenSSL's callback: destroyed there, a session that was taken up again takes the process with it.
+      if (hasExpiredCertificate(socket)) {
+        // Destroying a resumed session inside the OpenSSL callback crashes the process, so defer it.
         setImmediate(() => this.#refuse(socket));
         return;
       }
@@ -152,36 +158,36 @@ export class TlsTermination {
   }
 }
 
-function required(certificates: Certificates, name: string): Certificate {
+function requireCertificate(certificates: Certificates, name: string): Certificate {
   const certificate = certificates.get(name);
   if (certificate === undefined) throw new Error(`no certificate named ${name}`);
   return certificate;
 }
 
-/** What all contexts of a listener have in common. */
+/** Returns the options shared by all TLS contexts of a listener. */
 function contextOptions(
   tls: ListenerTls,
-  around: { readonly listener: string; readonly ticketSecret: string; readonly clientCa: string },
+  inputs: { readonly listener: string; readonly ticketSecret: string; readonly clientCa: string },
 ): SecureContextOptions {
-  const ticketKeys = hkdfSync('sha256', around.ticketSecret, around.listener, 'session tickets', TICKET_KEY_BYTES);
+  const ticketKeys = hkdfSync('sha256', inputs.ticketSecret, inputs.listener, 'session tickets', TICKET_KEY_BYTES);
   return {
     minVersion: `TLSv${tls.minVersion}`,
     ciphers: CIPHERS,
     honorCipherOrder: true,
     ticketKeys: Buffer.from(ticketKeys),
-    // Equal on every node, or sessions would not resume on another one. A session carries the verdict on its client's certificate:
-    // it must not outlive whom we ask to give one.
+    // This must be the same on every node for sessions to resume across nodes. A session stores the result of client
+    // certificate verification, so it must become invalid when the client CA or clientAuth changes.
     sessionIdContext: createHash('sha256')
-      .update(`${around.listener}\0${tls.clientAuth}\0${around.clientCa}`)
+      .update(`${inputs.listener}\0${tls.clientAuth}\0${inputs.clientCa}`)
       .digest('hex')
       .slice(0, 32),
-    // The CA may be an intermediate one, or the self-signed certificate of a client.
-    ...(around.clientCa === '' ? {} : { ca: around.clientCa, allowPartialTrustChain: true }),
+    // The CA may be an intermediate CA or a client's self-signed certificate.
+    ...(inputs.clientCa === '' ? {} : { ca: inputs.clientCa, allowPartialTrustChain: true }),
   };
 }
 
-/** A session that is taken up again is not verified again: the certificate in it may have expired meanwhile. */
-function isOutdated(socket: TLSSocket): boolean {
+/** Resumed sessions are not verified again, so check whether the client certificate has expired since. */
+function hasExpiredCertificate(socket: TLSSocket): boolean {
   if (!socket.authorized || !socket.isSessionReused()) return false;
   const certificate = socket.getPeerX509Certificate();
   return certificate !== undefined && certificate.validToDate.getTime() < Date.now();

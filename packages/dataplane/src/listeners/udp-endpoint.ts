@@ -1,6 +1,6 @@
 /**
- * One UDP socket for clients on a proxy thread. It passes a datagram to its session, or else to the listener for its address. A
- * session therefore stays with its listener when the addresses of listeners change.
+ * A listening UDP socket. Passes each datagram to its session or, if there is none, to the listener for its local
+ * address. A session therefore stays with its listener when listener addresses change.
  */
 import { errorText } from '@flotilla/shared';
 import { cannotListenText, type ListeningAddress, type Logger } from '@flotilla/shared/runtime';
@@ -46,7 +46,7 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
     return this.#socket !== null;
   }
 
-  /** Differs from the requested port if that is 0. */
+  /** The actual port, which the kernel chooses if port 0 was requested. */
   get boundPort(): number {
     return this.#socket?.port ?? 0;
   }
@@ -56,7 +56,7 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
     this.#closeIfUnused();
   }
 
-  keep(): void {
+  cancelClose(): void {
     this.#isClosing = false;
   }
 

@@ -1,4 +1,4 @@
-/** UDP sessions on a real proxy thread: who a client is on a dual-stack socket, and backends that cannot be had. */
+/** Tests UDP sessions on a real proxy thread: dual-stack clients, unreachable backends and session limits. */
 import { spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import type { Socket } from 'node:dgram';
@@ -31,12 +31,7 @@ async function start(backends: readonly BackendSpec[], bindAddress: string, list
   cleanups.push(() => threads.close());
   const [thread] = threads.threads;
   if (thread === undefined) throw new Error('no thread');
-  const clients: string[] = [];
-  thread.worker.on('message', ({ type, text }: { type: string; text: string }) => {
-    if (type !== 'access-log') return;
-    for (const line of text.trimEnd().split('\n'))
-      clients.push((JSON.parse(line) as { access: { client: string } }).access.client);
-  });
+  const lines = thread.collectAccessLog();
   const [port = 0] = await freePorts(1);
   const timeouts = { headerMs: 100, idleMs: 100, requestMs: 100, tunnelMs: 100, udpIdleMs: 1_000 };
   await threads.follow(
@@ -54,7 +49,7 @@ async function start(backends: readonly BackendSpec[], bindAddress: string, list
       pools: [poolSpec('app', { backends })],
     }),
   );
-  return { port, clients, thread };
+  return { port, lines, thread, memory: threads.memory };
 }
 
 function client(): Socket {
@@ -63,16 +58,56 @@ function client(): Socket {
   return socket;
 }
 
-test.skipIf(!hasIpv6)('an IPv4 client of a dual-stack socket is that IPv4 client', async () => {
-  const { port, clients } = await start([backendSpec('b1', { port: await echo() })], '::');
-  const socket = client();
-  socket.send('ahoy', port, '127.0.0.1');
-  await once(socket, 'message');
-  await waitFor('the line of the session', () => clients.length > 0);
-  expect(clients).toEqual(['127.0.0.1']);
+test('gives each UDP client a session with one backend, and expires it when idle', async () => {
+  const backend = async (name: string): Promise<number> => {
+    const socket = createSocket('udp4');
+    socket.on('message', (message, connectFrom) =>
+      socket.send(`${name}:${message.toString()}`, connectFrom.port, connectFrom.address),
+    );
+    socket.bind(0, '127.0.0.1');
+    await once(socket, 'listening');
+    cleanups.push(() => socket.close());
+    return socket.address().port;
+  };
+  const ports = [await backend('one'), await backend('two')];
+  const backends = ports.map((backendPort, slot) => backendSpec(`b${slot + 1}`, { port: backendPort, slot }));
+  const { port, lines, thread, memory } = await start(backends, '127.0.0.1');
+  const firstClient = client();
+  const send = async (text: string): Promise<string> => {
+    firstClient.send(text, port, '127.0.0.1');
+    const [reply] = (await once(firstClient, 'message')) as [Buffer];
+    return reply.toString();
+  };
+  const first = await send('a');
+  expect(await send('b')).toBe(`${first.slice(0, 3)}:b`);
+  expect((await thread.stats()).connections).toEqual([['udp', 1]]);
+  await waitFor('the session to end', async () => (await thread.stats()).connections[0]?.[1] === 0);
+  expect(new Int32Array(memory.inFlight).slice(0, 2)).toEqual(new Int32Array([0, 0]));
+  await waitFor('the log entry', () => lines.length > 0);
+  expect(lines).toEqual([
+    expect.objectContaining({
+      protocol: 'udp',
+      client: '127.0.0.1',
+      backend: expect.stringMatching(/^b[12]$/),
+      bytesIn: 2,
+    }),
+  ]);
+  // Two clients at the same address get two sessions, so two more log lines.
+  for (const sender of [firstClient, client()]) sender.send('c', port, '127.0.0.1');
+  await waitFor('a log line for each client', () => lines.length === 3);
+  expect(new Set(lines.slice(1).map((line) => line['backend']))).toEqual(new Set(['b1', 'b2']));
 });
 
-test.skipIf(!hasIpv6)('a backend whose name has an IPv6 address alone is reached by it', async () => {
+test.skipIf(!hasIpv6)('logs an IPv4 client of a dual-stack socket with its IPv4 address', async () => {
+  const { port, lines } = await start([backendSpec('b1', { port: await echo() })], '::');
+  const socket = client();
+  socket.send('ping', port, '127.0.0.1');
+  await once(socket, 'message');
+  await waitFor('the log entry', () => lines.length > 0);
+  expect(lines.map((line) => line['client'])).toEqual(['127.0.0.1']);
+});
+
+test.skipIf(!hasIpv6)('reaches a backend whose host name has only an IPv6 address', async () => {
   const backend = createSocket('udp6');
   cleanups.push(() => backend.close());
   backend.on('message', (message, from) => backend.send(message, from.port, from.address));
@@ -80,44 +115,44 @@ test.skipIf(!hasIpv6)('a backend whose name has an IPv6 address alone is reached
   await once(backend, 'listening');
   const { port } = await start([backendSpec('b1', { host: 'app.test', port: backend.address().port })], '127.0.0.1');
   const socket = client();
-  socket.send('ahoy', port, '127.0.0.1');
-  expect(String((await once(socket, 'message'))[0])).toBe('ahoy');
+  socket.send('ping', port, '127.0.0.1');
+  expect(String((await once(socket, 'message'))[0])).toBe('ping');
 });
 
-test('a backend whose name nobody knows is passed over by the next datagram', async () => {
-  const nobody = backendSpec('b1', { host: 'no-such-host.invalid', slot: 0 });
-  const backends = [nobody, backendSpec('b2', { port: await echo(), slot: 1 })];
+test('sends the next datagram to another backend if a host name does not resolve', async () => {
+  const unresolvable = backendSpec('b1', { host: 'no-such-host.invalid', slot: 0 });
+  const backends = [unresolvable, backendSpec('b2', { port: await echo(), slot: 1 })];
   const { port, thread } = await start(backends, '127.0.0.1');
   const sockets = [client(), client(), client(), client()];
-  const answered = new Set<Socket>();
-  for (const socket of sockets) socket.on('message', () => answered.add(socket));
-  await waitFor('an answer to every client', () => {
-    for (const socket of sockets) if (!answered.has(socket)) socket.send('ahoy', port, '127.0.0.1');
-    return answered.size === sockets.length;
+  const replied = new Set<Socket>();
+  for (const socket of sockets) socket.on('message', () => replied.add(socket));
+  await waitFor('a reply to every client', () => {
+    for (const socket of sockets) if (!replied.has(socket)) socket.send('ping', port, '127.0.0.1');
+    return replied.size === sockets.length;
   });
   await waitFor('the sessions to end', async () => (await thread.stats()).connections[0]?.[1] === 0);
 });
 
-test('a client has no more sessions than its listener allows, and another one when one has ended', async () => {
+test('limits the sessions per client and admits a new one after another expires', async () => {
   const limits = { maxConnectionsPerClient: 2 };
   const { port, thread } = await start([backendSpec('b1', { port: await echo() })], '127.0.0.1', limits);
   const sockets = [client(), client(), client()];
-  const answered = new Set<Socket>();
+  const replied = new Set<Socket>();
   for (const socket of sockets) {
-    socket.on('message', () => answered.add(socket));
-    socket.send('ahoy', port, '127.0.0.1');
+    socket.on('message', () => replied.add(socket));
+    socket.send('ping', port, '127.0.0.1');
   }
   const reasons = async () => (await thread.stats()).errors.map(([, reason]) => reason);
   await waitFor('a refusal', async () => (await reasons()).includes('max-connections-per-client'));
-  await waitFor('both answers', () => answered.size === 2);
-  const [refused] = sockets.filter((socket) => !answered.has(socket));
-  await waitFor('an answer after a silence of the others', () => {
-    refused?.send('ahoy', port, '127.0.0.1');
-    return answered.size === 3;
+  await waitFor('both replies', () => replied.size === 2);
+  const [refused] = sockets.filter((socket) => !replied.has(socket));
+  await waitFor('a reply after the other sessions expire', () => {
+    refused?.send('ping', port, '127.0.0.1');
+    return replied.size === 3;
   });
 });
 
-/** No ordinary socket sends from port 0. */
+/** Sends a datagram from source port 0, which requires a raw socket. */
 const RAW = `
 import socket, struct, sys
 raw = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
@@ -125,7 +160,7 @@ raw.sendto(struct.pack('!HHHH', 0, int(sys.argv[1]), 12, 0) + b'zero', ('127.0.0
 `;
 const sendsRaw = spawnSync('python3', ['-c', 'import socket; socket.socket(2, 3, 17)']).status === 0;
 
-test.skipIf(!sendsRaw)('whoever cannot be answered is not asked after', async () => {
+test.skipIf(!sendsRaw)('drops datagrams from source port 0, which cannot get a reply', async () => {
   const received: string[] = [];
   const backend = createSocket('udp4');
   cleanups.push(() => backend.close());
@@ -134,7 +169,7 @@ test.skipIf(!sendsRaw)('whoever cannot be answered is not asked after', async ()
   await once(backend, 'listening');
   const { port } = await start([backendSpec('b1', { port: backend.address().port })], '127.0.0.1');
   expect(spawnSync('python3', ['-c', RAW, String(port)]).status).toBe(0);
-  client().send('ahoy', port, '127.0.0.1');
-  await waitFor('the other datagram', () => received.includes('ahoy'));
-  expect(received).toEqual(['ahoy']);
+  client().send('ping', port, '127.0.0.1');
+  await waitFor('the other datagram', () => received.includes('ping'));
+  expect(received).toEqual(['ping']);
 });

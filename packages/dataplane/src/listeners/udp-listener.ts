@@ -1,9 +1,9 @@
 /**
- * One UDP listener on one proxy thread: a session per client address, client port and local address, each with its own socket to one
- * backend. Its datagrams come from the sockets in `udp-endpoint.ts`.
+ * A UDP listener on one proxy thread, fed by the sockets in `udp-endpoint.ts`. Each combination of client address,
+ * client port and local address gets a session with its own socket to one backend.
  *
- * The kernel keeps a client on one thread (SO_REUSEPORT hashes addresses and ports). Sessions end after a silence; on a full
- * table new clients are refused and counted, because forgetting an old session would break it without a sign.
+ * SO_REUSEPORT hashes addresses and ports, so a client stays on one thread. Sessions end after an idle timeout. If the
+ * session table is full, new clients are rejected and counted, because evicting a session would silently break it.
  */
 import { createSocket } from 'node:dgram';
 import type { Socket } from 'node:dgram';
@@ -26,16 +26,16 @@ export interface UdpSession {
   readonly onEnd: () => void;
   readonly backend: Backend;
   socket: Socket;
-  /** Of the socket. */
+  /** The IP family of `socket`. */
   family: 4 | 6;
   readonly idle: Timer;
   readonly startedMs: number;
   readonly client: string;
-  /** Counted under this address or network. */
+  /** The address or network that counts toward the per-client limit. */
   readonly network: string;
   bytesIn: number;
   bytesOut: number;
-  /** Datagrams that came before the socket was connected; null since then. */
+  /** Datagrams queued until the socket is connected. Null once it is. */
   waiting: Buffer[] | null;
 }
 
@@ -69,12 +69,12 @@ export class UdpListener {
     return this.#sessions.size;
   }
 
-  /** New clients are turned away; sessions go on. */
+  /** Rejects new clients. Existing sessions continue. */
   stopAccepting(): void {
     this.#removed = true;
   }
 
-  /** Sessions end by silence only. */
+  /** Does nothing: sessions end only by idle timeout or at the drain deadline. */
   closeConnections(): void {}
 
   destroyConnections(): number {
@@ -140,23 +140,23 @@ export class UdpListener {
 
   #connect(session: UdpSession): void {
     const { backend, socket } = session;
-    // The session ends, so that the next datagram may go elsewhere.
+    // End the session, so that the client's next datagram can go to another backend.
     const failed = (): void => {
       backend.runtime.suspectUntilMs = this.#context.nowMs() + this.#table.spec.timeouts.udpIdleMs;
       this.#end(session);
     };
-    // ECONNREFUSED of an earlier datagram.
+    // Reports ECONNREFUSED caused by an earlier datagram.
     socket.on('error', failed);
-    socket.on('message', (answer) => {
-      this.stats.bytesOut += answer.length;
-      session.bytesOut += answer.length;
+    socket.on('message', (reply) => {
+      this.stats.bytesOut += reply.length;
+      session.bytesOut += reply.length;
       this.#context.timers.restart(session.idle, this.#table.spec.timeouts.udpIdleMs);
-      session.peer.send(answer);
+      session.peer.send(reply);
     });
-    // Connected, so that the kernel drops what strangers send to it.
+    // Connect the socket, so that the kernel drops datagrams from other sources.
     socket.connect(backend.port, backend.host, (error?: NodeJS.ErrnoException | null) => {
       if (!this.#sessions.has(session)) return;
-      // No such name, no way there: told to the callback alone.
+      // DNS and routing errors are passed only to this callback, not emitted as events.
       if (error instanceof Error) {
         if (session.family === 6 || error.syscall !== 'getaddrinfo') failed();
         else this.#connectByIpv6(session);
@@ -167,7 +167,7 @@ export class UdpListener {
     });
   }
 
-  /** The name has no IPv4 address. */
+  /** Retries with IPv6 after the host name failed to resolve to an IPv4 address. */
   #connectByIpv6(session: UdpSession): void {
     session.socket.close();
     session.socket = createSocket({ type: 'udp6' });

@@ -1,4 +1,4 @@
-/** One form for each address, whoever reports it. */
+/** Tests the normalization of client addresses. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { addressText, canonicalAddress, clientNetwork } from './address.ts';
@@ -15,11 +15,11 @@ test.each([
   ['::', '::'],
   ['not:an:address', 'not:an:address'],
   ['', ''],
-])('%j is %j', (given, expected) => {
+])('normalizes %j to %j', (given, expected) => {
   expect(canonicalAddress(given)).toBe(expected);
 });
 
-test('every spelling of the same bytes is the same text', () => {
+test('normalizes all notations of an IPv6 address to the same string', () => {
   fc.assert(
     fc.property(fc.ipV6(), (ip) => {
       const text = canonicalAddress(ip);
@@ -37,6 +37,6 @@ test.each([
   ['2001:db8:1:2::1', '2001:db8:1:2::/64'],
   ['2001:db8:1:3::1', '2001:db8:1:3::/64'],
   ['::1', '0:0:0:0::/64'],
-])('%j counts as %j', (ip, network) => {
+])('counts client %j as %j', (ip, network) => {
   expect(clientNetwork(ip)).toBe(network);
 });

@@ -1,7 +1,4 @@
-/**
- * Every algorithm of a pool: how it chooses, and what the rest of the data plane has to do for it. The choosers themselves know
- * weights and loads only.
- */
+/** The table of balancing algorithms: how to create each chooser, and what it needs from the rest of the data plane. */
 import type { Algorithm } from '@flotilla/shared';
 import type { Chooser, LoadOf } from '../balancing/chooser.ts';
 import { leastConnections } from '../balancing/least-connections.ts';
@@ -11,7 +8,7 @@ import { smoothRoundRobin } from '../balancing/smooth-round-robin.ts';
 import { p2c, peakEwma } from '../balancing/two-choices.ts';
 import { weightedRandom } from '../balancing/weighted-random.ts';
 
-/** What is known of the backends to choose from; an index means the same one everywhere. */
+/** The backends to choose from. All members use the same indexes. */
 export interface Candidates {
   readonly weights: readonly number[];
   readonly ids: () => readonly string[];
@@ -21,25 +18,27 @@ export interface Candidates {
 }
 
 export interface AlgorithmKind {
-  /** Equal keys get equal backends on every node: no slow start, no zones, and a cap of the load instead. */
+  /**
+   * True if a key maps to the same backend on every node. Such algorithms use bounded load, not slow start or zones.
+   */
   readonly hashes: boolean;
-  /** The time to the response head is measured for it. */
+  /** True if the algorithm needs the time to response headers to be measured. */
   readonly usesLatency: boolean;
   chooser(candidates: Candidates): Chooser;
 }
 
-const ordinary = { hashes: false, usesLatency: false };
+const nonHashing = { hashes: false, usesLatency: false };
 const hashing = { hashes: true, usesLatency: false };
 
 export const ALGORITHMS: Readonly<Record<Algorithm, AlgorithmKind>> = {
-  'round-robin': { ...ordinary, chooser: ({ weights, random }) => smoothRoundRobin(weights, random) },
+  'round-robin': { ...nonHashing, chooser: ({ weights, random }) => smoothRoundRobin(weights, random) },
   'least-connections': {
-    ...ordinary,
+    ...nonHashing,
     chooser: ({ weights, loadOf, random }) => leastConnections(weights, loadOf, random),
   },
-  p2c: { ...ordinary, chooser: ({ weights, loadOf, random }) => p2c(weights, loadOf, random) },
+  p2c: { ...nonHashing, chooser: ({ weights, loadOf, random }) => p2c(weights, loadOf, random) },
   ewma: { hashes: false, usesLatency: true, chooser: ({ weights, ...measured }) => peakEwma(weights, measured) },
-  random: { ...ordinary, chooser: ({ weights, random }) => weightedRandom(weights, random) },
+  random: { ...nonHashing, chooser: ({ weights, random }) => weightedRandom(weights, random) },
   rendezvous: { ...hashing, chooser: ({ ids, weights }) => rendezvous(ids(), weights) },
   maglev: { ...hashing, chooser: ({ ids, weights }) => maglev(ids(), weights) },
 };

@@ -1,8 +1,8 @@
 /**
- * Applies a change of single backends' numbers without compiling the table anew: the cost follows the pools that changed.
+ * Applies changes to the weight, state or verdict of individual backends without rebuilding the table.
  *
- * The pools of the old and the new table are the same objects, so a request that began before the change retries by
- * the new numbers. That is wanted: a backend that was just found down must not be its second choice.
+ * The old and new tables share their pool objects, so a request that is already in progress uses the new values when it
+ * retries. This is intentional: it must not retry on a backend that was just marked down.
  */
 import type { BackendDelta } from '@flotilla/shared';
 import type { LiveTable } from './build-table.ts';
@@ -13,7 +13,7 @@ export interface DeltaHead {
   readonly logTimeMs: number;
 }
 
-/** The table that follows. Deltas for backends that the table does not have are ignored: a snapshot without them is newer. */
+/** Returns the next table. Ignores deltas for unknown backends, which a newer snapshot has removed. */
 export function applyDelta(table: LiveTable, head: DeltaHead, deltas: readonly BackendDelta[]): LiveTable {
   for (const delta of deltas) table.pools.entries.get(delta.pool)?.update(delta);
   return { ...table, index: head.index, revision: head.revision };

@@ -1,4 +1,4 @@
-/** Who may take work: states, verdicts, tiers, fail-open, suspicion, retries, slow start; and what a delta changes. */
+/** Tests backend selection by state, verdict, tier, zone, suspicion and slow start, and the effect of deltas. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Algorithm, BackendSpec, PoolSpec } from '@flotilla/shared';
@@ -25,15 +25,15 @@ function context(tried: Backend[] = [], clientIp = '10.0.0.1'): PickContext {
   return { clientIp, path: '/', query: '', header: () => undefined, tried };
 }
 
-/** Ids that a hundred picks hit. */
+/** Returns the distinct backend IDs that 100 picks choose. */
 function reachable(table: LiveTable, tried: Backend[] = []): string[] {
   const pool = table.pools.get('app')!;
-  const ids = Array.from({ length: 100 }, (_, at) => pool.pick(context(tried, `10.0.0.${at}`))?.id ?? 'none');
+  const ids = Array.from({ length: 100 }, (_, index) => pool.pick(context(tried, `10.0.0.${index}`))?.id ?? 'none');
   return [...new Set(ids)].toSorted();
 }
 
-describe('who may take new work', () => {
-  test('enabled, weighted, and not known to be down', () => {
+describe('eligibility for new requests', () => {
+  test('picks only enabled backends that have a weight and are not down or ejected', () => {
     const table = tableOf([
       backendSpec('up'),
       backendSpec('unknown', { verdict: 'unknown' }),
@@ -46,7 +46,7 @@ describe('who may take new work', () => {
     expect(reachable(table)).toEqual(['unknown', 'up']);
   });
 
-  test('a backup tier serves only when no better one can', () => {
+  test('uses a backup tier only if no higher tier is available', () => {
     const specs = [backendSpec('main'), backendSpec('backup', { priority: 1 }), backendSpec('last', { priority: 9 })];
     expect(reachable(tableOf(specs))).toEqual(['main']);
     const table = tableOf([{ ...specs[0]!, verdict: 'down' }, ...specs.slice(1)]);
@@ -54,7 +54,7 @@ describe('who may take new work', () => {
     expect(reachable(table, [table.pools.get('app')!.backend('backup')!])).toEqual(['last']);
   });
 
-  test('the own zone serves while it can, then the others of the tier', () => {
+  test('prefers the local zone and falls back to other zones of the same tier', () => {
     const inZone = (id: string, zone: string) => backendSpec(id, { tags: { zone } });
     const specs = [inZone('a', 'east'), inZone('b', 'west'), backendSpec('backup', { priority: 1 })];
     const table = tableOf(specs, {}, 'west');
@@ -64,13 +64,13 @@ describe('who may take new work', () => {
     expect(reachable(tableOf(specs))).toEqual(['a', 'b']);
   });
 
-  test('fails open only where the pool says so, and never into maintenance', () => {
+  test('fails open only with failOpen, and never to a backend in maintenance', () => {
     const specs = [backendSpec('a', { verdict: 'down' }), backendSpec('b', { state: 'maintenance', verdict: 'down' })];
     expect(reachable(tableOf(specs))).toEqual(['none']);
     expect(reachable(tableOf(specs, { failOpen: true }))).toEqual(['a']);
   });
 
-  test('a pinned session stays while its backend drains, and leaves when it is down', () => {
+  test('serves pinned sessions on a draining backend but not on a down one', () => {
     const table = tableOf([
       backendSpec('a', { state: 'draining' }),
       backendSpec('b', { verdict: 'down' }),
@@ -82,7 +82,7 @@ describe('who may take new work', () => {
 });
 
 describe('suspicion', () => {
-  test('a suspect is passed over while another can serve, and asked when none can', () => {
+  test('skips a suspect backend unless all backends are suspect', () => {
     const table = tableOf([backendSpec('a'), backendSpec('b')]);
     const pool = table.pools.get('app')!;
     pool.backend('a')!.runtime.suspectUntilMs = 2_000;
@@ -93,7 +93,7 @@ describe('suspicion', () => {
     expect(reachable(table)).toEqual(['a', 'b']);
   });
 
-  test('so is what this node cannot reach', () => {
+  test('skips a backend that this node cannot reach', () => {
     const table = tableOf([backendSpec('a'), backendSpec('b')]);
     const { runtime } = table.pools.get('app')!.backend('b')!;
     runtime.locallyDown = true;
@@ -103,7 +103,7 @@ describe('suspicion', () => {
   });
 });
 
-test('slow start gives a newcomer little at first and its share at the end', () => {
+test('slow start ramps a new backend from a small share to its full share', () => {
   const table = tableOf([backendSpec('old', { upSinceMs: -60_000 }), backendSpec('new')], { slowStartMs: 20_000 });
   const pool = table.pools.get('app')!;
   const shareOfNew = (): number =>
@@ -118,8 +118,10 @@ test('slow start gives a newcomer little at first and its share at the end', () 
 describe.each(['round-robin', 'least-connections', 'p2c', 'ewma', 'random', 'rendezvous', 'maglev'] as Algorithm[])(
   '%s',
   (algorithm) => {
-    test('retries reach every backend once, then nobody', () => {
-      const specs = ['a', 'b', 'c', 'd'].map((id, at) => backendSpec(id, { weight: 10 ** at, priority: at % 2 }));
+    test('retries try every backend once and then return null', () => {
+      const specs = ['a', 'b', 'c', 'd'].map((id, index) =>
+        backendSpec(id, { weight: 10 ** index, priority: index % 2 }),
+      );
       const pool = tableOf(specs, { algorithm }).pools.get('app')!;
       const tried: Backend[] = [];
       for (let attempt = 0; attempt < specs.length; attempt++) tried.push(pool.pick(context(tried))!);
@@ -130,9 +132,9 @@ describe.each(['round-robin', 'least-connections', 'p2c', 'ewma', 'random', 'ren
 );
 
 test.each(['rendezvous', 'maglev'] as Algorithm[])(
-  '%s: the same answer whatever the order of the backends',
+  '%s picks the same backend regardless of backend order',
   (algorithm) => {
-    const specs = Array.from({ length: 12 }, (_, at) => backendSpec(`b${at}`, { weight: (at % 4) + 1 }));
+    const specs = Array.from({ length: 12 }, (_, index) => backendSpec(`b${index}`, { weight: (index % 4) + 1 }));
     const pick = (table: LiveTable, ip: string): string | undefined =>
       table.pools.get('app')!.pick(context([], ip))?.id;
     fc.assert(
@@ -144,25 +146,25 @@ test.each(['rendezvous', 'maglev'] as Algorithm[])(
   },
 );
 
-describe('a delta', () => {
+describe('deltas', () => {
   const head = { index: 7, revision: 3, logTimeMs: 9_000 };
-  const numbers = { weight: 100, state: 'enabled', verdict: 'up', upSinceMs: 0 } as const;
+  const values = { weight: 100, state: 'enabled', verdict: 'up', upSinceMs: 0 } as const;
 
-  test('changes one backend and the index', () => {
+  test('a delta updates one backend and the table index', () => {
     const before = tableOf([backendSpec('a'), backendSpec('b')]);
     expect(reachable(before)).toEqual(['a', 'b']);
-    const after = applyDelta(before, head, [{ pool: 'app', id: 'b', ...numbers, verdict: 'down' }]);
+    const after = applyDelta(before, head, [{ pool: 'app', id: 'b', ...values, verdict: 'down' }]);
     expect(after).toMatchObject({ index: 7, revision: 3 });
     expect(after.pools.get('app')?.backends.map(({ spec }) => spec.verdict)).toEqual(['up', 'down']);
     expect(reachable(after)).toEqual(['a']);
     expect(after.listeners).toBe(before.listeners);
   });
 
-  test('for a backend that is not there is ignored', () => {
+  test('ignores a delta for an unknown backend or pool', () => {
     const table = tableOf([backendSpec('a')]);
     const after = applyDelta(table, head, [
-      { pool: 'app', id: 'zz', ...numbers },
-      { pool: 'zz', id: 'a', ...numbers },
+      { pool: 'app', id: 'zz', ...values },
+      { pool: 'zz', id: 'a', ...values },
     ]);
     expect(reachable(after)).toEqual(['a']);
     expect(after.index).toBe(7);
@@ -170,7 +172,7 @@ describe('a delta', () => {
 });
 
 describe('runtimes', () => {
-  test('survive a table swap, and are retired with their backend', () => {
+  test('keeps a runtime across table swaps and retires it with its backend', () => {
     const retired: string[] = [];
     const registry = new RuntimeRegistry(privateCounts(1_024), (runtime) => retired.push(runtime.key));
     const [a, b] = [backendSpec('a', { slot: 1 }), backendSpec('b', { slot: 2 })];
@@ -184,7 +186,7 @@ describe('runtimes', () => {
     expect(registry.get('app', a).inFlight()).toBe(0);
   });
 
-  test('latency: a peak counts at once and fades', () => {
+  test('the latency average rises to a peak immediately and then decays', () => {
     const runtime = new RuntimeRegistry(privateCounts(1_024)).get('app', backendSpec('a'));
     runtime.observeLatency(10, 1_000);
     runtime.observeLatency(100, 1_010);

@@ -1,8 +1,8 @@
 /**
- * A pool of the routing table: its backends and the choice among them.
+ * A pool in the routing table: its backends and the logic for picking one.
  *
- * A change of one backend's numbers ({@link BackendPool.update}) only drops the plan; the next pick compiles it anew for this
- * pool alone. Retries, suspicion and local reachability are handled here, so the choosers stay pure.
+ * {@link BackendPool.update} only discards the pool's plan, and the next pick rebuilds it. Retries, suspect backends
+ * and local reachability are handled here, so that the choosers need not know about them.
  */
 import { type BackendDelta, hash32, type PoolSpec } from '@flotilla/shared';
 import type { Skip } from '../balancing/chooser.ts';
@@ -25,20 +25,20 @@ export class BackendPool implements Pool {
   readonly #mark: PoolMark;
   #plan: PickPlan | null = null;
 
-  constructor(spec: PoolSpec, backends: readonly Backend[], around: { inputs: PickInputs; mark: PoolMark }) {
+  constructor(spec: PoolSpec, backends: readonly Backend[], options: { inputs: PickInputs; mark: PoolMark }) {
     this.spec = spec;
     this.kind = ALGORITHMS[spec.algorithm];
     this.backends = backends;
     this.#byId = new Map(backends.map((backend) => [backend.id, backend]));
-    this.#inputs = around.inputs;
-    this.#mark = around.mark;
+    this.#inputs = options.inputs;
+    this.#mark = options.mark;
   }
 
   backend(id: string): Backend | null {
     return this.#byId.get(id) ?? null;
   }
 
-  /** Gives one backend new numbers, if the pool has it. */
+  /** Updates the weight, state and verdict of one backend. Ignores an unknown ID. */
   update({ id, weight, state, verdict, upSinceMs }: BackendDelta): void {
     const backend = this.#byId.get(id);
     if (backend === undefined) return;
@@ -60,7 +60,7 @@ export class BackendPool implements Pool {
     const keyHash = this.kind.hashes ? hash32(hashKey(this.spec.hash, request), KEY_SEED) : 0;
     const backend = this.#pickFrom(this.plan().tiers, keyHash, request);
     if (backend === null || this.kind.hashes || !this.isFull(backend)) return backend;
-    const other = this.#pickWithRoom(backend, request);
+    const other = this.#pickWithCapacity(backend, request);
     if (other === null) request.waitsForPool = true;
     return other ?? backend;
   }
@@ -74,11 +74,15 @@ export class BackendPool implements Pool {
     return maxConnections !== 0 && runtime.inFlight() >= maxConnections;
   }
 
-  /** Only among backends of the same priority: a backup is for failures, not for load. */
-  #pickWithRoom(full: Backend, { tried }: PickContext): Backend | null {
+  /** Picks a backend with spare capacity and the same priority. Backup tiers are for failures, not for overflow. */
+  #pickWithCapacity(full: Backend, { tried }: PickContext): Backend | null {
     const nowMs = this.#inputs.nowMs();
     const tiers = this.plan().tiers.filter(({ priority }) => priority === full.spec.priority);
-    return pickFrom(tiers, 0, (one) => this.isFull(one) || isSuspect(one, nowMs) || hasBackend(tried, one));
+    return pickFrom(
+      tiers,
+      0,
+      (candidate) => this.isFull(candidate) || isSuspect(candidate, nowMs) || hasBackend(tried, candidate),
+    );
   }
 
   pickByKey(key: string, request: PickContext): Backend | null {
@@ -92,7 +96,7 @@ export class BackendPool implements Pool {
     const anySuspect = this.#mark.suspectUntilMs > nowMs || this.#mark.locallyDownCount > 0;
     if (!anySuspect && request.tried.length === 0) {
       const index = first.choose(keyHash, null);
-      // Only a pool whose every place is at its cap answers -1 here, and a cap is never below the mean.
+      // -1 would mean that every backend is at its load cap, which should not happen: caps are at least the mean.
       if (index >= 0) return first.backends[index] as Backend;
     }
     const wasTried = (backend: Backend): boolean => hasBackend(request.tried, backend);
@@ -114,14 +118,14 @@ function isSuspect(backend: Backend, nowMs: number): boolean {
   return backend.runtime.locallyDown || backend.runtime.suspectUntilMs > nowMs;
 }
 
-/** By id, not by identity: after a table swap the same backend is another object. */
+/** Compares by ID, because a table swap replaces the backend objects. */
 function hasBackend(tried: readonly Backend[], backend: Backend): boolean {
   return tried.some((other) => other.id === backend.id && other.pool === backend.pool);
 }
 
-function pickFrom(tiers: readonly Tier[], keyHash: number, passOver: (backend: Backend) => boolean): Backend | null {
+function pickFrom(tiers: readonly Tier[], keyHash: number, shouldSkip: (backend: Backend) => boolean): Backend | null {
   for (const tier of tiers) {
-    const skip: Skip = (index) => passOver(tier.backends[index] as Backend);
+    const skip: Skip = (index) => shouldSkip(tier.backends[index] as Backend);
     const index = tier.choose(keyHash, skip);
     if (index >= 0) return tier.backends[index] as Backend;
   }

@@ -1,6 +1,6 @@
 /**
- * What balancing promises, over pools at random as a node compiles them: shares by weight within one percent, no more disruption than
- * theory asks for, the same answer on every node, and one ramp of slow start for all.
+ * Property tests over random pools: shares match weights within one percent, pool changes move few keys, and all nodes
+ * agree on hashing and on slow start.
  */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -14,14 +14,14 @@ import type { PickContext, Pool } from './table.ts';
 const ALL: readonly Algorithm[] = ['round-robin', 'least-connections', 'p2c', 'ewma', 'random', 'rendezvous', 'maglev'];
 const HASHING: readonly Algorithm[] = ['rendezvous', 'maglev'];
 const DRAWS = 30_000;
-/** Of Maglev's table, by its paper: a few keys move though their backend stays. */
+/** Allowed share of keys that Maglev moves between backends that were not changed (see the Maglev paper). */
 const MAGLEV_EXTRA_RATIO = 0.1;
 
 interface NodeClock {
   logNowMs: number;
 }
 
-/** The pool as one node has it: its own random numbers, its own clock, its own counts. */
+/** Builds the pool as one node would, with its own random source, clock and counters. */
 function nodePool(
   backends: readonly BackendSpec[],
   spec: Partial<PoolSpec>,
@@ -36,7 +36,7 @@ function nodePool(
   return pool;
 }
 
-const from = (clientIp: string): PickContext => ({
+const requestFrom = (clientIp: string): PickContext => ({
   clientIp,
   path: '/',
   query: '',
@@ -48,35 +48,35 @@ const ipOf = (key: number): string => `10.${key >> 16}.${(key >> 8) & 255}.${key
 function shares(pool: Pool, draws = DRAWS): Map<string, number> {
   const counts = new Map<string, number>();
   for (let key = 0; key < draws; key++) {
-    const id = pool.pick(from(ipOf(key)))?.id ?? '';
+    const id = pool.pick(requestFrom(ipOf(key)))?.id ?? '';
     counts.set(id, (counts.get(id) ?? 0) + 1);
   }
   return new Map([...counts].map(([id, count]) => [id, count / draws]));
 }
 
-const answers = (pool: Pool, keys: number): (string | undefined)[] =>
-  Array.from({ length: keys }, (_, key) => pool.pick(from(ipOf(key)))?.id);
+const assignments = (pool: Pool, keys: number): (string | undefined)[] =>
+  Array.from({ length: keys }, (_, key) => pool.pick(requestFrom(ipOf(key)))?.id);
 
 const weights = fc.array(fc.integer({ min: 1, max: 1_000 }), { minLength: 1, maxLength: 24 });
 const backendsOf = (all: readonly number[]): BackendSpec[] =>
-  all.map((weight, at) => backendSpec(`b${at}`, { weight }));
+  all.map((weight, index) => backendSpec(`b${index}`, { weight }));
 const runs = { numRuns: 6, seed: 4 };
 
 describe.each(ALL)('%s', (algorithm) => {
-  test('a share is within one percent of its weight', () => {
+  test('gives each backend its weighted share within one percent', () => {
     fc.assert(
       fc.property(weights, (all) => {
         const total = all.reduce((sum, weight) => sum + weight, 0);
         const actual = shares(nodePool(backendsOf(all), { algorithm }));
-        for (const [at, weight] of all.entries())
-          expect(Math.abs((actual.get(`b${at}`) ?? 0) - weight / total)).toBeLessThan(0.01);
+        for (const [index, weight] of all.entries())
+          expect(Math.abs((actual.get(`b${index}`) ?? 0) - weight / total)).toBeLessThan(0.01);
       }),
       runs,
     );
   });
 });
 
-/** The share of a newcomer on three nodes, at each of these times of the log. */
+/** Returns a new backend's share of traffic on three nodes, at each of the given log times. */
 function newcomerShares(algorithm: Algorithm, atMs: readonly number[]): number[][] {
   const clock = { logNowMs: 0 };
   const backends = [backendSpec('old'), backendSpec('new', { upSinceMs: 50_000 })];
@@ -87,18 +87,18 @@ function newcomerShares(algorithm: Algorithm, atMs: readonly number[]): number[]
   });
 }
 
-describe('slow start, on every node alike', () => {
+describe('slow start across nodes', () => {
   test.each(ALL.filter((algorithm) => !HASHING.includes(algorithm)))(
-    '%s: a small share first, in the end a whole one',
+    '%s ramps a new backend up to its full share on every node',
     (algorithm) => {
       const expected = [1 / 21, 11 / 31, 1 / 2];
       const actual = newcomerShares(algorithm, [50_000, 55_000, 60_000]);
-      for (const [at, shareOfNodes] of actual.entries())
-        for (const share of shareOfNodes) expect(Math.abs(share - (expected[at] ?? 0))).toBeLessThan(0.03);
+      for (const [index, shareOfNodes] of actual.entries())
+        for (const share of shareOfNodes) expect(Math.abs(share - (expected[index] ?? 0))).toBeLessThan(0.03);
     },
   );
 
-  test.each(HASHING)('%s: a whole share at once, because every step would move keys twice', (algorithm) => {
+  test.each(HASHING)('%s skips slow start, because every step would move keys', (algorithm) => {
     for (const share of newcomerShares(algorithm, [50_000]).flat()) expect(share).toBeCloseTo(0.5, 1);
   });
 });
@@ -106,41 +106,41 @@ describe('slow start, on every node alike', () => {
 describe.each(HASHING)('%s', (algorithm) => {
   const keys = 4_000;
 
-  test('every node gives every key the same answer, whatever the order of its configuration', () => {
+  test('all nodes map a key to the same backend regardless of configuration order', () => {
     fc.assert(
       fc.property(weights, fc.nat(), (all, seed) => {
         const backends = backendsOf(all);
         const random = seededRandom(seed);
         const shuffled = backends.toSorted(() => random() - 0.5);
-        expect(answers(nodePool(shuffled, { algorithm }, 2), 300)).toEqual(
-          answers(nodePool(backends, { algorithm }, 1), 300),
+        expect(assignments(nodePool(shuffled, { algorithm }, 2), 300)).toEqual(
+          assignments(nodePool(backends, { algorithm }, 1), 300),
         );
       }),
       runs,
     );
   });
 
-  test('who leaves moves its own keys, who comes draws its share, and few others move', () => {
-    const few = algorithm === 'rendezvous' ? 0 : MAGLEV_EXTRA_RATIO;
+  test('adding or removing a backend moves its share of keys and few others', () => {
+    const maxMovedRatio = algorithm === 'rendezvous' ? 0 : MAGLEV_EXTRA_RATIO;
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 50, max: 200 }), { minLength: 3, maxLength: 16 }),
         fc.nat(),
-        (all, which) => {
+        (all, removedIndex) => {
           const backends = backendsOf(all);
-          const gone = backends[which % backends.length]?.id;
-          const whole = answers(nodePool(backends, { algorithm }), keys);
-          const without = answers(
+          const removed = backends[removedIndex % backends.length]?.id;
+          const withAll = assignments(nodePool(backends, { algorithm }), keys);
+          const without = assignments(
             nodePool(
-              backends.filter(({ id }) => id !== gone),
+              backends.filter(({ id }) => id !== removed),
               { algorithm },
             ),
             keys,
           );
-          const strayed = whole.filter((id, key) => id !== gone && id !== without[key]).length;
-          expect(strayed / keys).toBeLessThanOrEqual(few);
-          const share = (all[which % all.length] ?? 0) / all.reduce((sum, weight) => sum + weight, 0);
-          expect(Math.abs(whole.filter((id) => id === gone).length / keys - share)).toBeLessThan(0.03);
+          const movedCount = withAll.filter((id, key) => id !== removed && id !== without[key]).length;
+          expect(movedCount / keys).toBeLessThanOrEqual(maxMovedRatio);
+          const share = (all[removedIndex % all.length] ?? 0) / all.reduce((sum, weight) => sum + weight, 0);
+          expect(Math.abs(withAll.filter((id) => id === removed).length / keys - share)).toBeLessThan(0.03);
         },
       ),
       runs,
@@ -162,26 +162,27 @@ describe.each(HASHING)('%s', (algorithm) => {
       (key: string) => ({ header: (name: string) => (name === 'cookie' ? `a=b; sid=${key}` : undefined) }),
     ],
   ] as readonly [string, HashSource, (key: string) => Partial<PickContext>][])(
-    'goes by the %s, and by nothing else',
+    'hashes only the configured key: %s',
     (_, hash, request) => {
       const pool = nodePool(backendsOf([1, 1, 1, 1, 1]), { algorithm, hash });
-      const of = (key: string, more: Partial<PickContext> = {}) =>
-        pool.pick({ ...from('192.0.2.1'), ...more, ...request(key) })?.id;
+      const pickFor = (key: string, overrides: Partial<PickContext> = {}) =>
+        pool.pick({ ...requestFrom('192.0.2.1'), ...overrides, ...request(key) })?.id;
       const others: Partial<PickContext>[] = [{ clientIp: '192.0.2.9' }, { path: '/other' }, { query: 'x=y' }];
-      for (const key of ['ada', 'bob', 'eve']) for (const other of others) expect(of(key, other)).toBe(of(key));
-      expect(new Set(Array.from({ length: 60 }, (__, at) => of(`key${at}`))).size).toBe(5);
+      for (const key of ['ada', 'bob', 'eve'])
+        for (const other of others) expect(pickFor(key, other)).toBe(pickFor(key));
+      expect(new Set(Array.from({ length: 60 }, (__, index) => pickFor(`key${index}`))).size).toBe(5);
     },
   );
 });
 
-test('bounded load: a hot key spills over to others in an order that all nodes share', () => {
+test('bounded load spills a hot key over to other backends in the same order on all nodes', () => {
   const pools = [1, 2].map((node) =>
     nodePool(backendsOf([1, 1, 1]), { algorithm: 'rendezvous', boundedLoadRatio: 1.25 }, node),
   );
   const orders = pools.map((pool) => {
     const order: string[] = [];
     for (let request = 0; request < 30; request++) {
-      const backend = pool.pick(from('10.0.0.1'));
+      const backend = pool.pick(requestFrom('10.0.0.1'));
       backend?.runtime.begin();
       order.push(backend?.id ?? '');
     }

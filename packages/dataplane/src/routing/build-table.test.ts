@@ -1,4 +1,4 @@
-/** Routes: order, hosts, paths; splits; trusted peers; and that a large configuration compiles in no time. */
+/** Tests route matching, traffic splits, trusted peers and the compilation of a large configuration. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
@@ -20,19 +20,19 @@ function listenerOf(routes: readonly RouteSpec[]): ListenerTable {
   return build({ listeners: [listenerSpec('web', { routes })], pools }).listeners.get('web')!;
 }
 
-/** Name of the pool that a request goes to, or null. */
-function ask(
+/** Returns the name of the pool that a request is routed to, or null. */
+function routedPool(
   listener: ListenerTable,
   host: string,
   path = '/',
-  asked: { readonly method?: string; readonly headers?: Record<string, string> } = {},
+  request: { readonly method?: string; readonly headers?: Record<string, string> } = {},
 ): string | null {
-  const route = listener.matchHttp(host, path, asked.method ?? 'GET', (name) => asked.headers?.[name]);
+  const route = listener.matchHttp(host, path, request.method ?? 'GET', (name) => request.headers?.[name]);
   return route?.pool(() => 0)?.spec.name ?? null;
 }
 
 describe('matching', () => {
-  test('the first match wins, whether by exact host, wildcard or none', () => {
+  test('uses the first matching route, whether its host is exact, a wildcard or absent', () => {
     const listener = listenerOf([
       routeTo('a', { host: 'x.example.com', pathPrefix: '/only' }),
       routeTo('b', { host: '*.example.com' }),
@@ -40,14 +40,14 @@ describe('matching', () => {
       routeTo('d', { pathPrefix: '/d' }),
       routeTo('e', { host: '*.com' }),
     ]);
-    expect(ask(listener, 'x.example.com', '/only')).toBe('a');
-    expect(ask(listener, 'x.example.com', '/else')).toBe('b');
-    expect(ask(listener, 'deep.x.example.com')).toBe('b');
-    expect(ask(listener, 'example.com', '/d')).toBe('d');
-    expect(ask(listener, 'example.com', '/e')).toBe('e');
-    expect(ask(listener, 'example.org', '/d/x')).toBe('d');
-    expect(ask(listener, 'example.org', '/')).toBeNull();
-    expect(ask(listener, 'x.example.com.', '/only')).toBe('a');
+    expect(routedPool(listener, 'x.example.com', '/only')).toBe('a');
+    expect(routedPool(listener, 'x.example.com', '/else')).toBe('b');
+    expect(routedPool(listener, 'deep.x.example.com')).toBe('b');
+    expect(routedPool(listener, 'example.com', '/d')).toBe('d');
+    expect(routedPool(listener, 'example.com', '/e')).toBe('e');
+    expect(routedPool(listener, 'example.org', '/d/x')).toBe('d');
+    expect(routedPool(listener, 'example.org', '/')).toBeNull();
+    expect(routedPool(listener, 'x.example.com.', '/only')).toBe('a');
   });
 
   test.each([
@@ -58,24 +58,24 @@ describe('matching', () => {
     ['/api/', '/api', false],
     ['/api/', '/api/x', true],
     ['/', '/anything', true],
-  ])('prefix %s and path %s: %s', (pathPrefix, path, matches) => {
-    expect(ask(listenerOf([routeTo('a', { pathPrefix })]), 'h', path)).toBe(matches ? 'a' : null);
+  ])('prefix %s matches path %s: %s', (pathPrefix, path, matches) => {
+    expect(routedPool(listenerOf([routeTo('a', { pathPrefix })]), 'h', path)).toBe(matches ? 'a' : null);
   });
 
-  test('method, exact path and headers', () => {
+  test('matches routes by method, exact path and headers', () => {
     const listener = listenerOf([
       routeTo('a', { method: 'POST' }),
       routeTo('b', { path: '/exact' }),
       routeTo('c', { headers: [{ name: 'X-A', value: 'b' }] }),
     ]);
-    expect(ask(listener, 'h', '/', { method: 'POST' })).toBe('a');
-    expect(ask(listener, 'h', '/exact')).toBe('b');
-    expect(ask(listener, 'h', '/exact/')).toBeNull();
-    expect(ask(listener, 'h', '/', { headers: { 'x-a': 'b' } })).toBe('c');
-    expect(ask(listener, 'h', '/', { headers: { 'x-a': 'B' } })).toBeNull();
+    expect(routedPool(listener, 'h', '/', { method: 'POST' })).toBe('a');
+    expect(routedPool(listener, 'h', '/exact')).toBe('b');
+    expect(routedPool(listener, 'h', '/exact/')).toBeNull();
+    expect(routedPool(listener, 'h', '/', { headers: { 'x-a': 'b' } })).toBe('c');
+    expect(routedPool(listener, 'h', '/', { headers: { 'x-a': 'B' } })).toBeNull();
   });
 
-  test('the index by host answers as trying every route in order does', () => {
+  test('the host index finds the same route as a linear search', () => {
     const label = fc.constantFrom('a', 'b', 'c');
     const name = fc.array(label, { minLength: 1, maxLength: 3 }).map((labels) => labels.join('.'));
     const pattern = fc.oneof(
@@ -83,22 +83,22 @@ describe('matching', () => {
       name,
       name.map((suffix) => `*.${suffix}`),
     );
-    const covers = (host: string | null, asked: string): boolean =>
+    const covers = (host: string | null, actual: string): boolean =>
       host === null ||
-      host === asked ||
-      (host.startsWith('*.') && asked.endsWith(host.slice(1)) && asked.length >= host.length);
+      host === actual ||
+      (host.startsWith('*.') && actual.endsWith(host.slice(1)) && actual.length >= host.length);
     fc.assert(
-      fc.property(fc.array(pattern, { maxLength: 12 }), name, (patterns, asked) => {
+      fc.property(fc.array(pattern, { maxLength: 12 }), name, (patterns, requestHost) => {
         const listener = listenerOf(patterns.map((host) => routeTo('a', { host })));
-        const expected = patterns.findIndex((host) => covers(host, asked));
-        const found = listener.matchHttp(asked, '/', 'GET', () => undefined);
+        const expected = patterns.findIndex((host) => covers(host, requestHost));
+        const found = listener.matchHttp(requestHost, '/', 'GET', () => undefined);
         expect(found === null ? -1 : listener.spec.routes.indexOf(found.spec)).toBe(expected);
       }),
     );
   });
 });
 
-test('a split follows its weights', () => {
+test('splits traffic between pools by weight', () => {
   const split = [
     { pool: 'a', weight: 90 },
     { pool: 'b', weight: 10 },
@@ -111,7 +111,7 @@ test('a split follows its weights', () => {
   expect(names).not.toContain(undefined);
 });
 
-test('forwarding fields and PROXY headers are believed of listed peers only', () => {
+test('trusts forwarding headers and PROXY headers only from listed peers', () => {
   const proxyProtocol = { accept: true, trusted: ['10.0.0.0/8'] };
   const spec = listenerSpec('web', { trustedProxies: ['192.0.2.7', 'fd00::/8'], proxyProtocol });
   const listener = build({ listeners: [spec] }).listeners.get('web')!;
@@ -129,7 +129,7 @@ test('compiles 10,000 backends in 1,000 pools', () => {
   const pools = Array.from({ length: 1_000 }, (_, pool) =>
     poolSpec(`p${pool}`, {
       algorithm: 'maglev',
-      backends: Array.from({ length: 10 }, (__, at) => backendSpec(`b${at}`, { slot: pool * 10 + at })),
+      backends: Array.from({ length: 10 }, (__, index) => backendSpec(`b${index}`, { slot: pool * 10 + index })),
     }),
   );
   const table = build({ pools });

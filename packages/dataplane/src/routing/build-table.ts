@@ -1,6 +1,6 @@
 /**
- * Compiles a routing update into the next routing table. The cost follows the size of the update, not that of the table, and
- * everything that can wait for the first request of its pool or host waits.
+ * Compiles a routing update into the next routing table. The cost is proportional to the size of the update rather than
+ * the table, and as much work as possible is deferred until a pool or host is first used.
  */
 import { certificateKey, encodedItems, routeKey } from '@flotilla/shared';
 import type {
@@ -21,10 +21,10 @@ import { BuiltPool, EncodedPool, type PoolEntry, PoolStore } from './pool-store.
 import type { RuntimeRegistry } from './runtime-registry.ts';
 import type { Backend, BackendRuntime, ListenerTable, RoutingTable } from './table.ts';
 
-/** Indexing this many takes about a millisecond. */
+/** Number of items indexed per step, which takes about a millisecond. */
 const STEP_ITEMS_COUNT = 128;
 
-/** A table that can follow deltas and updates. Only `apply-delta.ts` and the owner of the table know it as such. */
+/** A table that can apply deltas and updates. Only `apply-delta.ts` and the table's owner use this type. */
 export interface LiveTable extends RoutingTable {
   readonly pools: PoolStore;
   readonly certificates: CertificateStore;
@@ -41,15 +41,15 @@ export function buildTable(snapshot: RoutingSnapshot, registry: RuntimeRegistry,
   return new TableBuilder(null, { snapshot }, { registry, inputs }).finish();
 }
 
-/** Every runtime that a table uses: what {@link RuntimeRegistry.sweep} must keep. */
+/** Returns all runtimes that a table uses, which {@link RuntimeRegistry.sweep} must keep. */
 export function runtimesOf({ pools }: LiveTable): Set<BackendRuntime> {
   const backends = pools.entries.values().flatMap(({ built }) => built?.backends ?? []);
   return new Set(backends.map(({ runtime }) => runtime));
 }
 
 /**
- * Lists that come in steps are added to copies, so the previous table stays in use until `finish`. That changes the other lists of
- * the previous table in place.
+ * Builds the next table. Collections that are filled in steps are copied first, so the previous table stays usable
+ * until `finish`. The other collections are shared with the previous table, and `finish` modifies them in place.
  */
 export class TableBuilder {
   readonly #update: RoutingUpdate;
@@ -59,9 +59,9 @@ export class TableBuilder {
   readonly #certificates: CertificateStore;
   readonly #newest: NewestPools;
   readonly #listeners: ReadonlyMap<string, CompiledListener>;
-  /** Backends that came ahead of their pool. */
+  /** Backends that arrived before their pool, by pool name. */
   readonly #backends = new Map<string, Backend[]>();
-  /** Pools of the previous table that the next one does not have. Their backends may have to be retired. */
+  /** Pools of the previous table that were replaced or removed. Their backends may need to be retired. */
   readonly replaced: PoolEntry[] = [];
 
   constructor(previous: LiveTable | null, update: RoutingUpdate, sources: TableSources) {
@@ -69,10 +69,11 @@ export class TableBuilder {
     this.#sources = sources;
     this.#previous = previous;
     const base = update.removed === undefined ? null : previous;
-    const isKept = (type: RoutingPart['type']): boolean =>
+    const isReused = (type: RoutingPart['type']): boolean =>
       update.parts?.some((part) => part.type === type && part.items.length > 0) !== true;
-    this.#pools = base && isKept('pools') ? base.pools : new PoolStore(base?.pools);
-    this.#certificates = base && isKept('certificates') ? base.certificates : new CertificateStore(base?.certificates);
+    this.#pools = base && isReused('pools') ? base.pools : new PoolStore(base?.pools);
+    this.#certificates =
+      base && isReused('certificates') ? base.certificates : new CertificateStore(base?.certificates);
     this.#newest = previous?.newest ?? { pools: this.#pools };
     this.#listeners = new Map(
       update.snapshot.listeners.map((spec) => [spec.name, new CompiledListener(spec, this.#newest)]),
@@ -159,7 +160,7 @@ function* inSteps<Key, Item>(
   }
 }
 
-// The table keeps the next two closures. Inside the builder they would keep it alive, and with it every earlier table.
+// The table retains the next two closures. If the builder created them, they would retain it and all earlier tables.
 function poolBuilder(sources: TableSources): (spec: PoolSpec, backends?: readonly Backend[]) => BackendPool {
   const { registry, inputs } = sources;
   return (spec, backends = spec.backends.map((backend) => buildBackend(spec.name, backend, sources))) =>

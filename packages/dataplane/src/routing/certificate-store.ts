@@ -1,17 +1,17 @@
-/** The certificates of a routing table, by their name and by the host names in them. Replacing one does not touch the others. */
+/** A routing table's certificates, indexed by name and by host name. Replacing one does not affect the others. */
 import { type CertificateKey, type CertificateSpec, EncodedItem } from '@flotilla/shared';
 import { type CertificateFacts, certificateFacts } from '@flotilla/shared/runtime';
 
 export interface Certificate extends CertificateSpec {
-  /** Null if it cannot be read. */
+  /** Null if the certificate cannot be parsed. */
   readonly facts: CertificateFacts | null;
 }
 
 export interface Certificates {
   get(name: string | null): Certificate | undefined;
-  /** `host` is a lower-case name as certificates have it, such as `*.example.com`. */
+  /** `host` is a lowercase name exactly as it appears in certificates, such as `*.example.com`. */
   forHost(host: string): readonly Certificate[];
-  /** Some hosts may have certificates with different key algorithms, such as ECDSA and RSA. */
+  /** True if the store has several key algorithms, such as ECDSA and RSA, so a host may have more than one. */
   readonly hasAlternatives: boolean;
 }
 
@@ -19,11 +19,11 @@ type Source = CertificateSpec | EncodedItem<CertificateSpec>;
 
 const specOf = (source: Source): CertificateSpec => (source instanceof EncodedItem ? source.decode() : source);
 
-/** One version of a certificate, which is read when it is first used. */
+/** One version of a certificate, parsed on first use. */
 class Entry {
   readonly hosts: readonly string[];
   readonly keyAlgorithm: string;
-  /** Decoded on first use: an entry that is in use outlives updates, and must not keep their memory. */
+  /** Replaced by the decoded spec on first use, so that a long-lived entry does not retain the update's buffer. */
   #source: Source;
   #certificate: Certificate | null = null;
 
@@ -50,9 +50,9 @@ const NONE: readonly Entry[] = [];
 
 export class CertificateStore implements Certificates {
   readonly #byName: Map<string, Entry>;
-  /** The lists are never changed, so a copy of the store can share them. */
+  /** The arrays are immutable, so copies of the store can share them. */
   readonly #byHost: Map<string, readonly Entry[]>;
-  /** How many certificates with host names have each key algorithm. */
+  /** The number of certificates per key algorithm, counting only those with host names. */
   readonly #algorithms: Map<string, number>;
 
   constructor(original?: CertificateStore) {
@@ -73,10 +73,12 @@ export class CertificateStore implements Certificates {
     return this.#entriesOf(host).map(({ certificate }) => certificate);
   }
 
-  /** An unchanged certificate keeps the identity that it has in `previous`, and with it its TLS contexts and connections. */
+  /**
+   * Reuses the object from `previous` for an unchanged certificate, which preserves its TLS contexts and connections.
+   */
   set(key: CertificateKey, source: Source, previous: CertificateStore): void {
-    const known = previous.#byName.get(key.name);
-    const entry = known?.isInUseAs(source) === true ? known : new Entry(key, source);
+    const existing = previous.#byName.get(key.name);
+    const entry = existing?.isInUseAs(source) === true ? existing : new Entry(key, source);
     this.delete(key.name);
     this.#byName.set(key.name, entry);
     this.#count(entry, 1);

@@ -1,4 +1,4 @@
-/** Networks of both families, mapped addresses, and what is no address. */
+/** Tests CIDR matching with IPv4, IPv6, IPv4-mapped and invalid addresses. */
 import { expect, test } from 'vitest';
 import { CidrSet } from './cidr.ts';
 
@@ -20,11 +20,11 @@ test.each([
   ['10.0.0.0/8', 'not an address', false],
   ['10.0.0.0/33', '10.0.0.1', false],
   ['nonsense', '10.0.0.1', false],
-])('%s has %s: %s', (cidr, ip, expected) => {
+])('%s contains %s: %s', (cidr, ip, expected) => {
   expect(new CidrSet([cidr]).has(ip)).toBe(expected);
 });
 
-test('no networks, no members; all networks, all members', () => {
+test('an empty set contains no address, and the default routes contain every address', () => {
   expect(new CidrSet([]).has('10.0.0.1')).toBe(false);
   expect(new CidrSet(['0.0.0.0/0', '::/0']).has('2001:db8::1')).toBe(true);
 });

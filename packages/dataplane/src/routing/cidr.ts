@@ -1,8 +1,8 @@
 /**
- * Sets of IPv4 and IPv6 networks, for the lists of trusted peers.
+ * Sets of IPv4 and IPv6 networks, used for lists of trusted peers.
  *
- * An IPv4-mapped IPv6 address (`::ffff:10.0.0.1`) is its IPv4 address: dual-stack sockets report IPv4 peers that way.
- * Not a validator: what cannot be parsed is in no set.
+ * An IPv4-mapped address (`::ffff:10.0.0.1`) is treated as IPv4, because dual-stack sockets report IPv4 peers that way.
+ * Input is not validated: invalid networks are ignored, and invalid addresses do not match.
  */
 import { isIPv4, isIPv6 } from 'node:net';
 
@@ -14,15 +14,15 @@ interface Network {
 
 export class CidrSet {
   readonly #networks: readonly Network[];
-  readonly #everything: boolean;
+  readonly #matchesAll: boolean;
 
   constructor(cidrs: readonly string[]) {
     this.#networks = cidrs.map(parseCidr).filter((network) => network !== null);
-    this.#everything = ['0.0.0.0/0', '::/0'].every((all) => cidrs.includes(all));
+    this.#matchesAll = ['0.0.0.0/0', '::/0'].every((all) => cidrs.includes(all));
   }
 
   has(ip: string): boolean {
-    if (this.#everything) return true;
+    if (this.#matchesAll) return true;
     if (this.#networks.length === 0) return false;
     const bytes = addressBytes(ip);
     return bytes !== null && this.#networks.some((network) => contains(network, bytes));
@@ -36,7 +36,7 @@ function parseCidr(cidr: string): Network | null {
   if (slash < 0) return { bytes, prefixBits: bytes.length * 8 };
   const prefix = Number(cidr.slice(slash + 1));
   if (!Number.isInteger(prefix) || prefix < 0) return null;
-  // The prefix of a mapped network counts from the start of its IPv6 form.
+  // The prefix length of an IPv4-mapped network includes the 96 bits before the IPv4 address.
   const mapped = bytes.length === 4 && cidr.includes(':') ? prefix - 96 : prefix;
   return mapped < 0 || mapped > bytes.length * 8 ? null : { bytes, prefixBits: mapped };
 }
@@ -44,14 +44,14 @@ function parseCidr(cidr: string): Network | null {
 function contains(network: Network, bytes: Uint8Array): boolean {
   if (network.bytes.length !== bytes.length) return false;
   const whole = network.prefixBits >> 3;
-  for (let at = 0; at < whole; at++) if (network.bytes[at] !== bytes[at]) return false;
+  for (let index = 0; index < whole; index++) if (network.bytes[index] !== bytes[index]) return false;
   const rest = network.prefixBits & 7;
   if (rest === 0) return true;
   const mask = (0xff << (8 - rest)) & 0xff;
   return ((network.bytes[whole] as number) & mask) === ((bytes[whole] as number) & mask);
 }
 
-/** Four bytes for IPv4 (mapped or not), sixteen for IPv6, null for what is no address. */
+/** Returns 4 bytes for IPv4 (including IPv4-mapped), 16 bytes for IPv6, or null for an invalid address. */
 export function addressBytes(ip: string): Uint8Array | null {
   if (isIPv4(ip)) return Uint8Array.from(ip.split('.'), Number);
   const zone = ip.indexOf('%');

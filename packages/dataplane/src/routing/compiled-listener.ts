@@ -1,19 +1,17 @@
-/**
- * One listener of the routing table: which of its routes takes a request, and whom of its peers it believes.
- */
+/** A listener in the routing table. Matches requests to routes and decides which peers are trusted. */
 import { EncodedItem } from '@flotilla/shared';
 import type { ListenerSpec, RouteKey, RouteSpec } from '@flotilla/shared';
 import { CidrSet } from './cidr.ts';
 import { CompiledRoute, type NewestPools } from './compiled-route.ts';
-import { generousKey, isDeceptive, isOddPath, pathKey, withoutDotSegments } from './path-reading.ts';
+import { lenientKey, isUnsafePath, isOddPath, pathKey, withoutDotSegments } from './path-reading.ts';
 import { RouteIndex } from './route-index.ts';
-import type { Asked } from './route-match.ts';
-import type { ListenerTable, Place, RouteTable } from './table.ts';
+import type { RouteQuery } from './route-match.ts';
+import type { ListenerTable, ResolvedRoute, RouteTable } from './table.ts';
 
 export class CompiledListener implements ListenerTable {
   readonly spec: ListenerSpec;
   readsPaths = false;
-  /** Those of a large update stay encoded until they are first used. */
+  /** Routes from a large update stay encoded until they are first used. */
   readonly #routes: (CompiledRoute | EncodedItem<RouteSpec>)[] = [];
   readonly #newest: NewestPools;
   readonly #byHost = new RouteIndex();
@@ -28,7 +26,7 @@ export class CompiledListener implements ListenerTable {
     this.#proxyProtocolPeers = new CidrSet(spec.proxyProtocol.trusted);
   }
 
-  /** In the order of the configuration. */
+  /** Appends a route. Must be called in configuration order. */
   addRoute({ host, sni, readsPath }: RouteKey, route: CompiledRoute | EncodedItem<RouteSpec>): void {
     this.#byHost.add(host, this.#routes.length);
     this.#bySni.add(sni, this.#routes.length);
@@ -46,43 +44,47 @@ export class CompiledListener implements ListenerTable {
     return route;
   }
 
-  #found(position: number): CompiledRoute | null {
+  #routeOrNull(position: number): CompiledRoute | null {
     return position < 0 ? null : this.#route(position);
   }
 
-  matchHttp(host: string, path: string, method: string, header: Asked['header']): RouteTable | null {
-    return this.#found(this.#byHost.find(host, (at) => this.#route(at).match.accepts(path, method, header)));
+  matchHttp(host: string, path: string, method: string, header: RouteQuery['header']): RouteTable | null {
+    return this.#routeOrNull(
+      this.#byHost.find(host, (position) => this.#route(position).match.accepts(path, method, header)),
+    );
   }
 
-  locate(asked: Asked): Place | null {
-    const { host, path, method, header } = asked;
+  locate(query: RouteQuery): ResolvedRoute | null {
+    const { host, path, method, header } = query;
     if (!isOddPath(path) || !this.#readsPathsOf(host))
       return { path, route: this.matchHttp(host, path, method, header) };
     const resolved = withoutDotSegments(path);
     const key = pathKey(resolved);
-    const generous = generousKey(key);
-    if (isDeceptive(generous)) return null;
+    const lenient = lenientKey(key);
+    if (isUnsafePath(lenient)) return null;
     const route = this.matchHttp(host, key, method, header);
-    if (generous === key) return { path: resolved, route };
-    const other = this.#matchGenerously({ host, path: withoutDotSegments(generous), method, header });
+    if (lenient === key) return { path: resolved, route };
+    const other = this.#matchLeniently({ host, path: withoutDotSegments(lenient), method, header });
     return other === route ? { path: resolved, route } : null;
   }
 
-  #matchGenerously({ host, path, method, header }: Asked): RouteTable | null {
-    return this.#found(this.#byHost.find(host, (at) => this.#route(at).match.acceptsGenerously(path, method, header)));
+  #matchLeniently({ host, path, method, header }: RouteQuery): RouteTable | null {
+    return this.#routeOrNull(
+      this.#byHost.find(host, (position) => this.#route(position).match.acceptsLeniently(path, method, header)),
+    );
   }
 
-  /** Whether the path of a request for this host can make a difference. */
+  /** Whether routing for this host depends on the request path. */
   #readsPathsOf(host: string): boolean {
-    const first = this.#byHost.find(host, (at) => {
-      const { readsPath, takesAll } = this.#route(at).match;
-      return readsPath || takesAll;
+    const first = this.#byHost.find(host, (position) => {
+      const { readsPath, matchesAll } = this.#route(position).match;
+      return readsPath || matchesAll;
     });
-    return this.#found(first)?.match.readsPath === true;
+    return this.#routeOrNull(first)?.match.readsPath === true;
   }
 
   matchSni(sni: string): RouteTable | null {
-    return this.#found(this.#bySni.find(sni, () => true));
+    return this.#routeOrNull(this.#bySni.find(sni, () => true));
   }
 
   trustsProxy(ip: string): boolean {

@@ -1,10 +1,10 @@
-/** One route of a listener: its conditions, and the choice among its pools. */
+/** A compiled route: its match conditions and the weighted choice among its pools. */
 import type { RouteSpec } from '@flotilla/shared';
 import { weightedRandom } from '../balancing/weighted-random.ts';
 import { RouteMatch } from './route-match.ts';
 import type { Pool, Pools, RouteTable } from './table.ts';
 
-/** The pools of the newest table. Routes find their pools here, so replacing a pool does not touch its routes. */
+/** The pools of the newest table. Routes look up their pools here, so replacing a pool does not rebuild its routes. */
 export interface NewestPools {
   pools: Pools;
 }
@@ -12,7 +12,7 @@ export interface NewestPools {
 interface Share {
   readonly name: string;
   readonly weight: number;
-  /** The last pool of that name. A connection of a removed listener keeps using it. */
+  /** The most recent pool with this name. Connections of a removed listener keep using it after it is deleted. */
   pool: Pool;
 }
 
@@ -26,7 +26,7 @@ export class CompiledRoute implements RouteTable {
   constructor(spec: RouteSpec, newest: NewestPools) {
     this.spec = spec;
     this.match = new RouteMatch(spec);
-    // A dangling name cannot pass validation; if one did, its share is simply not served here.
+    // Validation rejects unknown pool names. If one gets through anyway, leave it out of the split.
     this.#shares = (spec.action.type === 'pool' ? spec.action.split : []).flatMap(({ pool: name, weight }) => {
       const pool = weight === 0 ? undefined : newest.pools.get(name);
       return pool === undefined ? [] : [{ name, weight, pool }];

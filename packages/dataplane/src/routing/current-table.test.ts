@@ -1,4 +1,4 @@
-/** Updates of the routing table: they touch only what has changed, and large ones become visible all at once. */
+/** Tests that routing table updates rebuild only what changed, and that large updates take effect atomically. */
 import { routingUpdate } from '@flotilla/shared';
 import type { RoutingUpdate } from '@flotilla/shared';
 import { expect, test } from 'vitest';
@@ -11,10 +11,11 @@ import type { BackendRuntime } from './table.ts';
 const HOSTS_COUNT = 1_000;
 const NOTHING_REMOVED = { listeners: [], pools: [], certificates: [] };
 
-const pool = (at: number, port = 80) => poolSpec(`p${at}`, { backends: [backendSpec('b1', { port, slot: at })] });
+const pool = (position: number, port = 80) =>
+  poolSpec(`p${position}`, { backends: [backendSpec('b1', { port, slot: position })] });
 
 function hosts(index: number, port: number): RoutingUpdate {
-  const pools = Array.from({ length: HOSTS_COUNT }, (_, at) => pool(at, port));
+  const pools = Array.from({ length: HOSTS_COUNT }, (_, position) => pool(position, port));
   const routes = pools.map(({ name }) => routeTo(name, { sni: `${name}.example.com` }));
   return routingUpdate(
     routingSnapshot({ index, pools, listeners: [listenerSpec('web', { protocol: 'tls', routes })] }),
@@ -23,7 +24,7 @@ function hosts(index: number, port: number): RoutingUpdate {
 
 function start(retire?: (runtime: BackendRuntime) => void): {
   current: CurrentTable;
-  portOf: (at: number) => number | undefined;
+  portOf: (position: number) => number | undefined;
 } {
   const inputs = { nowMs: () => 0, logNowMs: () => 0, random: () => 0 };
   const current = new CurrentTable(
@@ -32,8 +33,8 @@ function start(retire?: (runtime: BackendRuntime) => void): {
     new LogClock(() => 0),
   );
   Array.from(current.update(hosts(1, 80)));
-  const routeOf = (at: number) => current.table().listeners.get('web')?.matchSni(`p${at}.example.com`);
-  return { current, portOf: (at) => routeOf(at)?.pool(() => 0)?.backends[0]?.port };
+  const routeOf = (position: number) => current.table().listeners.get('web')?.matchSni(`p${position}.example.com`);
+  return { current, portOf: (position) => routeOf(position)?.pool(() => 0)?.backends[0]?.port };
 }
 
 test('a changed pool is replaced without rebuilding listeners or other pools', () => {
@@ -62,7 +63,7 @@ test('a changed listener matches its routes in their new order', () => {
   expect([3, 4, 9, 500, 502].map(portOf)).toEqual([80, 81, 81, undefined, 80]);
 });
 
-test('a large update builds only the pools that are used, with the deltas that came before', () => {
+test('a large update builds pools on first use and applies their pending deltas', () => {
   const { current, portOf } = start();
   const builtCount = () => [...current.table().pools.entries.values()].filter(({ built }) => built !== null).length;
   const delta = { pool: 'p5', id: 'b1', weight: 1, state: 'enabled', verdict: 'up', upSinceMs: 0 } as const;
@@ -74,7 +75,7 @@ test('a large update builds only the pools that are used, with the deltas that c
   expect(current.table().pools.get('p5')?.backend('b1')?.spec).toMatchObject({ weight: 7, verdict: 'down' });
 });
 
-test('a pool that is first used during a large update has its backends retired by it', () => {
+test('retires the backends of an old pool that was first used during a large update', () => {
   const retired: string[] = [];
   const { current, portOf } = start(({ key }) => retired.push(key));
   const steps = current.update(hosts(2, 81));
@@ -91,7 +92,7 @@ test('requests between the steps of a large update see either all of it or none'
   expect([...new Set(seen)]).toEqual(['80 80', '81 81']);
 });
 
-test('removed items are gone, and a complete update removes everything that it does not contain', () => {
+test('deletes removed items, and a full update deletes everything that it does not contain', () => {
   const { current } = start();
   const removed = { ...NOTHING_REMOVED, listeners: ['web'], pools: ['p1'] };
   Array.from(current.update(routingUpdate(routingSnapshot({ index: 2 }), removed)));

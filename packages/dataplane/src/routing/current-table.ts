@@ -1,6 +1,4 @@
-/**
- * The current table of a proxy thread and what makes the next one: snapshots, deltas, and this node's own overlay.
- */
+/** Holds a proxy thread's routing table and applies snapshots, deltas and this node's reachability overlay to it. */
 import type { BackendDelta, PoolSpec, RoutingSnapshot, RoutingUpdate } from '@flotilla/shared';
 import { applyDelta } from './apply-delta.ts';
 import type { DeltaHead } from './apply-delta.ts';
@@ -13,7 +11,7 @@ import type { Backend, BackendRuntime, Pool } from './table.ts';
 
 const RETIRED_POOLS_PER_STEP_COUNT = 256;
 
-const NOTHING: RoutingSnapshot = {
+const EMPTY_SNAPSHOT: RoutingSnapshot = {
   index: 0,
   revision: 0,
   logTimeMs: 0,
@@ -36,7 +34,7 @@ export class CurrentTable {
     this.#registry = registry;
     this.#inputs = inputs;
     this.#clock = clock;
-    this.#table = buildTable(NOTHING, registry, inputs);
+    this.#table = buildTable(EMPTY_SNAPSHOT, registry, inputs);
   }
 
   table(): LiveTable {
@@ -50,8 +48,8 @@ export class CurrentTable {
     this.#clock.set(update.snapshot.logTimeMs);
     this.#table = builder.finish();
     this.#applyOverlay();
-    for (const [at, { built }] of builder.replaced.entries()) {
-      if ((at + 1) % RETIRED_POOLS_PER_STEP_COUNT === 0) yield;
+    for (const [index, { built }] of builder.replaced.entries()) {
+      if ((index + 1) % RETIRED_POOLS_PER_STEP_COUNT === 0) yield;
       if (built !== null) this.#retireBackends(built);
     }
   }
@@ -63,7 +61,7 @@ export class CurrentTable {
     if (successor === undefined) this.#registry.removeMark(spec.name);
   }
 
-  /** Deltas of an index that the table already has are ignored. */
+  /** Applies deltas, unless the table is already at or past their index. */
   change(head: DeltaHead, deltas: readonly BackendDelta[]): void {
     if (head.index <= this.#table.index) return;
     this.#clock.set(head.logTimeMs);
@@ -75,7 +73,7 @@ export class CurrentTable {
     this.#applyOverlay();
   }
 
-  /** Lets go of every pooled connection, so that nothing keeps the thread. */
+  /** Closes all pooled connections, so that they do not keep the thread alive. */
   close(): void {
     this.#registry.sweep(new Set());
   }
@@ -88,7 +86,7 @@ export class CurrentTable {
   }
 }
 
-/** Whether its errors in a row reached the limit of its pool's outlier policy. */
+/** Whether the backend's consecutive errors have reached the limit in its pool's outlier policy. */
 export function isOutlier(backend: Backend, spec: PoolSpec | undefined): boolean {
   const limit = spec?.outlier?.consecutiveErrors ?? 0;
   return limit > 0 && backend.runtime.consecutiveErrors >= limit;

@@ -1,4 +1,4 @@
-/** Replicated time on a proxy thread: as of the last message from the control thread, carried on by the monotonic clock. */
+/** Log time on a proxy thread: the last value from the control thread, advanced by the monotonic clock. */
 
 export class LogClock {
   readonly #now: () => number;
@@ -10,10 +10,10 @@ export class LogClock {
     this.#atMs = now();
   }
 
-  /** Never moves back: a message that was long under way does not undo the time since. */
+  /** Sets the log time. Never moves it backward, even if the message was delayed. */
   set(logTimeMs: number): void {
-    const carriedMs = this.nowMs();
-    this.#logTimeMs = this.#logTimeMs === 0 ? logTimeMs : Math.max(logTimeMs, carriedMs);
+    const extrapolatedMs = this.nowMs();
+    this.#logTimeMs = this.#logTimeMs === 0 ? logTimeMs : Math.max(logTimeMs, extrapolatedMs);
     this.#atMs = this.#now();
   }
 

@@ -1,77 +1,77 @@
 /**
- * How a path is read where routes depend on it, so that no spelling of a path goes by the rules of another one.
+ * Normalizes paths for routing, so that an alternative encoding of a path cannot bypass the rules of its route.
  *
- * Servers differ: some take `%2F` and `\` for a slash, `;` for the beginning of a parameter, `//` for one slash. So a path has
- * two readings here, the one of RFC 3986 and the generous one, and both have to lead to the same route.
+ * Servers differ: some treat `%2F` and `\` as a slash, `;` as the start of a parameter, and `//` as one slash. Each
+ * path is therefore interpreted twice, by RFC 3986 and leniently, and both forms must match the same route.
  */
 import { targetText } from '@flotilla/shared';
 
-/** Dots after a slash, double slashes, escapes, backslashes, parameters. Everything else has one reading: itself. */
-const ODD = /\/[./]|[%\\;]/;
+/** Matches a dot after a slash, double slashes, escapes, backslashes and parameters. Other paths are unambiguous. */
+const AMBIGUOUS = /\/[./]|[%\\;]/;
 const DOT_SEGMENT = /\/(?:\.|%2e){1,2}(?:\/|$)/i;
 const PARENT_SEGMENT = /\/\.\.(?:\/|$)/;
 const ESCAPE = /%[0-9a-f]{2}/gi;
 const SLASHES = /\/{2,}/g;
-/** Escapes that stay, because the character itself would mean something else. */
-const KEPT_ESCAPES = ['%2F', '%5C', '%25'];
+/** Escapes that are not decoded, because the decoded character would change the meaning of the path. */
+const PRESERVED_ESCAPES = ['%2F', '%5C', '%25'];
 const SLASH = 0x2f;
 const PERCENT = 0x25;
 
 export function isOddPath(path: string): boolean {
-  return ODD.test(path);
+  return AMBIGUOUS.test(path);
 }
 
-/** RFC 3986 §5.2.4, with `%2e` for a dot too; the same string where there is nothing to resolve. Never above the root. */
+/** Removes dot segments as in RFC 3986 §5.2.4, also treating `%2e` as a dot. Never goes above the root. */
 export function withoutDotSegments(path: string): string {
   if (!DOT_SEGMENT.test(path)) return path;
-  const kept: string[] = [];
+  const output: string[] = [];
   const segments = path.slice(1).split('/');
-  for (const [at, segment] of segments.entries()) {
+  for (const [index, segment] of segments.entries()) {
     const dots = segment.length > 6 ? segment : segment.replace(/%2e/gi, '.');
     if (dots !== '.' && dots !== '..') {
-      kept.push(segment);
+      output.push(segment);
       continue;
     }
-    if (dots === '..') kept.pop();
-    if (at === segments.length - 1) kept.push('');
+    if (dots === '..') output.pop();
+    if (index === segments.length - 1) output.push('');
   }
-  return `/${kept.join('/')}`;
+  return `/${output.join('/')}`;
 }
 
-/** What of a path is compared: escapes decoded, runs of slashes as one. */
+/** Returns the form of a path that routes are compared with: escapes decoded and repeated slashes collapsed. */
 export function pathKey(path: string): string {
   return path.replace(ESCAPE, decoded).replace(SLASHES, '/');
 }
 
-/** The key of a path in the configuration, which may be written as people write it. */
+/** Returns the key for a path from the configuration, which may contain unescaped characters. */
 export function configuredPathKey(path: string): string {
   return pathKey(withoutDotSegments(targetText(path)));
 }
 
-/** A key as the most generous servers read it. */
-export function generousKey(key: string): string {
+/** Interprets a path key as the most lenient servers would. */
+export function lenientKey(key: string): string {
   const plain = key.replace(/\\|%2F|%5C/g, '/').replace(/;[^/]*/g, '');
   return plain.replace(SLASHES, '/');
 }
 
-/** Read generously it leaves the place where it seems to be, or ends early. No client needs that. */
-export function isDeceptive(generous: string): boolean {
-  return PARENT_SEGMENT.test(generous) || generous.includes('\0');
+/** Whether the lenient form contains a `..` segment or a NUL byte, which no legitimate client needs. */
+export function isUnsafePath(lenient: string): boolean {
+  return PARENT_SEGMENT.test(lenient) || lenient.includes('\0');
 }
 
-/** How much of `path` the prefix with this key takes, whichever way it is spelled there. */
+/** Returns how many characters of the raw `path` match `prefixKey`, allowing for escapes and repeated slashes. */
 export function matchedLength(path: string, prefixKey: string): number {
-  let at = 0;
+  let index = 0;
   for (let matched = 0; matched < prefixKey.length; matched++) {
-    const code = path.charCodeAt(at);
-    // An escape that stayed in the key stands there as it does here.
-    at += code === PERCENT && prefixKey.charCodeAt(matched) !== PERCENT ? 3 : 1;
-    if (code === SLASH) while (path.charCodeAt(at) === SLASH) at++;
+    const code = path.charCodeAt(index);
+    // A decoded escape takes three characters of the path. A preserved one is the same in the key and the path.
+    index += code === PERCENT && prefixKey.charCodeAt(matched) !== PERCENT ? 3 : 1;
+    if (code === SLASH) while (path.charCodeAt(index) === SLASH) index++;
   }
-  return at;
+  return index;
 }
 
 function decoded(escape: string): string {
   const upper = escape.toUpperCase();
-  return KEPT_ESCAPES.includes(upper) ? upper : String.fromCharCode(Number.parseInt(escape.slice(1), 16));
+  return PRESERVED_ESCAPES.includes(upper) ? upper : String.fromCharCode(Number.parseInt(escape.slice(1), 16));
 }

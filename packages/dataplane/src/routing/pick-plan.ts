@@ -1,9 +1,9 @@
 /**
- * Which backends of a pool may take new work, in tiers by priority, each with its chooser: compiled when the pool changes.
+ * Groups a pool's eligible backends into priority tiers, each with its own chooser. Rebuilt when the pool changes.
  *
- * May take new work: enabled, weight above 0, verdict `up` or `unknown`. An unknown verdict serves: nothing proves the backend
- * down, and a cluster without a quorum of observers must not stop traffic. Where nobody qualifies and the pool fails open,
- * verdicts are disregarded; states and weights never are.
+ * A backend is eligible for new requests if it is enabled, has a positive weight, and its verdict is `up` or `unknown`.
+ * `unknown` counts so that traffic continues if the cluster lacks a quorum of observers. If no backend is eligible and
+ * the pool fails open, verdicts are ignored, but states and weights still apply.
  */
 import type { PoolSpec } from '@flotilla/shared';
 import { boundedSkip } from '../balancing/bounded-load.ts';
@@ -15,19 +15,19 @@ import type { Zoned } from '../balancing/zones.ts';
 import { ALGORITHMS } from './algorithms.ts';
 import type { Backend } from './table.ts';
 
-/** Time and chance, given from outside: the same plan code serves proxy threads, `explain` and tests. */
+/** Injected clocks and randomness, so that proxy threads, `explain` and tests can share this code. */
 export interface PickInputs {
   nowMs(): number;
   /** Replicated time, extrapolated since the last snapshot or delta. */
   logNowMs(): number;
   random(): number;
-  /** Where this node stands, as in the backends' tag `zone`; '' or absent: nowhere in particular. */
+  /** This node's zone, compared with the `zone` tag of backends. Empty or absent if it has none. */
   readonly zone?: string;
 }
 
 export interface Tier {
   readonly priority: number;
-  /** Sorted by id, so that the order in the configuration decides nothing. */
+  /** Sorted by ID, so that configuration order does not affect the choice. */
   readonly backends: readonly Backend[];
   readonly weights: readonly number[];
   choose(keyHash: number, skip: Skip | null): number;
@@ -35,14 +35,14 @@ export interface Tier {
 
 export interface PickPlan {
   readonly tiers: readonly Tier[];
-  /** The same backends, chosen by rendezvous: for sessions. */
+  /** The same backends with a rendezvous chooser, used to place new sticky sessions. */
   readonly sessionTiers: readonly Tier[];
   readonly failingOpen: boolean;
-  /** Log time of the next slow-start step; Infinity when none is under way. */
+  /** Log time of the next slow start step, or Infinity if no backend is ramping. */
   readonly validUntilLogMs: number;
 }
 
-/** Why a backend takes no new work, or null. */
+/** Returns the reason why a backend is not eligible for new requests, or null if it is eligible. */
 export function refusal(backend: Backend, failingOpen: boolean): string | null {
   const { state, weight, verdict } = backend.spec;
   if (state !== 'enabled') return state;
@@ -69,9 +69,9 @@ export function buildPlan(spec: PoolSpec, backends: readonly Backend[], inputs: 
   const weigh = ({ spec: { weight, upSinceMs } }: Backend): number =>
     slowStartMs > 0 ? rampedWeight(weight, { slowStartMs, upSinceMs, logNowMs }) : weight;
   const sorted = [...byPriority].toSorted(([a], [b]) => a - b);
-  const ownZone = hashes ? '' : (inputs.zone ?? '');
+  const localZone = hashes ? '' : (inputs.zone ?? '');
   const tiers = sorted.flatMap(([priority, members]) =>
-    splitByZone(members, ownZone, zonedBackend).map((group) =>
+    splitByZone(members, localZone, zonedBackend).map((group) =>
       buildTier(spec, priority, { members: group, weigh, inputs }),
     ),
   );
@@ -89,7 +89,7 @@ function isSessionHashed({ affinity }: PoolSpec): boolean {
   return affinity !== null && affinity.type !== 'cookie';
 }
 
-/** By the committed weights: a ramp of slow start must not move first choices about. */
+/** Uses the committed weights, because slow start must not change where a session is first placed. */
 function buildSessionTier(priority: number, members: readonly Backend[]): Tier {
   const backends = sortedById(members);
   const weights = backends.map((backend) => backend.spec.weight);
@@ -114,7 +114,7 @@ function buildTier(spec: PoolSpec, priority: number, { members, weigh, inputs }:
   const backends = sortedById(members);
   const weights = backends.map(weigh);
   const loadOf = (index: number): number => (backends[index] as Backend).runtime.inFlight();
-  // Built when first used: a backup tier may never be.
+  // Created on first use, since a backup tier may never be needed.
   let chooser: Chooser | null = null;
   const kind = ALGORITHMS[spec.algorithm];
   const bounded = kind.hashes && spec.boundedLoadRatio > 0;

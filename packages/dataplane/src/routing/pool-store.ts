@@ -1,11 +1,11 @@
-/** The pools of a routing table. Those of a large update stay encoded until they are first used. */
+/** The pools of a routing table. Pools from a large update stay encoded until they are first used. */
 import type { BackendDelta, EncodedItem, PoolSpec } from '@flotilla/shared';
 import type { BackendPool } from './backend-pool.ts';
 import type { Pools } from './table.ts';
 
 /** One version of a pool. All tables that have this version share the entry. */
 export interface PoolEntry {
-  /** Null while it is encoded. */
+  /** Null until the pool is decoded. */
   readonly built: BackendPool | null;
   pool(): BackendPool;
   update(delta: BackendDelta): void;
@@ -33,7 +33,7 @@ export class EncodedPool implements PoolEntry {
   built: BackendPool | null = null;
   readonly #item: EncodedItem<PoolSpec>;
   readonly #build: (spec: PoolSpec) => BackendPool;
-  /** The newest delta of each backend. Health checks change every backend once, which must not build all pools. */
+  /** The latest delta per backend. Deferred so that the first round of health checks does not decode every pool. */
   #deltas = NO_DELTAS;
 
   constructor(item: EncodedItem<PoolSpec>, build: (spec: PoolSpec) => BackendPool) {

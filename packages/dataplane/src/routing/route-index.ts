@@ -1,6 +1,6 @@
 /**
- * Finds the first matching route of a listener without trying them all: routes are filed by host, and only the file of the
- * asked host is walked, in the order of the configuration.
+ * Indexes a listener's routes by host, so that matching scans only the routes for the requested host, in configuration
+ * order.
  *
  * `*.example.com` matches any depth below example.com but not example.com itself, as in Envoy and nginx.
  */
@@ -12,14 +12,14 @@ export class RouteIndex {
   readonly #any: number[] = [];
   readonly #exact = new Map<string, number[]>();
   readonly #suffixes = new Map<string, number[]>();
-  /** Merged lists per configured host or suffix: bounded by the configuration, never by what clients ask for. */
+  /** Merged route lists, cached by configured host or suffix, so that clients cannot grow the cache. */
   readonly #merged = new Map<string, Positions>();
 
-  /** `name`: the route's `match.host` or `match.sni`. All routes are added, in order, before the first search. */
+  /** `name` is the route's `match.host` or `match.sni`. Add all routes in order before the first lookup. */
   add(name: string | null, position: number): void {
     if (name === null) this.#any.push(position);
-    else if (name.startsWith('*.')) file(this.#suffixes, name.slice(1), position);
-    else file(this.#exact, name, position);
+    else if (name.startsWith('*.')) append(this.#suffixes, name.slice(1), position);
+    else append(this.#exact, name, position);
   }
 
   /** Position of the first route for this host that `matches` accepts, or -1. */
@@ -40,10 +40,10 @@ export class RouteIndex {
   }
 
   /** `key` is a configured host, or a configured suffix with its leading dot. */
-  #merge(key: string, own: Positions): Positions {
+  #merge(key: string, exact: Positions): Positions {
     let merged = this.#merged.get(key);
     if (merged === undefined) {
-      const all = [...own, ...this.#any];
+      const all = [...exact, ...this.#any];
       for (let dot = key.indexOf('.'); dot >= 0; dot = key.indexOf('.', dot + 1))
         all.push(...(this.#suffixes.get(key.slice(dot)) ?? []));
       merged = all.toSorted((a, b) => a - b);
@@ -53,8 +53,8 @@ export class RouteIndex {
   }
 }
 
-function file(files: Map<string, number[]>, key: string, position: number): void {
-  const list = files.get(key);
-  if (list === undefined) files.set(key, [position]);
+function append(lists: Map<string, number[]>, key: string, position: number): void {
+  const list = lists.get(key);
+  if (list === undefined) lists.set(key, [position]);
   else list.push(position);
 }

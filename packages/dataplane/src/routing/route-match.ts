@@ -1,21 +1,21 @@
 /**
- * The conditions of one HTTP route, prepared for comparing: spellings of configured text are settled here, once.
+ * The match conditions of an HTTP route, normalized once at compile time.
  *
- * A path prefix matches on segment boundaries: `/api` matches `/api` and `/api/x`, not `/apix`; `/api/` matches only what begins
- * with `/api/`.
+ * A path prefix matches on segment boundaries: `/api` matches `/api` and `/api/x` but not `/apix`. `/api/` matches only
+ * paths that begin with `/api/`.
  */
 import { fieldText } from '@flotilla/shared';
 import type { RouteSpec } from '@flotilla/shared';
-import { configuredPathKey, generousKey } from './path-reading.ts';
+import { configuredPathKey, lenientKey } from './path-reading.ts';
 
-/** The path and the prefix that a route wants; null: any. */
-interface WantedPath {
+/** The exact path and the prefix that a route requires. Null matches any path. */
+interface PathCondition {
   readonly path: string | null;
   readonly prefix: string | null;
 }
 
-export interface Asked {
-  /** Lower case and without port. */
+export interface RouteQuery {
+  /** Lowercase and without the port. */
   readonly host: string;
   readonly path: string;
   readonly method: string;
@@ -25,42 +25,42 @@ export interface Asked {
 export class RouteMatch {
   readonly #method: string | null;
   readonly #headers: readonly { readonly name: string; readonly values: readonly string[] }[];
-  readonly #plain: WantedPath;
-  /** The same for paths that are read generously. */
-  readonly #generous: WantedPath;
-  /** What becomes of a request depends on its path. */
+  readonly #strict: PathCondition;
+  /** The path condition in lenient form (see `path-normalization.ts`). */
+  readonly #lenient: PathCondition;
+  /** True if the route matches on the path or rewrites it. */
   readonly readsPath: boolean;
-  /** Takes every request for its host. */
-  readonly takesAll: boolean;
+  /** True if the route matches every request for its host. */
+  readonly matchesAll: boolean;
 
   constructor({ match, rewrite }: RouteSpec) {
     this.#method = match.method;
-    // Text beyond ASCII comes as UTF-8 from most clients, and as Latin-1 from some.
+    // Most clients send non-ASCII header values as UTF-8, but some use Latin-1. Accept both.
     this.#headers = match.headers.map(({ name, value }) => ({
       name: name.toLowerCase(),
       values: [value, fieldText(value)],
     }));
     const path = match.path === null ? null : configuredPathKey(match.path);
     const prefix = match.pathPrefix === null ? null : configuredPathKey(match.pathPrefix);
-    this.#plain = { path, prefix };
-    this.#generous = {
-      path: path === null ? null : generousKey(path),
-      prefix: prefix === null ? null : generousKey(prefix),
+    this.#strict = { path, prefix };
+    this.#lenient = {
+      path: path === null ? null : lenientKey(path),
+      prefix: prefix === null ? null : lenientKey(prefix),
     };
-    const takesAnyPath = path === null && (prefix === null || prefix === '/');
-    this.readsPath = !takesAnyPath || rewrite.pathPrefix !== null;
-    this.takesAll = takesAnyPath && match.method === null && match.headers.length === 0;
+    const matchesAnyPath = path === null && (prefix === null || prefix === '/');
+    this.readsPath = !matchesAnyPath || rewrite.pathPrefix !== null;
+    this.matchesAll = matchesAnyPath && match.method === null && match.headers.length === 0;
   }
 
-  accepts(path: string, method: string, header: Asked['header']): boolean {
-    return this.#acceptsRest(method, header) && isWanted(this.#plain, path);
+  accepts(path: string, method: string, header: RouteQuery['header']): boolean {
+    return this.#acceptsMethodAndHeaders(method, header) && matchesPath(this.#strict, path);
   }
 
-  acceptsGenerously(path: string, method: string, header: Asked['header']): boolean {
-    return this.#acceptsRest(method, header) && isWanted(this.#generous, path);
+  acceptsLeniently(path: string, method: string, header: RouteQuery['header']): boolean {
+    return this.#acceptsMethodAndHeaders(method, header) && matchesPath(this.#lenient, path);
   }
 
-  #acceptsRest(method: string, header: Asked['header']): boolean {
+  #acceptsMethodAndHeaders(method: string, header: RouteQuery['header']): boolean {
     if (this.#method !== null && this.#method !== method) return false;
     for (const { name, values } of this.#headers) {
       const value = header(name);
@@ -70,12 +70,12 @@ export class RouteMatch {
   }
 }
 
-function isWanted(wanted: WantedPath, path: string): boolean {
-  if (wanted.path !== null && wanted.path !== path) return false;
-  return wanted.prefix === null || isUnder(wanted.prefix, path);
+function matchesPath(condition: PathCondition, path: string): boolean {
+  if (condition.path !== null && condition.path !== path) return false;
+  return condition.prefix === null || hasPathPrefix(condition.prefix, path);
 }
 
-function isUnder(prefix: string, path: string): boolean {
+function hasPathPrefix(prefix: string, path: string): boolean {
   if (!path.startsWith(prefix)) return false;
   return (
     path.length === prefix.length || prefix.endsWith('/') || path.charCodeAt(prefix.length) === 0x2f || prefix === ''

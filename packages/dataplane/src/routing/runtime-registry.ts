@@ -1,31 +1,31 @@
 /**
- * What a backend keeps across table swaps: its place in shared memory, suspicion, latency, pooled connections.
+ * Per-backend state that survives table swaps: in-flight counters, suspicion, latency and pooled connections.
  *
- * In-flight counts live in memory shared by all proxy threads of the node, so that least-connections and limits are true
- * for the node, not for one thread. One registry per proxy thread.
+ * Each proxy thread has its own registry. In-flight counts are in memory shared by all proxy threads, so that
+ * least-connections and limits apply to the whole node.
  */
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
 import type { BackendSpec, SharedMemory } from '@flotilla/shared';
 import type { BackendRuntime, PoolWaiting } from './table.ts';
 
-/** Time constant of the latency average: what is older weighs less than 1/e. */
+/** Time constant of the latency average. Older samples have a weight below 1/e. */
 const LATENCY_DECAY_MS = 10_000;
 
-/** Whether any backend of a pool needs to be passed over at all: lets the choosers skip the question for the whole pool. */
+/** Summarizes whether any backend of a pool is suspect or unreachable, so that picks can avoid checking each one. */
 export interface PoolMark extends PoolWaiting {
-  /** The latest end of a suspicion in this pool. */
+  /** The latest `suspectUntilMs` of any backend in the pool. */
   suspectUntilMs: number;
   locallyDownCount: number;
 }
 
 export interface InFlightCounts {
-  /** Int32 per slot, all threads together. */
+  /** Requests in flight per backend slot, summed over all threads. */
   readonly inFlight: Int32Array;
-  /** Int32 per slot, this thread alone. */
+  /** Requests in flight per backend slot on this thread. */
   readonly own: Int32Array;
 }
 
-/** The counts of a proxy thread of a node. */
+/** Returns a proxy thread's views of the node's shared counters. */
 export function sharedCounts(memory: SharedMemory, threadId: number): InFlightCounts {
   const rowBytes = BACKEND_SLOTS_MAX * Int32Array.BYTES_PER_ELEMENT;
   const own =
@@ -35,20 +35,20 @@ export function sharedCounts(memory: SharedMemory, threadId: number): InFlightCo
   return { inFlight: new Int32Array(memory.inFlight), own };
 }
 
-/** Counts of nobody else, for tables that serve no traffic and for tests. */
+/** Returns unshared counters, for tests and for tables that serve no real traffic. */
 export function privateCounts(slotCount: number): InFlightCounts {
   return { inFlight: new Int32Array(slotCount), own: new Int32Array(slotCount) };
 }
 
 export class RuntimeRegistry {
   readonly #inFlight: Int32Array;
-  /** This thread's part of it; see SharedMemory. */
+  /** This thread's contribution to `#inFlight`. See SharedMemory. */
   readonly #own: Int32Array;
   readonly #runtimes = new Map<string, SharedRuntime>();
   readonly #marks = new Map<string, PoolMark>();
   readonly #retire: (runtime: BackendRuntime) => void;
 
-  /** `retire` is told of every runtime whose backend left the table, to let go of its pooled connections. */
+  /** `retire` is called for each runtime whose backend has left the table, to close its pooled connections. */
   constructor(counts: InFlightCounts, retire: (runtime: BackendRuntime) => void = () => {}) {
     this.#inFlight = counts.inFlight;
     this.#own = counts.own;
@@ -79,7 +79,9 @@ export class RuntimeRegistry {
     return mark;
   }
 
-  /** Lets go of all that `keep` does not name. Work in flight on them goes on: its connections hold the runtime. */
+  /**
+   * Retires all runtimes that are not in `keep`. Requests in flight continue, because they hold their own reference.
+   */
   sweep(keep: ReadonlySet<BackendRuntime>): void {
     if (keep.size === this.#runtimes.size) return;
     for (const runtime of this.#runtimes.values()) if (!keep.has(runtime)) this.remove(runtime);
@@ -96,7 +98,7 @@ export class RuntimeRegistry {
   }
 }
 
-interface Place {
+interface RuntimeOptions {
   readonly counts: Int32Array;
   readonly own: Int32Array;
   readonly slot: number;
@@ -116,12 +118,12 @@ class SharedRuntime implements BackendRuntime {
   #averageMs = 0;
   #averageAtMs = 0;
 
-  constructor(key: string, place: Place) {
+  constructor(key: string, options: RuntimeOptions) {
     this.key = key;
-    this.#counts = place.counts;
-    this.#own = place.own;
-    this.#slot = place.slot;
-    this.#mark = place.mark;
+    this.#counts = options.counts;
+    this.#own = options.own;
+    this.#slot = options.slot;
+    this.#mark = options.mark;
   }
 
   get waiting(): PoolWaiting {
@@ -151,7 +153,8 @@ class SharedRuntime implements BackendRuntime {
     return this.#counts[this.#slot] as number;
   }
 
-  // Own row first when adding and last when taking away: should the thread die between, a count is lost, never left over.
+  // Increment the thread's own count first and decrement it last. If the thread dies in between, the cleanup then
+  // leaves the shared count too low rather than stuck too high.
   begin(): void {
     this.#own[this.#slot] = (this.#own[this.#slot] as number) + 1;
     Atomics.add(this.#counts, this.#slot, 1);
@@ -164,7 +167,7 @@ class SharedRuntime implements BackendRuntime {
 
   observeLatency(latencyMs: number, nowMs: number): void {
     const decayed = this.latencyMs(nowMs);
-    // A peak counts at once and fades; a fast answer only pulls the average down slowly.
+    // A slow response raises the average immediately. A fast one lowers it only gradually.
     const keep = Math.exp(-Math.max(0, nowMs - this.#averageAtMs) / LATENCY_DECAY_MS);
     this.#averageMs = latencyMs > decayed ? latencyMs : this.#averageMs * keep + latencyMs * (1 - keep);
     this.#averageAtMs = nowMs;

@@ -1,13 +1,13 @@
 /**
- * The routing table as the request path sees it: compiled by `build-table.ts`, one for each update.
+ * The routing table interfaces used by the request path. `build-table.ts` compiles one table per update.
  *
- * A request finds its route and its pool once and keeps them to its end, so that a change never affects half of it. What must
- * survive a change (work in flight, pooled upstream connections, suspicion) hangs on {@link BackendRuntime} instead.
+ * A request looks up its route and pool once and keeps them until it ends, so it never sees a partial change. State
+ * that must survive a change (in-flight counts, pooled connections, suspicion) lives in {@link BackendRuntime}.
  */
 import type { BackendSpec, ListenerSpec, PoolSpec, RouteSpec, RoutingSnapshot } from '@flotilla/shared';
 import type { AlgorithmKind } from './algorithms.ts';
 import type { Certificates } from './certificate-store.ts';
-import type { Asked } from './route-match.ts';
+import type { RouteQuery } from './route-match.ts';
 
 export interface RoutingTable {
   readonly index: number;
@@ -17,7 +17,7 @@ export interface RoutingTable {
   readonly certificates: Certificates;
   readonly listeners: ReadonlyMap<string, ListenerTable>;
   readonly pools: Pools;
-  /** Replicated time, carried on since the last message: what sessions expire by. */
+  /** Replicated log time, extrapolated since the last message. Used for session expiry. */
   logNowMs(): number;
 }
 
@@ -27,53 +27,53 @@ export interface Pools {
 
 export interface ListenerTable {
   readonly spec: ListenerSpec;
-  /** Use these, not those of `spec`, which a large update leaves empty. The same holds for the backends of a pool. */
+  /** Use this instead of `spec.routes`, which is empty after a large update. The same applies to a pool's backends. */
   routes(): IteratorObject<RouteTable>;
-  /** Some route depends on the path: those that {@link isOddPath} finds odd are for {@link locate}. */
+  /** True if any route depends on the path. Paths for which `isAmbiguousPath` is true then need {@link locate}. */
   readonly readsPaths: boolean;
-  /** First match wins. `host` is lower case and without port; `path` without the query. */
+  /** Returns the first matching route. `host` is lowercase without the port, and `path` excludes the query. */
   matchHttp(
     host: string,
     path: string,
     method: string,
     header: (lowerName: string) => string | undefined,
   ): RouteTable | null;
-  /** As {@link matchHttp}, for every spelling of a path; null: servers would read it as different places. */
-  locate(asked: Asked): Place | null;
-  /** `sni` is lower case, '' where the client sent none. */
+  /** Like {@link matchHttp}, but normalizes the path. Returns null if it is unsafe or could match different routes. */
+  locate(query: RouteQuery): ResolvedRoute | null;
+  /** Returns the first matching route. `sni` is lowercase, or '' if the client sent none. */
   matchSni(sni: string): RouteTable | null;
-  /** Whether forwarding fields from this peer are believed. */
+  /** Whether forwarding headers from this peer are trusted. */
   trustsProxy(ip: string): boolean;
-  /** Whether a PROXY header from this peer is believed. */
+  /** Whether a PROXY header from this peer is trusted. */
   trustsProxyProtocol(ip: string): boolean;
 }
 
-export interface Place {
-  /** As it goes on: without dot segments where a route depends on it. */
+export interface ResolvedRoute {
+  /** The path to forward. Dot segments are removed if routing depends on the path. */
   readonly path: string;
   readonly route: RouteTable | null;
 }
 
 export interface RouteTable {
   readonly spec: RouteSpec;
-  /** Chosen by the weights of the split; null where every part has weight 0 or the action is no pool. */
+  /** Chooses a pool by the split's weights. Returns null if all weights are 0 or the route does not target a pool. */
   pool(random: () => number): Pool | null;
 }
 
 export interface Pool {
   readonly spec: PoolSpec;
-  /** What its algorithm needs. */
+  /** The properties of the pool's balancing algorithm. */
   readonly kind: AlgorithmKind;
   readonly backends: readonly Backend[];
   backend(id: string): Backend | null;
   pick(request: PickContext): Backend | null;
-  /** The deterministic choice for a session, whatever the pool's algorithm: nodes that are asked at once agree. */
+  /** Picks a session's backend by hash, whatever the pool's algorithm, so that all nodes make the same choice. */
   pickByKey(key: string, request: PickContext): Backend | null;
-  /** Whether it has as many requests as `upstream.maxConnections` allows. */
+  /** Whether the backend has reached `upstream.maxConnections` requests in flight. */
   isFull(backend: Backend): boolean;
-  /** The requests that wait for any of its backends. Survives table swaps. */
+  /** The queue of requests that wait for any backend of this pool. It survives table swaps. */
   readonly waiting: PoolWaiting;
-  /** Whether a session that is already pinned to this backend may go on with it: also while it drains. */
+  /** Whether sessions that are pinned to this backend may keep using it. This includes a draining backend. */
   servesPinned(backend: Backend): boolean;
 }
 
@@ -89,7 +89,7 @@ export interface PickContext {
   header(lowerName: string): string | undefined;
   /** Backends already tried for this request. */
   tried: Backend[];
-  /** Set by a pick that found all backends full, if any of them would do. */
+  /** Set by `pick` if all backends are full and the request can wait for any of them. */
   waitsForPool?: boolean;
 }
 
@@ -99,28 +99,28 @@ export interface Backend {
   readonly host: string;
   readonly port: number;
   readonly slot: number;
-  /** Replaced by deltas. */
+  /** The backend's current spec, replaced by each delta. */
   spec: BackendSpec;
   readonly runtime: BackendRuntime;
 }
 
-/** Survives table swaps: keyed by pool, id and address. */
+/** Backend state that survives table swaps, keyed by pool, ID and address. */
 export interface BackendRuntime {
   readonly key: string;
   readonly waiting: PoolWaiting;
-  /** Over all proxy threads of this node. */
+  /** Returns the number of requests in flight on all proxy threads of this node. */
   inFlight(): number;
   begin(): void;
   end(): void;
-  /** Until then (context's `nowMs`) the choosers pass over it where another can serve. */
+  /** Until this time (the context's `nowMs`), picks skip the backend if another one is available. */
   suspectUntilMs: number;
-  /** This node's own probes cannot reach it, whatever the verdict says. */
+  /** True if this node's own probes cannot reach the backend, regardless of the cluster's verdict. */
   locallyDown: boolean;
-  /** Feeds peak-EWMA; called with the time to the response head. */
+  /** Records the time to response headers in the peak EWMA. */
   observeLatency(latencyMs: number, nowMs: number): void;
   /** Peak-EWMA of the latency as of `nowMs`. */
   latencyMs(nowMs: number): number;
-  /** The upstream connection pool of whoever proxies to it, null until there is one. */
+  /** The backend's upstream connection pool, or null until it is first used. */
   upstream: unknown;
   consecutiveErrors: number;
 }

@@ -1,5 +1,5 @@
-/** Certificates for tests, made on the spot: an authority and whatever it signs. */
-// The X.509 library's container needs it before the library itself.
+/** Generates a CA and certificates for tests. */
+// The dependency injection container of the X.509 library requires this import to come first.
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import {
@@ -45,7 +45,7 @@ export class TestAuthority {
     return new TestAuthority(certificate, keys);
   }
 
-  /** An intermediate CA. */
+  /** Issues an intermediate CA. */
   async issueAuthority(name: string): Promise<TestAuthority> {
     const keys = await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify']);
     const certificate = await X509CertificateGenerator.create({

@@ -10,7 +10,7 @@ export interface TestBackend {
   close(): Promise<void>;
 }
 
-/** Answers with its name, or as told. */
+/** Starts a backend that uses `listener`, or by default responds with its name. */
 export async function startHttpBackend(name: string, listener?: RequestListener): Promise<TestBackend> {
   const server = createServer(listener ?? ((_request, response) => response.end(name)));
   server.keepAliveTimeout = 60_000;
@@ -27,7 +27,7 @@ export async function startHttpBackend(name: string, listener?: RequestListener)
   };
 }
 
-export interface TestAnswer {
+export interface TestResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: string;
@@ -36,7 +36,7 @@ export interface TestAnswer {
 export async function httpGet(
   port: number,
   options: { readonly path?: string; readonly headers?: OutgoingHttpHeaders; readonly agent?: Agent } = {},
-): Promise<TestAnswer> {
+): Promise<TestResponse> {
   return new Promise((resolve, reject) => {
     const outgoing = request({ host: '127.0.0.1', port, path: '/', ...options }, (response) => {
       let body = '';

@@ -1,6 +1,4 @@
-/**
- * A proxy before raw backends, all closed when the test is over.
- */
+/** Test fixtures that put an in-process proxy in front of raw TCP backends and close everything after the test. */
 import { onTestFinished } from 'vitest';
 import type { ListenerSpec, PoolSpec, RoutingSnapshot } from '@flotilla/shared';
 import { InProcessProxy } from './in-process-proxy.ts';
@@ -14,22 +12,22 @@ export interface HttpBedOptions {
   readonly upstream?: Partial<PoolSpec['upstream']>;
   readonly snapshot?: Partial<RoutingSnapshot>;
   readonly tls?: { readonly cert: string; readonly key: string };
-  /** Sampled requests become spans. */
+  /** Collects trace spans for sampled requests. */
   readonly spans?: boolean;
 }
 
 export async function startBackend(
-  answer: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
+  respond: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
   port = 0,
 ): Promise<RawBackend> {
-  const backend = await RawBackend.start(answer, port);
+  const backend = await RawBackend.start(respond, port);
   onTestFinished(() => backend.close());
   return backend;
 }
 
-/** `ports`: of the backends b1, b2 … of the pool `app`. */
+/** Builds a snapshot whose pool `app` has backends b1, b2, … on the given ports. */
 export function bedSnapshot(ports: readonly number[], options: HttpBedOptions = {}): RoutingSnapshot {
-  const backends = ports.map((port, at) => backendSpec(`b${at + 1}`, { port, slot: at }));
+  const backends = ports.map((port, index) => backendSpec(`b${index + 1}`, { port, slot: index }));
   const plain = poolSpec('app', { backends, ...options.pool });
   const pool = { ...plain, upstream: { ...plain.upstream, ...options.upstream } };
   return routingSnapshot({
@@ -47,27 +45,29 @@ export async function startProxy(ports: readonly number[], options: HttpBedOptio
   return proxy;
 }
 
-/** One backend that answers as told, one proxy before it. */
+/** Starts one backend that responds with the result of `respond`, and a proxy in front of it. */
 export async function bed(
-  answer: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
+  respond: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
   options: HttpBedOptions = {},
 ): Promise<{ readonly backend: RawBackend; readonly proxy: InProcessProxy; readonly port: number }> {
-  const backend = await startBackend(answer);
+  const backend = await startBackend(respond);
   const proxy = await startProxy([backend.port], options);
   return { backend, proxy, port: proxy.port };
 }
 
 export const CLOSE = 'Connection: close\r\n';
 
-/** A request that is the last of its connection. */
+/** Builds a GET request with `Connection: close`. */
 export const get = (fields = '', target = '/'): string => `GET ${target} HTTP/1.1\r\nHost: a\r\n${fields}${CLOSE}\r\n`;
 
 export const response = (fields: string, body = ''): string =>
   `HTTP/1.1 200 OK\r\n${fields}Content-Length: ${body.length}\r\n\r\n${body}`;
 
-/** Sends the bytes of one request; answers what the backend got and what the client got back. */
-export async function through(request: string, answer = OK_RESPONSE): Promise<{ sent: string; got: string }> {
-  const { backend, port } = await bed(() => answer);
+/**
+ * Sends one raw request through a proxy. Returns the bytes that reached the backend (`sent`) and the client (`got`).
+ */
+export async function through(request: string, reply = OK_RESPONSE): Promise<{ sent: string; got: string }> {
+  const { backend, port } = await bed(() => reply);
   const got = await rawRequest(port, request);
   return { sent: backend.received, got };
 }

@@ -1,6 +1,4 @@
-/**
- * HTTP/2 clients and backends for tests: Node's own, so that what we speak is judged by somebody else's implementation.
- */
+/** HTTP/2 clients and backends for tests. They use Node's implementation as an independent check of ours. */
 import { once } from 'node:events';
 import { connect, createSecureServer, createServer } from 'node:http2';
 import type {
@@ -17,12 +15,12 @@ import type {
 } from 'node:http2';
 import type { AddressInfo, Server } from 'node:net';
 
-export interface Http2Answer {
+export interface Http2Response {
   readonly headers: IncomingHttpHeaders & IncomingHttpStatusHeader;
   readonly trailers: IncomingHttpHeaders;
   readonly interim: readonly number[];
   readonly body: string;
-  /** Of the stream's end. */
+  /** The RST_STREAM code, or 0 if the stream ended normally. */
   readonly code: number;
 }
 
@@ -37,8 +35,8 @@ export async function http2Client(
   return session;
 }
 
-/** Reads the whole answer, whatever its end. */
-export async function answerOf(stream: ClientHttp2Stream): Promise<Http2Answer> {
+/** Collects the response until the stream closes, whether normally or by reset. */
+export async function answerOf(stream: ClientHttp2Stream): Promise<Http2Response> {
   let headers: IncomingHttpHeaders & IncomingHttpStatusHeader = {};
   let trailers: IncomingHttpHeaders = {};
   const interim: number[] = [];
@@ -56,7 +54,7 @@ export async function http2Get(
   session: ClientHttp2Session,
   fields: OutgoingHttpHeaders,
   body: string | null = null,
-): Promise<Http2Answer> {
+): Promise<Http2Response> {
   const stream = session.request(fields, { endStream: body === null });
   if (body !== null) stream.end(body);
   return answerOf(stream);

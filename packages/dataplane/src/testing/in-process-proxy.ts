@@ -1,6 +1,6 @@
 /**
- * The HTTP engine on one port of this process, with a routing table of the test's choice: what a proxy thread does, without the
- * thread, so that a test can look inside and a profiler sees one thing only.
+ * Runs the HTTP engine in the current thread with a given routing table, so that tests can inspect its state and
+ * profiles show only the engine.
  */
 import type { AddressInfo, Server } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
@@ -24,7 +24,7 @@ import { createWireServer } from '../wire/wire-server.ts';
 import type { Wire } from '../wire/wire.ts';
 
 export class InProcessProxy {
-  /** How far its clock is ahead: a test need not wait for long times. */
+  /** Offset added to the timers' clock, so that tests can skip ahead instead of waiting. */
   aheadMs = 0;
   readonly timers = new Timers(() => performance.now() + this.aheadMs);
   readonly stats = new StatsRecorder();
@@ -34,7 +34,7 @@ export class InProcessProxy {
     () => performance.now() + this.aheadMs,
     (trace, line, skipped) => this.traced.push({ trace, line, skipped }),
   );
-  /** Those of sampled requests; null: nobody wants any. */
+  /** Spans of sampled requests, or null if tracing is off. */
   spans: Record<string, unknown>[] | null = null;
   readonly outliers: Backend[] = [];
   readonly connections = new Set<ClientConnection>();
@@ -80,7 +80,7 @@ export class InProcessProxy {
       table: () => this.#table.listeners.get(this.#listenerName) as ListenerTable,
       closing: () => this.isDraining,
     };
-    /** `alpn` null: without TLS. */
+    /** `alpn` is null for a plaintext connection. */
     const accept = (socket: Wire, alpn: string | null) => {
       const endpoints = {
         clientIp: socket.remoteAddress ?? '',

@@ -1,4 +1,4 @@
-/** Helpers for tests of the data plane and of what embeds it. */
+/** Test helpers for the data plane and the packages that embed it. */
 export * from './certificates.ts';
 export * from './http-backend.ts';
 export * from './in-process-proxy.ts';

@@ -1,4 +1,4 @@
-/** What a proxy thread of a test runs: the same as that of a node, with host names of its own, and it can be told to fall behind. */
+/** Entry point of a proxy thread in tests. Adds fixed DNS entries and a way to stall the event loop. */
 import { parentPort, workerData } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
 import type { ProxyThreadData } from '@flotilla/shared';
@@ -6,19 +6,19 @@ import { resolveName } from '@flotilla/shared/testing';
 import type { ShedThresholds } from '../thread/overload.ts';
 import { runProxyThread } from '../thread/proxy-thread.ts';
 
-/** So many turns of the event loop in a row are to take so long, at least. */
+/** Blocks each of the next `turns` event loop iterations for at least `ms`. */
 export interface Stall {
   readonly turns: number;
   readonly ms: number;
 }
 
-const asleep = new Int32Array(new SharedArrayBuffer(4));
+const sleepCell = new Int32Array(new SharedArrayBuffer(4));
 
-/** Once in each turn, between its reading of sockets and the timers of the next one. */
+/** Blocks once per iteration, after socket I/O and before the timers of the next iteration. */
 function stall({ turns, ms }: Stall): void {
   if (turns === 0) return;
   setImmediate(() => {
-    Atomics.wait(asleep, 0, 0, ms);
+    Atomics.wait(sleepCell, 0, 0, ms);
     stall({ turns: turns - 1, ms });
   });
 }
@@ -31,8 +31,10 @@ if (parentPort !== null) {
   };
   for (const [name, addresses] of Object.entries(data.names)) resolveName(name, addresses);
   runProxyThread(data, parentPort, data.shed);
-  // The thread logs such errors and continues, but its log is silent here.
-  process.on('uncaughtException', ({ stack }) => data.stalls.postMessage(`fault in the request path: ${stack}\n`));
+  // The thread logs uncaught errors and continues, but its logger is silent in tests, so report them to the test.
+  process.on('uncaughtException', ({ stack }) =>
+    data.stalls.postMessage(`unexpected error in the request path: ${stack}\n`),
+  );
   data.stalls.on('message', stall);
   data.stalls.unref();
 }

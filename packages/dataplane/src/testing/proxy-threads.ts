@@ -1,6 +1,4 @@
-/**
- * Real proxy threads for tests, with the test as supervisor and as control thread at once.
- */
+/** Starts real proxy threads for tests. The test acts as both the supervisor and the control thread. */
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort, ResourceLimits } from 'node:worker_threads';
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
@@ -26,7 +24,7 @@ export class TestProxyThread {
     stalls.on('message', (line: string) => log.append(line)).unref();
   }
 
-  /** A new control thread, as it were; the old one is gone. */
+  /** Simulates a restart of the control thread by attaching a new message port. */
   connectControl(): MessagePort {
     const { port1, port2 } = new MessageChannel();
     port1.on('message', (message: ProxyToControl) => this.received.push(message));
@@ -36,12 +34,12 @@ export class TestProxyThread {
     return port1;
   }
 
-  /** It has more work than time for a while. */
+  /** Blocks the thread's event loop repeatedly to simulate overload. */
   stall(stall: Stall): void {
     this.#stalls.postMessage(stall);
   }
 
-  loseControl(): void {
+  disconnectControl(): void {
     this.#port.close();
   }
 
@@ -49,15 +47,15 @@ export class TestProxyThread {
     this.#port.postMessage(message);
   }
 
-  /** Followed when this returns, by every request that comes after it. The thread must have said hello. */
+  /** Sends a delta, which applies to every request that starts after this call. The thread must have sent `hello`. */
   delta(delta: Omit<Extract<ControlToProxy, { type: 'delta' }>, 'type'>): void {
     const posted = this.of('hello').at(-1)?.posted;
-    if (posted === undefined) throw new Error('the thread has not said where it looks for deltas');
+    if (posted === undefined) throw new Error('the thread has not sent hello yet');
     this.send({ type: 'delta', ...delta });
     Atomics.add(new Int32Array(posted), 0, 1);
   }
 
-  /** Sends a snapshot and waits until the thread follows it. */
+  /** Sends a snapshot and waits until the thread has applied it. */
   async follow(snapshot: RoutingSnapshot): Promise<void> {
     this.send({ type: 'snapshot', snapshot });
     await this.active(snapshot.index);
@@ -71,11 +69,22 @@ export class TestProxyThread {
     return this.received.filter((message): message is Extract<ProxyToControl, { type: T }> => message.type === type);
   }
 
+  /** Returns a live array of the access log entries that the thread emits from now on. */
+  collectAccessLog(): Record<string, unknown>[] {
+    const entries: Record<string, unknown>[] = [];
+    this.worker.on('message', ({ type, text }: { type: string; text: string }) => {
+      if (type !== 'access-log') return;
+      for (const line of text.trimEnd().split('\n'))
+        entries.push((JSON.parse(line) as { access: Record<string, unknown> }).access);
+    });
+    return entries;
+  }
+
   async stats(): Promise<ProxyStats> {
     const id = ++this.#collectId;
     this.send({ type: 'collect', id });
-    const answer = await waitFor('stats', () => this.of('stats').find((message) => message.id === id));
-    return answer.stats;
+    const reply = await waitFor('stats', () => this.of('stats').find((message) => message.id === id));
+    return reply.stats;
   }
 }
 
@@ -91,7 +100,7 @@ export function startProxyThreads(
     readonly count?: number;
     readonly bindAddress?: string;
     readonly resourceLimits?: ResourceLimits;
-    /** Host names that the threads know, and their addresses. */
+    /** Host names that the threads can resolve, with their addresses. */
     readonly names?: Readonly<Record<string, readonly string[]>>;
     readonly warmUpMaxMs?: number;
     readonly shed?: ShedThresholds;

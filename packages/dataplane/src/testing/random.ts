@@ -1,4 +1,4 @@
-/** A seeded generator (mulberry32), so that a failing test fails again. */
+/** A seeded random number generator (mulberry32), which makes test failures reproducible. */
 export function seededRandom(seed: number): () => number {
   let state = seed | 0;
   return () => {

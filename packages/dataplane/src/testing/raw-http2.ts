@@ -1,6 +1,6 @@
 /**
- * An HTTP/2 client as frames: sends exactly what a test says, however wrong, and shows what comes back. Header blocks are written
- * without compression.
+ * A frame-level HTTP/2 client for tests. It sends arbitrary frames, including invalid ones, and records the frames that
+ * it receives. Header blocks are not compressed.
  */
 import { waitFor } from '@flotilla/shared/testing';
 import { FLAG, FRAME, PREFACE } from '../http2/protocol.ts';
@@ -24,7 +24,7 @@ export function frame(type: number, flags: number, streamId: number, payload: Bu
   return Buffer.concat([head, body]);
 }
 
-/** Literal fields, never indexed. */
+/** Encodes a header block with HPACK's "literal, never indexed" representation. */
 export function block(fields: readonly (readonly [string, string])[]): Buffer {
   const text = (value: string) => {
     const bytes = Buffer.from(value, 'latin1');
@@ -35,11 +35,11 @@ export function block(fields: readonly (readonly [string, string])[]): Buffer {
   return Buffer.concat(fields.flatMap(([name, value]) => [Buffer.from([0x10]), text(name), text(value)]));
 }
 
-export function getFields(...more: (readonly [string, string])[]): (readonly [string, string])[] {
-  return [[':method', 'GET'], [':scheme', 'http'], [':path', '/'], [':authority', 'a'], ...more];
+export function getFields(...extra: (readonly [string, string])[]): (readonly [string, string])[] {
+  return [[':method', 'GET'], [':scheme', 'http'], [':path', '/'], [':authority', 'a'], ...extra];
 }
 
-/** A whole request. */
+/** The flags of a HEADERS frame that is a complete request. */
 export const END: number = FLAG.endStream | FLAG.endHeaders;
 
 export function headers(streamId: number, fields: readonly (readonly [string, string])[], flags: number = END): Buffer {
@@ -74,26 +74,26 @@ export class RawHttp2 {
   get frames(): RawFrame[] {
     const bytes = Buffer.from(this.peer.received, 'latin1');
     const frames: RawFrame[] = [];
-    for (let at = 0; at + 9 <= bytes.length; ) {
-      const length = bytes.readUIntBE(at, 3);
-      if (at + 9 + length > bytes.length) break;
-      const payload = bytes.subarray(at + 9, at + 9 + length);
+    for (let offset = 0; offset + 9 <= bytes.length; ) {
+      const length = bytes.readUIntBE(offset, 3);
+      if (offset + 9 + length > bytes.length) break;
+      const payload = bytes.subarray(offset + 9, offset + 9 + length);
       frames.push({
-        type: bytes[at + 3] as number,
-        flags: bytes[at + 4] as number,
-        streamId: bytes.readUInt32BE(at + 5),
+        type: bytes[offset + 3] as number,
+        flags: bytes[offset + 4] as number,
+        streamId: bytes.readUInt32BE(offset + 5),
         payload,
       });
-      at += 9 + length;
+      offset += 9 + length;
     }
     return frames;
   }
 
   of(type: number): RawFrame[] {
-    return this.frames.filter((one) => one.type === type);
+    return this.frames.filter((received) => received.type === type);
   }
 
-  /** The code of the GOAWAY that came, -1 without one. */
+  /** The error code of the first GOAWAY received, or -1 if there was none. */
   get goawayCode(): number {
     return this.of(FRAME.goaway)[0]?.payload.readUInt32BE(4) ?? -1;
   }
@@ -101,15 +101,15 @@ export class RawHttp2 {
   resetCode(streamId: number): number {
     return (
       this.of(FRAME.rstStream)
-        .find((one) => one.streamId === streamId)
+        .find((received) => received.streamId === streamId)
         ?.payload.readUInt32BE(0) ?? -1
     );
   }
 
-  /** The connection still works: what was refused was refused alone. */
+  /** Checks that the connection is still usable by sending a request and waiting for its response. */
   async stillServes(streamId: number): Promise<void> {
     this.send(headers(streamId, getFields()));
-    await waitFor('an answer', () => this.of(FRAME.headers).some((one) => one.streamId === streamId));
+    await waitFor('a response', () => this.of(FRAME.headers).some((received) => received.streamId === streamId));
   }
 
   close(): void {

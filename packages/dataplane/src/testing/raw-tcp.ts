@@ -1,12 +1,9 @@
-/**
- * Both ends of a proxied connection as bytes: a client that sends exactly what a test says, and a backend that answers exactly
- * what it says, however wrong.
- */
+/** A raw TCP client and backend for tests. Both send exactly the given bytes, even if they are invalid HTTP. */
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { waitFor } from '@flotilla/shared/testing';
 
-/** Bytes of one side of a connection, as Latin-1. */
+/** One end of a connection, which records the received bytes as a Latin-1 string. */
 export class RawPeer {
   readonly socket: Socket;
   received = '';
@@ -37,7 +34,7 @@ export class RawPeer {
     return this.until(JSON.stringify(text), (received) => received.includes(text));
   }
 
-  /** Everything up to the end that the other side makes. */
+  /** Waits until the peer closes the connection and returns everything received. */
   async toEnd(): Promise<string> {
     await waitFor(`end of ${JSON.stringify(this.received.slice(0, 500))}`, () => this.ended || this.closed, {
       everyMs: 2,
@@ -56,34 +53,34 @@ export async function rawClient(port: number): Promise<RawPeer> {
   return peer;
 }
 
-/** Sends, and reads until the proxy ends the connection. */
+/** Sends a request and reads until the proxy closes the connection. */
 export async function rawRequest(port: number, latin1: string): Promise<string> {
   const client = await rawClient(port);
   client.send(latin1);
-  const answer = await client.toEnd();
+  const response = await client.toEnd();
   client.socket.destroy();
-  return answer;
+  return response;
 }
 
-/** Complete requests in what a backend received: head and, by Content-Length or chunks, body. */
+/** Counts the complete requests in `received`, using Content-Length or chunked framing to find the end of a body. */
 function requestCount(received: string): number {
   let count = 0;
-  let at = 0;
+  let offset = 0;
   for (;;) {
-    const headEnd = received.indexOf('\r\n\r\n', at);
+    const headEnd = received.indexOf('\r\n\r\n', offset);
     if (headEnd < 0) return count;
-    const head = received.slice(at, headEnd).toLowerCase();
-    at = headEnd + 4;
+    const head = received.slice(offset, headEnd).toLowerCase();
+    offset = headEnd + 4;
     if (head.includes('transfer-encoding: chunked')) {
-      const end = received.startsWith('0\r\n', at) ? at : received.indexOf('\r\n0\r\n', at);
+      const end = received.startsWith('0\r\n', offset) ? offset : received.indexOf('\r\n0\r\n', offset);
       const stop = end < 0 ? -1 : received.indexOf('\r\n\r\n', end);
       if (stop < 0) return count;
-      at = stop + 4;
+      offset = stop + 4;
     } else {
       const mark = head.indexOf('content-length: ');
-      at += mark < 0 ? 0 : Number.parseInt(head.slice(mark + 16), 10);
+      offset += mark < 0 ? 0 : Number.parseInt(head.slice(mark + 16), 10);
     }
-    if (at > received.length) return count;
+    if (offset > received.length) return count;
     count++;
   }
 }
@@ -100,7 +97,7 @@ export class RawBackend {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** All that ever arrived. */
+  /** Everything received on all connections. */
   get received(): string {
     return this.peers.map((peer) => peer.received).join('');
   }
@@ -114,17 +111,17 @@ export class RawBackend {
     if (this.#server.listening) await new Promise<void>((resolve) => this.#server.close(() => resolve()));
   }
 
-  /** Answers every complete request with what `answer` says; null: nothing, the test does it. */
-  static async start(answer: (request: number, peer: RawPeer) => string | null, port = 0): Promise<RawBackend> {
+  /** Starts a backend that replies to each complete request with the result of `respond`. Null sends nothing. */
+  static async start(respond: (request: number, peer: RawPeer) => string | null, port = 0): Promise<RawBackend> {
     const server = createServer({ allowHalfOpen: true, noDelay: true });
     const backend = new RawBackend(server);
     server.on('connection', (socket) => {
       const peer = new RawPeer(socket);
       backend.peers.push(peer);
-      let answered = 0;
+      let respondedCount = 0;
       socket.on('data', () => {
-        while (answered < requestCount(peer.received)) {
-          const text = answer(answered++, peer);
+        while (respondedCount < requestCount(peer.received)) {
+          const text = respond(respondedCount++, peer);
           if (text !== null && !socket.destroyed) peer.send(text);
         }
       });

@@ -1,4 +1,4 @@
-/** Routing snapshots for tests, complete and with the defaults of the contract: say only what the test is about. */
+/** Builders for routing snapshots with default values, so that a test specifies only the fields it cares about. */
 import type { AffinitySpec, BackendSpec, ListenerSpec, PoolSpec, RouteSpec, RoutingSnapshot } from '@flotilla/shared';
 
 export function backendSpec(id: string, spec: Partial<BackendSpec> = {}): BackendSpec {

@@ -1,6 +1,6 @@
 /**
- * The access log of a proxy thread: lines are made here, and leave in batches toward the supervisor, which writes them. The control
- * thread has no part in it: requests are logged while it is gone, and it has better things to do than to copy text.
+ * A proxy thread's access log. Lines are formatted here and sent in batches to the supervisor, which writes them. This
+ * bypasses the control thread, so logging adds no load there and continues while it restarts.
  */
 import type { ProxyToSupervisor } from '@flotilla/shared';
 import { createLineLogger } from '@flotilla/shared/runtime';

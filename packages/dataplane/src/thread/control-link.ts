@@ -1,24 +1,24 @@
 /**
- * The connection to the control thread: may be absent, may be replaced at any time, and never matters for traffic.
+ * The message channel to the control thread. It can be missing or replaced at any time without affecting traffic.
  *
- * What is said while it is absent is dropped: a new control thread is told everything anew. Deltas need not wait for their
- * turn in the event loop: `catchUp` takes them from the port before a request asks for the table.
+ * Messages sent while it is missing are dropped, because a new control thread receives the full state again. Deltas do
+ * not wait for the event loop: `catchUp` reads them from the port before a request uses the table.
  */
 import { receiveMessageOnPort } from 'node:worker_threads';
 import type { ControlToProxy, ProxyToControl } from '@flotilla/shared';
 import type { MessagePort } from 'node:worker_threads';
 
-/** Returns a promise if the message takes several turns of the event loop. Later messages then wait for it. */
+/** Handles a message. Returns a promise if that takes several event loop iterations, and later messages wait for it. */
 type Receive = (message: ControlToProxy) => Promise<void> | undefined;
 
 export class ControlLink {
   readonly #receive: Receive;
   #port: MessagePort | null = null;
-  /** Raised by the control thread after each delta. */
+  /** A counter that the control thread increments after posting each delta. */
   readonly #posted = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
-  /** Its value when deltas were last taken. */
+  /** The value of `#posted` at the last `catchUp`. */
   #seen = 0;
-  /** Taken from the port, waiting for the event loop; whatever comes after waits behind. */
+  /** Messages read from the port but not yet handled. Later messages queue behind them. */
   #waiting: ControlToProxy[] = [];
   #isBusy = false;
 
@@ -31,7 +31,7 @@ export class ControlLink {
     this.#port = port;
     this.#waiting = [];
     port.on('message', (message: ControlToProxy) => {
-      // A message of a replaced port that was still under way is of an older truth.
+      // Ignore stale messages from a port that has been replaced.
       if (this.#port !== port) return;
       if (this.#isIdle) this.#deliver(message);
       else this.#waiting.push(message);
@@ -45,14 +45,14 @@ export class ControlLink {
     return this.#port !== null;
   }
 
-  /** To be given to the control thread. */
+  /** The shared delta counter, which is sent to the control thread in `hello`. */
   get posted(): SharedArrayBuffer {
     return this.#posted.buffer as SharedArrayBuffer;
   }
 
   /**
-   * Follows every delta that was posted before this call; costs one atomic load where there is none. Another kind of message
-   * may change more than a request under way can bear: it waits for the event loop, and deltas behind it too.
+   * Applies all deltas posted before this call, at the cost of one atomic load if there are none. Other messages are
+   * not safe to apply in the middle of a request, so they and any deltas behind them wait for the event loop.
    */
   catchUp(): void {
     const posted = Atomics.load(this.#posted, 0);

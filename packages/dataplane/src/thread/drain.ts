@@ -1,13 +1,13 @@
 /**
- * Draining one proxy thread: every answer says that it is the last of its connection, connections that stay silent close, and,
- * at the deadline, what is left is ended and counted. New connections are still served while the node's steering moves them away.
+ * Drains a proxy thread. Each response closes its connection, idle connections are closed, and those that remain at the
+ * deadline are destroyed and counted. New connections are still served while steering moves traffic to other nodes.
  */
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import { DRAIN_CLOSE_IDLE_RATIO } from '../listeners/limits.ts';
 import type { ListenerSet } from '../listeners/listener-set.ts';
 
-/** How often a drain looks whether the last connection is gone. */
+/** How often a drain checks whether all connections have closed. */
 const DRAIN_CHECK_MS = 50;
 
 export class Drain {
@@ -24,12 +24,12 @@ export class Drain {
     this.#drained = drained;
   }
 
-  /** The thread itself is to end. */
+  /** True if the thread will exit after the drain. */
   get stopping(): boolean {
     return this.#onStopped !== null;
   }
 
-  /** `onStopped` is called when nothing is left, where the thread is to end then. A later call replaces the deadline. */
+  /** Starts a drain, or replaces its deadline. Pass `onStopped` to stop the thread once no connections remain. */
   begin(deadlineMs: number, onStopped: ((cutCount: number) => void) | null): void {
     this.#cancel();
     this.active = true;

@@ -1,4 +1,4 @@
-/** A thread that stays behind refuses work, one that was held up once does not. */
+/** Tests that a thread sheds load under sustained event loop delay, but not after a single pause. */
 import { Agent } from 'node:http';
 import { expect, test } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
@@ -12,25 +12,25 @@ import { Overload } from './overload.ts';
 
 const CLIENTS = 200;
 
-const after = (...delaysMs: number[]): number => {
+const shedRatioAfter = (...delaysMs: number[]): number => {
   const overload = new Overload();
-  for (const delayMs of delaysMs) overload.note(delayMs);
+  for (const delayMs of delaysMs) overload.recordDelay(delayMs);
   return overload.shedRatio;
 };
 
 test.each([
-  ['on time', [0, 1, 20, 3, 0, 5], 0],
-  ['one pause of half a minute', [1, 30_000, 1, 2, 1], 0],
+  ['short delays', [0, 1, 20, 3, 0, 5], 0],
+  ['a single 30-second pause', [1, 30_000, 1, 2, 1], 0],
   ['two pauses in a row', [1, 5_000, 5_000, 1, 2], 0],
-  ['late, but not too late', [1_900, 1_900, 1_900, 1_900, 1_900], 0],
-  ['behind', [6_000, 7_000, 8_000, 6_000, 9_000], 0.5],
-  ['far behind', [50_000, 50_000, 50_000, 50_000, 50_000], 1],
-  ['behind no more', [9_000, 9_000, 9_000, 9_000, 9_000, 10], 0],
-])('%s', (_, delaysMs, ratio) => {
-  expect(after(...delaysMs)).toBeCloseTo(ratio);
+  ['delays just below the threshold', [1_900, 1_900, 1_900, 1_900, 1_900], 0],
+  ['sustained delays', [6_000, 7_000, 8_000, 6_000, 9_000], 0.5],
+  ['very long sustained delays', [50_000, 50_000, 50_000, 50_000, 50_000], 1],
+  ['delays that have ended', [9_000, 9_000, 9_000, 9_000, 9_000, 10], 0],
+])('computes the shed ratio for %s', (_, delaysMs, ratio) => {
+  expect(shedRatioAfter(...delaysMs)).toBeCloseTo(ratio);
 });
 
-test('the timers of a thread tell how late they are', () => {
+test('timers report the event loop delay', () => {
   let nowMs = 0;
   const delays: number[] = [];
   const timers = new Timers(
@@ -44,18 +44,18 @@ test('the timers of a thread tell how late they are', () => {
   expect(delays).toEqual([0, 0, 300, 0]);
 });
 
-test('what is refused says so and when to come back; nothing of it reaches a backend', async () => {
+test('responds to a shed request with 503 and Retry-After without contacting a backend', async () => {
   const { proxy, backend, port } = await bed();
   proxy.shedRatio = 1;
-  const answer = await rawRequest(port, get());
-  expect(answer).toMatch(/^HTTP\/1\.1 503 [^]*X-Flotilla-Error: overload\r\n[^]*Retry-After: 1\r\n/);
+  const response = await rawRequest(port, get());
+  expect(response).toMatch(/^HTTP\/1\.1 503 [^]*X-Flotilla-Error: overload\r\n[^]*Retry-After: 1\r\n/);
   expect(backend.received).toBe('');
   expect(proxy.stats.snapshot().errors).toContainEqual(['web', 'overload', 1]);
   proxy.shedRatio = 0;
   await waitFor('service', async () => (await rawRequest(port, get())).startsWith('HTTP/1.1 200'));
 });
 
-test('a thread that stays behind sheds some of its work and answers the rest; when it keeps up again, it serves all', async () => {
+test('an overloaded thread sheds some requests and serves all again after it recovers', async () => {
   const backend = await startHttpBackend('b1');
   const threads = startProxyThreads({ shed: { fromMs: 300, allMs: 3_000 } });
   const agent = new Agent({ keepAlive: true });
@@ -68,14 +68,14 @@ test('a thread that stays behind sheds some of its work and answers the rest; wh
     const [thread] = threads.threads;
     const shed = async (): Promise<number> =>
       (await thread!.stats()).errors.find(([, reason]) => reason === 'overload')?.[2] ?? 0;
-    const ask = () => httpGet(port, { agent }).catch(() => null);
-    await Promise.all(Array.from({ length: CLIENTS }, ask));
+    const sendRequest = () => httpGet(port, { agent }).catch(() => null);
+    await Promise.all(Array.from({ length: CLIENTS }, sendRequest));
     let isBehind = true;
     const statuses: (number | undefined)[] = [];
     const clients = Array.from({ length: CLIENTS }, async () => {
-      while (isBehind) statuses.push((await ask())?.status);
+      while (isBehind) statuses.push((await sendRequest())?.status);
     });
-    // Longer each than what is borne, and more in a row than are judged together.
+    // Each stall exceeds the threshold, and there are enough of them to fill the window.
     thread!.stall({ turns: 9, ms: 550 });
     await waitFor('requests to be shed', async () => (await shed()) > 0, { timeoutMs: 45_000 });
     isBehind = false;
@@ -83,10 +83,10 @@ test('a thread that stays behind sheds some of its work and answers the rest; wh
     expect(statuses).toContain(503);
     expect(statuses.slice(statuses.indexOf(503))).toContain(200);
     const servesAll = async (): Promise<boolean> => {
-      const answers = await Promise.all(Array.from({ length: CLIENTS }, ask));
-      return answers.every((answer) => answer?.status === 200);
+      const responses = await Promise.all(Array.from({ length: CLIENTS }, sendRequest));
+      return responses.every((response) => response?.status === 200);
     };
-    await waitFor('service for all', servesAll, { timeoutMs: 45_000 });
+    await waitFor('all requests to succeed', servesAll, { timeoutMs: 45_000 });
   } finally {
     agent.destroy();
     await threads.close();

@@ -1,17 +1,18 @@
 /**
- * Sees that a thread is behind, and says how much of the new work to refuse, so that the rest is served in time.
+ * Detects that a thread is overloaded and computes the fraction of new requests to shed, so that the rest are served in
+ * time.
  *
- * The measure is the delay of the event loop, judged as CoDel judges a queue (RFC 8289): by the least of the last few delays. A
- * pause, however long, is one delay and sheds nothing; only a loop that stays late for several turns in a row has more work than time.
+ * Like CoDel (RFC 8289), it uses the minimum of the last few event loop delays. A single pause, however long, sheds
+ * nothing. Only a loop that is late for several consecutive iterations counts as overloaded.
  */
 
-/** Delays that must all be long. */
+/** Number of consecutive delays that must exceed the threshold. */
 const WINDOW_COUNT = 5;
 
 export interface ShedThresholds {
-  /** From this delay on, some new requests are rejected. */
+  /** Above this delay, some new requests are rejected. */
   readonly fromMs: number;
-  /** From this delay on, all are. */
+  /** At this delay, all new requests are rejected. */
   readonly allMs: number;
 }
 
@@ -20,7 +21,7 @@ const THRESHOLDS: ShedThresholds = { fromMs: 2_000, allMs: 10_000 };
 
 export class Overload {
   readonly #delaysMs: number[] = new Array<number>(WINDOW_COUNT).fill(0);
-  #at = 0;
+  #nextIndex = 0;
   #shedRatio = 0;
   readonly #thresholds: ShedThresholds;
 
@@ -28,18 +29,18 @@ export class Overload {
     this.#thresholds = thresholds;
   }
 
-  /** 0 to 1. */
+  /** The fraction of new requests to reject, from 0 to 1. */
   get shedRatio(): number {
     return this.#shedRatio;
   }
 
-  /** `delayMs`: how late the latest turn of the loop came. */
-  note(delayMs: number): void {
-    this.#delaysMs[this.#at] = delayMs;
-    this.#at = (this.#at + 1) % WINDOW_COUNT;
+  /** Records how late the latest event loop iteration was. */
+  recordDelay(delayMs: number): void {
+    this.#delaysMs[this.#nextIndex] = delayMs;
+    this.#nextIndex = (this.#nextIndex + 1) % WINDOW_COUNT;
     const { fromMs, allMs } = this.#thresholds;
     if (delayMs <= fromMs && this.#shedRatio === 0) return;
-    const least = Math.min(...this.#delaysMs);
-    this.#shedRatio = Math.min(1, Math.max(0, (least - fromMs) / (allMs - fromMs)));
+    const minDelayMs = Math.min(...this.#delaysMs);
+    this.#shedRatio = Math.min(1, Math.max(0, (minDelayMs - fromMs) / (allMs - fromMs)));
   }
 }

@@ -1,4 +1,4 @@
-/** The protocols of this build, by kind of listener. */
+/** The connection handler for each listener protocol. */
 import { acceptHttp } from '../downstream/detect.ts';
 import type { Protocols } from '../listeners/protocols.ts';
 import { StreamProxy } from '../listeners/stream-proxy.ts';

@@ -1,4 +1,4 @@
-/** Proxy threads as the node runs them: worker threads, message ports, real sockets. */
+/** Tests proxy threads as a node runs them, with worker threads, message ports and real sockets. */
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
 import { once } from 'node:events';
@@ -19,7 +19,7 @@ function proxy(count = 1): TestProxyThreads {
   return threads;
 }
 
-/** Says its name, then echoes. */
+/** Starts a backend that sends its name and then echoes. */
 async function backend(name: string): Promise<number> {
   const server: Server = createServer((socket) => {
     socket.on('error', () => socket.destroy());
@@ -32,7 +32,7 @@ async function backend(name: string): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** First bytes of a new connection. */
+/** Opens a connection and returns the first bytes received. */
 async function greeting(port: number): Promise<string> {
   const socket = connect(port, '127.0.0.1');
   const [chunk] = (await once(socket, 'data')) as [Buffer];
@@ -51,8 +51,8 @@ function tcpSnapshot(port: number, backends: readonly number[]): ReturnType<type
   });
 }
 
-describe('following', () => {
-  test('says hello, binds, says active, and serves', async () => {
+describe('applying control messages', () => {
+  test('sends hello, binds its listener, reports active and serves traffic', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     await threads.follow(tcpSnapshot(port, [await backend('one')]));
@@ -78,7 +78,7 @@ describe('following', () => {
     expect(new Int32Array(threads.memory.inFlight)[0]).toBe(40);
   });
 
-  test('a delta moves the work at once', async () => {
+  test('applies a delta to the very next connection', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     const snapshot = tcpSnapshot(port, [await backend('one'), await backend('two')]);
@@ -89,7 +89,7 @@ describe('following', () => {
     expect(new Set(seen)).toEqual(new Set(['two']));
   });
 
-  test('a port that is taken is reported, and bound once it is free', async () => {
+  test('reports a port that is in use and binds it once it is free', async () => {
     const threads = proxy();
     const taken = createServer().listen(0, '127.0.0.1');
     await once(taken, 'listening');
@@ -103,12 +103,12 @@ describe('following', () => {
     expect(await greeting(port)).toBe('one');
   });
 
-  test('serves on without a control thread, and tells a new one where it is', async () => {
+  test('keeps serving without a control thread and reports its state to a new one', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     await threads.follow(tcpSnapshot(port, [await backend('one')]));
     const thread = threads.threads[0]!;
-    thread.loseControl();
+    thread.disconnectControl();
     expect(await greeting(port)).toBe('one');
     thread.received.length = 0;
     thread.connectControl();
@@ -117,7 +117,7 @@ describe('following', () => {
     expect(thread.of('listener')[0]).toMatchObject({ name: 'raw', bound: true });
   });
 
-  test('what this node cannot reach is passed over until it can', async () => {
+  test('skips a backend while the overlay marks it unreachable from this node', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     await threads.follow(tcpSnapshot(port, [await backend('one'), await backend('two')]));
@@ -126,10 +126,10 @@ describe('following', () => {
     thread.send({ type: 'overlay', down: [{ pool: 'app', id: 'b1' }] });
     expect(await names()).toEqual(new Set(['two']));
     thread.send({ type: 'overlay', down: [] });
-    await waitFor('both again', async () => (await names()).size === 2);
+    await waitFor('both backends to be used', async () => (await names()).size === 2);
   });
 
-  test('errors in a row are proposed as an outlier, once', async () => {
+  test('proposes an outlier once after consecutive errors', async () => {
     const threads = proxy();
     const [port = 0, closed = 0] = await freePorts(2);
     const snapshot = tcpSnapshot(port, [closed]);
@@ -144,7 +144,7 @@ describe('following', () => {
     expect(thread.of('outlier')).toEqual([{ type: 'outlier', pool: 'app', backend: 'b1', consecutiveErrors: 3 }]);
   });
 
-  test('a message that makes no sense changes nothing', async () => {
+  test('ignores malformed control messages', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     await threads.follow(tcpSnapshot(port, [await backend('one')]));

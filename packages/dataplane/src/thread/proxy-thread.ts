@@ -1,7 +1,9 @@
 /**
- * The whole life of a proxy thread: follows what the control thread says, serves, and ends when the supervisor says so.
+ * The lifecycle of a proxy thread: applies updates from the control thread, serves traffic, and exits when the
+ * supervisor stops it.
  *
- * It knows nothing of Raft. Without a control thread it goes on serving the last table; a bad message costs a line in the log.
+ * It has no dependency on Raft. Without a control thread it keeps serving the last table. Invalid messages are logged
+ * and ignored.
  */
 import { createSecureContext } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
@@ -43,7 +45,7 @@ class ProxyThread {
   readonly #data: ProxyThreadData;
   readonly #supervisor: MessagePort;
   readonly #overload: Overload;
-  readonly #timers = new Timers(undefined, (delayMs) => this.#overload.note(delayMs));
+  readonly #timers = new Timers(undefined, (delayMs) => this.#overload.recordDelay(delayMs));
   readonly #stats = new StatsRecorder();
   readonly #log;
   readonly #link: ControlLink;
@@ -58,9 +60,9 @@ class ProxyThread {
   readonly #drain: Drain;
   readonly #pins: SharedPinTable;
   #isWarm: boolean;
-  /** Following is under way; when it ends, it looks whether there is something newer. */
-  #following = false;
-  /** Index of the last `active`. */
+  /** True while listeners are being reconciled. When that finishes, it runs again if the table has changed. */
+  #isReconciling = false;
+  /** The table index in the last `active` message. */
   #activeIndex = 0;
   readonly #reported = new WeakMap<object, number>();
 
@@ -71,10 +73,10 @@ class ProxyThread {
     this.#supervisor = supervisor;
     this.#log = createLogger({ level: data.logLevel, nodeId: data.nodeId, thread: `proxy-${data.threadId}` });
     this.#link = new ControlLink((message) => this.#guarded(() => this.#fromControl(message)));
-    const named = { node: data.nodeId, thread: `proxy-${data.threadId}` };
-    const tell = (message: ProxyToSupervisor): void => supervisor.postMessage(message);
-    this.#accessLog = new AccessLog(named, this.#timers, tell);
-    this.#spans = data.spans === true ? new SpanLog(this.#timers, tell) : null;
+    const logFields = { node: data.nodeId, thread: `proxy-${data.threadId}` };
+    const send = (message: ProxyToSupervisor): void => supervisor.postMessage(message);
+    this.#accessLog = new AccessLog(logFields, this.#timers, send);
+    this.#spans = data.spans === true ? new SpanLog(this.#timers, send) : null;
     const clock = new LogClock(() => performance.now());
     const inputs = {
       nowMs: () => this.#timers.nowMs,
@@ -104,9 +106,9 @@ class ProxyThread {
   }
 
   start(): void {
-    // A fault of ours costs the connection it happened on, not every connection of the thread.
-    process.on('uncaughtException', (error) => this.#log.error({ err: error }, 'fault in the request path'));
-    // The first context initializes OpenSSL, which would otherwise stall traffic when the first https listener is added.
+    // A bug should break only the connection that triggered it, not every connection on the thread.
+    process.on('uncaughtException', (error) => this.#log.error({ err: error }, 'unexpected error in the request path'));
+    // The first context initializes OpenSSL. Do it now, or adding the first https listener would stall traffic.
     createSecureContext();
     this.#timers.start();
     this.#supervisor.on(
@@ -114,7 +116,7 @@ class ProxyThread {
       (message: SupervisorToProxy) => void this.#guarded(() => this.#fromSupervisor(message)),
     );
     const retry = this.#timers.after(REBIND_MS, () => {
-      if (this.#listeners.anyUnbound()) this.#follow();
+      if (this.#listeners.anyUnbound()) this.#reconcileListeners();
       this.#timers.restart(retry, REBIND_MS);
     });
   }
@@ -143,7 +145,7 @@ class ProxyThread {
     };
   }
 
-  /** Nothing that another thread says may end this one. */
+  /** Runs a message handler and logs its errors, so that a bad message cannot crash the thread. */
   #guarded(handle: () => Promise<void> | void): Promise<void> | undefined {
     const report = (error: unknown): void => this.#log.error({ err: error }, 'ignored an invalid message');
     try {
@@ -176,7 +178,7 @@ class ProxyThread {
     const { index, revision } = this.#routing.table();
     this.#link.send({ type: 'hello', threadId: this.#data.threadId, index, revision, posted: this.#link.posted });
     for (const state of this.#listeners.states()) this.#link.send({ type: 'listener', ...state });
-    if (index > 0 && !this.#following) this.#link.send({ type: 'active', index, revision });
+    if (index > 0 && !this.#isReconciling) this.#link.send({ type: 'active', index, revision });
   }
 
   #fromControl(message: ControlToProxy): Promise<void> | void {
@@ -210,7 +212,7 @@ class ProxyThread {
     for (const steps = this.#routing.update(update); ; yield) {
       const { listeners } = this.#routing.table();
       const { done } = steps.next();
-      if (this.#routing.table().listeners !== listeners) this.#follow();
+      if (this.#routing.table().listeners !== listeners) this.#reconcileListeners();
       if (done === true) return;
     }
   }
@@ -222,23 +224,23 @@ class ProxyThread {
     }
   }
 
-  #follow(): void {
-    if (this.#following || this.#drain.stopping) return;
-    this.#following = true;
+  #reconcileListeners(): void {
+    if (this.#isReconciling || this.#drain.stopping) return;
+    this.#isReconciling = true;
     const table = this.#routing.table();
     const warm = this.#isWarm ? Promise.resolve() : this.#warmUp(table);
     warm
-      .then(() => (this.#drain.stopping ? undefined : this.#listeners.follow(table)))
+      .then(() => (this.#drain.stopping ? undefined : this.#listeners.reconcile(table)))
       .then(
-        () => this.#followed(table.listeners),
+        () => this.#onReconciled(table.listeners),
         (error: unknown) => {
-          this.#log.error({ err: error }, 'listeners');
-          this.#followed(table.listeners);
+          this.#log.error({ err: error }, 'failed to update listeners');
+          this.#onReconciled(table.listeners);
         },
       );
   }
 
-  /** Before anything listens: on a port that is shared, other threads serve meanwhile. */
+  /** Warms up the thread before it binds any listener. Other threads on the same port serve traffic meanwhile. */
   async #warmUp(table: RoutingTable): Promise<void> {
     // The first table of a new cluster is empty.
     if (table.listeners.size === 0) return;
@@ -246,15 +248,15 @@ class ProxyThread {
     try {
       await warmUp(table, this.#data.warmUpMaxMs ?? 0);
     } catch (error) {
-      this.#log.debug({ err: error }, 'no warm-up');
+      this.#log.debug({ err: error }, 'warm-up failed');
     }
   }
 
-  #followed(listeners: object): void {
-    this.#following = false;
-    // Deltas keep the listeners; only another snapshot brings others.
+  #onReconciled(listeners: object): void {
+    this.#isReconciling = false;
+    // Deltas keep the same listeners object, so a different one means that a new snapshot has arrived.
     if (this.#routing.table().listeners === listeners) this.#announceActive();
-    else this.#follow();
+    else this.#reconcileListeners();
   }
 
   #announceActive(): void {
@@ -267,7 +269,7 @@ class ProxyThread {
   #reportOutlier(backend: Backend): void {
     const { runtime } = backend;
     if (!isOutlier(backend, this.#routing.table().pools.get(backend.pool)?.spec)) return;
-    // Once per limit reached, not once per error after it.
+    // Rate-limit reports, because every further error also exceeds the limit.
     const nowMs = performance.now();
     if (nowMs - (this.#reported.get(runtime) ?? -Infinity) < OUTLIER_REPORT_MS) return;
     this.#reported.set(runtime, nowMs);

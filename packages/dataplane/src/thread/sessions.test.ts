@@ -1,4 +1,4 @@
-/** Sessions on real proxy threads: the node's pin table, learned cookies, raw streams. */
+/** Tests sticky sessions on real proxy threads: the shared pin table, learned cookies, TCP and UDP. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
@@ -13,61 +13,65 @@ import type { TestProxyThreads } from '../testing/proxy-threads.ts';
 import { affinitySpec, backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
 
 const NAMES = ['one', 'two', 'three'];
-const ASKED = 24;
+const REQUEST_COUNT = 24;
 
 const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
-interface Site {
+interface Fixture {
   readonly port: number;
   readonly threads: TestProxyThreads;
   readonly logTimeMs: number;
 }
 
-async function site(ports: readonly number[], affinity: Partial<AffinitySpec>, listener: Partial<ListenerSpec> = {}) {
+async function startFixture(
+  ports: readonly number[],
+  affinity: Partial<AffinitySpec>,
+  listener: Partial<ListenerSpec> = {},
+) {
   const threads = startProxyThreads({ count: 2 });
   cleanups.push(() => threads.close());
   const [port = 0] = await freePorts(1);
-  const backends = ports.map((each, slot) => backendSpec(`b${slot + 1}`, { port: each, slot }));
+  const backends = ports.map((backendPort, slot) => backendSpec(`b${slot + 1}`, { port: backendPort, slot }));
   const spec = affinitySpec({ type: 'header', name: 'x-user', ...affinity });
   const snapshot = routingSnapshot({
     listeners: [listenerSpec('web', { port, routes: [routeTo('app')], ...listener })],
     pools: [poolSpec('app', { backends, affinity: spec })],
   });
   await threads.follow(snapshot);
-  return { port, threads, logTimeMs: snapshot.logTimeMs } satisfies Site;
+  return { port, threads, logTimeMs: snapshot.logTimeMs } satisfies Fixture;
 }
 
-async function named(): Promise<number[]> {
+async function startNamedBackends(): Promise<number[]> {
   const backends = await Promise.all(NAMES.map((name) => startHttpBackend(name)));
-  for (const each of backends) cleanups.push(() => each.close());
+  for (const backend of backends) cleanups.push(() => backend.close());
   return backends.map(({ port }) => port);
 }
 
-/** Slots that any thread proposed, with their marks. */
-function proposed({ threads }: Site): number[] {
+/** Returns the backend slots that the threads proposed, including the PIN_NEEDED flag. */
+function proposed({ threads }: Fixture): number[] {
   const words = threads.threads
     .flatMap((thread) => thread.of('pin-proposals'))
     .flatMap((message) => [...message.words]);
-  return words.filter((_, at) => at % PIN_PROPOSAL_WORDS === PIN_PROPOSAL_WORDS - 1);
+  return words.filter((_, index) => index % PIN_PROPOSAL_WORDS === PIN_PROPOSAL_WORDS - 1);
 }
 
-/** What the control thread would have committed. */
-function commit(of: Site, session: string, slot: number): void {
+/** Commits a pin and publishes the table, as the control thread would. */
+function commit(fixture: Fixture, session: string, slot: number): void {
   const writer = new PinWriter(100);
   const key = newPinKey();
   encodeKey('app', session, key);
-  writer.set(key, { backend: slot, expiresS: Math.floor(of.logTimeMs / 1_000) + 3_600, revision: 1 });
-  for (const thread of of.threads.threads) thread.send({ type: 'pins', memory: writer.memory });
+  writer.set(key, { backend: slot, expiresS: Math.floor(fixture.logTimeMs / 1_000) + 3_600, revision: 1 });
+  for (const thread of fixture.threads.threads) thread.send({ type: 'pins', memory: writer.memory });
 }
 
-test('follow the pin table on every thread, also without a control thread; unknown ones are proposed alike', async () => {
-  const web = await site(await named(), {});
+test('all threads propose the same new pin and use committed pins, even without a control thread', async () => {
+  const web = await startFixture(await startNamedBackends(), {});
   const bodies = async (): Promise<string[]> => {
-    const answers = Array.from({ length: ASKED }, () => httpGet(web.port, { headers: { 'x-user': 'ada' } }));
-    return [...new Set((await Promise.all(answers)).map(({ body }) => body))];
+    const responses = Array.from({ length: REQUEST_COUNT }, () => httpGet(web.port, { headers: { 'x-user': 'ada' } }));
+    return [...new Set((await Promise.all(responses)).map(({ body }) => body))];
   };
   const first = await bodies();
   expect(first).toHaveLength(1);
@@ -76,12 +80,12 @@ test('follow the pin table on every thread, also without a control thread; unkno
   expect([NAMES[slot]]).toEqual(first);
   const other = (slot + 1) % NAMES.length;
   commit(web, 'ada', other);
-  await waitFor('the pin to be followed', async () => (await bodies()).join() === NAMES[other]);
-  for (const thread of web.threads.threads) thread.loseControl();
+  await waitFor('the pin to be used', async () => (await bodies()).join() === NAMES[other]);
+  for (const thread of web.threads.threads) thread.disconnectControl();
   expect(await bodies()).toEqual([NAMES[other]]);
 });
 
-test('are learned from the cookie that an application sets, with the backend that set it', async () => {
+test('learns a session from an application cookie and pins it to the backend that set it', async () => {
   const login = await Promise.all(
     NAMES.map((name) =>
       startHttpBackend(name, (_request, response) => {
@@ -90,8 +94,8 @@ test('are learned from the cookie that an application sets, with the backend tha
       }),
     ),
   );
-  for (const each of login) cleanups.push(() => each.close());
-  const web = await site(
+  for (const backend of login) cleanups.push(() => backend.close());
+  const web = await startFixture(
     login.map(({ port }) => port),
     { type: 'cookie-learn', name: 'SID' },
   );
@@ -100,24 +104,26 @@ test('are learned from the cookie that an application sets, with the backend tha
   expect(proposed(web)).toEqual([NAMES.indexOf(body) | PIN_NEEDED]);
   commit(web, `of-${body}`, NAMES.indexOf(body));
   await waitFor('the session to be known everywhere', async () => {
-    const answers = Array.from({ length: ASKED }, () => httpGet(web.port, { headers: { cookie: `SID=of-${body}` } }));
-    return (await Promise.all(answers)).every((answer) => answer.body === body);
+    const responses = Array.from({ length: REQUEST_COUNT }, () =>
+      httpGet(web.port, { headers: { cookie: `SID=of-${body}` } }),
+    );
+    return (await Promise.all(responses)).every((response) => response.body === body);
   });
 });
 
-test('of a strict pool are refused where their backend cannot be reached', async () => {
-  const ports = await named();
+test('fails a session of a strict pool if its backend is unreachable', async () => {
+  const ports = await startNamedBackends();
   const [closed = 0] = await freePorts(1);
-  const web = await site([closed, ...ports.slice(1)], { strict: true });
+  const web = await startFixture([closed, ...ports.slice(1)], { strict: true });
   commit(web, 'ada', 0);
-  await waitFor('the pin to be followed', async () => {
-    const answers = Array.from({ length: ASKED }, () => httpGet(web.port, { headers: { 'x-user': 'ada' } }));
-    return (await Promise.all(answers)).every(({ status }) => status >= 502);
+  await waitFor('the pin to be used', async () => {
+    const responses = Array.from({ length: REQUEST_COUNT }, () => httpGet(web.port, { headers: { 'x-user': 'ada' } }));
+    return (await Promise.all(responses)).every(({ status }) => status >= 502);
   });
   expect((await httpGet(web.port)).status).toBe(200);
 });
 
-test('of raw streams go by the address of the client', async () => {
+test('pins TCP streams by client address', async () => {
   const ports = await Promise.all(
     NAMES.map(async (name) => {
       const server = createServer((socket) => socket.on('error', () => socket.destroy()).end(name));
@@ -127,9 +133,9 @@ test('of raw streams go by the address of the client', async () => {
       return (server.address() as AddressInfo).port;
     }),
   );
-  const raw = await site(ports, { type: 'source-ip', name: '' }, { protocol: 'tcp' });
+  const raw = await startFixture(ports, { type: 'source-ip', name: '' }, { protocol: 'tcp' });
   const greetings = async (): Promise<string[]> => {
-    const all = Array.from({ length: ASKED }, async () => {
+    const all = Array.from({ length: REQUEST_COUNT }, async () => {
       const socket = connect(raw.port, '127.0.0.1');
       const [chunk] = (await once(socket, 'data')) as [Buffer];
       socket.destroy();
@@ -141,10 +147,10 @@ test('of raw streams go by the address of the client', async () => {
   expect(first).toHaveLength(1);
   const other = (NAMES.indexOf(first[0] ?? '') + 1) % NAMES.length;
   commit(raw, '127.0.0.1', other);
-  await waitFor('the pin to be followed', async () => (await greetings()).join() === NAMES[other]);
+  await waitFor('the pin to be used', async () => (await greetings()).join() === NAMES[other]);
 });
 
-test('of UDP go by the address of the client, whatever its port', async () => {
+test('pins UDP sessions by client address regardless of the source port', async () => {
   const ports = await Promise.all(
     NAMES.map(async (name) => {
       const socket = createSocket('udp4');
@@ -155,21 +161,21 @@ test('of UDP go by the address of the client, whatever its port', async () => {
       return socket.address().port;
     }),
   );
-  const dns = await site(ports, { type: 'source-ip', name: '' }, { protocol: 'udp' });
-  const answers = async (): Promise<string[]> => {
-    const all = Array.from({ length: ASKED }, async () => {
+  const dns = await startFixture(ports, { type: 'source-ip', name: '' }, { protocol: 'udp' });
+  const responses = async (): Promise<string[]> => {
+    const all = Array.from({ length: REQUEST_COUNT }, async () => {
       const client = createSocket('udp4');
       client.send('who?', dns.port, '127.0.0.1');
-      const [answer] = (await once(client, 'message')) as [Buffer];
+      const [response] = (await once(client, 'message')) as [Buffer];
       client.close();
-      return answer.toString();
+      return response.toString();
     });
     return [...new Set(await Promise.all(all))];
   };
-  const first = await answers();
+  const first = await responses();
   expect(first).toHaveLength(1);
   await waitFor('a proposal', () => proposed(dns).length > 0);
   const other = (NAMES.indexOf(first[0] ?? '') + 1) % NAMES.length;
   commit(dns, '127.0.0.1', other);
-  await waitFor('the pin to be followed', async () => (await answers()).join() === NAMES[other]);
+  await waitFor('the pin to be used', async () => (await responses()).join() === NAMES[other]);
 });

@@ -1,4 +1,4 @@
-/** Spans of a proxy thread on their way to the supervisor, which sends them on: so many a second, whatever clients ask for. */
+/** Rate-limits a proxy thread's trace spans and sends them in batches to the supervisor, which exports them. */
 import type { ProxyToSupervisor } from '@flotilla/shared';
 import type { Spans } from '../base/context.ts';
 import type { Timers } from '../base/timers.ts';
@@ -11,7 +11,7 @@ export class SpanLog implements Spans {
   readonly #timers: Timers;
   readonly #spans: TextBatch;
   #secondEndsMs = 0;
-  #left = 0;
+  #remaining = 0;
 
   constructor(timers: Timers, send: (message: ProxyToSupervisor) => void) {
     this.#timers = timers;
@@ -22,9 +22,9 @@ export class SpanLog implements Spans {
     const { nowMs } = this.#timers;
     if (nowMs >= this.#secondEndsMs) {
       this.#secondEndsMs = nowMs + SECOND_MS;
-      this.#left = SPANS_PER_SECOND_COUNT;
+      this.#remaining = SPANS_PER_SECOND_COUNT;
     }
-    return this.#left-- > 0;
+    return this.#remaining-- > 0;
   }
 
   add(span: object): void {

@@ -1,7 +1,7 @@
-/** Runs long work in steps, and lets the thread serve requests in between. */
+/** Runs a long task in steps, so that the thread can serve requests in between. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 
-/** Runs the first step at once. Returns undefined if that was all. */
+/** Runs the first step synchronously. Returns undefined if there are no more steps. */
 export function runInSteps(steps: Iterator<void>): Promise<void> | undefined {
   return steps.next().done === true ? undefined : runRemaining(steps);
 }

@@ -1,4 +1,4 @@
-/** Nothing is lost to a change: swaps, deltas, removed listeners, drains and stops under load, on real proxy threads. */
+/** Tests that real proxy threads lose no requests during table swaps, deltas, listener removal, drains and stops. */
 import { once } from 'node:events';
 import { Agent } from 'node:http';
 import { connect, createServer } from 'node:net';
@@ -38,14 +38,14 @@ function webSnapshot(index: number, port: number, backends: readonly number[]): 
   });
 }
 
-/** Requests on `clients` kept-alive connections until told to stop; answers what went wrong. */
+/** Sends requests on `clients` keep-alive connections until stopped, and collects the failures. */
 function load(
   port: number,
   clients: number,
-): { stop(): Promise<{ served: number; wrong: string[] }>; served(): number } {
+): { stop(): Promise<{ served: number; failures: string[] }>; served(): number } {
   const agent = new Agent({ keepAlive: true, maxSockets: clients });
   cleanups.push(() => agent.destroy());
-  const wrong: string[] = [];
+  const failures: string[] = [];
   let served = 0;
   let running = true;
   const loops = Array.from({ length: clients }, async () => {
@@ -53,9 +53,9 @@ function load(
       try {
         const { status } = await httpGet(port, { agent });
         if (status === 200) served++;
-        else wrong.push(`status ${status}`);
+        else failures.push(`status ${status}`);
       } catch (error) {
-        wrong.push(String(error));
+        failures.push(String(error));
       }
     }
   });
@@ -64,13 +64,13 @@ function load(
     async stop() {
       running = false;
       await Promise.all(loops);
-      return { served, wrong };
+      return { served, failures };
     },
   };
 }
 
 describe('changes under load', () => {
-  test('a hundred swaps and a hundred deltas on two threads fail no request', async () => {
+  test('fails no request during 100 table swaps and 100 deltas on two threads', async () => {
     const threads = proxy(2);
     const [port = 0] = await freePorts(1);
     const backends = [await backend('one'), await backend('two')];
@@ -81,20 +81,20 @@ describe('changes under load', () => {
       for (const thread of threads.threads) {
         thread.send({ type: 'snapshot', snapshot });
         const { logTimeMs } = snapshot;
-        const numbers = { weight: (index % 100) + 1, state: 'enabled', verdict: 'up', upSinceMs: 0 } as const;
-        const change = [{ pool: 'app0', id: 'b1', ...numbers }];
+        const values = { weight: (index % 100) + 1, state: 'enabled', verdict: 'up', upSinceMs: 0 } as const;
+        const change = [{ pool: 'app0', id: 'b1', ...values }];
         thread.delta({ index: index + 1, revision: index, logTimeMs, backends: change });
       }
       const before = traffic.served();
       await waitFor('requests under this table', () => traffic.served() > before);
     }
     await Promise.all(threads.threads.map((thread) => thread.active(200)));
-    const { served, wrong } = await traffic.stop();
-    expect(wrong).toEqual([]);
+    const { served, failures } = await traffic.stop();
+    expect(failures).toEqual([]);
     expect(served).toBeGreaterThan(100);
   });
 
-  test('a listener that stays is never bound anew; another port is', async () => {
+  test('rebinds a listener only if its port changes', async () => {
     const threads = proxy();
     const [first = 0, second = 0] = await freePorts(2);
     const backends = [await backend('one')];
@@ -111,27 +111,27 @@ describe('changes under load', () => {
     expect((await httpGet(second)).body).toBe('one');
   });
 
-  test('a removed listener finishes the request it has', async () => {
+  test('a removed listener completes its request in progress', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    let answer: (() => void) | null = null;
+    let respond: (() => void) | null = null;
     const slow = await backend('slow', (_request, response) => {
-      answer = () => response.end('late');
+      respond = () => response.end('late');
     });
     await threads.follow(webSnapshot(1, port, [slow]));
     const pending = httpGet(port);
-    const late = await waitFor('the request to arrive', () => answer);
+    const sendResponse = await waitFor('the request to arrive', () => respond);
     expect(new Int32Array(threads.memory.inFlight)[0]).toBe(1);
     await threads.follow({ ...webSnapshot(2, port, [slow]), listeners: [] });
     await expect(httpGet(port)).rejects.toThrow('ECONNREFUSED');
-    late();
+    sendResponse();
     expect(await pending).toMatchObject({ status: 200, body: 'late', headers: { connection: 'close' } });
     await waitFor('nothing in flight', () => new Int32Array(threads.memory.inFlight)[0] === 0);
   });
 });
 
 describe('drain', () => {
-  test('says that each answer is the last, loses none, reports, and can be undone', async () => {
+  test('a drain sends Connection: close, loses no request, reports completion and can be undone', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     await threads.follow(webSnapshot(1, port, [await backend('one')]));
@@ -140,14 +140,14 @@ describe('drain', () => {
     await waitFor('some requests', () => traffic.served() > 20);
     thread.send({ type: 'drain', draining: true, deadlineMs: 60_000 });
     const closes = async () => (await httpGet(port)).headers.connection === 'close';
-    await waitFor('the last answers', closes);
-    expect(await traffic.stop()).toMatchObject({ wrong: [] });
+    await waitFor('responses with Connection: close', closes);
+    expect(await traffic.stop()).toMatchObject({ failures: [] });
     await waitFor('drained', () => thread.of('drained')[0]?.connections === 0);
     thread.send({ type: 'drain', draining: false, deadlineMs: 0 });
     await waitFor('keep-alive again', async () => !(await closes()));
   });
 
-  test('at the deadline what is left is cut and counted', async () => {
+  test('destroys and counts the connections that remain at the drain deadline', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     await threads.follow(webSnapshot(1, port, [await backend('silent', () => {})]));
@@ -160,12 +160,12 @@ describe('drain', () => {
     expect((await thread.stats()).errors).toContainEqual(['web', 'drain-deadline', 1]);
   });
 
-  test('streams and tunnels that are left at the deadline end in order on both sides, and are counted', async () => {
+  test('closes streams and tunnels at the drain deadline without a reset, and counts them', async () => {
     const threads = proxy();
     const [web = 0, raw = 0] = await freePorts(2);
-    const ends: Promise<unknown>[] = [];
+    const backendCloses: Promise<unknown>[] = [];
     const server = createServer((socket) => {
-      ends.push(once(socket, 'close'));
+      backendCloses.push(once(socket, 'close'));
       socket.once('data', (chunk: Buffer) => {
         const isUpgrade = chunk.includes('Upgrade');
         socket.write(
@@ -188,21 +188,21 @@ describe('drain', () => {
     const tunnel = await open(web, 'GET / HTTP/1.1\r\nHost: a\r\nConnection: upgrade\r\nUpgrade: x\r\n\r\n');
     const clients = [tunnel, await open(raw, 'hello')];
     const thread = threads.threads[0]!;
-    const ended = clients.map((client) => once(client, 'close'));
+    const clientCloses = clients.map((client) => once(client, 'close'));
     thread.send({ type: 'drain', draining: true, deadlineMs: 200 });
-    // A reset would be an error before the close, on either side.
-    expect(await Promise.all([...ended, ...ends])).toEqual([[false], [false], [false], [false]]);
+    // A reset on either side would make `close` report hadError = true.
+    expect(await Promise.all([...clientCloses, ...backendCloses])).toEqual([[false], [false], [false], [false]]);
     await waitFor('drained', () => thread.of('drained')[0]?.connections === 2);
     const { errors } = await thread.stats();
     expect(errors).toContainEqual(['web', 'drain-deadline', 1]);
     expect(errors).toContainEqual(['raw', 'drain-deadline', 1]);
   });
 
-  test('stop ends the thread when the last connection is gone', async () => {
+  test('exits after a stop message once the last connection has closed', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     await threads.follow(webSnapshot(1, port, [await backend('one')]));
-    // Leaves a pooled connection to the backend behind, which must not keep the thread.
+    // This leaves a pooled backend connection, which must not keep the thread alive.
     expect((await httpGet(port, { headers: { connection: 'close' } })).body).toBe('one');
     const connectionsCount = () => new Int32Array(threads.memory.connections)[0];
     await waitFor('the first connection to close', () => connectionsCount() === 0);
@@ -216,7 +216,7 @@ describe('drain', () => {
   });
 });
 
-test('a session cookie set by one thread is honoured by every other', async () => {
+test('all threads honor a session cookie that one thread set', async () => {
   const threads = proxy(2);
   const [port = 0] = await freePorts(1);
   const snapshot = webSnapshot(1, port, [await backend('one'), await backend('two'), await backend('three')]);
@@ -225,12 +225,12 @@ test('a session cookie set by one thread is honoured by every other', async () =
   const first = await httpGet(port);
   const [cookie = ''] = (first.headers['set-cookie']?.[0] ?? '').split(';');
   expect(cookie).toMatch(/^LB=b[123]\./);
-  const answers = await Promise.all(Array.from({ length: 24 }, () => httpGet(port, { headers: { cookie } })));
-  expect(new Set(answers.map(({ body }) => body))).toEqual(new Set([first.body]));
-  expect(answers.every(({ headers }) => headers['set-cookie'] === undefined)).toBe(true);
+  const responses = await Promise.all(Array.from({ length: 24 }, () => httpGet(port, { headers: { cookie } })));
+  expect(new Set(responses.map(({ body }) => body))).toEqual(new Set([first.body]));
+  expect(responses.every(({ headers }) => headers['set-cookie'] === undefined)).toBe(true);
 });
 
-test('age ends a connection with an answer, not with a reset', async () => {
+test('ends a connection at its maximum age with Connection: close instead of a reset', async () => {
   const threads = proxy();
   const [port = 0] = await freePorts(1);
   const snapshot = webSnapshot(1, port, [await backend('one')]);
@@ -239,6 +239,9 @@ test('age ends a connection with an answer, not with a reset', async () => {
   const traffic = load(port, 2);
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   cleanups.push(() => agent.destroy());
-  await waitFor('a last answer', async () => (await httpGet(port, { agent })).headers.connection === 'close');
-  expect(await traffic.stop()).toMatchObject({ wrong: [] });
+  await waitFor(
+    'a response with Connection: close',
+    async () => (await httpGet(port, { agent })).headers.connection === 'close',
+  );
+  expect(await traffic.stop()).toMatchObject({ failures: [] });
 });

@@ -1,7 +1,4 @@
-/**
- * Gathers texts that another thread is to have, and hands them over together: a message for each request would cost more than the request
- * is worth.
- */
+/** Batches text for another thread, because posting one message per request would be too expensive. */
 import type { Timer, Timers } from '../base/timers.ts';
 import { TEXT_BATCH_CHARS, TEXT_BATCH_FLUSH_MS } from '../listeners/limits.ts';
 

@@ -1,7 +1,7 @@
 /**
- * A thousand changes of certificates, routes, weights and pools under load, on real proxy threads: no request fails, no connection
- * is closed for them, and no table is kept. Every table is large and the heap of a thread small: were each one kept, the thread
- * would end long before the last.
+ * Applies 1,000 changes of certificates, routes, weights and pools to real proxy threads under load. No request may
+ * fail, no connection may close, and no old table may be retained. The tables are large and the heap is small, so a
+ * leak would exhaust the heap long before the end.
  */
 import { Agent, request } from 'node:https';
 import { getHeapStatistics } from 'node:v8';
@@ -15,13 +15,15 @@ import { startProxyThreads, type TestProxyThreads } from '../testing/proxy-threa
 import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
 
 const CHANGES = 1_000;
-/** Changes between two looks at whether the threads follow. */
+/** Number of changes between checks that the threads have applied them. */
 const BATCH = 20;
 const CLIENTS = 4;
 const POOLS = 60;
 const BACKENDS = 4;
 const HEAP_MB = 64;
-/** Outside of all heaps, over the second half; five hundred TLS contexts in each of two threads take 35 MB. */
+/**
+ * Allowed growth of off-heap memory during the second half. Leaking 500 TLS contexts in each thread would add 35 MB.
+ */
 const GROWTH_MAX_BYTES = 20_000_000;
 
 const cleanups: (() => unknown)[] = [];
@@ -35,16 +37,16 @@ interface Site {
   readonly certificates: readonly CertificateSpec[];
 }
 
-/** What the site looks like after so many changes: another certificate, other routes, other pools, other weights. */
-function siteAt(index: number, { port, backends, certificates }: Site): RoutingSnapshot {
+/** Returns the snapshot after `index` changes. Each has a different certificate, routes, pools and weights. */
+function snapshotAt(index: number, { port, backends, certificates }: Site): RoutingSnapshot {
   const pools: PoolSpec[] = Array.from({ length: POOLS + (index % 3) }, (_, pool) =>
     poolSpec(`p${pool}`, {
       algorithm: index % 2 === 0 ? 'round-robin' : 'least-connections',
-      backends: Array.from({ length: BACKENDS }, (__, at) =>
-        backendSpec(`b${at}`, {
-          port: backends[at % backends.length] ?? 0,
-          slot: pool * BACKENDS + at,
-          weight: 1 + ((index + at) % 100),
+      backends: Array.from({ length: BACKENDS }, (__, position) =>
+        backendSpec(`b${position}`, {
+          port: backends[position % backends.length] ?? 0,
+          slot: pool * BACKENDS + position,
+          weight: 1 + ((index + position) % 100),
         }),
       ),
     }),
@@ -66,80 +68,82 @@ function siteAt(index: number, { port, backends, certificates }: Site): RoutingS
   });
 }
 
-/** Requests over kept HTTP/1.1 connections and one HTTP/2 connection until told to stop; answers what went wrong. */
+/**
+ * Sends requests over HTTP/1.1 keep-alive connections and one HTTP/2 connection until stopped, and collects failures.
+ */
 async function load(port: number, ca: string) {
   const agent = new Agent({ keepAlive: true, maxSockets: CLIENTS, ca });
   cleanups.push(() => agent.destroy());
   const session = await http2Client(port, { ca }, 'https');
   cleanups.push(() => session.destroy());
   const state = { running: true, served: 0, connections: 0 };
-  const wrong: string[] = [];
+  const failures: string[] = [];
   const http1 = (): Promise<number> =>
     new Promise((resolve, reject) => {
-      const asked = request({ host: 'localhost', port, path: '/', agent }, (response) => {
+      const outgoing = request({ host: 'localhost', port, path: '/', agent }, (response) => {
         response.resume();
         response.on('end', () => resolve(response.statusCode ?? 0));
         response.on('error', reject);
       });
-      asked.on('socket', (socket) => {
-        if (asked.reusedSocket) return;
+      outgoing.on('socket', (socket) => {
+        if (outgoing.reusedSocket) return;
         socket.once('secureConnect', () => state.connections++);
       });
-      asked.on('error', reject);
-      asked.end();
+      outgoing.on('error', reject);
+      outgoing.end();
     });
   const http2 = async (): Promise<number> => Number((await http2Get(session, { ':path': '/' })).headers[':status']);
-  const loops = Array.from({ length: CLIENTS + 1 }, async (_, at) => {
-    while (state.running && wrong.length === 0) {
+  const loops = Array.from({ length: CLIENTS + 1 }, async (_, position) => {
+    while (state.running && failures.length === 0) {
       try {
-        const status = await (at < CLIENTS ? http1() : http2());
+        const status = await (position < CLIENTS ? http1() : http2());
         if (status === 200) state.served++;
-        else wrong.push(`status ${status}`);
+        else failures.push(`status ${status}`);
       } catch (error) {
-        wrong.push(String(error));
+        failures.push(String(error));
       }
     }
   });
   const stop = async (): Promise<readonly string[]> => {
     state.running = false;
     await Promise.all(loops);
-    return wrong;
+    return failures;
   };
-  return { state, wrong, stop };
+  return { state, failures, stop };
 }
 
-/** Without the heaps, which grow and shrink by tens of megabytes as their collectors please. */
+/** Returns the RSS minus the V8 heaps, whose size varies by tens of megabytes with garbage collection. */
 async function nativeBytes({ threads }: TestProxyThreads): Promise<number> {
   const heaps = [...(await Promise.all(threads.map(({ worker }) => worker.getHeapStatistics()))), getHeapStatistics()];
   return heaps.reduce((rest, heap) => rest - heap.total_physical_size, process.memoryUsage.rss());
 }
 
-test('fail nothing, close nothing, and leave nothing behind', { timeout: 120_000 }, async () => {
+test('applies 1,000 changes under load without failures or leaks', { timeout: 120_000 }, async () => {
   const backends = await Promise.all([startHttpBackend('one'), startHttpBackend('two')]);
   for (const backend of backends) cleanups.push(() => backend.close());
   const authority = await TestAuthority.create();
   const issued = await Promise.all(['localhost', 'localhost', 'localhost'].map((name) => authority.issue(name)));
-  const certificates = issued.map((certificate, at) => ({ name: `site${at}`, ...certificate }));
+  const certificates = issued.map((certificate, position) => ({ name: `site${position}`, ...certificate }));
   const [port = 0] = await freePorts(1);
   const site = { port, backends: backends.map((backend) => backend.port), certificates };
   const threads = startProxyThreads({ count: 2, resourceLimits: { maxOldGenerationSizeMb: HEAP_MB } });
   cleanups.push(() => threads.close());
-  await threads.follow(siteAt(1, site));
+  await threads.follow(snapshotAt(1, site));
   const traffic = await load(port, authority.certPem);
   await waitFor('the first requests', () => traffic.state.served > 50);
-  let early = 0;
+  let halfwayBytes = 0;
   for (let index = 2; index <= CHANGES + 1; index++) {
-    const snapshot = siteAt(index, site);
+    const snapshot = snapshotAt(index, site);
     for (const thread of threads.threads) thread.send({ type: 'snapshot', snapshot });
     if (index % BATCH !== 0) continue;
     const before = traffic.state.served;
     await Promise.all(threads.threads.map((thread) => thread.active(index)));
-    await waitFor('requests under this table', () => traffic.state.served > before || traffic.wrong.length > 0);
-    expect(traffic.wrong).toEqual([]);
-    if (index === CHANGES / 2) early = await nativeBytes(threads);
+    await waitFor('requests under this table', () => traffic.state.served > before || traffic.failures.length > 0);
+    expect(traffic.failures).toEqual([]);
+    if (index === CHANGES / 2) halfwayBytes = await nativeBytes(threads);
   }
   await Promise.all(threads.threads.map((thread) => thread.active(CHANGES + 1)));
-  expect((await nativeBytes(threads)) - early).toBeLessThan(GROWTH_MAX_BYTES);
+  expect((await nativeBytes(threads)) - halfwayBytes).toBeLessThan(GROWTH_MAX_BYTES);
   expect(await traffic.stop()).toEqual([]);
   expect(traffic.state.connections).toBe(CLIENTS);
   await waitFor('nothing in flight', () => new Int32Array(threads.memory.inFlight).every((count) => count === 0));

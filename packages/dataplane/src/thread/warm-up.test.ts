@@ -1,4 +1,4 @@
-/** A fresh proxy thread exercises what is configured, and nobody outside can tell. */
+/** Tests that warm-up exercises the configured listeners without any externally visible effect. */
 import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
@@ -12,9 +12,9 @@ import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { affinitySpec, backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
 import { warmUp } from './warm-up.ts';
 
-const LASTS_MS = 400;
-/** Longer than a test may take: the warm-up has to end because its work is done. */
-const AMPLE_MS = 120_000;
+const WARM_UP_MS = 400;
+/** Longer than the test timeout, so the warm-up must end by completing its work. */
+const LONG_TIMEOUT_MS = 120_000;
 const REQUESTS_COUNT = 2_000;
 const NONE = { http1: 0, h2c: 0, udp: 0 };
 
@@ -44,19 +44,19 @@ const tls = (alpn: ListenerTls['alpn']): ListenerTls => ({
 
 test.each([
   ['HTTP/1.1', null],
-  ['HTTP/1.1 over TLS, where clients need certificates', tls(['http/1.1'])],
+  ['HTTP/1.1 over TLS with required client certificates', tls(['http/1.1'])],
   ['TLS without ALPN', tls([])],
   ['HTTP/2 over TLS', tls(['h2'])],
-])('%s', async (_name, settings) => {
+])('warms up %s', async (_name, settings) => {
   const protocol = settings === null ? 'http' : 'https';
-  // Only for a host, a path and a method, and to a backend that is not there.
+  // The route is narrow and its backend does not exist. Warm-up must work anyway.
   const routes = [routeTo('app', { host: 'a.example.com', pathPrefix: '/x', method: 'PUT' })];
   const snapshot = routingSnapshot({
     listeners: [listenerSpec('web', { protocol, tls: settings, routes })],
     pools: [poolSpec('app', { backends: [backendSpec('b1', { port: 1 })] })],
     certificates,
   });
-  expect((await warmUp(tableOf(snapshot), AMPLE_MS)).http1).toBeGreaterThanOrEqual(REQUESTS_COUNT);
+  expect((await warmUp(tableOf(snapshot), LONG_TIMEOUT_MS)).http1).toBeGreaterThanOrEqual(REQUESTS_COUNT);
 });
 
 test.each([
@@ -64,29 +64,31 @@ test.each([
   ['tls', 'http1', 'http1'],
   ['udp', 'http1', 'udp'],
   ['http', 'h2', 'h2c'],
-] as const)('a listener %s whose pool has the protocol %s', async (protocol, towards, inner) => {
+] as const)('warms up a %s listener whose pool uses %s', async (protocol, poolProtocol, backendProtocol) => {
   const pool = poolSpec('app', { backends: [backendSpec('b1', { port: 1 })] });
   const snapshot = routingSnapshot({
     listeners: [listenerSpec('one', { protocol, maxConnectionsPerClient: 1 })],
-    pools: [{ ...pool, upstream: { ...pool.upstream, protocol: towards } }],
+    pools: [{ ...pool, upstream: { ...pool.upstream, protocol: poolProtocol } }],
   });
-  expect(await warmUp(tableOf(snapshot), AMPLE_MS)).toEqual({ ...NONE, [inner]: REQUESTS_COUNT });
-  expect((await warmUp(tableOf(snapshot), 5))[inner]).toBeLessThan(REQUESTS_COUNT);
+  expect(await warmUp(tableOf(snapshot), LONG_TIMEOUT_MS)).toEqual({ ...NONE, [backendProtocol]: REQUESTS_COUNT });
+  expect((await warmUp(tableOf(snapshot), 5))[backendProtocol]).toBeLessThan(REQUESTS_COUNT);
 });
 
-test('ends at once where there is nothing to exercise', async () => {
+test('finishes immediately if there is no listener to warm up', async () => {
   const listeners = [listenerSpec('db', { protocol: 'tcp', engine: 'kernel' })];
-  expect(await warmUp(tableOf(routingSnapshot({ listeners, pools: [poolSpec('app')] })), AMPLE_MS)).toEqual(NONE);
+  expect(await warmUp(tableOf(routingSnapshot({ listeners, pools: [poolSpec('app')] })), LONG_TIMEOUT_MS)).toEqual(
+    NONE,
+  );
 });
 
-test('leaves nothing in metrics, sessions, shared memory or backends', async () => {
+test('leaves no trace in metrics, sessions, shared memory or backends', async () => {
   let connectionCount = 0;
   const backend = createServer(() => connectionCount++).listen(0, '127.0.0.1');
   await once(backend, 'listening');
   const [port = 0, securePort = 0] = await freePorts(2);
   const affinity = affinitySpec({ type: 'source-ip' });
   const backends = [backendSpec('b1', { port: (backend.address() as AddressInfo).port })];
-  const proxy = startProxyThreads({ warmUpMaxMs: LASTS_MS });
+  const proxy = startProxyThreads({ warmUpMaxMs: WARM_UP_MS });
   try {
     await proxy.follow(
       routingSnapshot({

@@ -1,8 +1,8 @@
 /**
- * One connection to a backend: reads responses as strictly as requests are read, for one user at a time.
+ * An HTTP/1.1 connection to a backend. It serves one user at a time and parses responses as strictly as requests.
  *
- * What it never does is guess where a response ends: bytes that belong to no response close it, and so does a response
- * that was cut or malformed. It does not know clients, retries or routes.
+ * It never guesses where a response ends: unexpected bytes and truncated or malformed responses close the connection.
+ * It knows nothing about clients, retries or routes.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -15,22 +15,22 @@ import { DONE, MORE } from '../http1/parse-fields.ts';
 import { parseResponse } from '../http1/parse-response.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { wasOffered } from '../http1/upgrade.ts';
-import { ARRIVAL_LOOK_MAX_MS, HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
-import { bytesWritten, tookNothingSince } from '../wire/delivery.ts';
+import { DELIVERY_POLL_MAX_MS, HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
+import { bytesWritten, ackedNothingSince } from '../wire/delivery.ts';
 import { writesOf } from '../wire/handle-writes.ts';
-import { readOn } from '../wire/read-on.ts';
+import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
 import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
 
 const STATE = { connecting: 0, idle: 1, head: 2, body: 3, tunnel: 4, closed: 5 } as const;
 
-/** Whoever keeps connections. */
+/** The pool that owns a connection. */
 export interface ConnectionOwner {
   speaksHttp10: boolean;
-  /** Idle again. */
+  /** Called when a connection becomes idle. */
   released(connection: UpstreamConnection): void;
-  /** A connection was lost before its response began. */
-  brokeUnanswered(): void;
-  /** Gone. */
+  /** Called when a connection is lost before its response begins. */
+  lostBeforeResponse(): void;
+  /** Called when a connection has closed. */
   closed(connection: UpstreamConnection, wasIdle: boolean): void;
 }
 
@@ -38,16 +38,16 @@ export class UpstreamConnection implements UpstreamHandle {
   readonly pool: ConnectionOwner;
   readonly socket: Socket;
   readonly out: SocketWriter;
-  /** When it became idle, by the coarse clock. */
+  /** When the connection became idle, by the coarse clock. */
   idleSinceMs = 0;
-  /** By the same clock. */
+  /** When the connection was opened, by the coarse clock. */
   openedMs = 0;
-  /** Of its `NameWatch`, when its address was last looked at. */
+  /** The `DnsWatch` generation at which this connection's address was last checked. */
   generation = 0;
-  /** Requests that it carried before the present one. */
+  /** Number of earlier requests on this connection. */
   requestCount = 0;
-  /** Somebody has logged in on it: never for another client. */
-  isPersonal = false;
+  /** True after connection-based authentication. The connection must then never serve another client. */
+  isPrivate = false;
   #state: number = STATE.connecting;
   #user: UpstreamUser | null;
   #head: ResponseHead | null = null;
@@ -56,14 +56,14 @@ export class UpstreamConnection implements UpstreamHandle {
   #chunked: ChunkedDecoder | null = null;
   #reusable = false;
   #interims = 0;
-  /** Whether any byte came since the present request began. */
-  #answered = false;
-  /** What had left before the present request; the second with the bytes of TLS. */
+  /** Whether any response byte has arrived for the current request. */
+  #hasResponseBytes = false;
+  /** Bytes written before the current request. `#wireBytesBefore` includes the TLS overhead. */
   #bytesBefore = 0;
   #wireBytesBefore = 0;
-  /** The backend had closed before any of the request was there. */
-  #closedBefore = false;
-  #looksForArrival = false;
+  /** True if the backend closed the connection before receiving any of the current request. */
+  #closedBeforeDelivery = false;
+  #isPollingDelivery = false;
   #paused = false;
   #isUnwritable = false;
 
@@ -106,42 +106,42 @@ export class UpstreamConnection implements UpstreamHandle {
   }
 
   get isAnswered(): boolean {
-    return this.#answered;
+    return this.#hasResponseBytes;
   }
 
   get isUnread(): boolean {
-    return this.#closedBefore || this.out.handedOverBytes === this.#bytesBefore;
+    return this.#closedBeforeDelivery || this.out.handedOverBytes === this.#bytesBefore;
   }
 
   awaitsArrival(): boolean {
-    if (!this.#isDoubtful) return false;
-    if (!this.#looksForArrival) setImmediate(() => this.#lookForArrival(1));
-    this.#looksForArrival = true;
+    if (!this.#isDeliveryUnconfirmed) return false;
+    if (!this.#isPollingDelivery) setImmediate(() => this.#pollDelivery(1));
+    this.#isPollingDelivery = true;
     return true;
   }
 
-  /** It was kept, and nothing shows that the backend has not closed it meanwhile. */
-  get #isDoubtful(): boolean {
-    const isOpen = this.#state !== STATE.head || this.#answered || !this.isReused;
-    return !isOpen && tookNothingSince(this.socket, this.#wireBytesBefore);
+  /** True if the connection is reused and the backend has neither responded nor acknowledged any of the request. */
+  get #isDeliveryUnconfirmed(): boolean {
+    const isSettled = this.#state !== STATE.head || this.#hasResponseBytes || !this.isReused;
+    return !isSettled && ackedNothingSince(this.socket, this.#wireBytesBefore);
   }
 
-  #lookForArrival(nextMs: number): void {
-    if (this.#isDoubtful) {
-      setTimeout(() => this.#lookForArrival(Math.min(2 * nextMs, ARRIVAL_LOOK_MAX_MS)), nextMs).unref();
+  #pollDelivery(nextMs: number): void {
+    if (this.#isDeliveryUnconfirmed) {
+      setTimeout(() => this.#pollDelivery(Math.min(2 * nextMs, DELIVERY_POLL_MAX_MS)), nextMs).unref();
       return;
     }
-    this.#looksForArrival = false;
+    this.#isPollingDelivery = false;
     this.#user?.upstreamDrain();
   }
 
-  /** The socket is connected (and its handshake done): the waiting user may send. */
+  /** Called once the socket is connected and any TLS handshake is done. Lets the waiting user send its request. */
   connected(): void {
     const user = this.#user;
     if (user === null || this.#state !== STATE.connecting) return;
     const failed = (): void => this.#writeFailed();
     const writes = writesOf(this.socket, failed);
-    if (writes === null) readOn(this.socket, failed);
+    if (writes === null) keepReadingOnWriteError(this.socket, failed);
     this.out.writeThrough(writes);
     this.#begin();
     user.upstreamReady(this);
@@ -154,7 +154,7 @@ export class UpstreamConnection implements UpstreamHandle {
     this.#begin();
   }
 
-  /** The user has its whole response: back to the pool, or closed where another response could not be told from this one. */
+  /** Called after a complete response. Returns the connection to the pool, or closes it if it cannot be reused. */
   release(): void {
     this.#user = null;
     if (this.#state === STATE.closed) return;
@@ -168,11 +168,11 @@ export class UpstreamConnection implements UpstreamHandle {
   }
 
   releaseApart(): void {
-    this.isPersonal = true;
+    this.isPrivate = true;
     this.release();
   }
 
-  /** Drops the connection. Its user, if it still has one, is not told. */
+  /** Closes the connection without notifying its user. */
   destroy(): void {
     this.#user = null;
     if (this.#state === STATE.closed) return;
@@ -189,8 +189,8 @@ export class UpstreamConnection implements UpstreamHandle {
   }
 
   /**
-   * A backend that refuses an upload answers and closes, and so the next write fails before its answer was read. What is there is still
-   * read; the end of it, which always follows, decides.
+   * A backend that rejects an upload responds and closes, so a write can fail before the response has been read. Keep
+   * reading, and let the end of the stream, which always follows, determine the outcome.
    */
   #writeFailed(): void {
     this.#isUnwritable = true;
@@ -199,7 +199,7 @@ export class UpstreamConnection implements UpstreamHandle {
 
   #begin(): void {
     this.#state = STATE.head;
-    this.#answered = false;
+    this.#hasResponseBytes = false;
     this.#bytesBefore = this.out.handedOverBytes;
     this.#wireBytesBefore = this.socket instanceof TLSSocket ? bytesWritten(this.socket) : this.#bytesBefore;
     this.#reusable = false;
@@ -216,11 +216,11 @@ export class UpstreamConnection implements UpstreamHandle {
     this.pool.closed(this, wasIdle);
   }
 
-  /** Called by whoever dialled; `buffer` is read into again afterwards. */
+  /** Handles data from the socket. `buffer` is reused after the call. */
   received(buffer: Buffer, length: number): void {
     switch (this.#state) {
       case STATE.head:
-        this.#answered = true;
+        this.#hasResponseBytes = true;
         this.#readHead(buffer, length);
         break;
       case STATE.body:
@@ -232,7 +232,7 @@ export class UpstreamConnection implements UpstreamHandle {
       case STATE.closed:
         return;
       default:
-        // Nobody asked: whatever this answers, it is not the next request.
+        // Unsolicited data must not be mistaken for the response to the next request.
         this.#fail(FAULT.upstreamInvalid);
         return;
     }
@@ -240,32 +240,32 @@ export class UpstreamConnection implements UpstreamHandle {
   }
 
   #readHead(chunk: Buffer, length: number): void {
-    let at = 0;
-    while (at < length && this.#state === STATE.head) {
+    let offset = 0;
+    while (offset < length && this.#state === STATE.head) {
       const head = (this.#head ??= takeResponseHead());
-      const look = head.raw === '' ? FIRST_LOOK_BYTES : HEAD_MAX_BYTES;
+      const maxBytes = head.raw === '' ? FIRST_LOOK_BYTES : HEAD_MAX_BYTES;
       const before = head.raw.length;
-      const taken = Math.min(length - at, look);
-      head.feed(chunk, at, at + taken);
+      const taken = Math.min(length - offset, maxBytes);
+      head.feed(chunk, offset, offset + taken);
       const result = parseResponse(head);
       if (result === MORE) {
-        at += taken;
+        offset += taken;
         continue;
       }
       if (result !== DONE) {
         this.#fail(FAULT.upstreamInvalid);
         return;
       }
-      at += head.end - before;
+      offset += head.end - before;
       this.#headDone(head);
-      if (this.#isTunnel && at < length) this.#user?.tunnelBytes(chunk, at, length);
-      // Unless the connection was closed meanwhile, which gave the head back.
+      if (this.#isTunnel && offset < length) this.#user?.tunnelBytes(chunk, offset, length);
+      // If the connection was closed meanwhile, the head has already been returned to its pool.
       if (this.#head === head) {
         this.#head = null;
         giveResponseHead(head);
       }
     }
-    if (this.#state === STATE.body) this.#readBody(chunk, at, length);
+    if (this.#state === STATE.body) this.#readBody(chunk, offset, length);
   }
 
   #headDone(head: ResponseHead): void {
@@ -287,9 +287,9 @@ export class UpstreamConnection implements UpstreamHandle {
     }
     this.#framing = framingOf(head, user.method);
     this.#bodyLeft = this.#framing === 'length' ? head.contentLength : 0;
-    // A 204 that announces content is about to send it: it would be read as the beginning of the next response.
-    const isSound = this.#framing !== 'close' && (head.status !== 204 || head.contentLength <= 0);
-    this.#reusable = isSound && !head.connectionClose && (head.minorVersion === 1 || head.connectionKeepAlive);
+    // A 204 with a Content-Length may be followed by a body, which would be read as the start of the next response.
+    const isDelimited = this.#framing !== 'close' && (head.status !== 204 || head.contentLength <= 0);
+    this.#reusable = isDelimited && !head.connectionClose && (head.minorVersion === 1 || head.connectionKeepAlive);
     this.#state = STATE.body;
     this.pool.speaksHttp10 = head.minorVersion === 0;
     const raw = user.responseHead(head, this.#framing);
@@ -299,18 +299,18 @@ export class UpstreamConnection implements UpstreamHandle {
   #readBody(chunk: Buffer, start: number, length: number): void {
     const user = this.#user;
     if (user === null) return;
-    let at = start;
+    let offset = start;
     let trailers = '';
     let done = this.#framing === 'none';
     if (this.#framing === 'length') {
-      const taken = Math.min(this.#bodyLeft, length - at);
+      const taken = Math.min(this.#bodyLeft, length - offset);
       this.#bodyLeft -= taken;
-      if (taken > 0) user.bodyBytes(chunk, at, at + taken);
-      at += taken;
+      if (taken > 0) user.bodyBytes(chunk, offset, offset + taken);
+      offset += taken;
       done = this.#bodyLeft === 0;
     } else if (this.#framing === 'chunked') {
       const decoder = this.#chunked as ChunkedDecoder;
-      at = decoder.decode(chunk, at, length, user);
+      offset = decoder.decode(chunk, offset, length, user);
       if (decoder.fault !== null) {
         this.#fail(FAULT.upstreamInvalid);
         return;
@@ -318,12 +318,12 @@ export class UpstreamConnection implements UpstreamHandle {
       done = decoder.done;
       trailers = decoder.trailers;
     } else if (this.#framing === 'close') {
-      if (length > at) user.bodyBytes(chunk, at, length);
+      if (length > offset) user.bodyBytes(chunk, offset, length);
       return;
     }
     if (!done) return;
-    // Surplus bytes are not the next response.
-    if (at < length) this.#reusable = false;
+    // Extra bytes after the response make the connection unsafe to reuse.
+    if (offset < length) this.#reusable = false;
     user.responseEnd(trailers);
   }
 
@@ -335,36 +335,36 @@ export class UpstreamConnection implements UpstreamHandle {
       user?.responseEnd('');
       user?.responseFlush();
     } else {
-      this.#closedBefore = this.#isDoubtful;
+      this.#closedBeforeDelivery = this.#isDeliveryUnconfirmed;
       this.#lost();
     }
   }
 
   #lost(): void {
-    // A close-delimited body ends with a FIN; anything else, such as a reset, cut it short.
+    // Only a FIN ends a close-delimited body. Anything else, such as a reset, means that the body is truncated.
     this.#fail(FAULT.upstreamReset);
   }
 
-  #fail(fault: Fault): void {
+  #fail(error: Fault): void {
     if (this.#state === STATE.closed) return;
     const user = this.#user;
     const state = this.#state;
     this.#user = null;
     this.#close();
     if (user === null) return;
-    // One that broke instead of answering is rarely alone: the idle ones would fail the next requests the same way.
-    if (state === STATE.head && fault === FAULT.upstreamReset) this.pool.brokeUnanswered();
+    // If this connection was lost without a response, the backend's idle connections are probably dead too.
+    if (state === STATE.head && error === FAULT.upstreamReset) this.pool.lostBeforeResponse();
     if (state === STATE.connecting) user.connectFailed(FAULT.connectFailure);
-    else user.responseFailed(fault, state !== STATE.head);
+    else user.responseFailed(error, state !== STATE.head);
   }
 
-  /** Called by whoever dials, with a better reason than a lost socket. */
-  connectFailed(fault: Fault): void {
+  /** Fails a connection attempt with a specific error, such as a timeout or a TLS failure. */
+  connectFailed(error: Fault): void {
     if (this.#state !== STATE.connecting) return;
     const user = this.#user;
     this.#user = null;
     this.#close();
-    user?.connectFailed(fault);
+    user?.connectFailed(error);
   }
 }
 

@@ -1,6 +1,4 @@
-/**
- * Opens sockets to a backend: plain or TLS, with a PROXY header first where the pool wants one.
- */
+/** Opens plain or TLS sockets to a backend, with a PROXY header if the pool is configured for one. */
 import { isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
@@ -15,19 +13,22 @@ import { dialTls } from '../wire/dial-tls.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 
 export interface DialEvents {
-  /** Whom a PROXY header before the handshake tells about; on a plain connection it leaves with the first request. Null: given up. */
+  /**
+   * Addresses for the PROXY header before a TLS handshake, or null if the request was canceled. Without TLS, the header
+   * is sent with the first request.
+   */
   addresses(): ProxiedAddresses | null;
-  /** After the handshake where there is one. */
+  /** Called when the connection is established, after the TLS handshake if there is one. */
   connected(): void;
-  /** Lent for the call: what is kept is copied. */
+  /** `buffer` is valid only during the call, so copy any data that is needed later. */
   received(buffer: Buffer, length: number): void;
 }
 
-/** What it takes to reach backends of one pool; made once per configuration, not per connection. */
+/** Opens connections with a pool's upstream settings. Created once per configuration, not per connection. */
 export class Dialer {
   readonly spec: UpstreamSpec;
   readonly context: SecureContext | null;
-  /** The last TLS session with the backend, so that later handshakes are short. */
+  /** The backend's most recent TLS session, used for resumption. */
   #session: Buffer | undefined;
 
   constructor(spec: UpstreamSpec, context: SecureContext | null) {
@@ -77,21 +78,21 @@ function alpnOf(protocol: UpstreamSpec['protocol']): string {
   switch (protocol) {
     case 'h2':
       return 'h2';
-    // h2c is never dialled here: it is without TLS.
+    // h2c does not use TLS, so it never gets here.
     case 'h2c':
     case 'http1':
       return 'http/1.1';
   }
 }
 
-/** The same object as long as the certificates that `tls` names are unchanged. */
+/** Returns the TLS context for `tls`. The object stays the same while its certificates are unchanged. */
 export function secureContext(tls: BackendTls, certificates: Certificates): SecureContext {
   return backendTlsContext({ ca: certificates.get(tls.ca), client: certificates.get(tls.clientCertificate) });
 }
 
-/** What an error before the connection was usable means. */
-export function connectFault(error: NodeJS.ErrnoException, spec: UpstreamSpec): Fault {
-  // Of several addresses none answered: one error for each.
+/** Classifies an error during connection setup as a connect failure or a TLS failure. */
+export function connectError(error: NodeJS.ErrnoException, spec: UpstreamSpec): Fault {
+  // An AggregateError means that connecting failed for all addresses of a host name.
   const isTcp = error.syscall === 'connect' || error.syscall === 'getaddrinfo' || error instanceof AggregateError;
   return spec.tls !== null && !isTcp ? FAULT.tlsFailure : FAULT.connectFailure;
 }

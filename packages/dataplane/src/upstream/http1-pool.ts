@@ -1,9 +1,10 @@
 /**
- * The connections of one proxy thread to one backend: idle ones on a stack (the last used is the least likely to be stale),
- * new ones when there is none, a bounded queue where the backend takes no more.
+ * One proxy thread's pool of HTTP/1.1 connections to one backend. Idle connections are reused in LIFO order, because
+ * the most recently used one is the least likely to be stale. Requests wait in a bounded queue while the backend is at
+ * its limit.
  *
- * It hangs on the backend's runtime and so outlives configuration changes; what is in flight when its backend is removed
- * finishes, then its connection closes.
+ * The pool belongs to the backend's runtime, so it survives configuration changes. If the backend is removed, requests
+ * in flight finish before their connections close.
  */
 import type { SecureContext } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
@@ -11,8 +12,8 @@ import { FAULT } from '../http1/faults.ts';
 import { HTTP10_REMEMBERED_MS, UPSTREAM_IDLE_MAX_COUNT, UPSTREAM_RECENT_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { UpstreamConnection } from './connection.ts';
 import type { ConnectionOwner } from './connection.ts';
-import { connectFault } from './dial.ts';
-import { NameWatch } from './name-watch.ts';
+import { connectError } from './dial.ts';
+import { DnsWatch } from './dns-watch.ts';
 import { PoolSettings } from './pool-settings.ts';
 import type { UpstreamPoolOptions } from './pool-settings.ts';
 import { proxyHeader } from './proxy-header-out.ts';
@@ -28,22 +29,22 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   readonly #sweeper: Sweeper;
   #retired = false;
   readonly #idle: UpstreamConnection[] = [];
-  /** Idle too, but each waits for its own client. */
-  readonly #personal = new Set<UpstreamConnection>();
+  /** Idle connections that are reserved for one client each, after connection-based authentication. */
+  readonly #private = new Set<UpstreamConnection>();
   readonly #queue: WaitingQueue;
-  readonly #names: NameWatch;
+  readonly #dns: DnsWatch;
 
   constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: SecureContext | null) {
     this.#options = options;
     this.#settings = new PoolSettings(spec, context);
     const { host, port, runtime, timers } = options;
-    this.#names = new NameWatch(host, timers, () => this.#closeOutdated());
+    this.#dns = new DnsWatch(host, timers, () => this.#closeOutdated());
     this.#sweeper = new Sweeper(timers, () => this.#sweep());
     const serve = (user: UpstreamUser) => user.assigned(this.#take(user, false));
     this.#queue = new WaitingQueue(this.#settings, { host, port, runtime, timers, serve });
   }
 
-  /** Forgotten after a while: a proxy or an error page that answered once must not decide for ever what is sent. */
+  /** This flag expires, so that one HTTP/1.0 response from an intermediary or error page has no lasting effect. */
   get speaksHttp10(): boolean {
     return this.#speaksHttp10UntilMs > this.#options.timers.nowMs;
   }
@@ -56,11 +57,11 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     return this.#idle.length;
   }
 
-  /** Called for every request. */
+  /** Applies the current settings, and closes idle connections if they have changed. Called for every request. */
   configure(spec: UpstreamSpec, context: SecureContext | null): void {
-    if (!this.#settings.follow(spec, context)) return;
+    if (!this.#settings.update(spec, context)) return;
     this.#closeIdle();
-    this.#closePersonal();
+    this.#closePrivate();
   }
 
   acquire(user: UpstreamUser, fresh: boolean): UpstreamConnection | null {
@@ -68,17 +69,17 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   }
 
   #take(user: UpstreamUser, fresh: boolean): UpstreamConnection {
-    const idle = fresh ? undefined : (this.#ownOf(user) ?? this.#idleFor(user));
+    const idle = fresh ? undefined : (this.#privateFor(user) ?? this.#idleFor(user));
     if (idle === undefined) return this.#connect(user);
     this.#options.runtime.begin();
     idle.assign(user);
     return idle;
   }
 
-  #ownOf({ exchange: { own } }: UpstreamUser): UpstreamConnection | undefined {
+  #privateFor({ exchange: { own } }: UpstreamUser): UpstreamConnection | undefined {
     if (own === null) return undefined;
     const { connection } = own;
-    return connection instanceof UpstreamConnection && this.#personal.delete(connection) ? connection : undefined;
+    return connection instanceof UpstreamConnection && this.#private.delete(connection) ? connection : undefined;
   }
 
   #idleFor(user: UpstreamUser): UpstreamConnection | undefined {
@@ -88,7 +89,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     if (proof !== PROOF.none) {
       const isRecent = this.#options.timers.nowMs - last.idleSinceMs < UPSTREAM_RECENT_MS;
       if (!isRecent || (proof === PROOF.reused && !last.isReused)) {
-        // The new one takes the place of the oldest: else there would be one more after each such request.
+        // Close the oldest idle connection, or the pool would grow by one with each such request.
         this.#idle[0]?.destroy();
         return undefined;
       }
@@ -100,13 +101,17 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     this.#queue.cancel(user);
   }
 
-  /** By a connection whose user is done with it. */
+  /** Called by a connection when its user has finished with it. */
   released(connection: UpstreamConnection): void {
     const { runtime, timers } = this.#options;
     runtime.end();
-    const isOver = this.#retired || this.#isOutdated(connection);
-    if (connection.isPersonal && !isOver) this.#personal.add(connection);
-    else if (isOver || this.#settings.spec.proxyProtocol !== 'none' || this.#idle.length >= UPSTREAM_IDLE_MAX_COUNT) {
+    const mustClose = this.#retired || this.#isOutdated(connection);
+    if (connection.isPrivate && !mustClose) this.#private.add(connection);
+    else if (
+      mustClose ||
+      this.#settings.spec.proxyProtocol !== 'none' ||
+      this.#idle.length >= UPSTREAM_IDLE_MAX_COUNT
+    ) {
       this.#idle.push(connection);
       connection.destroy();
     } else {
@@ -117,45 +122,45 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     this.#queue.serve();
   }
 
-  /** Too old, or to an address that the backend no longer has. */
+  /** Whether the connection exceeds its maximum age or goes to an address that the host name no longer resolves to. */
   #isOutdated(connection: UpstreamConnection): boolean {
     const { maxConnectionAgeMs } = this.#settings.spec;
     if (maxConnectionAgeMs !== 0 && this.#options.timers.nowMs - connection.openedMs >= maxConnectionAgeMs) return true;
-    const { generation } = this.#names;
+    const { generation } = this.#dns;
     if (connection.generation === generation) return false;
     connection.generation = generation;
-    return !this.#names.leadsTo(connection.socket);
+    return !this.#dns.isCurrent(connection.socket);
   }
 
   #closeOutdated(): void {
-    for (const connection of [...this.#idle, ...this.#personal]) if (this.#isOutdated(connection)) connection.destroy();
+    for (const connection of [...this.#idle, ...this.#private]) if (this.#isOutdated(connection)) connection.destroy();
   }
 
-  /** By a connection that is gone. Those that were not idle were counted as in flight. */
+  /** Called by a connection that has closed. A connection that was not idle still counts as in flight. */
   closed(connection: UpstreamConnection, wasIdle: boolean): void {
     if (wasIdle) {
-      this.#personal.delete(connection);
-      const at = this.#idle.lastIndexOf(connection);
-      if (at >= 0) this.#idle.splice(at, 1);
+      this.#private.delete(connection);
+      const index = this.#idle.lastIndexOf(connection);
+      if (index >= 0) this.#idle.splice(index, 1);
       return;
     }
     this.#options.runtime.end();
     this.#queue.serve();
   }
 
-  brokeUnanswered(): void {
+  lostBeforeResponse(): void {
     this.#closeIdle();
   }
 
-  /** The backend left the configuration. */
+  /** Called when the backend is removed. Closes idle connections now and busy ones when they are released. */
   retire(): void {
     this.#retired = true;
     this.#closeIdle();
-    this.#closePersonal();
+    this.#closePrivate();
   }
 
-  #closePersonal(): void {
-    for (const connection of this.#personal) connection.destroy();
+  #closePrivate(): void {
+    for (const connection of this.#private) connection.destroy();
   }
 
   #closeIdle(): void {
@@ -180,17 +185,17 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
       received: (buffer, length) => connection.received(buffer, length),
     });
     const timeout = timers.after(spec.connectTimeoutMs, () => connection.connectFailed(FAULT.connectTimeout));
-    // Before the connection's own handlers: it would only know that the socket is lost.
+    // Register this before the connection's own handler, which would report only a generic failure.
     socket.once('error', (error: NodeJS.ErrnoException) => {
       timeout.cancel();
-      const fault = connectFault(error, spec);
-      if (fault === FAULT.connectFailure && connection.isConnecting) queue.refused();
-      connection.connectFailed(fault);
+      const failure = connectError(error, spec);
+      if (failure === FAULT.connectFailure && connection.isConnecting) queue.refused();
+      connection.connectFailed(failure);
     });
     const connection = new UpstreamConnection(this, socket, user);
     connection.openedMs = timers.nowMs;
-    // Where it leads is newer than what was last found out.
-    connection.generation = this.#names.generation;
+    // A new connection resolves the host name itself, so its address is at least as recent as the last lookup.
+    connection.generation = this.#dns.generation;
     return connection;
   }
 
@@ -200,7 +205,7 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
     while (this.#idle.length > 0 && (this.#idle[0] as UpstreamConnection).idleSinceMs <= oldest)
       (this.#idle[0] as UpstreamConnection).destroy();
     if (this.#settings.spec.maxConnectionAgeMs !== 0) this.#closeOutdated();
-    this.#names.look();
+    this.#dns.refreshIfDue();
     if (this.#idle.length > 0) this.#sweeper.after(UPSTREAM_SWEEP_MS);
   }
 }

@@ -1,39 +1,39 @@
 /**
- * The HTTP/2 connections of one proxy thread to one backend: few, each shared by many requests. What counts as in flight, and waits
- * where the backend takes no more, is requests, as for HTTP/1.1.
+ * One proxy thread's pool of HTTP/2 connections to one backend. Each connection carries many requests. As with
+ * HTTP/1.1, the in-flight count, limits and queue apply to requests rather than connections.
  */
 import type { SecureContext } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
 import { UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { Http1Pool } from './http1-pool.ts';
-import { NameWatch } from './name-watch.ts';
+import { DnsWatch } from './dns-watch.ts';
 import { PoolSettings } from './pool-settings.ts';
 import type { UpstreamPoolOptions } from './pool-settings.ts';
 import { UpstreamSession } from './session.ts';
 import type { SessionPool } from './session.ts';
 import { isWebSocket, UpstreamStream } from './stream.ts';
-import type { StreamHome } from './stream.ts';
+import type { StreamPool } from './stream.ts';
 import { Sweeper } from './sweeper.ts';
 import type { UpstreamHandle, Upstreams, UpstreamUser } from './user.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
-export class Http2Pool implements Upstreams, SessionPool, StreamHome {
+export class Http2Pool implements Upstreams, SessionPool, StreamPool {
   readonly speaksHttp10 = false;
   readonly #options: UpstreamPoolOptions;
   readonly #queue: WaitingQueue;
   readonly #settings: PoolSettings;
   readonly #sweeper: Sweeper;
-  readonly #names: NameWatch;
+  readonly #dns: DnsWatch;
   #sessions: UpstreamSession[] = [];
-  /** For WebSockets, once the backend has shown that it does not support them over HTTP/2 (RFC 8441). */
+  /** The HTTP/1.1 pool for WebSockets, created if the backend does not support them over HTTP/2 (RFC 8441). */
   #http1: Http1Pool | null = null;
 
   constructor(options: UpstreamPoolOptions, spec: UpstreamSpec, context: SecureContext | null) {
     this.#options = options;
     this.#settings = new PoolSettings(spec, context);
     const { host, port, runtime, timers } = options;
-    this.#names = new NameWatch(host, timers, () => this.#retireMoved());
+    this.#dns = new DnsWatch(host, timers, () => this.#retireMoved());
     this.#sweeper = new Sweeper(timers, () => this.#sweep());
     this.#queue = new WaitingQueue(this.#settings, {
       host,
@@ -52,9 +52,9 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
     return this.#sessions.length;
   }
 
-  /** Called for every request. */
+  /** Applies the current settings, and retires all connections if they have changed. Called for every request. */
   configure(spec: UpstreamSpec, context: SecureContext | null): void {
-    if (this.#settings.follow(spec, context)) this.retire();
+    if (this.#settings.update(spec, context)) this.retire();
   }
 
   acquire(user: UpstreamUser, fresh: boolean): UpstreamHandle | null {
@@ -72,7 +72,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
     this.#http1 ??= new Http1Pool(this.#options, { ...spec, protocol: 'http1' }, dialer.context);
   }
 
-  /** What is open finishes. */
+  /** Stops using the current connections. Their open streams finish normally. */
   retire(): void {
     this.#http1?.retire();
     this.#http1 = null;
@@ -84,11 +84,11 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
   #take(user: UpstreamUser): UpstreamStream {
     this.#options.runtime.begin();
     const stream = new UpstreamStream(user, this);
-    this.place(stream, false);
+    this.assign(stream, false);
     return stream;
   }
 
-  place(stream: UpstreamStream, waited: boolean): void {
+  assign(stream: UpstreamStream, waited: boolean): void {
     let session = this.#sessions.find((candidate) => candidate.isReady && candidate.hasRoom);
     session ??= this.#sessions.find((candidate) => candidate.hasRoom);
     if (session === undefined) {
@@ -101,7 +101,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
     session.add(stream, waited);
   }
 
-  left(stream: UpstreamStream): void {
+  streamEnded(stream: UpstreamStream): void {
     stream.session?.remove(stream);
     this.#options.runtime.end();
     this.#queue.serve();
@@ -117,13 +117,14 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
     this.#queue.refused();
   }
 
-  gone(session: UpstreamSession): void {
-    const at = this.#sessions.indexOf(session);
-    if (at >= 0) this.#sessions.splice(at, 1);
+  sessionClosed(session: UpstreamSession): void {
+    const index = this.#sessions.indexOf(session);
+    if (index >= 0) this.#sessions.splice(index, 1);
   }
 
   #retireMoved(): void {
-    for (const session of [...this.#sessions]) if (session.isReady && !session.leadsTo(this.#names)) session.retire();
+    for (const session of [...this.#sessions])
+      if (session.isReady && !session.hasCurrentAddress(this.#dns)) session.retire();
   }
 
   #sweep(): void {
@@ -134,7 +135,7 @@ export class Http2Pool implements Upstreams, SessionPool, StreamHome {
       const isUnused = session.isIdle && session.idleSinceMs <= nowMs - keepAliveMs;
       if (session.isReady && (isTooOld || isUnused)) session.retire();
     }
-    this.#names.look();
+    this.#dns.refreshIfDue();
     if (this.#sessions.length > 0) this.#sweeper.after(UPSTREAM_SWEEP_MS);
   }
 }

@@ -1,5 +1,6 @@
 /**
- * The pool of connections that hangs on a backend's runtime: made for its first request, told of new settings with every one.
+ * Provides a backend's connection pool. The pool is created on first use, stored in the backend's runtime, and given
+ * the current settings on every request.
  */
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
@@ -13,15 +14,15 @@ export function upstreamPoolOf(backend: Backend, pool: Pool, context: DataplaneC
   const { runtime } = backend;
   const { upstream: spec } = pool.spec;
   const tls = spec.tls === null ? null : secureContext(spec.tls, context.table().certificates);
-  const Kind = poolFor(spec.protocol);
-  if (runtime.upstream instanceof Kind) {
+  const PoolClass = poolFor(spec.protocol);
+  if (runtime.upstream instanceof PoolClass) {
     runtime.upstream.configure(spec, tls);
     return runtime.upstream;
   }
-  // Another protocol than before: what is under way finishes.
+  // If the protocol has changed, retire the old pool. Its requests in flight finish normally.
   retireUpstream(runtime);
   const options = { host: backend.host, port: backend.port, runtime, timers: context.timers };
-  const upstreams = new Kind(options, spec, tls);
+  const upstreams = new PoolClass(options, spec, tls);
   runtime.upstream = upstreams;
   return upstreams;
 }
@@ -40,7 +41,7 @@ function poolFor(protocol: UpstreamSpec['protocol']): typeof Http1Pool | typeof 
   }
 }
 
-/** Lets go of the pooled connections of a backend that left the table. */
+/** Closes the pooled connections of a backend that was removed from the table. */
 export function retireUpstream({ upstream }: BackendRuntime): void {
   if (upstream instanceof Http1Pool || upstream instanceof Http2Pool) upstream.retire();
 }

@@ -1,4 +1,4 @@
-/** Requests to a pool whose backends have a connection limit. */
+/** Tests the queueing of requests for a pool whose backends have a connection limit. */
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { bedSnapshot, get, startBackend, startProxy } from '../testing/http-bed.ts';
@@ -37,7 +37,7 @@ test.each(['round-robin', 'least-connections', 'p2c', 'ewma', 'random'] as const
   },
 );
 
-test.each([0, 1])('queued requests go, oldest first, to backend %i if it becomes free first', async (free) => {
+test.each([0, 1])('sends queued requests in order to backend %i if it becomes free first', async (free) => {
   const backends = [await startBackend(holdsSlowRequests), await startBackend(holdsSlowRequests)];
   const proxy = await startProxy(
     backends.map(({ port }) => port),
@@ -64,7 +64,7 @@ test('a queued request goes to a backend that is added while it waits', async ()
   expect(added.received).toContain('/queued');
 });
 
-test('a backup gets no requests while the primary backend is only full', async () => {
+test('does not use a backup just because the primary backend is full', async () => {
   const [primary, backup] = [await startBackend(() => null), await startBackend()];
   const backends = [
     backendSpec('b1', { port: primary.port }),

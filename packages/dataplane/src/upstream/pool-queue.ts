@@ -1,6 +1,6 @@
 /**
- * The requests of one proxy thread that wait because all backends of their pool are full. The first backend with room takes the
- * oldest. Requests that are tied to one backend wait in its own queue: see `waiting-queue.ts`.
+ * A per-thread FIFO queue of requests whose pool has no backend with spare capacity. The oldest request goes to the
+ * first backend that becomes free. Requests that need a specific backend use `waiting-queue.ts` instead.
  */
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
@@ -10,16 +10,16 @@ import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
 import { Sweeper } from './sweeper.ts';
 
 export interface QueuedRequest {
-  /** Chooses a backend again. False if all are still full. */
+  /** Tries to choose a backend again. Returns false if all are still full. */
   findBackend(): boolean;
   leaveQueue(): void;
-  fail(fault: Fault): void;
+  fail(error: Fault): void;
 }
 
 export class PoolQueue {
   readonly #timers: Timers;
   readonly #sweeper: Sweeper;
-  /** With their deadlines, oldest first. */
+  /** Waiting requests and their deadlines, oldest first. */
   readonly #waiting = new Map<QueuedRequest, number>();
   #isServing = false;
 
@@ -43,7 +43,7 @@ export class PoolQueue {
     this.#waiting.delete(request as QueuedRequest);
   }
 
-  /** A backend may have room. */
+  /** Dispatches waiting requests until all backends are full again. */
   serve(): void {
     if (this.#isServing || this.#waiting.size === 0) return;
     this.#isServing = true;
@@ -58,7 +58,7 @@ export class PoolQueue {
     }
   }
 
-  /** Other threads free slots too, and backends are added or come back. */
+  /** Expires requests, and polls for capacity freed by other threads or by added or recovered backends. */
   #sweep(): void {
     this.serve();
     for (const [request, deadlineMs] of this.#waiting) {

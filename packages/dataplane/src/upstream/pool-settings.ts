@@ -1,6 +1,6 @@
 /**
- * What a pool of connections is given: its backend, and how to reach it. A new table may bring other settings with any request;
- * connections that were made by the former ones are not used with them.
+ * The options and current settings of a connection pool. Settings can change with any new routing table, and
+ * connections opened with the old settings are then not reused.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { SecureContext } from 'node:tls';
@@ -25,8 +25,8 @@ export class PoolSettings {
     this.dialer = new Dialer(spec, context);
   }
 
-  /** Called for every request. True: they are others than before. */
-  follow(spec: UpstreamSpec, context: SecureContext | null): boolean {
+  /** Applies the settings and returns true if they have changed. Called for every request. */
+  update(spec: UpstreamSpec, context: SecureContext | null): boolean {
     const isSame = context === this.dialer.context && (spec === this.spec || isDeepStrictEqual(spec, this.spec));
     this.spec = spec;
     if (!isSame) this.dialer = new Dialer(spec, context);

@@ -1,4 +1,4 @@
-/** Connections to backends: reuse, limits and queue, settings that change, TLS, PROXY headers, backends that go. */
+/** Tests backend connection pools: reuse, limits, queueing, setting changes, backend removal, TLS and PROXY headers. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,20 +16,20 @@ import { RetryBudget } from './retry-budget.ts';
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 
 describe('reuse', () => {
-  test('the connection used last is used first', async () => {
+  test('reuses the most recently used connection first', async () => {
     const { backend, port } = await bed(() => null);
     const clients = [await rawClient(port), await rawClient(port)];
     for (const client of clients) client.send(GET);
     const first = await backend.peer(0);
     const second = await backend.peer(1);
     first.send(OK_RESPONSE);
-    await waitFor('the first answer', () => clients.some((client) => client.ended));
+    await waitFor('the first response', () => clients.some((client) => client.ended));
     second.send(OK_RESPONSE);
-    await waitFor('both answers', () => clients.every((client) => client.ended));
+    await waitFor('both responses', () => clients.every((client) => client.ended));
     const before = second.received.length;
     const third = await rawClient(port);
     third.send(GET);
-    await waitFor('a request on the second', () => second.received.length > before);
+    await waitFor('a request on the second connection', () => second.received.length > before);
     second.send(OK_RESPONSE);
     await third.toEnd();
     expect(backend.peers).toHaveLength(2);
@@ -44,7 +44,7 @@ describe('reuse', () => {
     expect(backend.peers).toHaveLength(2);
   });
 
-  test('a removed backend loses its idle connections at once, and busy ones after their answer', async () => {
+  test('closes idle connections to a removed backend immediately and busy ones after their response', async () => {
     const { backend, port, proxy } = await bed((request, peer) =>
       request === 0 && peer === backend.peers[0] ? OK_RESPONSE : null,
     );
@@ -68,7 +68,7 @@ describe('reuse', () => {
     expect(await rawRequest(port, GET)).toMatch(/^HTTP\/1\.1 503 /);
   });
 
-  test('changed settings are not mixed with old connections', async () => {
+  test('opens a new connection only if the upstream settings have changed', async () => {
     const { backend, port, proxy } = await bed();
     await rawRequest(port, GET);
     proxy.replace(bedSnapshot([backend.port], { upstream: { connectTimeoutMs: 1_234 } }));
@@ -81,7 +81,7 @@ describe('reuse', () => {
 });
 
 describe('limits', () => {
-  test('maxConnections: the next request waits in the queue and is served', async () => {
+  test('queues a request at maxConnections and serves it when a connection is free', async () => {
     const { backend, port } = await bed(() => null, { upstream: { maxConnections: 1, queueTimeoutMs: 10_000 } });
     const first = await rawClient(port);
     first.send(GET);
@@ -97,20 +97,20 @@ describe('limits', () => {
     expect(backend.peers).toHaveLength(1);
   });
 
-  test('a full queue and a long wait are 503', async () => {
+  test('returns 503 if the queue is full or the wait times out', async () => {
     const { backend, port } = await bed(() => null, {
       upstream: { maxConnections: 1, maxPending: 1, queueTimeoutMs: 50 },
     });
     const first = await rawClient(port);
     first.send(GET);
     await (await backend.peer()).contains('\r\n\r\n');
-    const answers = await Promise.all([rawRequest(port, GET), rawRequest(port, GET)]);
+    const responses = await Promise.all([rawRequest(port, GET), rawRequest(port, GET)]);
     for (const reason of ['queue-full', 'queue-timeout'])
-      expect(answers.join('')).toContain(`X-Flotilla-Error: ${reason}\r\n`);
-    for (const answer of answers) expect(answer).toMatch(/^HTTP\/1\.1 503 /);
+      expect(responses.join('')).toContain(`X-Flotilla-Error: ${reason}\r\n`);
+    for (const response of responses) expect(response).toMatch(/^HTTP\/1\.1 503 /);
   });
 
-  test('a client that leaves the queue is not sent on', async () => {
+  test('does not forward a queued request whose client has disconnected', async () => {
     const { backend, port, proxy } = await bed(() => null, { upstream: { maxConnections: 1, queueTimeoutMs: 10_000 } });
     const waiting = (count: number) =>
       waitFor(`${count} in the queue`, () => {
@@ -121,10 +121,10 @@ describe('limits', () => {
     first.send(GET);
     const peer = await backend.peer();
     await peer.contains('\r\n\r\n');
-    const gone = await rawClient(port);
-    gone.send('GET /gone HTTP/1.1\r\nHost: a\r\n\r\n');
+    const canceled = await rawClient(port);
+    canceled.send('GET /gone HTTP/1.1\r\nHost: a\r\n\r\n');
     await waiting(1);
-    gone.socket.resetAndDestroy();
+    canceled.socket.resetAndDestroy();
     await waiting(0);
     const last = await rawClient(port);
     last.send('GET /last HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
@@ -136,7 +136,7 @@ describe('limits', () => {
     expect(backend.received).not.toContain('/gone');
   });
 
-  test('the retry budget is a share of recent requests, a few in any case', () => {
+  test('the retry budget allows a fraction of recent requests, with a fixed minimum', () => {
     const budget = new RetryBudget();
     expect([1, 2, 3, 4].map(() => budget.tryRetry(0, 0.2, 3))).toEqual([true, true, true, false]);
     for (let count = 0; count < 100; count++) budget.request(1);
@@ -148,7 +148,7 @@ describe('limits', () => {
 });
 
 describe('PROXY headers', () => {
-  test('version 1 before each request, on a connection of its own', async () => {
+  test('sends each request on a new connection with a PROXY v1 header', async () => {
     const { backend, port } = await bed(undefined, { upstream: { proxyProtocol: 'v1' } });
     await rawRequest(port, GET);
     await rawRequest(port, GET);
@@ -157,7 +157,7 @@ describe('PROXY headers', () => {
       expect(peer.received).toMatch(new RegExp(`^PROXY TCP4 127\\.0\\.0\\.1 127\\.0\\.0\\.1 \\d+ ${port}\r\nGET `));
   });
 
-  test('version 2, both families', () => {
+  test('encodes PROXY v2 headers for IPv4, IPv6 and unknown addresses', () => {
     const v4 = proxyHeader('v2', {
       sourceAddress: '1.2.3.4',
       sourcePort: 258,
@@ -176,15 +176,15 @@ describe('PROXY headers', () => {
     expect(v6).toHaveLength(16 + 36);
     expect(v6.slice(16, 32)).toBe(`\x20\x01\x0d\xb8${'\0'.repeat(11)}\x01`);
     expect(v6.slice(32, 48)).toBe(`${'\0'.repeat(10)}\xff\xff\x01\x02\x03\x04`);
-    const nobody = { sourceAddress: '', sourcePort: 0, destinationAddress: '', destinationPort: 0 };
-    const unknown = { ...nobody, extensions: Buffer.alloc(0) };
+    const noAddresses = { sourceAddress: '', sourcePort: 0, destinationAddress: '', destinationPort: 0 };
+    const unknown = { ...noAddresses, extensions: Buffer.alloc(0) };
     expect(proxyHeader('v1', unknown)).toBe('PROXY UNKNOWN\r\n');
     expect(proxyHeader('v2', unknown)).toBe('\r\n\r\n\0\r\nQUIT\n\x20\0\0\0');
   });
 });
 
 describe('TLS to backends', () => {
-  test('a handshake that does not come to its end is given up after connectTimeoutMs', async () => {
+  test('times out a stalled TLS handshake after connectTimeoutMs', async () => {
     const backend = await startBackend(() => null);
     const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };
     const proxy = await startProxy([backend.port], { upstream: { tls, connectTimeoutMs: 100 } });
@@ -192,7 +192,7 @@ describe('TLS to backends', () => {
     expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
   });
 
-  test('verified against the pool’s CA and name; refused without', async () => {
+  test("verifies the backend certificate against the pool's CA and server name unless verify is off", async () => {
     const folder = mkdtempSync(join(tmpdir(), 'upstream-tls-'));
     const [keyFile, certFile] = [join(folder, 'key.pem'), join(folder, 'cert.pem')];
     execFileSync(
@@ -242,11 +242,11 @@ describe('TLS to backends', () => {
       const bad = await startProxy([port], { upstream: { tls: wrong }, snapshot: { certificates } });
       expect(await rawRequest(bad.port, GET)).toMatch(/^HTTP\/1\.1 502 [^]*upstream-tls-failure/);
     }
-    const careless = await startProxy([port], {
+    const unverified = await startProxy([port], {
       upstream: { tls: { ...tls, ca: null, verify: false } },
       snapshot: { certificates },
     });
-    expect(await rawRequest(careless.port, GET)).toMatch(/200 OK/);
+    expect(await rawRequest(unverified.port, GET)).toMatch(/200 OK/);
     server.close();
   });
 });

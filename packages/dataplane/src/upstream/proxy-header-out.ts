@@ -1,7 +1,7 @@
 /**
- * The PROXY protocol header that we send to a backend, versions 1 and 2 (haproxy.org, proxy-protocol.txt §2).
+ * Encodes the PROXY protocol header for backends, in version 1 or 2 (haproxy.org, proxy-protocol.txt §2).
  *
- * A connection with such a header speaks for one client, so it is never pooled.
+ * The header identifies one client, so a connection that has sent it is never pooled.
  */
 import { isIP, isIPv4 } from 'node:net';
 import type { ProxiedAddresses } from '../base/connection.ts';
@@ -11,12 +11,12 @@ const VERSION_AND_PROXY = 0x21;
 const VERSION_AND_LOCAL = 0x20;
 const TCP4 = 0x11;
 const TCP6 = 0x21;
-/** A checksum over the header that it came in, and padding: both mean nothing in another header. */
+/** The checksum and padding extensions apply only to the header that they arrived in, so they are not forwarded. */
 const TLV_CRC32C = 0x03;
 const TLV_NOOP = 0x04;
 const TLV_HEAD_BYTES = 3;
 
-/** As a Latin-1 string, so that it leaves in one write with the request that follows. */
+/** Returns the header as a Latin-1 string, so that it can be sent in one write with the request. */
 export function proxyHeader(version: 'v1' | 'v2', addresses: ProxiedAddresses): string {
   const { sourceAddress, destinationAddress, sourcePort, destinationPort } = addresses;
   const v4 = isIPv4(sourceAddress) && isIPv4(destinationAddress);
@@ -30,24 +30,24 @@ export function proxyHeader(version: 'v1' | 'v2', addresses: ProxiedAddresses): 
   }
   if (!v4 && !v6) return SIGNATURE_V2 + bytes([VERSION_AND_LOCAL, 0, 0, 0]);
   const pack = v4 ? packV4 : packV6;
-  const ends = pack(source) + pack(destination) + word(sourcePort) + word(destinationPort);
-  const body = ends + passedOn(addresses.extensions);
+  const addressBlock = pack(source) + pack(destination) + word(sourcePort) + word(destinationPort);
+  const body = addressBlock + forwardedExtensions(addresses.extensions);
   return SIGNATURE_V2 + bytes([VERSION_AND_PROXY, v4 ? TCP4 : TCP6]) + word(body.length) + body;
 }
 
-/** A header has one family: IPv4 stands beside IPv6 in its mapped form. */
+/** Converts IPv4 to IPv4-mapped form, because both addresses in a header must have the same family. */
 function mapped(address: string): string {
   return isIPv4(address) ? `::ffff:${address}` : address;
 }
 
-/** Of well-formed extensions those that hold for this header too. */
-function passedOn(extensions: Buffer): string {
+/** Returns the extensions to forward. The input must be well-formed. */
+function forwardedExtensions(extensions: Buffer): string {
   let text = '';
-  for (let at = 0; at < extensions.length; ) {
-    const end = at + TLV_HEAD_BYTES + extensions.readUInt16BE(at + 1);
-    const type = extensions[at];
-    if (type !== TLV_CRC32C && type !== TLV_NOOP) text += extensions.toString('latin1', at, end);
-    at = end;
+  for (let offset = 0; offset < extensions.length; ) {
+    const end = offset + TLV_HEAD_BYTES + extensions.readUInt16BE(offset + 1);
+    const type = extensions[offset];
+    if (type !== TLV_CRC32C && type !== TLV_NOOP) text += extensions.toString('latin1', offset, end);
+    offset = end;
   }
   return text;
 }
@@ -73,7 +73,7 @@ function packV6(address: string): string {
   return [...head, ...new Array<number>(gap).fill(0), ...tail].map(word).join('');
 }
 
-/** Groups of an IPv6 address; the last two may be written as an IPv4 address. */
+/** Parses IPv6 groups into 16-bit words. The last two may be in dotted IPv4 notation. */
 function words(text: string): number[] {
   if (text === '') return [];
   return text.split(':').flatMap((group) => {

@@ -1,4 +1,4 @@
-/** PROXY headers to backends that speak TLS: in the clear before the handshake, whatever is spoken after it. */
+/** Tests that a TLS backend gets the PROXY header in plaintext before the handshake, for HTTP/1.1 and HTTP/2. */
 import { once } from 'node:events';
 import { createSecureServer } from 'node:http2';
 import { createServer } from 'node:net';
@@ -10,16 +10,16 @@ import { startProxy } from '../testing/http-bed.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { backendSpec } from '../testing/snapshots.ts';
 
-const closers: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterEach(() => {
   forgetNames();
-  for (const close of closers.splice(0)) close();
+  for (const close of cleanups.splice(0)) close();
 });
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };
 
-/** Takes one line off each connection, and speaks HTTP/1.1 and HTTP/2 over TLS after it. */
+/** Starts a server that records the first line of each connection, and then serves HTTP/1.1 or HTTP/2 over TLS. */
 async function startServer(headers: string[]): Promise<number> {
   const { certPem, keyPem } = await (await TestAuthority.create()).issue('app');
   const secure = createSecureServer({ cert: certPem, key: keyPem, allowHTTP1: true }, (request, response) => {
@@ -37,7 +37,7 @@ async function startServer(headers: string[]): Promise<number> {
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  closers.push(() => server.close());
+  cleanups.push(() => server.close());
   return (server.address() as AddressInfo).port;
 }
 
@@ -46,25 +46,25 @@ test.each([
   ['http1', 'app.test', 'over 1.1'],
   ['h2', '127.0.0.1', 'over 2.0'],
   ['h2', 'app.test', 'over 2.0'],
-] as const)('%s to %s', async (protocol, host, answer) => {
-  // Nobody listens at the first: the second is tried.
+] as const)('%s: sends the PROXY header before the TLS handshake with %s', async (protocol, host, expectedBody) => {
+  // Nothing listens on the first address, so the proxy must fall back to the second.
   resolveName('app.test', ['::1', '127.0.0.1']);
   const headers: string[] = [];
   const port = await startServer(headers);
   const pool = { backends: [backendSpec('b1', { host, port })] };
   const proxy = await startProxy([], { pool, upstream: { protocol, tls, proxyProtocol: 'v1' } });
   for (const round of [1, 2]) {
-    expect(await rawRequest(proxy.port, GET)).toMatch(new RegExp(`^HTTP/1\\.1 200 [^]*${answer}`));
+    expect(await rawRequest(proxy.port, GET)).toMatch(new RegExp(`^HTTP/1\\.1 200 [^]*${expectedBody}`));
     expect(headers).toHaveLength(round);
   }
   expect(headers[0]).toMatch(new RegExp(`^PROXY TCP4 127\\.0\\.0\\.1 127\\.0\\.0\\.1 \\d+ ${proxy.port}\r\n$`));
   expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
 });
 
-test('a backend that cannot be reached is one that refuses, not a fault of TLS', async () => {
+test('reports an unreachable backend as a connect failure rather than a TLS failure', async () => {
   resolveName('app.test', ['::1', '127.0.0.1']);
   const port = await startServer([]);
-  for (const close of closers.splice(0)) close();
+  for (const close of cleanups.splice(0)) close();
   for (const host of ['127.0.0.1', 'app.test']) {
     const pool = { backends: [backendSpec('b1', { host, port })] };
     const proxy = await startProxy([], { pool, upstream: { tls, proxyProtocol: 'v2' } });

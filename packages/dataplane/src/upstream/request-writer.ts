@@ -1,6 +1,6 @@
 /**
- * What the pipeline says to a backend, as a stream of HTTP/2. A chunked body is decoded again on the way: the pipeline keeps bodies in
- * the form in which HTTP/1.1 sends them.
+ * Converts the HTTP/1.1 request bytes that the pipeline writes into an HTTP/2 stream. The pipeline keeps bodies in
+ * HTTP/1.1 framing, so chunked bodies are decoded here.
  */
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
 import type { BodySink } from '../http1/chunked-decoder.ts';
@@ -14,11 +14,11 @@ import type { Http2Stream } from '../http2/stream.ts';
 
 const STATE = { head: 0, body: 1, tunnel: 2, ended: 3 } as const;
 
-/** Opens the stream for a head; null: it cannot, and whoever waits was told. */
+/** Opens the stream for a request. `open` returns null if that fails, after notifying the user. */
 export interface StreamOpener {
   open(head: RequestHead, endStream: boolean): { readonly stream: Http2Stream; readonly isTunnel: boolean } | null;
-  /** The head is none that a backend would take. */
-  unreadable(): void;
+  /** Called if the request head cannot be parsed, for example because it has grown too large. */
+  invalidHead(): void;
 }
 
 export class RequestWriter implements MessageWriter, BodySink {
@@ -28,7 +28,7 @@ export class RequestWriter implements MessageWriter, BodySink {
   #state: number = STATE.head;
   #stream: Http2Stream | null = null;
   #chunked: ChunkedDecoder | null = null;
-  #left = 0;
+  #remainingBytes = 0;
   #bytes = 0;
 
   constructor(opener: StreamOpener) {
@@ -91,11 +91,11 @@ export class RequestWriter implements MessageWriter, BodySink {
   #head(text: string): void {
     const head = takeRequestHead();
     head.feedText(text);
-    // It was parsed when it came, but with our fields and the route's it may have become too large.
+    // The head was valid on arrival, but headers added by the proxy or the route may have made it too large.
     if (parseRequest(head) === DONE) this.#open(head);
     else {
       this.#state = STATE.ended;
-      this.#opener.unreadable();
+      this.#opener.invalidHead();
     }
     giveRequestHead(head);
   }
@@ -113,7 +113,7 @@ export class RequestWriter implements MessageWriter, BodySink {
     else if (isBodiless) this.#state = STATE.ended;
     else {
       this.#state = STATE.body;
-      this.#left = contentLength;
+      this.#remainingBytes = contentLength;
       if (chunked) (this.#chunked = new ChunkedDecoder()).reset(false);
     }
   }
@@ -128,11 +128,11 @@ export class RequestWriter implements MessageWriter, BodySink {
     }
     this.bodyBytes(buffer, 0, buffer.length);
     if (this.#state === STATE.tunnel) return;
-    this.#left -= buffer.length;
-    if (this.#left <= 0) this.#end([]);
+    this.#remainingBytes -= buffer.length;
+    if (this.#remainingBytes <= 0) this.#end([]);
   }
 
-  /** From the decoder: content without its framing. */
+  /** Receives body data without chunk framing. */
   bodyBytes(buffer: Buffer, start: number, end: number): void {
     this.#stream?.queue({ buffer, start, end, isBorrowed: false });
   }

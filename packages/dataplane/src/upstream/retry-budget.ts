@@ -1,7 +1,8 @@
 /**
- * How many requests of a pool may be tried again: a share of its recent requests, and a few in any case.
+ * Limits retries to a fraction of a pool's recent requests, with a small fixed minimum.
  *
- * Without it retries multiply the load on a pool that is already failing. One per pool and proxy thread.
+ * Without a budget, retries would multiply the load on a pool that is already failing. Each proxy thread has one per
+ * pool.
  */
 import { RETRY_BUDGET_WINDOW_MS } from '../limits.ts';
 
@@ -13,13 +14,13 @@ export class RetryBudget {
   #windowEndMs = 0;
 
   request(nowMs: number): void {
-    if (nowMs >= this.#windowEndMs) this.#turn(nowMs);
+    if (nowMs >= this.#windowEndMs) this.#rotateWindow(nowMs);
     this.#requests++;
   }
 
-  /** True, and counted, where one more is allowed. */
+  /** Consumes one retry and returns true if the budget allows it. */
   tryRetry(nowMs: number, ratio: number, minCount: number): boolean {
-    if (nowMs >= this.#windowEndMs) this.#turn(nowMs);
+    if (nowMs >= this.#windowEndMs) this.#rotateWindow(nowMs);
     const requests = this.#requests + this.#previousRequests;
     const retries = this.#retries + this.#previousRetries;
     if (retries >= Math.max(minCount, requests * ratio)) return false;
@@ -27,11 +28,11 @@ export class RetryBudget {
     return true;
   }
 
-  #turn(nowMs: number): void {
-    // A pool without a request for a whole window starts afresh.
-    const rested = nowMs >= this.#windowEndMs + RETRY_BUDGET_WINDOW_MS;
-    this.#previousRequests = rested ? 0 : this.#requests;
-    this.#previousRetries = rested ? 0 : this.#retries;
+  #rotateWindow(nowMs: number): void {
+    // If a whole window passed without a request, the previous counts are stale.
+    const wasIdle = nowMs >= this.#windowEndMs + RETRY_BUDGET_WINDOW_MS;
+    this.#previousRequests = wasIdle ? 0 : this.#requests;
+    this.#previousRetries = wasIdle ? 0 : this.#retries;
     this.#requests = 0;
     this.#retries = 0;
     this.#windowEndMs = nowMs + RETRY_BUDGET_WINDOW_MS;

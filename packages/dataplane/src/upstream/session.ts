@@ -1,6 +1,6 @@
 /**
- * One HTTP/2 connection to a backend and the requests on it: connects, waits for the backend's settings, carries as many streams as
- * those allow, and is given up when the backend no longer answers.
+ * An HTTP/2 connection to a backend. It connects, waits for the backend's SETTINGS, carries as many streams as they
+ * allow, and closes if the backend stops responding.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
@@ -13,22 +13,22 @@ import { PROBE_TIMEOUT_MS, UPSTREAM_STREAMS_DEFAULT_COUNT } from '../http2/limit
 import { Http2Session } from '../http2/session.ts';
 import type { SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
-import { readOn } from '../wire/read-on.ts';
-import { connectFault } from './dial.ts';
+import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
+import { connectError } from './dial.ts';
 import type { Dialer } from './dial.ts';
-import type { NameWatch } from './name-watch.ts';
+import type { DnsWatch } from './dns-watch.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 import type { StreamCarrier, UpstreamStream } from './stream.ts';
 
 export interface SessionPool {
   readonly timers: Timers;
-  /** The backend could be reached. */
+  /** Called when a connection to the backend is established. */
   reached(): void;
-  /** It could not. */
+  /** Called when connecting to the backend fails. */
   refused(): void;
-  /** For want of room, once the backend said how much it has. */
-  place(stream: UpstreamStream, waited: boolean): void;
-  gone(session: UpstreamSession): void;
+  /** Assigns a stream to another connection, if the backend's SETTINGS leave no room for it on this one. */
+  assign(stream: UpstreamStream, waited: boolean): void;
+  sessionClosed(session: UpstreamSession): void;
 }
 
 export interface Target {
@@ -39,7 +39,7 @@ export interface Target {
 
 export class UpstreamSession implements SessionOwner, StreamCarrier {
   readonly scheme: 'http' | 'https';
-  /** By the coarse clock. */
+  /** When the connection became idle, by the coarse clock. */
   idleSinceMs: number;
   readonly openedMs: number;
   readonly #pool: SessionPool;
@@ -50,12 +50,12 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   #session: Http2Session | null = null;
   #isReady = false;
   #isUsed = false;
-  #isGone = false;
-  #lastHeardMs: number;
+  #isClosed = false;
+  #lastReceivedMs: number;
   #probe: Timer | null = null;
   /**
-   * Whether it answered a request since our last PING. Servers of gRPC count those that come without, even hours apart, and close the
-   * connection at the third.
+   * Whether the backend has responded to a request since the last PING. gRPC servers count PINGs with no response in
+   * between, even hours apart, and close the connection at the third.
    */
   #mayPing = true;
 
@@ -66,7 +66,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     this.scheme = this.#spec.tls === null ? 'http' : 'https';
     this.idleSinceMs = timers.nowMs;
     this.openedMs = timers.nowMs;
-    this.#lastHeardMs = timers.nowMs;
+    this.#lastReceivedMs = timers.nowMs;
     const socket = target.dialer.dial(target.host, target.port, {
       addresses: () => this.#streams.all()[0]?.addresses() ?? null,
       connected: () => this.#connected(),
@@ -74,7 +74,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     });
     this.#socket = socket;
     this.#connectTimeout = timers.after(this.#spec.connectTimeoutMs, () => this.#lost(FAULT.connectTimeout));
-    socket.on('error', (error: NodeJS.ErrnoException) => this.#lost(connectFault(error, this.#spec)));
+    socket.on('error', (error: NodeJS.ErrnoException) => this.#lost(connectError(error, this.#spec)));
     socket.on('end', () => this.#lost(FAULT.connectFailure));
     socket.on('close', () => this.#lost(FAULT.connectFailure));
   }
@@ -83,8 +83,8 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     return this.#isReady;
   }
 
-  leadsTo(names: NameWatch): boolean {
-    return names.leadsTo(this.#socket);
+  hasCurrentAddress(dns: DnsWatch): boolean {
+    return dns.isCurrent(this.#socket);
   }
 
   get isIdle(): boolean {
@@ -92,7 +92,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   }
 
   get takesStreams(): boolean {
-    return this.#session?.takesStreams ?? !this.#isGone;
+    return this.#session?.takesStreams ?? !this.#isClosed;
   }
 
   get allowsTunnels(): boolean {
@@ -101,13 +101,13 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
 
   get hasRoom(): boolean {
     if (!this.takesStreams) return false;
-    // A PROXY header speaks for one client.
+    // A PROXY header identifies one client, so such a connection carries only one request.
     if (this.#spec.proxyProtocol !== 'none') return !this.#isUsed && this.isIdle;
     const peerCount = this.#session?.peer.maxConcurrentStreams ?? UPSTREAM_STREAMS_DEFAULT_COUNT;
     return this.#streams.count < (this.#isReady ? peerCount : UPSTREAM_STREAMS_DEFAULT_COUNT);
   }
 
-  /** `waited`: on another connection, so that its user has to be told. */
+  /** Adds a stream. `waited` is true if it was waiting on another connection, so its user must be notified. */
   add(stream: UpstreamStream, waited: boolean): void {
     this.#streams.add(stream);
     if (!this.#isReady) return;
@@ -119,7 +119,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   remove(stream: UpstreamStream): boolean {
     if (!this.#streams.remove(stream)) return false;
     if (stream.isAnswered) this.#mayPing = true;
-    else this.#doubt();
+    else this.#checkLiveness();
     if (this.#streams.count === 0) this.idleSinceMs = this.#pool.timers.nowMs;
     if (this.#streams.count === 0 && this.#spec.proxyProtocol !== 'none') this.retire();
     return true;
@@ -129,16 +129,16 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     return (this.#session as Http2Session).open(user);
   }
 
-  /** Takes no more and ends with its last stream. */
+  /** Stops accepting streams, and closes the connection after the last one ends. */
   retire(): void {
     if (this.#session === null) this.#lost(FAULT.connectFailure);
     else this.#session.goaway();
   }
 
-  // ---- the socket ----
+  // ---- socket events ----
 
   #connected(): void {
-    if (this.#isGone) return;
+    if (this.#isClosed) return;
     const socket = this.#socket;
     if (socket instanceof TLSSocket && socket.alpnProtocol !== 'h2') {
       this.#lost(FAULT.unsupportedUpstream);
@@ -147,49 +147,50 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     const addresses = this.#streams.all()[0]?.addresses() ?? null;
     if (this.#spec.proxyProtocol !== 'none' && this.#spec.tls === null && addresses !== null)
       socket.write(proxyHeader(this.#spec.proxyProtocol, addresses), 'latin1');
-    readOn(socket);
+    keepReadingOnWriteError(socket);
     this.#session = new Http2Session(socket, 'client', { owner: this, nowMs: () => performance.now() });
     this.#session.start();
   }
 
   #received(buffer: Buffer, length: number): void {
-    this.#lastHeardMs = this.#pool.timers.nowMs;
+    this.#lastReceivedMs = this.#pool.timers.nowMs;
     this.#session?.receive(buffer.subarray(0, length));
   }
 
-  #lost(fault: Fault): void {
-    if (this.#isGone) return;
-    this.#isGone = true;
+  #lost(error: Fault): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
     this.#connectTimeout.cancel();
     this.#probe?.cancel();
-    if (fault === FAULT.connectFailure && this.#session === null) this.#pool.refused();
-    this.#pool.gone(this);
+    if (error === FAULT.connectFailure && this.#session === null) this.#pool.refused();
+    this.#pool.sessionClosed(this);
     this.#session?.lost();
     this.#socket.destroy();
-    // Those that never got a stream: nothing was sent for them.
-    for (const stream of this.#streams.all()) stream.connectFailed(fault);
+    // Fail the requests that never opened a stream. Nothing was sent for them.
+    for (const stream of this.#streams.all()) stream.connectFailed(error);
   }
 
-  // ---- the session's events ----
+  // ---- session events ----
 
   opened(): StreamUser | null {
     return null;
   }
 
   settled(): void {
-    const room = this.#session?.peer.maxConcurrentStreams ?? 0;
-    // None for now: another connection would hear the same. It has until the timeout to say another number.
-    if (this.#isReady || room === 0) return;
+    const maxStreams = this.#session?.peer.maxConcurrentStreams ?? 0;
+    // If the backend allows no streams, a new connection would not help. Wait for a higher limit until the connect
+    // timeout.
+    if (this.#isReady || maxStreams === 0) return;
     this.#isReady = true;
     this.#isUsed = true;
     this.#connectTimeout.cancel();
     this.#pool.reached();
     const waiting = this.#streams.all();
-    for (const stream of waiting.slice(room)) {
+    for (const stream of waiting.slice(maxStreams)) {
       this.#streams.remove(stream);
-      this.#pool.place(stream, true);
+      this.#pool.assign(stream, true);
     }
-    for (const stream of waiting.slice(0, room)) stream.ready(this);
+    for (const stream of waiting.slice(0, maxStreams)) stream.ready(this);
   }
 
   released(): void {}
@@ -202,28 +203,28 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   }
 
   ended(): void {
-    if (this.#isGone) return;
-    // Its streams were told; the socket says its last words, or is gone already.
-    this.#pool.gone(this);
-    this.#isGone = true;
+    if (this.#isClosed) return;
+    // Open streams have already been notified, and the socket is closing or closed.
+    this.#pool.sessionClosed(this);
+    this.#isClosed = true;
     this.#connectTimeout.cancel();
     this.#probe?.cancel();
     for (const stream of this.#streams.all()) stream.connectFailed(FAULT.connectFailure);
   }
 
-  /** A request was given up without a word of the backend: is anybody there? */
-  #doubt(): void {
+  /** Checks that the backend is still alive, after a request ended without any response. */
+  #checkLiveness(): void {
     const { timers } = this.#pool;
     const session = this.#session;
     if (
       session === null ||
-      this.#isGone ||
+      this.#isClosed ||
       this.#probe !== null ||
-      timers.nowMs - this.#lastHeardMs < PROBE_TIMEOUT_MS / 2
+      timers.nowMs - this.#lastReceivedMs < PROBE_TIMEOUT_MS / 2
     )
       return;
     if (!this.#mayPing) {
-      // A new connection shows as well whether anybody is there.
+      // Another PING is not allowed, but opening a new connection tests the backend just as well.
       this.retire();
       return;
     }

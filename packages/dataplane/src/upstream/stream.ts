@@ -1,6 +1,6 @@
 /**
- * One request to a backend over HTTP/2: what the pipeline has in place of a connection. It reads the response as strictly as the
- * connection of HTTP/1.1 does, and says what a reset means for another try.
+ * One request to a backend over HTTP/2, which the pipeline uses like a connection. It validates the response as
+ * strictly as the HTTP/1.1 connection does, and reports whether a reset stream is safe to retry.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import type { Placed } from '../base/roster.ts';
@@ -20,26 +20,26 @@ import { RequestWriter } from './request-writer.ts';
 import type { StreamOpener } from './request-writer.ts';
 import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
 
-/** The connection that carries it. */
+/** The established connection that carries a stream. */
 export interface StreamCarrier {
   readonly scheme: 'http' | 'https';
-  /** New streams may be opened. */
+  /** True if new streams may be opened. */
   readonly takesStreams: boolean;
-  /** Extended CONNECT (RFC 8441). */
+  /** True if the backend supports extended CONNECT (RFC 8441). */
   readonly allowsTunnels: boolean;
   open(user: StreamUser): Http2Stream;
 }
 
-/** The connection that it waits for or is on, as its pool knows it. */
-export interface StreamPlace {
+/** The connection that a stream is assigned to, which may still be connecting. */
+export interface StreamSession {
   remove(stream: UpstreamStream): boolean;
 }
 
-/** Who counts it. */
-export interface StreamHome {
-  /** It is over, or its user gave it up. */
-  left(stream: UpstreamStream): void;
-  /** The backend does not support extended CONNECT. */
+/** The pool that counts a stream as in flight. */
+export interface StreamPool {
+  /** Called when the stream has ended or its user has canceled it. */
+  streamEnded(stream: UpstreamStream): void;
+  /** Called if the backend does not support extended CONNECT. */
   lacksWebSockets(): void;
 }
 
@@ -50,26 +50,26 @@ export function isWebSocket({ upgradeOffer }: UpstreamUser): boolean {
 export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener, Placed {
   position = -1;
   readonly out = new RequestWriter(this);
-  session: StreamPlace | null = null;
+  session: StreamSession | null = null;
   isReused = false;
   isAnswered = false;
-  /** Not known here: a session that ends says itself what it did not take. */
+  /** Always false: HTTP/2 reports unprocessed streams explicitly, with GOAWAY or REFUSED_STREAM. */
   readonly isUnread = false;
-  readonly #home: StreamHome;
+  readonly #pool: StreamPool;
   #user: UpstreamUser | null;
   #carrier: StreamCarrier | null = null;
   #stream: Http2Stream | null = null;
-  /** The final response's head came. */
+  /** True once the headers of the final response have arrived. */
   #headSeen = false;
   #framing: BodyFraming = 'none';
-  #left = 0;
+  #remainingBytes = 0;
   #interims = 0;
-  /** Sec-WebSocket-Key of the upgrade that became an extended CONNECT; '' without one. */
+  /** The Sec-WebSocket-Key of an upgrade that was converted to extended CONNECT, otherwise ''. */
   #tunnelKey = '';
 
-  constructor(user: UpstreamUser, home: StreamHome) {
+  constructor(user: UpstreamUser, pool: StreamPool) {
     this.#user = user;
-    this.#home = home;
+    this.#pool = pool;
   }
 
   get isConnecting(): boolean {
@@ -80,28 +80,28 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     return this.#user?.proxiedAddresses() ?? null;
   }
 
-  /** There is a connection that takes it. */
+  /** Attaches the stream to an established connection. */
   carriedBy(carrier: StreamCarrier, isReused: boolean): void {
     this.#carrier = carrier;
     this.isReused = isReused;
   }
 
-  /** As {@link carriedBy}, after a wait of which the user has to be told the end. */
+  /** Like {@link carriedBy}, but also notifies the user, which has been waiting for the connection. */
   ready(carrier: StreamCarrier): void {
     this.carriedBy(carrier, false);
     this.#user?.upstreamReady(this);
   }
 
-  /** There will be none. One that had begun was told by its own stream. */
-  connectFailed(fault: Fault): void {
+  /** Reports a connection failure to the user, unless the stream is open and has reported it already. */
+  connectFailed(error: Fault): void {
     if (this.#stream !== null) return;
-    const user = this.#take();
-    user?.connectFailed(fault);
+    const user = this.#detachUser();
+    user?.connectFailed(error);
   }
 
-  // ---- the pipeline's wishes ----
+  // ---- calls from the pipeline ----
 
-  /** HTTP/2 has no chunks that are passed on as they are. */
+  /** HTTP/2 has no chunk framing to pass through. */
   readonly isInsideChunk = false;
 
   awaitsArrival(): boolean {
@@ -109,23 +109,23 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   release(): void {
-    this.#take();
+    this.#detachUser();
     const stream = this.#stream;
     if (stream !== null && !stream.isClosed && !stream.localEnded) stream.reset(CODE.noError);
   }
 
-  /** A login cannot hold for a connection that many share (RFC 9113 §9.1). */
+  /** Same as `release`: connection-based authentication does not work on a shared connection (RFC 9113 §9.1). */
   releaseApart(): void {
     this.release();
   }
 
   destroy(): void {
-    this.#take();
+    this.#detachUser();
     this.#stream?.reset(CODE.cancel);
   }
 
   finish(): void {
-    this.#take();
+    this.#detachUser();
     this.out.end();
     this.#stream?.abandon();
   }
@@ -144,9 +144,9 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const carrier = this.#carrier;
     if (this.#user === null || carrier === null) return null;
     const needsHttp1 = isWebSocket(this.#user) && !carrier.allowsTunnels;
-    if (needsHttp1) this.#home.lacksWebSockets();
+    if (needsHttp1) this.#pool.lacksWebSockets();
     if (needsHttp1 || !carrier.takesStreams) {
-      this.#take()?.requestRefused(FAULT.upstreamReset, true);
+      this.#detachUser()?.requestRefused(FAULT.upstreamReset, true);
       return null;
     }
     const fields = requestFields(head, carrier.scheme);
@@ -158,16 +158,16 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     return { stream, isTunnel };
   }
 
-  unreadable(): void {
-    this.#take()?.requestRefused(FAULT.tooManyFields, false);
+  invalidHead(): void {
+    this.#detachUser()?.requestRefused(FAULT.tooManyFields, false);
   }
 
-  /** RFC 8441: a WebSocket's upgrade as an extended CONNECT. */
+  /** Converts a WebSocket upgrade to an extended CONNECT request (RFC 8441). */
   #asConnect(fields: string[]): boolean {
-    const at = fields.indexOf('sec-websocket-key');
-    if (at < 0) return false;
-    this.#tunnelKey = fields[at + 1] as string;
-    fields.splice(at, 2);
+    const index = fields.indexOf('sec-websocket-key');
+    if (index < 0) return false;
+    this.#tunnelKey = fields[index + 1] as string;
+    fields.splice(index, 2);
     fields[1] = 'CONNECT';
     fields.splice(2, 0, ':protocol', 'websocket');
     return true;
@@ -210,8 +210,8 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   #final(head: ResponseHead, endStream: boolean): void {
     const { status, contentLength } = head;
     const isBodiless = this.#user?.method === 'HEAD' || status === 204 || status === 304;
-    this.#left = isBodiless ? 0 : contentLength;
-    if (endStream && this.#left > 0) {
+    this.#remainingBytes = isBodiless ? 0 : contentLength;
+    if (endStream && this.#remainingBytes > 0) {
       this.#fail(FAULT.upstreamInvalid);
       return;
     }
@@ -219,7 +219,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     if (isBodiless) this.#framing = 'none';
     else this.#framing = contentLength >= 0 ? 'length' : 'close';
     this.#user?.responseHead(head, this.#framing);
-    // Unless it was sent elsewhere for its status.
+    // This does nothing if `responseHead` has retried the request because of its status.
     if (endStream) this.#ended('');
   }
 
@@ -249,8 +249,8 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     else if (this.#isTunnel) user.tunnelBytes(buffer, start, end);
     else if (this.#framing === 'close') user.bodyBytes(buffer, start, end);
     else {
-      this.#left -= end - start;
-      if (this.#left < 0) this.#fail(FAULT.upstreamInvalid);
+      this.#remainingBytes -= end - start;
+      if (this.#remainingBytes < 0) this.#fail(FAULT.upstreamInvalid);
       else user.bodyBytes(buffer, start, end);
     }
   }
@@ -263,7 +263,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   #ended(trailers: string): void {
     const user = this.#user;
     if (user === null) return;
-    if (!this.#headSeen || (this.#framing === 'length' && this.#left > 0)) this.#fail(FAULT.upstreamInvalid);
+    if (!this.#headSeen || (this.#framing === 'length' && this.#remainingBytes > 0)) this.#fail(FAULT.upstreamInvalid);
     else user.responseEnd(trailers);
   }
 
@@ -277,25 +277,25 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
 
   reset(_code: number, unprocessed: boolean): void {
     const goingAway = this.#carrier?.takesStreams === false;
-    const user = this.#take();
+    const user = this.#detachUser();
     if (user === null) return;
-    // A backend that began to answer did something, whatever it says then.
+    // If the response has begun, the backend has processed the request, even if it now claims otherwise.
     if (unprocessed && !this.#headSeen) user.requestRefused(FAULT.upstreamReset, goingAway);
     else user.responseFailed(FAULT.upstreamReset, this.#headSeen);
   }
 
-  #fail(fault: Fault): void {
-    const user = this.#take();
+  #fail(error: Fault): void {
+    const user = this.#detachUser();
     this.#stream?.reset(CODE.protocolError);
-    user?.responseFailed(fault, this.#headSeen);
+    user?.responseFailed(error, this.#headSeen);
   }
 
-  /** The user, who hears no more from here. */
-  #take(): UpstreamUser | null {
+  /** Detaches and returns the user, which gets no further callbacks from this stream. */
+  #detachUser(): UpstreamUser | null {
     const user = this.#user;
     if (user === null) return null;
     this.#user = null;
-    this.#home.left(this);
+    this.#pool.streamEnded(this);
     return user;
   }
 }

@@ -1,22 +1,22 @@
-/** One timer for all that a pool or queue looks after, and only while there is something: whoever sweeps says when to sweep again. */
+/** A single timer for the periodic work of a pool or queue. The callback schedules the next run if work remains. */
 import type { Timers } from '../base/timers.ts';
 
 export class Sweeper {
   readonly #timers: Timers;
   readonly #sweep: () => void;
-  #isWaiting = false;
+  #isScheduled = false;
 
   constructor(timers: Timers, sweep: () => void) {
     this.#timers = timers;
     this.#sweep = sweep;
   }
 
-  /** Nothing where a sweep is due already. */
+  /** Schedules a sweep, unless one is already scheduled. */
   after(delayMs: number): void {
-    if (this.#isWaiting) return;
-    this.#isWaiting = true;
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
     this.#timers.after(delayMs, () => {
-      this.#isWaiting = false;
+      this.#isScheduled = false;
       this.#sweep();
     });
   }

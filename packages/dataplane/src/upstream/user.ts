@@ -1,5 +1,6 @@
 /**
- * Who an upstream connection works for: one request at a time. The connection reads and checks, its user decides.
+ * The interfaces between an upstream connection and its user, which is the request that it currently serves. The
+ * connection parses and validates the response, and the user decides what to do with it.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import type { BodySink } from '../http1/chunked-decoder.ts';
@@ -10,83 +11,90 @@ import type { MessageWriter } from '../http1/message-writer.ts';
 /** How the body of a response ends (RFC 9112 §6.3). */
 export type BodyFraming = 'none' | 'length' | 'chunked' | 'close';
 
-/** A connection, as its user sees it. */
+/** An HTTP/1.1 connection or HTTP/2 stream to a backend, as seen by its user. */
 export interface UpstreamHandle {
   readonly out: MessageWriter;
   readonly isConnecting: boolean;
-  /** Carried a request before this one: it may have been closed by the backend meanwhile. */
+  /** True if the connection has carried an earlier request, so the backend may have closed it since. */
   readonly isReused: boolean;
-  /** It has passed on a part of a chunk, but not its end. */
+  /** True if part of a chunk has been forwarded, but not its end. */
   readonly isInsideChunk: boolean;
-  /** Some byte of a response came. */
+  /** True once any byte of a response has arrived. */
   readonly isAnswered: boolean;
-  /** The backend cannot have read any of the request: nothing had left, or had arrived, when the connection ended. */
+  /**
+   * True if the connection ended before any of the request was sent or delivered, so the backend cannot have read it.
+   */
   readonly isUnread: boolean;
   /**
-   * Whether it was kept and nothing of the request has arrived so far: the backend may have closed it meanwhile. Its user hears
-   * `upstreamDrain` when that is settled.
+   * Returns true if this is a reused connection and the backend has not yet acknowledged any of the request, so it may
+   * have closed the connection. `upstreamDrain` is then called once the outcome is known.
    */
   awaitsArrival(): boolean;
-  /** The whole response was read: back to the pool. */
+  /** Returns the connection to the pool after the whole response has been read. */
   release(): void;
-  /** As {@link release}, but for nobody except its user. */
+  /** Like {@link release}, but reserves the connection for the same client. */
   releaseApart(): void;
-  /** Drops it; no further call to the user. */
+  /** Closes the connection immediately. The user gets no further callbacks. */
   destroy(): void;
-  /** Delivers what is under way, then closes; no further call to the user. */
+  /** Sends pending data and then closes the connection. The user gets no further callbacks. */
   finish(): void;
   pauseReading(): void;
   resumeReading(): void;
 }
 
-/** The connections of one proxy thread to one backend, as a request sees them. */
+/** One proxy thread's connection pool for one backend, as seen by a request. */
 export interface Upstreams {
-  /** An HTTP/1.0 server answered last time: it knows no 100 (Continue). */
+  /** True if the last response was HTTP/1.0, which does not support 100 (Continue). */
   readonly speaksHttp10: boolean;
   /**
-   * A connection that is ready or still connecting, of which the user will hear; null: queued, or refused and told so before
-   * this returns. `fresh`: not an idle one, after one of those turned out to be stale.
+   * Returns a connection, which may still be connecting. Returns null if the user was queued, or was rejected with a
+   * synchronous call to `connectFailed`. `fresh` forces a new connection, for use after an idle one proved stale.
    */
   acquire(user: UpstreamUser, fresh: boolean): UpstreamHandle | null;
-  /** The user waits no longer in the queue. */
+  /** Removes the user from the queue. */
   cancelWaiting(user: UpstreamUser): void;
 }
 
 /**
- * What a request demands of a connection that was kept, as its backend may just be closing it: nothing, that it was used a moment ago, or
- * that it has served a second request as well.
+ * What a request requires of an idle connection, given that the backend may be about to close it: nothing, that it was
+ * used very recently, or that it has also been reused before.
  */
 export const PROOF = { none: 0, recent: 1, reused: 2 } as const;
 export type Proof = (typeof PROOF)[keyof typeof PROOF];
 
 export interface UpstreamUser extends BodySink {
-  /** `own`: a connection that is kept for its client alone. */
+  /** `own` is the connection reserved for this client, if there is one. */
   readonly exchange: { readonly own: { readonly connection: UpstreamHandle } | null };
   readonly proof: Proof;
-  /** Method of the request, for the framing of its response. */
+  /** The request method, which affects how the response is framed. */
   readonly method: string;
-  /** Protocols that its client would switch to; '' where the connection is to stay with HTTP. */
+  /** The protocols in the client's Upgrade header, or '' if it requests no upgrade. */
   readonly upgradeOffer: string;
   proxiedAddresses(): ProxiedAddresses;
-  /** Out of the queue with a connection, ready or still connecting. */
+  /** Called when a queued request gets a connection, which may still be connecting. */
   assigned(connection: UpstreamHandle): void;
-  /** Connected: the request can be sent. */
+  /** Called when the connection is established and the request can be sent. */
   upstreamReady(connection: UpstreamHandle): void;
-  /** No connection, nothing was sent. */
-  connectFailed(fault: Fault): void;
-  /** The backend says that it did nothing with what was sent (RFC 9113 §8.7). `goingAway`: it will not with this connection. */
-  requestRefused(fault: Fault, goingAway: boolean): void;
-  /** The connection broke before the response was complete. `headSeen`: after its head. */
-  responseFailed(fault: Fault, headSeen: boolean): void;
+  /** Called if no connection could be obtained. Nothing was sent. */
+  connectFailed(error: Fault): void;
+  /**
+   * Called if the request was not processed (RFC 9113 §8.7). `goingAway` means that it needs a different connection.
+   */
+  requestRefused(error: Fault, goingAway: boolean): void;
+  /** Called if the connection fails before the response is complete. `headSeen` is true if the head had arrived. */
+  responseFailed(error: Fault, headSeen: boolean): void;
   interimResponse(head: ResponseHead): void;
-  /** With the framing `close` a body may have trailers: HTTP/2 ends bodies by its own frames. True: chunks are wanted with their framing, false: content only. */
+  /**
+   * Returns true to receive chunks with their framing, or false for content only. A body with the framing `close` can
+   * have trailers, because HTTP/2 delimits bodies with frames.
+   */
   responseHead(head: ResponseHead, framing: BodyFraming): boolean;
-  /** `trailers`: lines and the empty line, '' for none. */
+  /** `trailers` holds the trailer lines and the final empty line, or is '' if there are none. */
   responseEnd(trailers: string): void;
-  /** After each event that called any of the above: write what was collected. */
+  /** Called after each event that triggered any of the callbacks above, so that the user can flush its output. */
   responseFlush(): void;
   switchedProtocols(head: ResponseHead): void;
-  /** Valid only during the call, as all bytes from here. */
+  /** Like all buffers passed to the user, `buffer` is valid only during the call. */
   tunnelBytes(buffer: Buffer, start: number, end: number): void;
   tunnelEnd(): void;
   upstreamDrain(): void;

@@ -1,12 +1,12 @@
 /**
- * Requests that are tied to one backend, and wait because it is full or is not there for a moment: bounded in number and in time, first
- * come, first served. They go before those in the queue of the pool, which have a choice.
+ * A FIFO queue of requests that need one specific backend, which is full or briefly unreachable. Its length and waiting
+ * time are bounded. These requests have priority over those in the pool's queue, which can use any backend.
  */
 import type { Timers } from '../base/timers.ts';
 import { FAULT } from '../http1/faults.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
 import type { BackendRuntime } from '../routing/table.ts';
-import { Comeback } from './comeback.ts';
+import { ReconnectProbe } from './reconnect-probe.ts';
 import type { PoolSettings } from './pool-settings.ts';
 import { Sweeper } from './sweeper.ts';
 import type { UpstreamUser } from './user.ts';
@@ -16,34 +16,34 @@ interface Waiting {
   readonly deadlineMs: number;
 }
 
-export interface QueueSurroundings {
+export interface WaitingQueueOptions {
   readonly host: string;
   readonly port: number;
   readonly runtime: BackendRuntime;
   readonly timers: Timers;
-  /** Gives a connection to a user whose turn it is. */
+  /** Assigns a connection to a user that has reached the front of the queue. */
   serve(user: UpstreamUser): void;
 }
 
 export class WaitingQueue {
   readonly #settings: PoolSettings;
-  readonly #around: QueueSurroundings;
+  readonly #options: WaitingQueueOptions;
   readonly #waiting: Waiting[] = [];
   readonly #sweeper: Sweeper;
-  readonly #comeback: Comeback;
+  readonly #reconnectProbe: ReconnectProbe;
 
-  constructor(settings: PoolSettings, around: QueueSurroundings) {
+  constructor(settings: PoolSettings, options: WaitingQueueOptions) {
     this.#settings = settings;
-    this.#around = around;
-    this.#sweeper = new Sweeper(around.timers, () => this.#sweep());
-    this.#comeback = new Comeback(around, around.timers, () => this.serve());
+    this.#options = options;
+    this.#sweeper = new Sweeper(options.timers, () => this.#sweep());
+    this.#reconnectProbe = new ReconnectProbe(options, options.timers, () => this.serve());
   }
 
   get length(): number {
     return this.#waiting.length;
   }
 
-  /** Whether the backend takes one more now; else the user waits, or was refused and told so. */
+  /** Returns true if the backend has capacity now. Otherwise queues the user, or fails it if the queue is full. */
   admits(user: UpstreamUser): boolean {
     if (this.#hasRoom()) return true;
     const { maxPending, queueTimeoutMs } = this.#settings.spec;
@@ -52,35 +52,35 @@ export class WaitingQueue {
       user.connectFailed(FAULT.queueFull);
       return false;
     }
-    this.#waiting.push({ user, deadlineMs: this.#around.timers.nowMs + queueTimeoutMs });
+    this.#waiting.push({ user, deadlineMs: this.#options.timers.nowMs + queueTimeoutMs });
     this.#sweepSoon();
     return false;
   }
 
   cancel(user: UpstreamUser): void {
-    const at = this.#waiting.findIndex((waiting) => waiting.user === user);
-    if (at >= 0) this.#waiting.splice(at, 1);
+    const index = this.#waiting.findIndex((waiting) => waiting.user === user);
+    if (index >= 0) this.#waiting.splice(index, 1);
   }
 
-  /** Something was given back. */
+  /** Dispatches waiting requests while the backend has capacity, and then lets the pool's queue proceed. */
   serve(): void {
-    while (this.#waiting.length > 0 && this.#hasRoom()) this.#around.serve((this.#waiting.shift() as Waiting).user);
-    this.#around.runtime.waiting.queue?.serve();
+    while (this.#waiting.length > 0 && this.#hasRoom()) this.#options.serve((this.#waiting.shift() as Waiting).user);
+    this.#options.runtime.waiting.queue?.serve();
   }
 
-  /** By a connection that could not be made, before its user is told. */
+  /** Called when a connection attempt fails, before its user is notified. */
   refused(): void {
-    this.#comeback.refused(this.#settings.spec.reconnectMs);
+    this.#reconnectProbe.refused(this.#settings.spec.reconnectMs);
   }
 
   reached(): void {
-    this.#comeback.reached();
+    this.#reconnectProbe.reached();
   }
 
   #hasRoom(): boolean {
-    if (this.#comeback.isAwaited) return false;
+    if (this.#reconnectProbe.isWaiting) return false;
     const { maxConnections } = this.#settings.spec;
-    return maxConnections === 0 || this.#around.runtime.inFlight() < maxConnections;
+    return maxConnections === 0 || this.#options.runtime.inFlight() < maxConnections;
   }
 
   #sweepSoon(): void {
@@ -88,9 +88,9 @@ export class WaitingQueue {
   }
 
   #sweep(): void {
-    // Other threads of the node may have given slots back.
+    // Other threads of the node may have freed slots.
     this.serve();
-    const { nowMs } = this.#around.timers;
+    const { nowMs } = this.#options.timers;
     while (this.#waiting.length > 0 && (this.#waiting[0] as Waiting).deadlineMs <= nowMs)
       (this.#waiting.shift() as Waiting).user.connectFailed(FAULT.queueTimeout);
     if (this.#waiting.length > 0) this.#sweepSoon();

@@ -1,4 +1,4 @@
-/** Both implementations of the UDP socket for clients, and what only the one with IP_PKTINFO can do. */
+/** Tests both implementations of the listening UDP socket, and the features that need IP_PKTINFO. */
 import { execFile, spawnSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -34,7 +34,7 @@ describe.skipIf(!hasPktinfo('::')).each([
 
 const canUnshare = hasPktinfo('::') && spawnSync('unshare', ['-n', 'ip', 'link', 'set', 'lo', 'up']).status === 0;
 
-/** Runs `script` in a network namespace of its own, with a socket that replies with `count` datagrams, and returns its output. */
+/** Runs `script` in a new network namespace with a socket that replies with `count` datagrams. Returns its output. */
 async function inNamespace(count: number, script: string): Promise<string> {
   const program = `
     import { execSync } from 'node:child_process';
@@ -51,12 +51,14 @@ async function inNamespace(count: number, script: string): Promise<string> {
   return (await promisify(execFile)('unshare', command, { timeout: 50_000 })).stdout;
 }
 
-test.skipIf(!canUnshare)('replies from addresses that arrive later or have only a local route', async () => {
+test.skipIf(!canUnshare)('replies from addresses that are added after binding or have only a local route', async () => {
   const output = await inNamespace(
     1,
     `
-    execSync('ip addr add fd00::1/128 dev lo nodad; ip route add local fd00::2 dev lo; ip route add local 10.0.0.2 dev lo');
-    for (const [type, own, host] of [['udp6', '::1', 'fd00::1'], ['udp6', '::1', 'fd00::2'], ['udp4', '127.0.0.1', '10.0.0.2']]) {
+    execSync('ip addr add fd00::1/128 dev lo nodad');
+    execSync('ip route add local fd00::2 dev lo; ip route add local 10.0.0.2 dev lo');
+    const cases = [['udp6', '::1', 'fd00::1'], ['udp6', '::1', 'fd00::2'], ['udp4', '127.0.0.1', '10.0.0.2']];
+    for (const [type, own, host] of cases) {
       const client = createSocket(type).bind(0, own);
       client.send('?', 53, host);
       console.log((await once(client, 'message'))[1].address);
@@ -66,14 +68,14 @@ test.skipIf(!canUnshare)('replies from addresses that arrive later or have only 
 });
 
 test.skipIf(!canUnshare)('queues replies while the send buffer is full', async () => {
-  // The slow link holds the datagrams back, and they count against the send buffer until they have left.
+  // The rate limit delays the datagrams, and they occupy the send buffer until they are sent.
   const output = await inNamespace(
     400,
     `
     execSync('tc qdisc add dev lo root tbf rate 20mbit burst 4k limit 10m');
     const client = createSocket('udp4').bind(0, '127.0.0.1');
     await once(client, 'listening');
-    // The client could drop replies, so the counter of the kernel tells how many were sent.
+    // The client could drop replies, so read the number sent from the kernel's counter.
     client.send('?', 53, '127.0.0.1');
     const sent = () => Number(/^Udp: (?:\\d+ ){3}(\\d+)/m.exec(execSync('cat /proc/net/snmp').toString())[1]);
     while (sent() < 401) await new Promise((resolve) => setTimeout(resolve, 50));

@@ -1,6 +1,7 @@
 /**
- * A UDP socket for clients, and its implementation with `node:dgram`. That one cannot see the destination of a datagram, so it
- * replies from the right address only if it is bound to that address. `pktinfo-socket.ts` has no such limit.
+ * The interface of a listening UDP socket, and its `node:dgram` implementation. `node:dgram` cannot see a datagram's
+ * destination, so it replies from the correct address only if it is bound to it. `pktinfo-socket.ts` does not have this
+ * limitation.
  */
 import { createSocket, type RemoteInfo } from 'node:dgram';
 import { once } from 'node:events';
@@ -12,7 +13,7 @@ export interface DatagramPeer {
   readonly port: number;
   /** The address that the client used, and that replies come from. */
   readonly localIp: string;
-  /** Drops the datagram if it cannot be delivered, as a network would. */
+  /** Sends a reply. It is silently dropped if it cannot be sent. */
   send(datagram: Buffer): void;
 }
 
@@ -31,7 +32,7 @@ export async function openDgramSocket(address: ListeningAddress, receiver: Datag
   const { host, port, isBindAddress } = address;
   const socket = createSocket({
     type: isIPv6(host) ? 'udp6' : 'udp4',
-    // For port 0, Linux could otherwise choose one that another listener has.
+    // With SO_REUSEPORT and port 0, Linux could choose a port that another listener already uses.
     reusePort: reusePort && port !== 0,
     ipv6Only: isIPv6(host) && !isBindAddress,
   });

@@ -1,14 +1,12 @@
-/**
- * A plain connection to a backend that reads without allocating: what HTTP and raw streams are sent through.
- */
+/** Opens a plain TCP connection to a backend, for HTTP or raw streams, that reads without allocating. */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { handleOf, native } from './native.ts';
 
-/** What all of them read into. */
+/** The read buffer shared by all of these connections. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
 
-/** `received` is lent the buffer for the call: what it keeps it copies. The socket is half-open and emits no `data`. */
+/** The buffer passed to `received` is valid only during the call. The socket allows half-open and emits no `data`. */
 export function dialPlain(
   target: { readonly host: string; readonly port: number },
   received: (buffer: Buffer, length: number) => void,
@@ -23,7 +21,7 @@ export function dialPlain(
   return socket;
 }
 
-/** Bytes come without a detour through the socket, which still hears of the end and of errors. */
+/** Delivers data straight from the handle. EOF and errors still go through the socket. */
 function readDirectly(socket: Socket, received: (buffer: Buffer, length: number) => void): void {
   const handle = handleOf(socket);
   if (handle === null || native === null) return;

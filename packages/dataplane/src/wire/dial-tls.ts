@@ -1,36 +1,34 @@
-/**
- * A TLS connection to a backend, where wanted with a few plain bytes before its handshake, as the PROXY protocol needs them.
- */
+/** Opens a TLS connection to a backend, optionally sending a plaintext PROXY header before the handshake. */
 import { connect, isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
-import { readOn } from './read-on.ts';
+import { keepReadingOnWriteError } from './keep-reading.ts';
 
 interface Target {
   readonly host: string;
   readonly port: number;
 }
 
-/** `preface`: asked for once TCP is connected, and sent as Latin-1 before anything else; null: nothing. */
+/** If `preface` is set, it is called once TCP is connected, and its result is sent first as Latin-1. */
 export function dialTls(target: Target, options: ConnectionOptions, preface: (() => string) | null): TLSSocket {
   const { host, port } = target;
   if (preface === null) return connectTls({ ...options, host, port });
   const tcp = connect({ host, port, noDelay: true, allowHalfOpen: true });
-  // Before TLS listens for the same event.
+  // Register this before the TLS socket does, so that the preface precedes the ClientHello.
   tcp.once('connect', () => tcp.write(preface(), 'latin1'));
-  // A name may stand for several addresses. Node tries one after the other, each with a handle of its own, and TLS would hold on to the
-  // first, which ends the process.
+  // For a host name with several addresses, Node.js tries each with a new handle. The TLS socket would keep using the
+  // first handle, which crashes the process, so hide the handle behind a stream.
   const isName = isIP(host) === 0;
-  if (isName) readOn(tcp);
-  const secured = connectTls({ ...options, socket: isName ? new Connected(tcp) : tcp });
+  if (isName) keepReadingOnWriteError(tcp);
+  const secured = connectTls({ ...options, socket: isName ? new SocketStream(tcp) : tcp });
   tcp.on('error', (error) => secured.destroy(error));
   return secured;
 }
 
-/** The bytes of a socket, without its handle, from the moment that it is connected. */
-class Connected extends Duplex {
+/** Wraps a socket as a plain stream that hides its handle and becomes ready once the socket is connected. */
+class SocketStream extends Duplex {
   readonly #tcp: Socket;
 
   constructor(tcp: Socket) {
@@ -51,8 +49,8 @@ class Connected extends Duplex {
     this.#tcp.resume();
   }
 
-  override _write(chunk: Buffer, _encoding: BufferEncoding, taken: (error?: Error | null) => void): void {
-    this.#tcp.write(chunk, taken);
+  override _write(chunk: Buffer, _encoding: BufferEncoding, done: (error?: Error | null) => void): void {
+    this.#tcp.write(chunk, done);
   }
 
   override _final(done: (error?: Error | null) => void): void {

@@ -1,28 +1,27 @@
 /**
- * A connection on its handle, whatever is beneath: no streams, no buffer per read, no work between the kernel (or the cipher) and
- * whoever speaks its protocol.
+ * Base class for connections that use a libuv handle directly, without Node.js streams or a buffer allocation per read.
  *
- * How bytes are written and how it ends differs between TCP (`tcp-wire.ts`) and TLS (`tls-wire.ts`).
+ * `tcp-wire.ts` and `tls-wire.ts` implement writing and closing.
  */
 import { EventEmitter } from 'node:events';
 import type { DirectWrites } from './handle-writes.ts';
 import { END_OF_STREAM, native } from './native.ts';
 import type { Native, StreamHandle } from './native.ts';
 
-/** What all of them read into. */
+/** The read buffer shared by all of these connections. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
-/** Handles know their wire by it. */
+/** The property that links a handle to its wire. */
 const WIRE = Symbol('wire');
 
 type OwnHandle = StreamHandle & { [WIRE]?: HandleWire };
 
 export interface Receiver {
-  /** Every byte, in a buffer that is lent for the call: what is kept is copied. */
+  /** Receives incoming data. `buffer` is valid only during the call, so copy any data that is needed later. */
   received(buffer: Buffer, length: number): void;
 }
 
 export abstract class HandleWire extends EventEmitter {
-  /** Null: `data` events with copies. */
+  /** If null, data is copied and emitted as `data` events. */
   receiver: Receiver | null = null;
   abstract readonly destroyed: boolean;
   abstract readonly writableEnded: boolean;
@@ -30,11 +29,11 @@ export abstract class HandleWire extends EventEmitter {
   readonly #handle: StreamHandle;
   #isReading: boolean;
   #isPaused = false;
-  /** Bytes to be read once more. */
+  /** Bytes put back by `unshift`. */
   #unread: Buffer | null = null;
   #peerEnded = false;
 
-  /** Whoever heard of the handle's reads before hears no more of them. `isReading`: it reads already. */
+  /** Takes over the handle's read callback. `isReading` is true if the handle has already started reading. */
   constructor(handle: StreamHandle, isReading: boolean) {
     super();
     this.#handle = handle;
@@ -44,11 +43,11 @@ export abstract class HandleWire extends EventEmitter {
     handle.useUserBuffer(READ_BUFFER);
   }
 
-  /** The peer says no more. */
+  /** Called when the peer has closed its sending side. */
   protected abstract ended(): void;
 
-  /** A read failed with this code of libuv. */
-  protected abstract broke(code: number): void;
+  /** Called with the libuv error code when a read fails. */
+  protected abstract readFailed(code: number): void;
 
   protected get peerEnded(): boolean {
     return this.#peerEnded;
@@ -58,10 +57,10 @@ export abstract class HandleWire extends EventEmitter {
     return this.writes.queuedBytes;
   }
 
-  write(data: string | Uint8Array, more?: 'latin1' | (() => void)): boolean {
+  write(data: string | Uint8Array, encodingOrDone?: 'latin1' | (() => void)): boolean {
     if (this.destroyed || this.writableEnded) return false;
     if (typeof data === 'string') return this.writes.text(data);
-    return this.writes.bytes(data, typeof more === 'function' ? more : null);
+    return this.writes.bytes(data, typeof encodingOrDone === 'function' ? encodingOrDone : null);
   }
 
   isPaused(): boolean {
@@ -98,7 +97,7 @@ export abstract class HandleWire extends EventEmitter {
     if (this.#isReading || this.#peerEnded || this.destroyed) return;
     this.#isReading = true;
     const code = this.#handle.readStart();
-    if (code !== 0) this.broke(code);
+    if (code !== 0) this.readFailed(code);
   }
 
   #deliver(buffer: Buffer, length: number): void {
@@ -106,7 +105,7 @@ export abstract class HandleWire extends EventEmitter {
     else this.receiver.received(buffer, length);
   }
 
-  /** From the handle: bytes in the buffer of all, or a code. */
+  /** Handles a read. `count` is the number of bytes in the shared buffer, or a negative libuv code. */
   read(count: number): void {
     if (this.destroyed || count === 0) return;
     if (count > 0) {
@@ -114,7 +113,7 @@ export abstract class HandleWire extends EventEmitter {
       return;
     }
     if (count !== END_OF_STREAM) {
-      this.broke(count);
+      this.readFailed(count);
       return;
     }
     this.#isReading = false;

@@ -1,26 +1,29 @@
 /**
- * Writes straight to a handle. Nearly always the kernel takes everything at once and nothing is left to remember; what it does
- * not take, libuv keeps and sends in order, and whoever owns the connection hears when all of it is gone.
+ * Writes directly to a libuv handle. The kernel nearly always accepts all data at once, so nothing needs tracking.
+ * Otherwise libuv queues the rest, and the connection's owner gets `drain` when it has been sent.
  */
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { handleOf } from './native.ts';
 import type { PendingWrite, StreamHandle, WriteOutcome } from './native.ts';
 
-/** Writes past the streams of Node. All answer true where nothing is left to wait for; else `drain` follows, or the connection is lost. */
+/**
+ * Writes that bypass Node.js streams. Each returns true if it has completed. Otherwise `drain` follows, unless the
+ * connection is lost.
+ */
 export interface DirectWrites {
-  /** Bytes that the kernel did not take yet. */
+  /** Bytes that the kernel has not accepted yet. */
   readonly queuedBytes: number;
   text(latin1: string): boolean;
-  /** `done`: the bytes are no longer needed. Not called where the connection is lost. */
+  /** `done` is called when the buffer may be reused. It is not called if the connection is lost. */
   bytes(bytes: Uint8Array, done: (() => void) | null): boolean;
-  /** Several in one system call; `done` as for {@link bytes}. */
+  /** Writes several parts in one system call. `done` works as in {@link bytes}. */
   parts(parts: readonly (string | Uint8Array)[], done: (() => void) | null): boolean;
 }
 
 export interface WritesOwner {
   readonly destroyed: boolean;
-  /** Everything is with the kernel again. */
+  /** Emitted when the kernel has accepted all queued data. */
   emit(event: 'drain'): unknown;
   destroy(error: Error): unknown;
 }
@@ -31,7 +34,7 @@ export class HandleWrites implements DirectWrites {
   readonly #failed: ((error: Error) => void) | null;
   #pendingCount = 0;
 
-  /** `failed`: told instead of destroying the owner, which may have something left to read. */
+  /** If `failed` is set, a write error calls it instead of destroying the owner, which may still have data to read. */
   constructor(handle: StreamHandle, owner: WritesOwner, failed: ((error: Error) => void) | null = null) {
     this.#handle = handle;
     this.#owner = owner;
@@ -43,31 +46,31 @@ export class HandleWrites implements DirectWrites {
   }
 
   text(latin1: string): boolean {
-    return this.#followed(this.#handle.writeLatin1String(null, latin1), null, null);
+    return this.#handleOutcome(this.#handle.writeLatin1String(null, latin1), null, null);
   }
 
   bytes(bytes: Uint8Array, done: (() => void) | null): boolean {
-    return this.#followed(this.#handle.writeBuffer(null, bytes), bytes, done);
+    return this.#handleOutcome(this.#handle.writeBuffer(null, bytes), bytes, done);
   }
 
   parts(parts: readonly (string | Uint8Array)[], done: (() => void) | null): boolean {
     const chunks = chunksOf(parts);
-    return this.#followed(this.#handle.writev(null, chunks, false), chunks, done);
+    return this.#handleOutcome(this.#handle.writev(null, chunks, false), chunks, done);
   }
 
-  #followed(outcome: WriteOutcome, kept: unknown, done: (() => void) | null): boolean {
+  #handleOutcome(outcome: WriteOutcome, retained: unknown, done: (() => void) | null): boolean {
     if (outcome === 0) {
       done?.();
       return true;
     }
     if (typeof outcome === 'number') this.#fail(outcome);
-    else this.#follow(outcome, kept, done);
+    else this.#trackPending(outcome, retained, done);
     return false;
   }
 
-  #follow(write: PendingWrite, kept: unknown, done: (() => void) | null): void {
+  #trackPending(write: PendingWrite, retained: unknown, done: (() => void) | null): void {
     this.#pendingCount++;
-    write.buffer = kept;
+    write.buffer = retained;
     write.oncomplete = (status) => {
       this.#pendingCount--;
       if (status < 0) {
@@ -89,14 +92,14 @@ export class HandleWrites implements DirectWrites {
   }
 }
 
-/** As `writev` wants them. */
+/** Converts parts to the alternating data and encoding entries that `writev` expects. */
 export function chunksOf(parts: readonly (string | Uint8Array)[]): (string | Uint8Array)[] {
   const chunks: (string | Uint8Array)[] = [];
   for (const part of parts) chunks.push(part, typeof part === 'string' ? 'latin1' : 'buffer');
   return chunks;
 }
 
-/** Past the streams of a connected plain socket that has written nothing yet; null where its handle is not known. */
+/** Returns direct writes for a connected, still unused socket, or null if it uses TLS or its handle is unsupported. */
 export function writesOf(socket: Socket, failed: ((error: Error) => void) | null = null): HandleWrites | null {
   const handle = handleOf(socket);
   return handle === null || socket instanceof TLSSocket ? null : new HandleWrites(handle, socket, failed);

@@ -1,33 +1,34 @@
 /**
- * The TCP handles beneath Node's sockets, where they are known to work the way that is used here. Node has no public access to them;
- * its sockets, made of two streams and an event emitter each, cost as much per request as everything else that the proxy does.
+ * Access to the TCP handles underneath Node.js sockets, which have no public API. A socket consists of two streams and
+ * an event emitter, and costs as much per request as everything else that the proxy does.
  *
- * The only file that accesses them. On other versions of Node.js the public sockets do the same, more slowly.
+ * This is the only file that accesses these internals, and only on Node.js versions known to be compatible. Other
+ * versions use the slower public sockets.
  */
 import { hasKnownSocketHandles, systemError } from '@flotilla/shared/runtime';
 
-/** A write that the kernel did not take at once. */
+/** A write that the kernel did not accept immediately. */
 export interface PendingWrite {
   oncomplete: (status: number) => void;
-  /** What is being written must stay referred to. */
+  /** Keeps the data alive until the write completes. */
   buffer: unknown;
-  /** Set where it completed before `oncomplete` was there. */
+  /** Set if the write completed before `oncomplete` was assigned. */
   writeStatus: number | null;
 }
 
-/** 0: all of it is with the kernel. Another number: the code of a failure. */
+/** 0 if the kernel accepted all data, another number for an error code, or else the pending write. */
 export type WriteOutcome = number | PendingWrite;
 
 export interface StreamHandle {
   readonly writeQueueSize: number;
   onread: () => void;
-  /** Reads go into this buffer, and nothing is allocated for them. */
+  /** Makes all reads use this buffer instead of allocating one. */
   useUserBuffer(buffer: Uint8Array): void;
   readStart(): number;
   readStop(): number;
   writeLatin1String(request: null, text: string): WriteOutcome;
   writeBuffer(request: null, bytes: Uint8Array): WriteOutcome;
-  /** Bytes and `'buffer'`, text and its encoding, in turns. */
+  /** `chunks` alternates between data and its encoding, which is `'buffer'` for bytes. */
   writev(request: null, chunks: readonly (string | Uint8Array)[], allBuffers: false): WriteOutcome;
   shutdown(request: object): number;
   close(closed: () => void): void;
@@ -40,7 +41,7 @@ export interface Address {
 }
 
 export interface TcpHandle extends StreamHandle {
-  /** -1: closed. */
+  /** The file descriptor, or -1 if the handle is closed. */
   readonly fd: number;
   readonly bytesWritten: number;
   setNoDelay(enable: boolean): number;
@@ -56,12 +57,12 @@ interface ShutdownRequest {
 }
 
 export interface Native {
-  /** How many bytes the read brought that is being told of, or its error code. */
+  /** Returns the byte count or error code of the read that `onread` is reporting. */
   lastRead(): number;
   shutdownRequest(): ShutdownRequest;
 }
 
-/** What a read answers at the end of the stream (libuv). */
+/** UV_EOF, the result of a read at the end of the stream. */
 export const END_OF_STREAM = -4095;
 
 interface StreamBinding {
@@ -80,7 +81,7 @@ function load(): Native | null {
   };
 }
 
-/** Null on a Node whose handles are not known. */
+/** Null if this Node.js version is not known to have compatible handles. */
 export const native: Native | null = load();
 
 interface PipeBinding {
@@ -89,8 +90,9 @@ interface PipeBinding {
 }
 
 /**
- * Calls `listener` in each turn of the event loop in which `fd` is readable, and reads nothing: given an empty buffer, libuv reports
- * ENOBUFS instead of reading. Takes ownership of `fd`, and returns the function that closes it. Needs {@link native}.
+ * Calls `listener` in each event loop iteration in which `fd` is readable, without reading from it: given an empty
+ * buffer, libuv reports ENOBUFS instead. Takes ownership of `fd` and returns a function that closes it. Requires {@link
+ * native}.
  */
 export function watchReadable(fd: number, listener: () => void): () => void {
   const { binding } = process as unknown as { binding(name: 'pipe_wrap'): PipeBinding };
@@ -104,12 +106,12 @@ export function watchReadable(fd: number, listener: () => void): () => void {
   return () => handle.close(() => {});
 }
 
-/** The handle of a server or a plain socket of Node, while it has one. */
+/** Returns the handle of a Node.js server or socket, or null if it is closed or handles are unsupported. */
 export function handleOf(owner: object): TcpHandle | null {
   return native === null ? null : ((owner as { _handle?: TcpHandle | null })._handle ?? null);
 }
 
-/** The same beneath TLS. */
+/** Like {@link handleOf}, but returns the underlying TCP handle for a TLS socket. */
 export function tcpHandleOf(owner: object): TcpHandle | null {
   const handle = handleOf(owner) as (TcpHandle & { readonly _parent?: TcpHandle }) | null;
   return handle?._parent ?? handle;

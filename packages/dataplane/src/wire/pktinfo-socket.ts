@@ -1,6 +1,7 @@
 /**
- * A UDP socket that replies from the address to which each client sent, also if it is bound to a wildcard address. `node:dgram` has
- * no access to IP_PKTINFO (ip(7)) and IPV6_PKTINFO (RFC 3542), so this calls `recvmsg` and `sendmsg` itself.
+ * A UDP socket that replies from the address that each client sent to, even if it is bound to a wildcard address.
+ * `node:dgram` does not expose IP_PKTINFO (ip(7)) or IPV6_PKTINFO (RFC 3542), so this calls `recvmsg` and `sendmsg`
+ * directly.
  */
 import { constants } from 'node:os';
 import { bindListeningSocket, canBindNatively, libcFunctions, type ListeningAddress } from '@flotilla/shared/runtime';
@@ -11,23 +12,23 @@ import { native, watchReadable } from './native.ts';
 const AF_INET = 2;
 const [IPPROTO_IP, IP_PKTINFO, IPPROTO_IPV6, IPV6_PKTINFO] = [0, 8, 41, 50];
 
-/** Offsets in one block of memory with a `struct msghdr` and all that it points to, for 64-bit little-endian Linux. */
+/** Offsets in a buffer that holds a `struct msghdr` and everything it points to, for 64-bit little-endian Linux. */
 const [NAME_POINTER, NAME_LENGTH, IOV_POINTER, IOV_COUNT, CONTROL_POINTER, CONTROL_LENGTH] = [0, 8, 16, 24, 32, 40];
 const [DATA_POINTER, DATA_LENGTH, NAME, CONTROL, DATA, END] = [56, 64, 72, 104, 232, 232 + 65_536];
 /** Offsets in `struct cmsghdr`, and its size with each kind of data. */
 const [CMSG_LEVEL, CMSG_TYPE, CMSG_DATA, CMSG_IPV4_BYTES, CMSG_IPV6_BYTES] = [8, 12, 16, 28, 36];
-/** What a queued reply costs besides its data. */
+/** Estimated memory overhead of a queued reply, in addition to its data. */
 const QUEUE_ENTRY_BYTES = 128;
 
 function load() {
   const functions = libcFunctions({
     __errno_location: { arguments: [], return: 'pointer' },
     getsockname: { arguments: ['int32', 'buffer', 'buffer'], return: 'int32' },
-    // They return ssize_t, whose lower half is enough for a datagram and needs no BigInt.
+    // These return ssize_t. Its low 32 bits are enough for a datagram and avoid a BigInt.
     recvmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
     sendmsg: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
   });
-  if (functions === null) throw new Error('this needs Linux and a Node.js with node:ffi');
+  if (functions === null) throw new Error('IP_PKTINFO sockets require Linux and a Node.js version with node:ffi');
   const errno = process.getBuiltinModule('node:ffi').toArrayBuffer(functions.__errno_location(), 4, false);
   return { ...functions, errno: new Int32Array(errno), incoming: message(), outgoing: message() };
 }
@@ -44,14 +45,14 @@ function message(): { readonly bytes: Buffer; readonly pointer: bigint } {
   return { bytes, pointer };
 }
 
-/** Shared by the sockets of a thread. */
+/** The libc functions and message buffers, shared by all sockets of a thread. */
 let system: ReturnType<typeof load> | undefined;
 
 export function hasPktinfo(host: string): boolean {
   return native !== null && canBindNatively(host);
 }
 
-/** Where a reply goes and comes from. */
+/** The destination and source of a reply. */
 interface ReplyPath {
   /** `struct sockaddr` of the client. */
   readonly name: Buffer;
@@ -103,8 +104,8 @@ export class PktinfoSocket implements DatagramSocket {
       const datagram = Buffer.allocUnsafe(length);
       bytes.copy(datagram, 0, DATA, DATA + length);
       const client = bytes.toString('latin1', NAME, NAME + bytes.readUInt32LE(NAME_LENGTH));
-      const at = pktinfoOffset(bytes);
-      const local = bytes.toString('latin1', localStart(bytes, at), localEnd(bytes, at));
+      const offset = pktinfoOffset(bytes);
+      const local = bytes.toString('latin1', localStart(bytes, offset), localEnd(bytes, offset));
       this.#receiver.received(datagram, client + local, this.#currentPeer);
     }
   }
@@ -112,12 +113,12 @@ export class PktinfoSocket implements DatagramSocket {
   readonly #currentPeer = (): DatagramPeer => {
     const { bytes } = this.#system.incoming;
     const name = copyOf(bytes, NAME, NAME + bytes.readUInt32LE(NAME_LENGTH));
-    const at = pktinfoOffset(bytes);
-    const path = { name, control: replyControl(bytes, at) };
+    const offset = pktinfoOffset(bytes);
+    const path = { name, control: replyControl(bytes, offset) };
     return {
       ip: ipText(name.readUInt16LE(0) === AF_INET ? name.subarray(4, 8) : name.subarray(8, 24)),
       port: name.readUInt16BE(2),
-      localIp: ipText(bytes.subarray(localStart(bytes, at), localEnd(bytes, at))),
+      localIp: ipText(bytes.subarray(localStart(bytes, offset), localEnd(bytes, offset))),
       send: (datagram) => this.#send(datagram, path),
     };
   };
@@ -138,7 +139,7 @@ export class PktinfoSocket implements DatagramSocket {
     }, UDP_SEND_RETRY_MS);
   }
 
-  /** Returns false if the send buffer is full. After any other error, such as no route to the client, the datagram is lost. */
+  /** Returns false if the send buffer is full. On any other error, such as no route, the datagram is dropped. */
   #trySend(datagram: Buffer, { name, control }: ReplyPath): boolean {
     const { sendmsg, outgoing, errno } = this.#system;
     const { bytes, pointer } = outgoing;
@@ -153,41 +154,44 @@ export class PktinfoSocket implements DatagramSocket {
 }
 
 /**
- * The offset of the control message with the local address. IPv4 on a dual-stack socket comes with both kinds, and only IP_PKTINFO,
- * the second, has a usable source for the reply to a broadcast.
+ * Returns the offset of the control message with the local address. IPv4 on a dual-stack socket produces both kinds,
+ * and only the second, IP_PKTINFO, has a usable source address for replying to a broadcast.
  */
 function pktinfoOffset(bytes: Buffer): number {
   const second = CONTROL + ((bytes.readUInt32LE(CONTROL) + 7) & ~7);
   return second < CONTROL + bytes.readUInt32LE(CONTROL_LENGTH) && isIpv4Info(bytes, second) ? second : CONTROL;
 }
 
-const isIpv4Info = (bytes: Buffer, at: number): boolean => bytes.readInt32LE(at + CMSG_LEVEL) === IPPROTO_IP;
+const isIpv4Info = (bytes: Buffer, offset: number): boolean => bytes.readInt32LE(offset + CMSG_LEVEL) === IPPROTO_IP;
 
 /** The bounds of `ipi_spec_dst` or `ipi6_addr`. */
-const localStart = (bytes: Buffer, at: number): number => at + CMSG_DATA + (isIpv4Info(bytes, at) ? 4 : 0);
-const localEnd = (bytes: Buffer, at: number): number => at + CMSG_DATA + (isIpv4Info(bytes, at) ? 8 : 16);
+const localStart = (bytes: Buffer, offset: number): number => offset + CMSG_DATA + (isIpv4Info(bytes, offset) ? 4 : 0);
+const localEnd = (bytes: Buffer, offset: number): number => offset + CMSG_DATA + (isIpv4Info(bytes, offset) ? 8 : 16);
 
-/** Sets the source address, but not the interface: with anycast or several uplinks, replies can leave by another one. */
-function replyControl(bytes: Buffer, at: number): Buffer {
-  const isV4 = isIpv4Info(bytes, at);
+/**
+ * Builds a control message that sets the source address but not the interface, because with anycast or several uplinks
+ * a reply may leave through a different one.
+ */
+function replyControl(bytes: Buffer, offset: number): Buffer {
+  const isV4 = isIpv4Info(bytes, offset);
   const control = Buffer.alloc(isV4 ? CMSG_IPV4_BYTES : CMSG_IPV6_BYTES);
   control.writeUInt32LE(control.length);
   control.writeInt32LE(isV4 ? IPPROTO_IP : IPPROTO_IPV6, CMSG_LEVEL);
   control.writeInt32LE(isV4 ? IP_PKTINFO : IPV6_PKTINFO, CMSG_TYPE);
-  const start = localStart(bytes, at);
+  const start = localStart(bytes, offset);
   // An IPv6 multicast address cannot be a source, so the kernel has to choose one.
-  if (isV4 || bytes[start] !== 0xff) bytes.copy(control, start - at, start, localEnd(bytes, at));
+  if (isV4 || bytes[start] !== 0xff) bytes.copy(control, start - offset, start, localEnd(bytes, offset));
   return control;
 }
 
-/** Not from the pool of `Buffer`, of which each session would retain a whole block. */
+/** Copies without using the `Buffer` pool, because each session would otherwise retain a whole pool block. */
 function copyOf(bytes: Buffer, start: number, end: number): Buffer {
   const copy = Buffer.alloc(end - start);
   bytes.copy(copy, 0, start, end);
   return copy;
 }
 
-/** IPv6 addresses are not in their shortest form. */
+/** Formats an address. IPv6 addresses are not compressed. */
 function ipText(bytes: Buffer): string {
   return bytes.length === 4 ? bytes.join('.') : bytes.toString('hex').replace(/.{4}(?!$)/g, '$&:');
 }

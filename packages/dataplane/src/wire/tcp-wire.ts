@@ -1,22 +1,22 @@
 /**
- * One accepted TCP connection on its handle: no streams, no buffer per read, no work between the kernel and whoever speaks its
- * protocol. It behaves as a half-open socket of Node does, so that protocols need not know which of the two they have.
+ * An accepted TCP connection that uses its libuv handle directly. It behaves like a half-open Node.js socket, so
+ * protocols can use either.
  *
- * An error is a `close` with `true`; there is no `error` event.
+ * There is no `error` event. Errors emit `close` with `true`.
  */
 import { HandleWire } from './handle-wire.ts';
 import { HandleWrites } from './handle-writes.ts';
 import { native } from './native.ts';
 import type { Address, Native, TcpHandle } from './native.ts';
 
-/** What addresses are asked into: an object with a shape costs less than one without. */
+/** Reused for every `getpeername` call, because filling an object with a fixed shape is cheaper. */
 const PEER: Required<Address> = { address: '', family: '', port: 0 };
 
 export class TcpWire extends HandleWire {
   destroyed = false;
   writableEnded = false;
   readonly writes: HandleWrites;
-  /** Undefined: the peer was gone before it was accepted. */
+  /** Undefined if the peer disconnected before the connection was accepted. */
   readonly remoteAddress: string | undefined = undefined;
   readonly remotePort: number | undefined = undefined;
   readonly #handle: TcpHandle;
@@ -57,7 +57,7 @@ export class TcpWire extends HandleWire {
     this.#endIfDone();
   }
 
-  protected broke(): void {
+  protected readFailed(): void {
     this.#hadError = true;
     this.destroy();
   }
@@ -67,7 +67,7 @@ export class TcpWire extends HandleWire {
     this.writableEnded = true;
     const request = (native as Native).shutdownRequest();
     request.oncomplete = () => this.#finished();
-    // Anything but 0 is done at once: the peer is gone, or there is nothing to wait for.
+    // A nonzero result means that no callback follows: the peer has gone or there is nothing to wait for.
     if (this.#handle.shutdown(request) !== 0) this.#finished();
   }
 

@@ -1,7 +1,8 @@
 /**
- * A TLS connection after its handshake: bytes go past the streams of its socket, which keeps what is rare: its ends and its errors.
+ * An established TLS connection whose data bypasses the socket's streams. The socket still handles EOF, closing and
+ * errors.
  *
- * An error is a `close` with `true`; there is no `error` event.
+ * There is no `error` event. Errors emit `close` with `true`.
  */
 import type { TLSSocket } from 'node:tls';
 import { HandleWire } from './handle-wire.ts';
@@ -14,14 +15,14 @@ export class TlsWire extends HandleWire {
   writableEnded = false;
   readonly writes: TlsWrites;
   readonly #socket: TLSSocket;
-  /** Tells the socket of the end that was just read. */
-  readonly #tellSocket: () => void;
+  /** Passes the EOF that was just read on to the socket. */
+  readonly #forwardEof: () => void;
 
   constructor(socket: TLSSocket, handle: StreamHandle) {
     const { onread } = handle;
     super(handle, true);
     this.#socket = socket;
-    this.#tellSocket = () => onread.call(handle);
+    this.#forwardEof = () => onread.call(handle);
     this.writes = new TlsWrites(handle, this);
     socket.on('end', () => this.emit('end'));
     socket.on('error', () => {});
@@ -52,17 +53,17 @@ export class TlsWire extends HandleWire {
   }
 
   protected ended(): void {
-    this.#tellSocket();
+    this.#forwardEof();
   }
 
-  protected broke(code: number): void {
+  protected readFailed(code: number): void {
     this.destroy(new Error(`read failed with code ${code}`));
   }
 
   end(): void {
     if (this.destroyed || this.writableEnded) return;
     this.writableEnded = true;
-    // Its handle would shut down behind a write that is half with the kernel.
+    // Wait for pending writes, or the handle would shut down in the middle of one.
     this.writes.whenSent(() => this.#socket.end());
   }
 
@@ -76,13 +77,13 @@ export class TlsWire extends HandleWire {
     this.#socket.destroy(error);
   }
 
-  /** TLS has an end of its own, whose absence is its reset. */
+  /** Closes without sending close_notify, which is the TLS equivalent of a reset. */
   resetAndDestroy(): void {
     this.#socket.destroy();
   }
 }
 
-/** The wire of a socket whose handshake is done, of which nothing was read yet: itself on a Node whose handles are not known. */
+/** Wraps a TLS socket after its handshake and before any read. Returns the socket itself if handles are unsupported. */
 export function wireOf(socket: TLSSocket): Wire {
   const handle = handleOf(socket);
   return handle === null ? socket : new TlsWire(socket, handle);

@@ -1,24 +1,24 @@
 /**
- * Writes straight to the handle of a TLS connection, which encrypts at once, but takes one write at a time and tells of its end a turn
- * of the event loop later: what comes in between waits and leaves together.
+ * Writes directly to a TLS handle. The handle encrypts immediately, but accepts only one write at a time and reports
+ * completion in the next event loop iteration. Data written in between is queued and sent as one batch.
  *
- * Nobody listens for the end of a small write that left nothing behind, as being called back costs as much as the write. It is
- * looked at when the next one comes.
+ * A small write that the kernel accepted in full gets no completion callback, because that would cost as much as the
+ * write. Its status is checked at the next write instead.
  */
 import { chunksOf } from './handle-writes.ts';
 import type { DirectWrites, WritesOwner } from './handle-writes.ts';
 import type { PendingWrite, StreamHandle, WriteOutcome } from './native.ts';
 
-/** One record. What is larger may be kept by the cipher without showing in the handle's queue. */
-const UNFOLLOWED_MAX_BYTES = 16_384;
+/** The size of one TLS record. The TLS layer may buffer larger writes without showing them in the handle's queue. */
+const UNTRACKED_MAX_BYTES = 16_384;
 
 export class TlsWrites implements DirectWrites {
   readonly #handle: StreamHandle;
   readonly #owner: WritesOwner;
-  /** The last one, which may have ended unnoticed. */
+  /** The most recent write. If it is not tracked, it may already have completed. */
   #write: PendingWrite | null = null;
   #writeBytes = 0;
-  #isFollowed = false;
+  #isTracked = false;
   #waiting: (string | Uint8Array)[] = [];
   #waitingBytes = 0;
   #whenTaken: (() => void)[] = [];
@@ -29,23 +29,23 @@ export class TlsWrites implements DirectWrites {
     this.#owner = owner;
   }
 
-  /** Of a write under way all of it. */
+  /** Counts a tracked write in full until it completes. */
   get queuedBytes(): number {
-    return this.#isFollowed ? this.#waitingBytes + this.#writeBytes : 0;
+    return this.#isTracked ? this.#waitingBytes + this.#writeBytes : 0;
   }
 
   text(latin1: string): boolean {
-    if (this.#isBusy()) return this.#wait(latin1);
+    if (this.#isBusy()) return this.#enqueue(latin1);
     return this.#started(this.#handle.writeLatin1String(null, latin1), latin1.length);
   }
 
   bytes(bytes: Uint8Array, done: (() => void) | null): boolean {
     if (this.#isBusy()) {
       if (done !== null) this.#whenTaken.push(done);
-      return this.#wait(bytes);
+      return this.#enqueue(bytes);
     }
     const isSent = this.#started(this.#handle.writeBuffer(null, bytes), bytes.length);
-    // Encrypted, or kept as a copy.
+    // The handle has encrypted or copied the data, so the caller may reuse the buffer.
     done?.();
     return isSent;
   }
@@ -53,7 +53,7 @@ export class TlsWrites implements DirectWrites {
   parts(parts: readonly (string | Uint8Array)[], done: (() => void) | null): boolean {
     if (this.#isBusy()) {
       if (done !== null) this.#whenTaken.push(done);
-      for (const part of parts) this.#wait(part);
+      for (const part of parts) this.#enqueue(part);
       return false;
     }
     const bytes = parts.reduce((sum, part) => sum + part.length, 0);
@@ -62,25 +62,25 @@ export class TlsWrites implements DirectWrites {
     return isSent;
   }
 
-  /** Calls `then` once, when all that was written so far is with the kernel; never where the connection is lost. */
-  whenSent(then: () => void): void {
+  /** Calls `callback` once the kernel has accepted all data written so far, or never if the connection is lost. */
+  whenSent(callback: () => void): void {
     if (!this.#isBusy()) {
-      then();
+      callback();
       return;
     }
-    this.#whenSent = then;
-    this.#follow();
+    this.#whenSent = callback;
+    this.#track();
   }
 
-  #wait(part: string | Uint8Array): boolean {
+  #enqueue(part: string | Uint8Array): boolean {
     this.#waiting.push(part);
     this.#waitingBytes += part.length;
-    this.#follow();
+    this.#track();
     return false;
   }
 
   #isBusy(): boolean {
-    return this.#write !== null && (this.#isFollowed || this.#write.writeStatus === null);
+    return this.#write !== null && (this.#isTracked || this.#write.writeStatus === null);
   }
 
   #started(outcome: WriteOutcome, bytes: number): boolean {
@@ -96,15 +96,15 @@ export class TlsWrites implements DirectWrites {
       this.#fail(writeStatus);
       return false;
     }
-    if (bytes <= UNFOLLOWED_MAX_BYTES && this.#handle.writeQueueSize === 0) return true;
-    this.#follow();
+    if (bytes <= UNTRACKED_MAX_BYTES && this.#handle.writeQueueSize === 0) return true;
+    this.#track();
     return false;
   }
 
-  #follow(): void {
+  #track(): void {
     const write = this.#write;
-    if (write === null || this.#isFollowed) return;
-    this.#isFollowed = true;
+    if (write === null || this.#isTracked) return;
+    this.#isTracked = true;
     write.oncomplete = (status) => this.#completed(status);
     const { writeStatus } = write;
     if (writeStatus !== null) this.#completed(writeStatus);
@@ -112,18 +112,18 @@ export class TlsWrites implements DirectWrites {
 
   #completed(status: number): void {
     this.#write = null;
-    this.#isFollowed = false;
+    this.#isTracked = false;
     if (status < 0) {
       this.#fail(status);
       return;
     }
     if (this.#owner.destroyed) return;
     if (this.#waiting.length > 0) this.#writeWaiting();
-    if (this.#isFollowed) return;
+    if (this.#isTracked) return;
     this.#owner.emit('drain');
-    const then = this.#whenSent;
+    const callback = this.#whenSent;
     this.#whenSent = null;
-    if (then !== null) this.whenSent(then);
+    if (callback !== null) this.whenSent(callback);
   }
 
   #writeWaiting(): void {

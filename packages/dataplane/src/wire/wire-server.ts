@@ -1,5 +1,6 @@
 /**
- * A TCP server whose connections are wires: its own where the handles are known and plain TCP is spoken, else sockets of Node.
+ * A TCP server that accepts connections as wires. Plain TCP connections use their handle directly if this Node.js
+ * version supports it. All others are Node.js sockets.
  */
 import { createServer } from 'node:net';
 import type { Server } from 'node:net';
@@ -9,15 +10,15 @@ import { TcpWire } from './tcp-wire.ts';
 import type { Wire } from './wire.ts';
 
 export interface WireServerOptions {
-  /** Whether this connection needs a socket of Node, as TLS does. */
+  /** Whether this connection needs a Node.js socket, as TLS does. */
   needsSocket(client: TcpHandle): boolean;
   accepted(wire: Wire): void;
 }
 
-/** Not listening yet. */
+/** Creates the server. The caller must call `listen`. */
 export function createWireServer(options: WireServerOptions): Server {
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
-    // Whoever takes it over listens too; until then an error must not end the thread.
+    // Keep an error from crashing the thread before the new owner has added its own handler.
     socket.on('error', () => socket.destroy());
     options.accepted(socket);
   });
@@ -31,7 +32,7 @@ export function createWireServer(options: WireServerOptions): Server {
 function takeOver(handle: TcpHandle, { needsSocket, accepted }: WireServerOptions): void {
   const acceptSocket = handle.onconnection;
   if (acceptSocket === undefined) return;
-  // Connections inherit it: no system call for each.
+  // Accepted connections inherit TCP_NODELAY, which saves a system call for each.
   handle.setNoDelay(true);
   handle.onconnection = function accept(status, client) {
     if (status !== 0 || client === undefined || needsSocket(client)) acceptSocket.call(handle, status, client);

@@ -1,4 +1,4 @@
-/** What protocols rely on, of every kind of connection: plain and TLS, on its handle and as a socket of Node. */
+/** Tests the behavior that protocols rely on for every kind of wire: plain or TLS, direct handle or Node.js socket. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
@@ -26,13 +26,13 @@ beforeAll(async () => {
 
 interface Kind {
   readonly isTls: boolean;
-  /** Of Node, although its handle may be known. */
+  /** Use a Node.js socket even if direct handle access is supported. */
   readonly isSocket: boolean;
 }
 const PLAIN: Kind = { isTls: false, isSocket: false };
 const TLS: Kind = { isTls: true, isSocket: false };
 
-/** Each is accepted by `next`, one after the other. */
+/** Starts a server. Each call to `next` resolves with the next accepted connection. */
 async function listen({ isTls, isSocket }: Kind): Promise<{ server: Server; port: number; next: () => Promise<Wire> }> {
   const waiting: ((wire: Wire) => void)[] = [];
   const accepted = (wire: Wire): void => {
@@ -47,11 +47,11 @@ async function listen({ isTls, isSocket }: Kind): Promise<{ server: Server; port
   servers.push(server);
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const next = (): Promise<Wire> => new Promise((settle) => waiting.push(settle));
+  const next = (): Promise<Wire> => new Promise((resolve) => waiting.push(resolve));
   return { server, port: (server.address() as AddressInfo).port, next };
 }
 
-/** Both ends of one connection; `hello` is said as early as can be. */
+/** Returns both ends of a new connection. The client sends `hello` as early as possible. */
 async function pair(kind: Kind, hello = ''): Promise<{ wire: Wire; client: Socket; port: number }> {
   const { port, next } = await listen(kind);
   const target = { port, host: '127.0.0.1', allowHalfOpen: true };
@@ -61,7 +61,7 @@ async function pair(kind: Kind, hello = ''): Promise<{ wire: Wire; client: Socke
   return { wire: await next(), client, port };
 }
 
-/** All that comes, as text. */
+/** Collects all received data as text. */
 function collect(wire: Wire): { text: string } {
   const seen = { text: '' };
   receive(wire, { received: (buffer, length) => (seen.text += buffer.toString('latin1', 0, length)) });
@@ -76,7 +76,7 @@ async function readAll(client: Socket): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-test('a Node that we know has all kinds', async () => {
+test('uses direct handles for TCP and TLS on a supported Node.js version', async () => {
   const [{ wire: plain }, { wire: tls }] = [await pair(PLAIN), await pair(TLS)];
   expect([plain instanceof TcpWire, tls instanceof TlsWire]).toEqual([native !== null, native !== null]);
   plain.destroy();
@@ -84,32 +84,32 @@ test('a Node that we know has all kinds', async () => {
 });
 
 describe.each([
-  ['on its handle', PLAIN],
-  ['a socket of Node', { ...PLAIN, isSocket: true }],
-  ['TLS on its handle', TLS],
-  ['a TLS socket of Node', { ...TLS, isSocket: true }],
+  ['a TCP handle', PLAIN],
+  ['a Node.js socket', { ...PLAIN, isSocket: true }],
+  ['a TLS handle', TLS],
+  ['a Node.js TLS socket', { ...TLS, isSocket: true }],
 ])('%s', (_name, kind) => {
-  test('knows both addresses', async () => {
+  test('reports its local and remote address', async () => {
     const { wire, client, port } = await pair(kind);
     expect([wire.remoteAddress, wire.remotePort]).toEqual(['127.0.0.1', client.localPort]);
     expect([wire.localAddress, wire.localPort]).toEqual(['127.0.0.1', port]);
     client.destroy();
   });
 
-  test('the end of what the peer says is not the end of what it hears', async () => {
+  test('can still write after the peer half-closes', async () => {
     const { wire, client } = await pair(kind);
     const seen = collect(wire);
-    client.end('question');
+    client.end('request');
     await once(wire as Socket, 'end');
-    expect(seen.text).toBe('question');
+    expect(seen.text).toBe('request');
     const closed = once(wire as Socket, 'close');
-    wire.write('answer', 'latin1');
+    wire.write('response', 'latin1');
     wire.end();
-    expect((await readAll(client)).toString()).toBe('answer');
+    expect((await readAll(client)).toString()).toBe('response');
     await closed;
   });
 
-  test('what the kernel does not take at once arrives in order, and drain says when', async () => {
+  test('delivers buffered writes in order and emits drain', async () => {
     const { wire, client } = await pair(kind);
     receive(wire, { received: () => {} });
     client.pause();
@@ -146,7 +146,7 @@ describe.each([
     wire.pause();
     expect(wire.isPaused()).toBe(true);
     client.write('two');
-    await new Promise((settle) => client.write('three', settle));
+    await new Promise((resolve) => client.write('three', resolve));
     await once(client.setTimeout(50), 'timeout');
     expect(seen.text).toBe('one');
     wire.resume();
@@ -154,7 +154,7 @@ describe.each([
     client.destroy();
   });
 
-  test('bytes that are put back come again, before those behind them', async () => {
+  test('delivers unshifted bytes before later data', async () => {
     const { wire, client } = await pair(kind);
     const first: string[] = [];
     wire.on('data', (chunk) => first.push(chunk.toString('latin1')));
@@ -165,50 +165,50 @@ describe.each([
     const seen = collect(wire);
     client.write(' and more');
     wire.resume();
-    await waitFor('all of it', () => seen.text === 'body and more');
+    await waitFor('all bytes', () => seen.text === 'body and more');
     client.destroy();
   });
 
-  test('a peer that resets is a close with an error', async () => {
+  test('emits close with hadError when the peer resets', async () => {
     const { wire, client } = await pair(kind);
     collect(wire);
-    const closed = new Promise<boolean>((settle) => wire.on('close', settle));
+    const closed = new Promise<boolean>((resolve) => wire.on('close', resolve));
     client.pause();
     wire.write(Buffer.alloc(4_000_000));
     client.destroy();
     expect(await closed).toBe(true);
   });
 
-  test('what is said with the last bytes of a handshake is heard', async () => {
+  test('receives data sent together with the end of the handshake', async () => {
     const { wire, client } = await pair(kind, 'early');
     const seen = collect(wire);
     await waitFor('the bytes', () => seen.text === 'early');
     client.destroy();
   });
 
-  test('is destroyed only after its last words', async () => {
+  test('destroySoon flushes pending writes before closing', async () => {
     const { wire, client } = await pair(kind);
-    const words = Buffer.alloc(4_000_000, 'w');
-    wire.write(words);
+    const payload = Buffer.alloc(4_000_000, 'w');
+    wire.write(payload);
     const closed = once(wire as Socket, 'close');
     wire.destroySoon();
-    expect((await readAll(client)).length).toBe(words.length);
+    expect((await readAll(client)).length).toBe(payload.length);
     await closed;
     expect(wire.destroyed).toBe(true);
     client.end();
   });
 
-  test('writes after the end go nowhere and harm nobody', async () => {
+  test('ignores writes after end or destroy', async () => {
     const { wire, client } = await pair(kind);
     const out = new SocketWriter(wire);
-    out.text('said');
+    out.text('sent');
     out.end();
-    out.text('unsaid');
+    out.text('dropped');
     out.flush();
     out.handOver();
-    expect((await readAll(client)).toString()).toBe('said');
+    expect((await readAll(client)).toString()).toBe('sent');
     wire.destroy();
-    out.text('unsaid');
+    out.text('dropped');
     out.flush();
     out.handOver();
     client.end();
@@ -216,26 +216,26 @@ describe.each([
 });
 
 test.each([
-  ['on its handle', PLAIN],
-  ['a socket of Node', { ...PLAIN, isSocket: true }],
-])('a reset of ours reaches the peer of %s', async (_name, kind) => {
+  ['a TCP handle', PLAIN],
+  ['a Node.js socket', { ...PLAIN, isSocket: true }],
+])('resetAndDestroy on %s sends a reset to the peer', async (_name, kind) => {
   const { wire, client } = await pair(kind);
-  const failure = new Promise<NodeJS.ErrnoException>((settle) => client.once('error', settle));
+  const failure = new Promise<NodeJS.ErrnoException>((resolve) => client.once('error', resolve));
   wire.resetAndDestroy();
   client.resume();
   expect(await failure).toMatchObject({ code: 'ECONNRESET' });
 });
 
-test('connections that read at once do not see the bytes of each other', async () => {
-  const ends = await Promise.all(Array.from({ length: 16 }, async () => pair(PLAIN)));
-  const seen = ends.map(({ wire }) => collect(wire));
-  for (let turn = 0; turn < 50; turn++) for (const [at, { client }] of ends.entries()) client.write(`${at}.`);
-  await waitFor('all bytes', () => seen.every(({ text }, at) => text.length === 50 * `${at}.`.length));
-  for (const [at, { text }] of seen.entries()) expect(text).toBe(`${at}.`.repeat(50));
-  for (const { client } of ends) client.destroy();
+test("concurrent connections do not see each other's data in the shared read buffer", async () => {
+  const pairs = await Promise.all(Array.from({ length: 16 }, async () => pair(PLAIN)));
+  const seen = pairs.map(({ wire }) => collect(wire));
+  for (let turn = 0; turn < 50; turn++) for (const [index, { client }] of pairs.entries()) client.write(`${index}.`);
+  await waitFor('all bytes', () => seen.every(({ text }, index) => text.length === 50 * `${index}.`.length));
+  for (const [index, { text }] of seen.entries()) expect(text).toBe(`${index}.`.repeat(50));
+  for (const { client } of pairs) client.destroy();
 });
 
-test('a TLS connection does not take the end of another one for its own', async () => {
+test('a TLS connection is not affected by the EOF of another one', async () => {
   const { port, next } = await listen(TLS);
   const dial = (): Socket => connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false });
   const first = dial();
@@ -251,7 +251,7 @@ test('a TLS connection does not take the end of another one for its own', async 
   client.destroy();
 });
 
-test('a TLS connection says its end behind its last bytes', async () => {
+test('a TLS connection sends all pending data before closing', async () => {
   const { wire, client } = await pair(TLS);
   const out = new SocketWriter(wire);
   const all = readAll(client);

@@ -1,8 +1,8 @@
 /**
- * A connection as listeners and protocols see it: what connections on their handles (TCP and TLS) and the sockets of Node (every
- * connection on a Node whose handles we do not know) have in common.
+ * The connection interface used by listeners and protocols. It is implemented by the TCP and TLS wires, which use libuv
+ * handles directly, and by Node.js sockets, which are the fallback on other Node.js versions.
  *
- * Half-open always: the end of what the peer says is not the end of what it hears.
+ * Connections always allow half-open: the peer can still receive after it has finished sending.
  */
 import { HandleWire } from './handle-wire.ts';
 import type { Receiver } from './handle-wire.ts';
@@ -10,7 +10,7 @@ import type { Receiver } from './handle-wire.ts';
 interface WireEvents {
   (event: 'data', listener: (chunk: Buffer) => void): unknown;
   (event: 'end' | 'drain', listener: () => void): unknown;
-  /** The last event. `hadError`: it broke, or was reset, or was destroyed with an error. */
+  /** The last event. `hadError` is true if the connection failed, was reset, or was destroyed with an error. */
   (event: 'close', listener: (hadError: boolean) => void): unknown;
   (event: 'error', listener: (error: Error) => void): unknown;
 }
@@ -22,34 +22,33 @@ export interface Wire {
   removeAllListeners(event: 'data'): unknown;
   readonly destroyed: boolean;
   readonly writableEnded: boolean;
-  /** Bytes that the kernel did not take yet. */
+  /** Bytes that the kernel has not accepted yet. */
   readonly writableLength: number;
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
-  /** False: not all of it is with the kernel, `drain` follows. */
+  /** Returns false if some data was queued. `drain` then follows. */
   write(latin1: string, encoding: 'latin1'): boolean;
   write(bytes: Uint8Array, done?: () => void): boolean;
-  /** Between the two, writes are collected into one. Absent where nothing is written past the handle. */
+  /** Writes between `cork` and `uncork` are combined into one. Absent on wires that write directly to a handle. */
   cork?(): void;
   uncork?(): void;
   isPaused(): boolean;
   pause(): unknown;
   resume(): unknown;
-  /** Puts bytes back that were read too far; they come again. */
+  /** Puts bytes back, so that they are delivered again before any new data. */
   unshift(bytes: Buffer): unknown;
-  /** FIN after what was written. */
+  /** Sends FIN after all pending writes. */
   end(): unknown;
   destroy(error?: Error): unknown;
-  /** {@link end}, then destroyed. */
+  /** Calls {@link end} and destroys the connection once all data is sent. */
   destroySoon(): void;
   resetAndDestroy(): unknown;
 }
 
 /**
- * Gives `receiver` every byte from now on, in place of whoever got them before. It is lent the buffer for the call: what it keeps it
- * copies.
+ * Delivers all further data to `receiver`, replacing any previous consumer. The buffer is valid only during the call.
  */
 export function receive(wire: Wire, receiver: Receiver): void {
   if (wire instanceof HandleWire) {

@@ -1,4 +1,6 @@
-/** A backend refuses an upload by its head and closes while more is on its way: its answer is read, although writes to it fail. */
+/**
+ * Tests that the proxy reads the early response of a backend that rejects an upload and closes, even if writes fail.
+ */
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
@@ -13,17 +15,17 @@ import { backendSpec } from '../testing/snapshots.ts';
 
 const ROUNDS = 10;
 const HEAD = 'POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 50000000\r\n\r\n';
-const REFUSAL = 'HTTP/1.1 413 Content Too Large\r\nContent-Length: 4\r\n\r\nfull';
+const REJECTION = 'HTTP/1.1 413 Content Too Large\r\nContent-Length: 4\r\n\r\nfull';
 const PART = 'x'.repeat(100_000);
 const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };
 
-const closers: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterEach(() => {
   forgetNames();
-  for (const close of closers.splice(0)) close();
+  for (const close of cleanups.splice(0)) close();
 });
 
-/** Every connection, after the PROXY line and the handshake where there are any. */
+/** Starts a server that records each connection after its optional PROXY header and TLS handshake. */
 async function startServer({ tls: withTls, proxyProtocol }: Partial<PoolSpec['upstream']>) {
   const peers: RawPeer[] = [];
   const { certPem, keyPem } = await (await TestAuthority.create()).issue('app');
@@ -43,16 +45,16 @@ async function startServer({ tls: withTls, proxyProtocol }: Partial<PoolSpec['up
   });
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  closers.push(() => server.close());
+  cleanups.push(() => server.close());
   return { port: (server.address() as AddressInfo).port, peers };
 }
 
 test.each([
-  ['plain', '127.0.0.1', {}],
+  ['plain TCP', '127.0.0.1', {}],
   ['TLS', '127.0.0.1', { tls }],
-  ['TLS behind a PROXY header', '127.0.0.1', { tls, proxyProtocol: 'v1' }],
-  ['TLS behind a PROXY header, by name', 'app.test', { tls, proxyProtocol: 'v1' }],
-] as const)('%s', async (_name, host, upstream) => {
+  ['TLS with a PROXY header', '127.0.0.1', { tls, proxyProtocol: 'v1' }],
+  ['TLS with a PROXY header and a host name', 'app.test', { tls, proxyProtocol: 'v1' }],
+] as const)('forwards an early response to an upload over %s', async (_name, host, upstream) => {
   resolveName('app.test', ['127.0.0.1']);
   const { port, peers } = await startServer(upstream);
   const proxy = await startProxy([], { pool: { backends: [backendSpec('b1', { host, port })] }, upstream });
@@ -63,12 +65,12 @@ test.each([
     await peer.contains('\r\n\r\n');
     peer.socket.pause();
     client.send(PART);
-    await waitFor('bytes that nobody reads', () => peer.socket.readableLength > 0, { everyMs: 2 });
-    // More of the upload is read before the answer, and written to a connection that was reset.
+    await waitFor('unread bytes at the backend', () => peer.socket.readableLength > 0, { everyMs: 2 });
+    // The proxy reads more of the upload before it sees the response, and writes it to a connection that was reset.
     client.send(PART);
-    peer.send(REFUSAL);
+    peer.send(REJECTION);
     peer.socket.destroy();
-    await client.until('an answer', (received) => received.includes('\r\n\r\n'));
+    await client.until('a response', (received) => received.includes('\r\n\r\n'));
     expect(client.received).toMatch(/^HTTP\/1\.1 413 /);
     client.socket.destroy();
   }

@@ -1,4 +1,4 @@
-/** Backends that break the rules: 502, their connection dropped, nothing of it taken for a response. */
+/** Tests that an invalid or truncated backend response causes an error and closes the backend connection. */
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { FRAME } from '../http2/protocol.ts';
@@ -9,37 +9,37 @@ import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 
 const HEADS: readonly (readonly [string, string])[] = [
-  ['no HTTP at all', 'SSH-2.0-OpenSSH\r\n'],
-  ['HTTP/2', 'HTTP/2 200 OK\r\n\r\n'],
-  ['status of two digits', 'HTTP/1.1 20 OK\r\n\r\n'],
-  ['status of four digits', 'HTTP/1.1 2000 OK\r\n\r\n'],
+  ['a non-HTTP greeting', 'SSH-2.0-OpenSSH\r\n'],
+  ['an HTTP/2 status line', 'HTTP/2 200 OK\r\n\r\n'],
+  ['a two-digit status', 'HTTP/1.1 20 OK\r\n\r\n'],
+  ['a four-digit status', 'HTTP/1.1 2000 OK\r\n\r\n'],
   ['status 099', 'HTTP/1.1 099 X\r\nContent-Length: 0\r\n\r\n'],
-  ['bare CR', 'HTTP/1.1 200 OK\r\nX: a\rb\r\nContent-Length: 0\r\n\r\n'],
-  ['folded line before the first', 'HTTP/1.1 200 OK\r\n b\r\nContent-Length: 0\r\n\r\n'],
-  ['NUL in a value', 'HTTP/1.1 200 OK\r\nX: a\0\r\nContent-Length: 0\r\n\r\n'],
-  ['two lengths', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nabc'],
-  ['list of lengths', 'HTTP/1.1 200 OK\r\nContent-Length: 2, 3\r\n\r\nab'],
-  ['unknown coding', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n'],
-  ['bad chunk at once', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n'],
-  ['endless head', `HTTP/1.1 200 OK\r\nX: ${'a'.repeat(40_000)}\r\n\r\n`],
-  ['endless fields', `HTTP/1.1 200 OK\r\n${'X: a\r\n'.repeat(300)}\r\n`],
-  ['endless interim responses', 'HTTP/1.1 102 Processing\r\n\r\n'.repeat(100)],
+  ['a bare CR', 'HTTP/1.1 200 OK\r\nX: a\rb\r\nContent-Length: 0\r\n\r\n'],
+  ['a folded line before the first header', 'HTTP/1.1 200 OK\r\n b\r\nContent-Length: 0\r\n\r\n'],
+  ['a NUL in a header value', 'HTTP/1.1 200 OK\r\nX: a\0\r\nContent-Length: 0\r\n\r\n'],
+  ['conflicting Content-Length headers', 'HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 3\r\n\r\nabc'],
+  ['a list of different lengths', 'HTTP/1.1 200 OK\r\nContent-Length: 2, 3\r\n\r\nab'],
+  ['an unsupported transfer coding', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: gzip, chunked\r\n\r\n0\r\n\r\n'],
+  ['an invalid first chunk', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\nzz\r\n'],
+  ['an oversized head', `HTTP/1.1 200 OK\r\nX: ${'a'.repeat(40_000)}\r\n\r\n`],
+  ['too many header fields', `HTTP/1.1 200 OK\r\n${'X: a\r\n'.repeat(300)}\r\n`],
+  ['too many interim responses', 'HTTP/1.1 102 Processing\r\n\r\n'.repeat(100)],
 ];
 
-describe('a response that is none', () => {
-  test.each(HEADS)('%s', async (_, response) => {
+describe('invalid responses', () => {
+  test.each(HEADS)('returns 502 for a response with %s', async (_, response) => {
     const { backend, port, proxy } = await bed(() => response);
-    const got = await rawRequest(port, GET);
-    expect(got).toMatch(/HTTP\/1\.1 502 Bad Gateway\r\n[^]*X-Flotilla-Error: upstream-invalid-response\r\n/);
+    const received = await rawRequest(port, GET);
+    expect(received).toMatch(/HTTP\/1\.1 502 Bad Gateway\r\n[^]*X-Flotilla-Error: upstream-invalid-response\r\n/);
     const peer = await backend.peer();
     await waitFor('the connection to be dropped', () => peer.ended || peer.closed);
     expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
   });
 
   test.each([
-    ['before a byte', ''],
-    ['within the head', 'HTTP/1.1 200 OK\r\nContent-'],
-  ])('the connection ends %s', async (_, response) => {
+    ['before responding', ''],
+    ['in the middle of the response head', 'HTTP/1.1 200 OK\r\nContent-'],
+  ])('returns 502 if the backend closes %s', async (_, response) => {
     const { port } = await bed((__, peer) => {
       peer.socket.end(response, 'latin1');
       return null;
@@ -48,13 +48,13 @@ describe('a response that is none', () => {
   });
 });
 
-describe('a response that is cut', () => {
+describe('truncated responses', () => {
   test.each([
-    ['by length', 'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nabc'],
-    ['in chunks', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nab'],
+    ['before its Content-Length', 'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\nabc'],
+    ['inside a chunk', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nab'],
     ['before the last chunk', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n'],
     ['by a bad chunk', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n'],
-  ])('%s: the client cannot take it for whole', async (_, response) => {
+  ])('aborts the client connection if the response is cut off %s', async (_, response) => {
     const { backend, port } = await bed(() => response);
     const client = await rawClient(port);
     client.send(GET);
@@ -68,7 +68,7 @@ describe('a response that is cut', () => {
   });
 });
 
-test('bytes on an idle connection close it; the next request gets another', async () => {
+test('closes an idle connection that receives data and uses a new one for the next request', async () => {
   const { backend, port, proxy } = await bed();
   const client = await rawClient(port);
   client.send('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
@@ -85,17 +85,17 @@ test('bytes on an idle connection close it; the next request gets another', asyn
 test.each([
   ['Connection: close', 'HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: 2\r\n\r\nok'],
   ['HTTP/1.0', 'HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok'],
-  ['a 204 that announces content', 'HTTP/1.1 204 No Content\r\nContent-Length: 2\r\n\r\n'],
-])('a connection is not used again after %s', async (_, response) => {
+  ['a 204 with a Content-Length', 'HTTP/1.1 204 No Content\r\nContent-Length: 2\r\n\r\n'],
+])('does not reuse a connection after %s', async (_, response) => {
   const { backend, port } = await bed(() => response);
   await rawRequest(port, GET);
   await rawRequest(port, GET);
   expect(backend.peers).toHaveLength(2);
 });
 
-test('HTTP/2: an answer that begins, then a GOAWAY that denies its request, is no answer, and never several', async () => {
+test('returns 502 without retrying if GOAWAY disowns an HTTP/2 stream whose response has begun', async () => {
   const settings = frame(FRAME.settings, 0, 0);
-  const answer = frame(FRAME.headers, 4, 1, block([[':status', '200']]));
+  const responseHead = frame(FRAME.headers, 4, 1, block([[':status', '200']]));
   const goaway = frame(FRAME.goaway, 0, 0, Buffer.concat([word(0), word(0)]));
   const { backend, port } = await bed(() => null, { upstream: { protocol: 'h2c' } });
   const client = await rawClient(port);
@@ -103,7 +103,7 @@ test('HTTP/2: an answer that begins, then a GOAWAY that denies its request, is n
   const peer = await backend.peer();
   peer.send(settings.toString('latin1'));
   await peer.contains('x-forwarded-for');
-  peer.send(Buffer.concat([answer, goaway]).toString('latin1'));
+  peer.send(Buffer.concat([responseHead, goaway]).toString('latin1'));
   expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 502 /);
   expect(backend.peers).toHaveLength(1);
 });

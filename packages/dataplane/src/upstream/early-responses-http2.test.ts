@@ -1,6 +1,6 @@
 /**
- * A backend of HTTP/2 refuses an upload by its head: it answers, and takes the stream back with NO_ERROR (RFC 9113 §8.1). Its answer
- * arrives whole, and its connection serves the next request.
+ * Tests an HTTP/2 backend that rejects an upload early by responding and resetting the stream with NO_ERROR (RFC 9113
+ * §8.1). The client must get the whole response, and the connection must stay usable.
  */
 import { once } from 'node:events';
 import { request as httpRequest } from 'node:http';
@@ -15,18 +15,18 @@ const ROUNDS = 5;
 const UPLOAD = 'x'.repeat(3_000_000);
 const PAGE = 'p'.repeat(300_000);
 
-const closers: (() => unknown)[] = [];
+const cleanups: (() => unknown)[] = [];
 afterEach(async () => {
-  for (const close of closers.splice(0).reverse()) await close();
+  for (const close of cleanups.splice(0).reverse()) await close();
 });
 
-/** Status and body. */
-type Ask = (method: string, path: string, body: string | null) => Promise<string>;
+/** Sends a request and resolves with "<status> <body>". */
+type SendRequest = (method: string, path: string, body: string | null) => Promise<string>;
 
-async function http1Client(port: number): Promise<Ask> {
+async function http1Sender(port: number): Promise<SendRequest> {
   return async (method, path, body) => {
     const request = httpRequest({ port, host: '127.0.0.1', method, path, agent: false });
-    // What remains of an upload that was refused may be cut.
+    // Writing the rest of a rejected upload may fail.
     request.on('error', () => {});
     request.end(body ?? undefined);
     const [response] = (await once(request, 'response')) as [NodeJS.ReadableStream & { statusCode: number }];
@@ -36,19 +36,19 @@ async function http1Client(port: number): Promise<Ask> {
   };
 }
 
-async function http2Asker(port: number): Promise<Ask> {
+async function http2Sender(port: number): Promise<SendRequest> {
   const session = await http2Client(port);
-  closers.push(() => session.destroy());
+  cleanups.push(() => session.destroy());
   return async (method, path, body) => {
-    const answer = await http2Get(session, { ':method': method, ':path': path }, body);
-    return `${answer.headers[':status']} ${answer.body}`;
+    const response = await http2Get(session, { ':method': method, ':path': path }, body);
+    return `${response.headers[':status']} ${response.body}`;
   };
 }
 
-const refusals: readonly (readonly [string, string, (stream: ServerHttp2Stream) => void])[] = [
-  ['a head alone', '401 ', (stream) => stream.respond({ ':status': 401 }, { endStream: true })],
+const rejections: readonly (readonly [string, string, (stream: ServerHttp2Stream) => void])[] = [
+  ['headers only', '401 ', (stream) => stream.respond({ ':status': 401 }, { endStream: true })],
   [
-    'a short answer',
+    'a short body',
     '413 full',
     (stream) => {
       stream.respond({ ':status': 413 });
@@ -56,7 +56,7 @@ const refusals: readonly (readonly [string, string, (stream: ServerHttp2Stream) 
     },
   ],
   [
-    'a page with its length',
+    'a large body and Content-Length',
     `403 ${PAGE}`,
     (stream) => {
       stream.respond({ ':status': 403, 'content-length': PAGE.length });
@@ -64,7 +64,7 @@ const refusals: readonly (readonly [string, string, (stream: ServerHttp2Stream) 
     },
   ],
   [
-    'an answer after a part of the upload',
+    'a body sent after part of the upload',
     '413 full',
     (stream) =>
       stream.once('data', () => {
@@ -73,7 +73,7 @@ const refusals: readonly (readonly [string, string, (stream: ServerHttp2Stream) 
       }),
   ],
   [
-    'an answer without taking the stream back',
+    'no stream reset',
     '413 full',
     (stream) => {
       stream.respond({ ':status': 413 });
@@ -83,28 +83,28 @@ const refusals: readonly (readonly [string, string, (stream: ServerHttp2Stream) 
 ];
 
 describe.each([
-  ['HTTP/1.1', http1Client],
-  ['HTTP/2', http2Asker],
-] as const)('to a client of %s', (_protocol, connect) => {
-  test.each(refusals)('%s', async (_name, expected, refuse) => {
+  ['HTTP/1.1', http1Sender],
+  ['HTTP/2', http2Sender],
+] as const)('%s client', (_protocol, connect) => {
+  test.each(rejections)('forwards an early response with %s', async (_name, expected, reject) => {
     const backend = await Http2Backend.start((stream, { ':method': method }) => {
-      if (method === 'POST') refuse(stream);
+      if (method === 'POST') reject(stream);
       else stream.respond({ ':status': 200 }, { endStream: true });
     });
-    closers.push(() => backend.close());
+    cleanups.push(() => backend.close());
     const proxy = await startProxy([backend.port], { upstream: { protocol: 'h2c' } });
-    const ask = await connect(proxy.port);
+    const send = await connect(proxy.port);
     for (let round = 0; round < ROUNDS; round++) {
-      const answer = await ask('POST', `/${round}`, UPLOAD);
-      expect(answer === expected, `${answer.length} ${answer.slice(0, 100)}`).toBe(true);
-      expect(await ask('GET', '/', null)).toBe('200 ');
+      const response = await send('POST', `/${round}`, UPLOAD);
+      expect(response === expected, `${response.length} ${response.slice(0, 100)}`).toBe(true);
+      expect(await send('GET', '/', null)).toBe('200 ');
     }
     expect(backend.sessions).toHaveLength(1);
     expect(proxy.backend('app', 'b1').runtime.inFlight()).toBe(0);
   });
 });
 
-test('an answer that came whole arrives whole at a slow client, although its backend is gone', async () => {
+test('delivers a complete response to a slow client after the backend has disconnected', async () => {
   const page = 'p'.repeat(180_000);
   let isSent = false;
   const backend = await Http2Backend.start((stream) => {
@@ -112,10 +112,10 @@ test('an answer that came whole arrives whole at a slow client, although its bac
     stream.end(page);
     stream.on('close', () => (isSent = true));
   });
-  closers.push(() => backend.close());
+  cleanups.push(() => backend.close());
   const proxy = await startProxy([backend.port], { upstream: { protocol: 'h2c' } });
   const session = await http2Client(proxy.port);
-  closers.push(() => session.destroy());
+  cleanups.push(() => session.destroy());
   const stream = session.request({ ':path': '/' });
   await once(stream, 'response');
   await waitFor('the whole page to be sent', () => isSent);

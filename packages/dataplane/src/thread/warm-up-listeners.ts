@@ -1,6 +1,7 @@
 /**
- * A listener of each kind that is configured once more, for a moment and for nobody: on ports of their own on the loopback interface, before one inner
- * backend, with counters, limits and sessions that nobody reads. What serves is the real code with the real settings.
+ * Temporary copies of the configured listeners, one of each kind, for warm-up. They run the real code with the real
+ * settings, but listen on ephemeral loopback ports, forward to the warm-up backend, and have their own counters, limits
+ * and sessions.
  */
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
 import type { ListenerSpec, PoolSpec, RouteSpec, RoutingSnapshot } from '@flotilla/shared';
@@ -18,20 +19,20 @@ import { buildTable } from '../routing/build-table.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-of.ts';
-import { type InnerProtocol, LOOPBACK } from './inner-backend.ts';
+import { type WarmUpProtocol, LOOPBACK } from './warm-up-backend.ts';
 import { protocols } from './protocol-table.ts';
 
-type InnerPorts = Readonly<Record<InnerProtocol, number>>;
+type BackendPorts = Readonly<Record<WarmUpProtocol, number>>;
 
-export interface Rehearsal {
+export interface WarmUpListeners {
   readonly listeners: readonly { readonly port: number; readonly spec: ListenerSpec }[];
   close(): void;
 }
 
-export async function openRehearsal(real: RoutingTable, ports: InnerPorts): Promise<Rehearsal> {
+export async function openWarmUpListeners(real: RoutingTable, ports: BackendPorts): Promise<WarmUpListeners> {
   const registry = new RuntimeRegistry(privateCounts(BACKEND_SLOTS_MAX), retireUpstream);
   const inputs = { nowMs: () => performance.now(), logNowMs: () => real.logNowMs(), random: Math.random };
-  const table = buildTable(rehearsed(real, ports), registry, inputs);
+  const table = buildTable(warmUpSnapshot(real, ports), registry, inputs);
   const timers = new Timers();
   timers.start();
   const context: DataplaneContext = {
@@ -54,13 +55,15 @@ export async function openRehearsal(real: RoutingTable, ports: InnerPorts): Prom
     reportOutlier: () => {},
   };
   const admission = new Admission(new SharedArrayBuffer(0), 0);
-  const all = [...table.listeners.values()].map((one) => onLoopback(one, { context, admission, protocols }));
+  const all = [...table.listeners.values()].map((listenerTable) =>
+    onLoopback(listenerTable, { context, admission, protocols }),
+  );
   const errors = await Promise.all(
     all.map(async ({ listener, endpoint }) => listener.update(listener.table()) || endpoint.open()),
   );
   return {
     listeners: all
-      .filter((_, at) => errors[at] === '')
+      .filter((_, index) => errors[index] === '')
       .map(({ listener, endpoint }) => ({ port: endpoint.boundPort, spec: listener.table().spec })),
     close() {
       for (const { listener, endpoint } of all) {
@@ -85,10 +88,10 @@ function onLoopback(table: ListenerTable, environment: ListenerEnvironment) {
   return { listener, endpoint: new TcpEndpoint(address, listener, log) };
 }
 
-/** Routes that are looked at for each listener. Looking at a route compiles it, with its pools. */
+/** Maximum number of routes inspected per listener. Inspecting a route compiles it and its pools. */
 const ROUTES_MAX_COUNT = 128;
 
-function rehearsed(real: RoutingTable, ports: InnerPorts): RoutingSnapshot {
+function warmUpSnapshot(real: RoutingTable, ports: BackendPorts): RoutingSnapshot {
   const listeners: ListenerSpec[] = [];
   const pools: PoolSpec[] = [];
   for (const table of real.listeners.values())
@@ -96,13 +99,13 @@ function rehearsed(real: RoutingTable, ports: InnerPorts): RoutingSnapshot {
       const { spec } = table;
       const pool = real.pools.get(firstPool(route) ?? '')?.spec;
       if (pool === undefined) continue;
-      // Once it has read the server name, a tls listener is a tcp one.
+      // After reading the server name, a tls listener runs the same code as a tcp listener.
       const protocol = spec.protocol === 'tls' ? 'tcp' : spec.protocol;
-      const inner = innerProtocol(protocol, pool);
-      const name = `${protocol}-${inner}`;
-      // Others of its kind run the same code.
-      if (listeners.some((one) => one.name === name)) continue;
-      pools.push(innerPool(pool, name, inner, ports[inner]));
+      const upstreamProtocol = backendProtocol(protocol, pool);
+      const name = `${protocol}-${upstreamProtocol}`;
+      // One listener per kind is enough, since the others run the same code.
+      if (listeners.some((other) => other.name === name)) continue;
+      pools.push(warmUpPool(pool, name, upstreamProtocol, ports[upstreamProtocol]));
       listeners.push({
         ...spec,
         name,
@@ -110,9 +113,9 @@ function rehearsed(real: RoutingTable, ports: InnerPorts): RoutingSnapshot {
         port: 0,
         tls: spec.tls === null ? null : { ...spec.tls, clientCa: null, clientAuth: 'optional' },
         proxyProtocol: { accept: false, trusted: [] },
-        // All clients have the same address here.
+        // All warm-up clients share one address.
         maxConnectionsPerClient: 0,
-        routes: [everything(route, name)],
+        routes: [catchAllRoute(route, name)],
       });
     }
   const { index, revision, settings, virtualAddresses } = real;
@@ -120,7 +123,7 @@ function rehearsed(real: RoutingTable, ports: InnerPorts): RoutingSnapshot {
   return { index, revision, logTimeMs: real.logNowMs(), settings, virtualAddresses, listeners, pools, certificates };
 }
 
-function innerProtocol(protocol: ListenerSpec['protocol'], { upstream }: PoolSpec): InnerProtocol {
+function backendProtocol(protocol: ListenerSpec['protocol'], { upstream }: PoolSpec): WarmUpProtocol {
   if (protocol === 'udp') return 'udp';
   return protocol === 'tcp' || upstream.protocol === 'http1' ? 'http1' : 'h2c';
 }
@@ -129,18 +132,18 @@ function firstPool(route: RouteSpec): string | undefined {
   return route.action.type === 'pool' ? route.action.split[0]?.pool : undefined;
 }
 
-function everything(route: RouteSpec, pool: string): RouteSpec {
+function catchAllRoute(route: RouteSpec, pool: string): RouteSpec {
   const match = { host: null, pathPrefix: null, path: null, method: null, headers: [], sni: null };
   return { ...route, match, action: { type: 'pool', split: [{ pool, weight: 1 }] } };
 }
 
-function innerPool(pool: PoolSpec, name: string, protocol: InnerProtocol, port: number): PoolSpec {
-  const inner = { id: name, host: LOOPBACK, port, weight: 100, state: 'enabled', verdict: 'up' } as const;
+function warmUpPool(pool: PoolSpec, name: string, protocol: WarmUpProtocol, port: number): PoolSpec {
+  const backend = { id: name, host: LOOPBACK, port, weight: 100, state: 'enabled', verdict: 'up' } as const;
   return {
     ...pool,
     name,
     affinity: null,
     upstream: { ...pool.upstream, protocol: protocol === 'h2c' ? 'h2c' : 'http1', tls: null, proxyProtocol: 'none' },
-    backends: [0, 1].map((slot) => ({ ...inner, id: `${name}${slot}`, upSinceMs: 0, priority: 0, tags: {}, slot })),
+    backends: [0, 1].map((slot) => ({ ...backend, id: `${name}${slot}`, upSinceMs: 0, priority: 0, tags: {}, slot })),
   };
 }

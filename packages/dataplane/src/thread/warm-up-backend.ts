@@ -1,4 +1,4 @@
-/** What the listeners of a rehearsal pass their clients to: answers everything at once, on the loopback interface. */
+/** The loopback backend used during warm-up. It responds to every request immediately. */
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import type { AddressInfo, Server } from 'node:net';
@@ -8,8 +8,8 @@ import { createWireServer } from '../wire/wire-server.ts';
 import { receive, type Wire } from '../wire/wire.ts';
 
 export const LOOPBACK = '127.0.0.1';
-export const IDLE_USER: StreamUser = { fields() {}, data() {}, ended() {}, flush() {}, reset() {}, drained() {} };
-export const IDLE_OWNER: SessionOwner = {
+export const NOOP_USER: StreamUser = { fields() {}, data() {}, ended() {}, flush() {}, reset() {}, drained() {} };
+export const NOOP_OWNER: SessionOwner = {
   opened: () => null,
   settled() {},
   released() {},
@@ -18,19 +18,19 @@ export const IDLE_OWNER: SessionOwner = {
   ended() {},
 };
 
-const ANSWER = 'HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\nok';
+const RESPONSE = 'HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 2\r\n\r\nok';
 const HTTP2_FIELDS = [':status', '200', 'content-type', 'text/plain', 'content-length', '2'];
 const BODY = Buffer.from('ok');
 
-export type InnerProtocol = 'http1' | 'h2c' | 'udp';
+export type WarmUpProtocol = 'http1' | 'h2c' | 'udp';
 
-export class InnerBackend {
-  readonly answered: Record<InnerProtocol, number> = { http1: 0, h2c: 0, udp: 0 };
+export class WarmUpBackend {
+  readonly served: Record<WarmUpProtocol, number> = { http1: 0, h2c: 0, udp: 0 };
   readonly #wires = new Set<Wire>();
   readonly #servers: { close(): void }[] = [];
 
-  /** Resolves with its ports. */
-  async start(): Promise<Record<InnerProtocol, number>> {
+  /** Starts one server per protocol and resolves with their ports. */
+  async start(): Promise<Record<WarmUpProtocol, number>> {
     return {
       http1: await this.#listen((wire) => this.#serveHttp1(wire)),
       h2c: await this.#listen((wire) => this.#serveHttp2(wire)),
@@ -61,24 +61,24 @@ export class InnerBackend {
 
   #serveHttp1(wire: Wire): void {
     const received = (): void => {
-      this.answered.http1++;
-      wire.write(ANSWER, 'latin1');
+      this.served.http1++;
+      wire.write(RESPONSE, 'latin1');
     };
     receive(wire, { received });
   }
 
   #serveHttp2(wire: Wire): void {
     const opened: SessionOwner['opened'] = (stream) => ({
-      ...IDLE_USER,
+      ...NOOP_USER,
       fields: () => {
-        this.answered.h2c++;
+        this.served.h2c++;
         stream.headers(HTTP2_FIELDS, false);
         stream.queue({ buffer: BODY, start: 0, end: BODY.length, isBorrowed: false });
         stream.end();
         stream.pump();
       },
     });
-    const owner = { ...IDLE_OWNER, opened };
+    const owner = { ...NOOP_OWNER, opened };
     const session = new Http2Session(wire, 'server', { owner, nowMs: () => performance.now() });
     session.start();
     receive(wire, { received: (buffer, length) => session.receive(buffer.subarray(0, length)) });
@@ -86,7 +86,7 @@ export class InnerBackend {
 
   async #echo(): Promise<number> {
     const socket = createSocket('udp4', (datagram, from) => {
-      this.answered.udp++;
+      this.served.udp++;
       socket.send(datagram, from.port, from.address);
     });
     this.#servers.push(socket);
