@@ -1,4 +1,4 @@
-/** Consensus: pure core, driver, LevelDB storage, TCP transport. */
+/** Raft consensus: a pure core, a driver, LevelDB storage and a TCP transport. */
 export * from './core/types.ts';
 export type { CoreConfig } from './core/config.ts';
 export { DEFAULT_CORE_CONFIG } from './core/config.ts';

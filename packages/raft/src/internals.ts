@@ -1,6 +1,6 @@
 /**
- * What lies below the ports: for a simulator that puts a disk and a network of its own there and leaves codec and store as they are, and
- * for a log that lives elsewhere and speaks to the nodes as their leader would.
+ * Internals below the public ports. The simulator uses them to run the real codec and store on a simulated disk and
+ * network. The external log uses them to send messages to the nodes as their leader.
  */
 export type { Message } from './core/messages.ts';
 export type { Lane } from './core/effects.ts';

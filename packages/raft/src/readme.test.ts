@@ -1,4 +1,4 @@
-/** The example of README.md runs as it stands there, by somebody who has nothing but the package. */
+/** Runs the example in README.md unchanged, in a project that has only this package. */
 import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,14 +13,14 @@ let directory = '';
 
 beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'raft-readme-'));
-  // A project of its own whose only dependency is the package.
+  // Create a separate project whose only dependency is this package.
   await mkdir(join(directory, 'node_modules/@flotilla'), { recursive: true });
   await symlink(PACKAGE, join(directory, 'node_modules/@flotilla/raft'));
 });
 
 afterAll(() => rm(directory, { recursive: true, force: true }));
 
-test('three of them form a cluster, count to three, and stop when told', { timeout: 60_000 }, async () => {
+test('counts to three with three nodes of the README example and exits on SIGTERM', { timeout: 60_000 }, async () => {
   expect((await readmeExample()).split('\n').length).toBeLessThan(LINES_MAX_COUNT);
   const { sums, codes } = await runReadmeExample(directory, [process.execPath]);
   expect(new Set(sums)).toEqual(new Set([1, 2, 3]));

@@ -1,12 +1,13 @@
 /**
- * Growing byte writer and bounds-checked reader: the alphabet of the wire and of the store.
+ * A growable byte writer and a bounds-checked reader, used for both the wire format and the store.
  *
- * Hand-written because every entry passes here three times; integers are 64-bit big-endian and must be safe integers.
+ * Written by hand because every entry is encoded or decoded three times. Integers are big-endian, and 64-bit values
+ * must be safe integers.
  */
 const INITIAL_BYTES = 4096;
 const HIGH = 2 ** 32;
 
-/** Bytes that are not what the format says. Never a bug of ours alone: the other side or the disk produced them. */
+/** Thrown if bytes from a peer or from the disk do not match the expected format. */
 export class FormatError extends Error {
   constructor(message: string) {
     super(message);
@@ -22,7 +23,7 @@ export class ByteWriter {
     this.buffer = Buffer.allocUnsafeSlow(initialBytes);
   }
 
-  /** Makes room for `bytes` more and answers where they start. */
+  /** Reserves `bytes` more bytes and returns their offset. */
   reserve(bytes: number): number {
     const at = this.length;
     const end = at + bytes;
@@ -57,7 +58,7 @@ export class ByteWriter {
     buffer[at + 3] = value;
   }
 
-  /** A safe integer ≥ 0 as 64 bits. */
+  /** Writes a non-negative safe integer as 64 bits. */
   u53(value: number): void {
     const at = this.reserve(8);
     this.setU32(at, Math.floor(value / HIGH));
@@ -74,7 +75,7 @@ export class ByteWriter {
     this.raw(bytes);
   }
 
-  /** A string of at most 65,535 bytes. */
+  /** Writes a string of at most 65,535 bytes. */
   text(value: string): void {
     const encoded = Buffer.from(value, 'utf8');
     if (encoded.length > 0xffff) throw new RangeError('text is longer than 65,535 bytes');
@@ -88,7 +89,7 @@ export class ByteWriter {
     for (const value of values) this.text(value);
   }
 
-  /** What was written; the writer must not be used again unless `reset`. */
+  /** Returns the written bytes without copying them. The writer must not be used afterwards. */
   done(): Buffer {
     return this.buffer.subarray(0, this.length);
   }
@@ -109,7 +110,7 @@ export class ByteReader {
     return this.end - this.at;
   }
 
-  /** Steps over `bytes` and answers where they start. */
+  /** Skips `bytes` bytes and returns their offset. */
   take(bytes: number): number {
     const at = this.at;
     if (bytes > this.end - at) throw new FormatError(`needs ${bytes} bytes, has ${this.end - at}`);
@@ -139,7 +140,7 @@ export class ByteReader {
     return value;
   }
 
-  /** Bytes of the underlying buffer, not a copy. */
+  /** Returns a view of the underlying buffer, not a copy. */
   raw(length: number): Buffer {
     const at = this.take(length);
     return this.buffer.subarray(at, at + length);
@@ -161,7 +162,7 @@ export class ByteReader {
     return Array.from({ length: count }, () => this.text());
   }
 
-  /** Nothing may follow. */
+  /** Throws if any bytes are left unread. */
   finish(): void {
     if (this.at !== this.end) throw new FormatError(`${this.end - this.at} bytes too many`);
   }

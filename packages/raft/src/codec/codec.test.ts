@@ -1,4 +1,4 @@
-/** Bytes from elsewhere: what was written is read back; anything else is a FormatError and nothing worse. */
+/** Codec tests: valid input round-trips, and invalid input throws only FormatError. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { EntryKind } from '../core/types.ts';
@@ -19,7 +19,7 @@ const anyEntry: fc.Arbitrary<Entry> = fc.record({
 });
 
 describe('entries', () => {
-  test('come back as they went', () => {
+  test('round-trips entries through the codec', () => {
     fc.assert(
       fc.property(fc.array(anyEntry, { maxLength: 20 }), (list) => {
         const writer = new ByteWriter(1);
@@ -31,7 +31,7 @@ describe('entries', () => {
     );
   });
 
-  test('are as large as their size says', () => {
+  test('encodes an entry in the size that entryBytes reports', () => {
     const entry: Entry = { index: 1, term: 1, kind: 0, stampMs: 1, origin: 'n1#abc', seq: 1, data: Buffer.alloc(17) };
     const writer = new ByteWriter();
     writeEntries(writer, [entry]);
@@ -40,7 +40,7 @@ describe('entries', () => {
 });
 
 describe('messages', () => {
-  test('any bytes are a message or a FormatError', () => {
+  test('decodes arbitrary bytes to a message or throws FormatError', () => {
     fc.assert(
       fc.property(fc.nat({ max: 31 }), fc.uint8Array({ maxLength: 200 }), (tag, bytes) => {
         const outcome = ((): unknown => {
@@ -56,7 +56,7 @@ describe('messages', () => {
     );
   });
 
-  test('a list that claims to be huge is refused before memory is taken for it', () => {
+  test('rejects a huge entry count before allocating memory for it', () => {
     const writer = new ByteWriter();
     writer.u53(1);
     writer.u53(0);
@@ -67,7 +67,7 @@ describe('messages', () => {
     expect(() => readMessage(3, writer.done())).toThrow(/4294967295/);
   });
 
-  test('entries that are not contiguous are refused', () => {
+  test('rejects an append with non-contiguous entries', () => {
     const entry = (index: number): Entry => ({
       index,
       term: 1,

@@ -1,10 +1,12 @@
 /**
- * One log entry as bytes: the same record on the wire and in the store.
+ * Binary encoding of a log entry. The wire format and the store use the same record.
  *
  * Layout: kind u8 | origin (u8 length, bytes) | index u64 | term u64 | stamp u64 | seq u64 | data (u32 length, bytes).
- * By hand, since every entry passes here at least three times: msgpackr takes 4 times as long to write such heads, and 1.4 times to read
- * them (`bench/encoding.ts`). `data` is the business of whoever proposed it.
- * Decoded `data` aliases the buffer it came from: entries are immutable and live about as long as their neighbours.
+ *
+ * Written by hand because every entry is encoded or decoded at least three times: msgpackr takes 4 times as long to
+ * write these headers and 1.4 times as long to read them (`bench/encoding.ts`). `data` is opaque. Decoded `data`
+ * aliases the source buffer, which is acceptable because entries are immutable and neighboring entries have similar
+ * lifetimes.
  */
 import { EntryKind } from '../core/types.ts';
 import type { Entry } from '../core/types.ts';
@@ -17,8 +19,8 @@ const ORIGINS_CACHED = 256;
 const origins = new Map<string, Buffer>();
 
 function originBytes(origin: string): Buffer {
-  const known = origins.get(origin);
-  if (known) return known;
+  const cached = origins.get(origin);
+  if (cached) return cached;
   const encoded = Buffer.from(origin, 'utf8');
   if (encoded.length > 255) throw new RangeError('replica id is longer than 255 bytes');
   if (origins.size >= ORIGINS_CACHED) origins.clear();
@@ -26,7 +28,7 @@ function originBytes(origin: string): Buffer {
   return encoded;
 }
 
-/** Size of the record of this entry, for limits; exact for ASCII origins, which replica ids are. */
+/** Encoded size of an entry, used for limits. Exact for ASCII origins, and replica ids are ASCII. */
 export function entryBytes(entry: Entry): number {
   return FIXED_BYTES + entry.origin.length + entry.data.length;
 }
@@ -60,7 +62,7 @@ function putU53(buffer: Buffer, at: number, value: number): number {
   return at + 8;
 }
 
-/** Reads records one after the other; remembers the last origin, which is nearly always the next one too. */
+/** Reads consecutive entry records. Caches the last origin, since the next entry nearly always has the same one. */
 export class EntryReader {
   #origin = '';
   #originBytes: Buffer = Buffer.alloc(0);
@@ -82,10 +84,10 @@ export class EntryReader {
     const length = reader.u8();
     const at = reader.take(length);
     const buffer = reader.buffer;
-    const known = this.#originBytes;
-    if (known.length === length) {
+    const cached = this.#originBytes;
+    if (cached.length === length) {
       let i = 0;
-      while (i < length && known[i] === buffer[at + i]) i++;
+      while (i < length && cached[i] === buffer[at + i]) i++;
       if (i === length) return this.#origin;
     }
     this.#originBytes = Buffer.from(buffer.subarray(at, at + length));
@@ -94,7 +96,7 @@ export class EntryReader {
   }
 }
 
-/** Count, then the records. */
+/** Writes the number of entries, followed by their records. */
 export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   writer.u32(entries.length);
   for (const entry of entries) writeEntry(writer, entry);

@@ -1,9 +1,9 @@
 /**
- * Consensus messages as bytes. One tag per message; every field is read back by its type and range, so that bytes of a
- * peer with another idea of the format end in a FormatError, not in the core.
+ * Binary encoding of Raft messages, with one tag per message type. Every field is validated on read, so malformed input
+ * from a peer throws FormatError and never reaches the core.
  *
- * Written by hand, because their shape is fixed and there are thousands a second: msgpackr takes twice as long (`bench/encoding.ts`).
- * What has a shape that grows, and is rare, is in `packed.ts`.
+ * Written by hand because the layout is fixed and there are thousands of messages per second: msgpackr takes twice as
+ * long (`bench/encoding.ts`). Infrequent frames that need to be extensible use `packed.ts`.
  */
 import type { Message, ProposalRefusal } from '../core/messages.ts';
 import type { Index, Term } from '../core/types.ts';
@@ -46,7 +46,7 @@ const REFUSALS: readonly (ProposalRefusal | null)[] = [
   'stopped',
 ];
 
-/** Bytes that a forwarded proposal or result takes at least: bounds the lists before they are allocated. */
+/** Minimum size of a forwarded proposal or result. Used to check a list's length before allocating it. */
 const FORWARDED_MIN_BYTES = 12;
 
 export function messageTag(message: Message): number {
@@ -63,7 +63,7 @@ function readRefusal(reader: ByteReader): ProposalRefusal | null {
   return refused;
 }
 
-/** What the sender of a vote or a request for one knows committed; both fields or neither. */
+/** The sender's commit position in a vote request or response. Either both fields are set or neither is. */
 interface Committed {
   readonly commit?: Index;
   readonly commitTerm?: Term;

@@ -1,6 +1,4 @@
-/**
- * Membership, membership changes and snapshot descriptions as bytes.
- */
+/** Binary encoding of configurations, membership changes and snapshot metadata. */
 import type { ConfChange, ConfState, ConfStep, SnapshotMeta } from '../core/types.ts';
 import { FormatError } from './bytes.ts';
 import type { ByteReader, ByteWriter } from './bytes.ts';

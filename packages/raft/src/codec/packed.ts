@@ -1,24 +1,26 @@
 /**
- * Frames with lists in them that begin a conversation, as MessagePack: a later version may add fields, which an earlier one does not
- * look at. Read field by field like every message, so that a peer with another idea ends in a FormatError. Sent to peers whose handshake
- * says that they read it; the others get, and send, the fixed form, which begins with another byte.
+ * MessagePack encoding of the frames that open a formation exchange or a snapshot stream. Newer versions may add
+ * fields, which older versions ignore. Every field is validated on read, so malformed input throws FormatError.
+ *
+ * This encoding is used only if the peer announced support in the handshake. Other peers use the fixed layout, which
+ * starts with a different byte.
  */
 import { isPacked, pack, unpack } from '@flotilla/shared/packed';
 import type { ConfState, SnapshotMeta } from '../core/types.ts';
 import { FormatError } from './bytes.ts';
 import type { ByteWriter } from './bytes.ts';
 
-/** A frame, a description of a snapshot in it, its membership, the lists of that. */
+/** Maximum nesting depth: frame, snapshot metadata, configuration, list of ids. */
 const DEPTH_MAX_COUNT = 4;
 const LIST_MAX_COUNT = 1024;
 
 export function writePacked(writer: ByteWriter, value: object): void {
   const bytes = pack(value);
-  if (bytes === null) throw new RangeError('this cannot be told to a peer exactly');
+  if (bytes === null) throw new RangeError('the value cannot be encoded as MessagePack without loss');
   writer.raw(bytes);
 }
 
-/** Null where the payload has the fixed form. */
+/** Decodes a MessagePack payload. Returns null if the payload uses the fixed layout. */
 export function readPacked(payload: Buffer): PackedFields | null {
   if (!isPacked(payload)) return null;
   const unpacked = unpack(payload, DEPTH_MAX_COUNT);
@@ -26,7 +28,7 @@ export function readPacked(payload: Buffer): PackedFields | null {
   return new PackedFields(unpacked.value);
 }
 
-/** Fields of one map, each asked for by name and type. */
+/** Typed access to the fields of a decoded map. */
 export class PackedFields {
   readonly #fields: Readonly<Record<string, unknown>>;
 
@@ -37,18 +39,18 @@ export class PackedFields {
 
   text(name: string): string {
     const value = this.#fields[name];
-    return typeof value === 'string' ? value : wrong(name);
+    return typeof value === 'string' ? value : invalidField(name);
   }
 
   integer(name: string): number {
     const value = this.#fields[name];
-    return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : wrong(name);
+    return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0 ? value : invalidField(name);
   }
 
   texts(name: string): string[] {
     const value = this.#fields[name];
-    if (!Array.isArray(value) || value.length > LIST_MAX_COUNT) return wrong(name);
-    return value.every((item): item is string => typeof item === 'string') ? value : wrong(name);
+    if (!Array.isArray(value) || value.length > LIST_MAX_COUNT) return invalidField(name);
+    return value.every((item): item is string => typeof item === 'string') ? value : invalidField(name);
   }
 
   conf(name: string): ConfState {
@@ -59,7 +61,7 @@ export class PackedFields {
       votersOutgoing: conf.texts('votersOutgoing'),
       learners: conf.texts('learners'),
       learnersNext: conf.texts('learnersNext'),
-      autoLeave: typeof autoLeave === 'boolean' ? autoLeave : wrong('autoLeave'),
+      autoLeave: typeof autoLeave === 'boolean' ? autoLeave : invalidField('autoLeave'),
     };
   }
 
@@ -76,6 +78,6 @@ export class PackedFields {
   }
 }
 
-function wrong(name: string): never {
-  throw new FormatError(`the field ${name} is missing or of another type`);
+function invalidField(name: string): never {
+  throw new FormatError(`field ${name} is missing or has the wrong type`);
 }

@@ -1,43 +1,43 @@
 /**
- * Hands committed entries to the host, in order, once they are on our own disk too. Membership changes take effect on the
- * way, each before the host sees its entry.
+ * Delivers committed entries to the host in order, once they are also durable locally. A membership change takes effect
+ * just before its entry is delivered.
  */
-import { noteCheckpoint } from './digests.ts';
+import { recordCheckpoint } from './digests.ts';
 import { assert } from './assert.ts';
-import { enforceConfEntry, leadUnderNewConf, leaveJointIfDue } from './membership.ts';
+import { applyConfEntry, updateLeaderForConf, leaveJointIfDue } from './membership.ts';
 import type { RaftState } from './state.ts';
 import { EntryKind, type Index } from './types.ts';
 
-export function handOver(s: RaftState): void {
-  // A change may make more entries committed, so look again after each.
+export function deliverCommitted(s: RaftState): void {
+  // A membership change can advance the commit index, so recompute the range after each one.
   while (!s.installing && s.applying < Math.min(s.commit, s.durable)) {
     const last = Math.min(s.commit, s.durable);
     const change = s.log.firstConfIndex(s.applying + 1, last);
-    if (change === null) give(s, last);
+    if (change === null) deliverUpTo(s, last);
     else changeMembership(s, change);
     if (s.leading !== null) leaveJointIfDue(s, s.leading);
   }
 }
 
-/** Everything up to `to`, which is kept. */
-function give(s: RaftState, to: Index): void {
+/** Delivers all entries up to and including `to`. */
+function deliverUpTo(s: RaftState, to: Index): void {
   for (const entries of s.log.rows(s.applying + 1, to)) s.effects.push({ type: 'apply', entries });
   s.applying = to;
 }
 
-/** Entries up to the change at `index`. */
+/** Puts the membership change at `index` into effect and delivers the entries up to it. */
 function changeMembership(s: RaftState, index: Index): void {
   const change = s.log.entryAt(index);
-  assert(change?.kind === EntryKind.conf, 'entries are handed over up to a change of membership');
+  assert(change?.kind === EntryKind.conf, 'the entry must be a membership change');
   const before = s.conf;
-  enforceConfEntry(s, change);
-  give(s, index);
-  if (s.leading !== null) leadUnderNewConf(s, s.leading, before);
+  applyConfEntry(s, change);
+  deliverUpTo(s, index);
+  if (s.leading !== null) updateLeaderForConf(s, s.leading, before);
 }
 
 export function handleApplied(s: RaftState, index: Index, digest: string): void {
-  assert(index <= s.applying, 'only what was handed over can be applied');
-  assert(index >= s.applied, 'the state machine never goes back');
+  assert(index <= s.applying, 'only delivered entries can be applied');
+  assert(index >= s.applied, 'the applied index must not decrease');
   s.applied = index;
-  if (digest !== '') noteCheckpoint(s, index, digest);
+  if (digest !== '') recordCheckpoint(s, index, digest);
 }

@@ -1,4 +1,4 @@
-/** Membership arithmetic and its place in an entry. */
+/** Tests for applying and encoding membership changes. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { applyChange, decodeConfEntry, encodeConfEntry } from './conf-change.ts';
@@ -21,8 +21,8 @@ const conf = fc.uniqueArray(fc.constantFrom(...names), { minLength: 1, maxLength
 const change = (list: readonly ConfStep[]): ConfChange => ({ steps: list, context: new Uint8Array(0) });
 const LEAVE = change([]);
 
-describe('a membership change', () => {
-  it('moves one voter in one step, more through a joint configuration', () => {
+describe('membership changes', () => {
+  it('changes one voter in a single step and several voters through a joint configuration', () => {
     const three = { ...EMPTY_CONF, voters: ['a', 'b', 'c'] };
     expect(applyChange(three, change([{ op: 'add-voter', id: 'd' }]))).toEqual({
       ...EMPTY_CONF,
@@ -38,7 +38,7 @@ describe('a membership change', () => {
     expect(swap).toMatchObject({ voters: ['b', 'c', 'd'], votersOutgoing: ['a', 'b', 'c'], autoLeave: true });
   });
 
-  it('demotes a voter only when the outgoing half goes', () => {
+  it('demotes a voter only when the joint configuration is left', () => {
     const three = { ...EMPTY_CONF, voters: ['a', 'b', 'c'] };
     const demote: ConfStep[] = [
       { op: 'add-learner', id: 'a' },
@@ -53,7 +53,7 @@ describe('a membership change', () => {
     });
   });
 
-  it('takes in no second disk of a name, unless it takes the place of the first', () => {
+  it('rejects a second replica with the same name unless it replaces the first', () => {
     const [second, first] = ['a#2', 'a#1'];
     for (const conf of [
       { ...EMPTY_CONF, voters: [first, 'b'] },
@@ -70,24 +70,24 @@ describe('a membership change', () => {
     }
   });
 
-  it('is refused where it makes no sense', () => {
-    const one = { ...EMPTY_CONF, voters: ['a'] };
-    expect(applyChange(one, LEAVE)).toBeNull();
-    expect(applyChange(one, change([{ op: 'remove', id: 'a' }]))).toBeNull();
+  it('rejects invalid membership changes', () => {
+    const single = { ...EMPTY_CONF, voters: ['a'] };
+    expect(applyChange(single, LEAVE)).toBeNull();
+    expect(applyChange(single, change([{ op: 'remove', id: 'a' }]))).toBeNull();
     expect(
       applyChange(
-        one,
+        single,
         change([
           { op: 'add-voter', id: 'b' },
           { op: 'remove', id: 'b' },
         ]),
       ),
     ).toBeNull();
-    const during = { ...one, votersOutgoing: ['b'] };
+    const during = { ...single, votersOutgoing: ['b'] };
     expect(applyChange(during, change([{ op: 'add-voter', id: 'c' }]))).toBeNull();
   });
 
-  it('never lets two majorities decide apart, whichever of the old and the new configuration they go by', () => {
+  it('never allows disjoint quorums in the old and the new configuration', () => {
     fc.assert(
       fc.property(conf, steps, fc.array(fc.boolean(), { minLength: 6, maxLength: 6 }), (before, list, side) => {
         const after = applyChange(before, change(list));
@@ -105,7 +105,7 @@ describe('a membership change', () => {
     );
   });
 
-  it('keeps voters, learners and their next learners apart', () => {
+  it('keeps learners and pending learners disjoint from the new voters', () => {
     fc.assert(
       fc.property(conf, steps, (before, list) => {
         const after = applyChange(before, change(list));
@@ -118,8 +118,8 @@ describe('a membership change', () => {
   });
 });
 
-describe('the entry of a change', () => {
-  it('comes back as it was written', () => {
+describe('membership change entries', () => {
+  it('round-trips a membership change entry', () => {
     fc.assert(
       fc.property(conf, steps, fc.uint8Array({ maxLength: 20 }), (state, list, context) => {
         const entry = { change: { steps: list, context }, conf: state };
@@ -128,7 +128,7 @@ describe('the entry of a change', () => {
     );
   });
 
-  it('is not read where it is cut short or of another version', () => {
+  it('rejects a membership change entry that is truncated or has an unknown version', () => {
     const bytes = encodeConfEntry({ change: LEAVE, conf: { ...EMPTY_CONF, voters: ['n1#0a', 'n2#0b'] } });
     for (let length = 0; length < bytes.length; length += 1) expect(decodeConfEntry(bytes.slice(0, length))).toBeNull();
     expect(decodeConfEntry(Uint8Array.of(9, ...bytes.slice(1)))).toBeNull();

@@ -1,36 +1,38 @@
 /**
- * Membership arithmetic: what a change makes of a configuration, and how it is written into an entry. When a change takes
- * effect is told in membership.ts.
+ * Computes the configuration that results from a membership change, and encodes the change as a log entry. See
+ * membership.ts for when a change takes effect.
  *
- * A change that moves at most one voter is made in one step (§4.1 of the thesis): old and new majorities overlap anyway.
- * Any other goes through a joint configuration, in which both majorities must agree (§6 of the paper).
+ * A change that adds or removes at most one voter takes a single step (§4.1 of the thesis), because the old and new
+ * majorities always overlap. Any other change goes through a joint configuration, in which both majorities must agree
+ * (§6 of the paper).
  */
 import { isJoint } from './quorum.ts';
 import type { ConfChange, ConfState, ConfStep, ReplicaId } from './types.ts';
 
-/** The configuration after the change; null where the change makes no sense there. */
+/** Returns the configuration after the change, or null if the change is invalid for `conf`. */
 export function applyChange(conf: ConfState, change: ConfChange): ConfState | null {
   if (change.steps.length === 0) return isJoint(conf) ? leaveJoint(conf) : null;
   if (isJoint(conf)) return null;
   const ids = change.steps.map((step) => step.id);
   if (new Set(ids).size !== ids.length || ids.includes('')) return null;
-  const simple = takeSteps({ ...conf, votersOutgoing: [] }, change.steps);
-  if (simple.voters.length === 0 || addsNamesake(simple, change.steps)) return null;
+  const simple = applySteps({ ...conf, votersOutgoing: [] }, change.steps);
+  if (simple.voters.length === 0 || addsDuplicateName(simple, change.steps)) return null;
   if (voterDistance(conf.voters, simple.voters) <= 1) return simple;
-  return takeSteps({ ...conf, votersOutgoing: conf.voters, autoLeave: true }, change.steps);
+  return applySteps({ ...conf, votersOutgoing: conf.voters, autoLeave: true }, change.steps);
 }
 
-/** The part of a replica id that people chose. */
+/** Returns the node name in a replica id, which is the part before `#`. */
 export function replicaName(replica: ReplicaId): string {
   const at = replica.indexOf('#');
   return at < 0 ? replica : replica.slice(0, at);
 }
 
 /**
- * A name stands for one disk at a time: a second one must take the place of the first, in the same change or a later one.
- * Checked here because only the leader, which takes one change at a time, sees two that are asked for at once.
+ * Whether the change adds a second replica with the name of an existing member. A name has one replica at a time, so
+ * the old one must be removed first or in the same change. The check is here because only the leader, which serializes
+ * changes, can detect a conflict between concurrent requests.
  */
-function addsNamesake({ voters, learners }: ConfState, steps: readonly ConfStep[]): boolean {
+function addsDuplicateName({ voters, learners }: ConfState, steps: readonly ConfStep[]): boolean {
   const members = [...voters, ...learners];
   const isHeldByAnother = (id: ReplicaId) =>
     members.some((other) => other !== id && replicaName(other) === replicaName(id));
@@ -41,7 +43,7 @@ function voterDistance(a: readonly ReplicaId[], b: readonly ReplicaId[]): number
   return a.filter((id) => !b.includes(id)).length + b.filter((id) => !a.includes(id)).length;
 }
 
-function takeSteps(conf: ConfState, steps: readonly ConfStep[]): ConfState {
+function applySteps(conf: ConfState, steps: readonly ConfStep[]): ConfState {
   const voters = new Set(conf.voters);
   const learners = new Set(conf.learners);
   const learnersNext = new Set(conf.learnersNext);
@@ -50,7 +52,7 @@ function takeSteps(conf: ConfState, steps: readonly ConfStep[]): ConfState {
     learners.delete(id);
     learnersNext.delete(id);
     if (op === 'add-voter') voters.add(id);
-    // A voter of the outgoing half still votes; it becomes a learner when that half goes.
+    // A voter of the outgoing configuration keeps voting. It becomes a learner when the joint configuration is left.
     else if (op === 'add-learner') (conf.votersOutgoing.includes(id) ? learnersNext : learners).add(id);
   }
   return {
@@ -72,12 +74,12 @@ function leaveJoint(conf: ConfState): ConfState {
   };
 }
 
-/** What the entry of a change says: the change, and the whole configuration that it leads to. */
+/** Content of a membership change entry: the change and the resulting configuration. */
 export interface ConfEntry {
   readonly change: ConfChange;
   /**
-   * Absolute, not a difference: a replica that joins with an empty log knows nothing of the configuration before, and
-   * must come to the same one as everybody else.
+   * The complete configuration, not a delta. A replica that joins with an empty log does not know the previous
+   * configuration, but must reach the same result as the other members.
    */
   readonly conf: ConfState;
 }
@@ -119,7 +121,7 @@ class Writer {
   }
 }
 
-/** Throws RangeError past the end. */
+/** Reads the fields of a membership change entry. Throws RangeError when reading past the end. */
 class Reader {
   readonly #decoder = new TextDecoder();
   readonly #view: DataView;
@@ -143,7 +145,7 @@ class Reader {
 
   text(): string {
     const end = this.u16() + this.#at;
-    if (end > this.#bytes.length) throw new RangeError('text ends behind the entry');
+    if (end > this.#bytes.length) throw new RangeError('string extends past the end of the entry');
     const text = this.#decoder.decode(this.#bytes.subarray(this.#at, end));
     this.#at = end;
     return text;
@@ -159,8 +161,9 @@ class Reader {
 }
 
 /**
- * Layout, big-endian: version u8; steps: count u16, each op u8 and id; then voters, outgoing, learners, learners-next as
- * lists of ids (count u16 each) and autoLeave u8; the rest is the context. An id is its length u16 and UTF-8.
+ * Encodes a membership change entry. Layout, big-endian: version u8; step count u16, then op u8 and id per step;
+ * voters, outgoing voters, learners and next learners, each as count u16 and ids; autoLeave u8; the context. An id is
+ * its length u16 followed by UTF-8.
  */
 export function encodeConfEntry({ change, conf }: ConfEntry): Uint8Array {
   const writer = new Writer().u8(VERSION).u16(change.steps.length);
@@ -169,7 +172,7 @@ export function encodeConfEntry({ change, conf }: ConfEntry): Uint8Array {
   return writer.u8(conf.autoLeave ? 1 : 0).finish(change.context);
 }
 
-/** Null where the bytes are no change that this version knows. */
+/** Decodes a membership change entry. Returns null if it is malformed or has an unknown version. */
 export function decodeConfEntry(bytes: Uint8Array): ConfEntry | null {
   try {
     const reader = new Reader(bytes);

@@ -1,58 +1,61 @@
 /**
- * Timing and limits of one replica, with the relations that must hold between them. Nothing here is replicated: replicas
- * may run with different values, at worst they elect more slowly.
+ * Timeouts and limits of a replica, and their validation. The values are not replicated: replicas may use different
+ * ones, which at worst slows down elections.
  */
 
 export interface CoreConfig {
-  /** Pause between two heartbeats of a leader. */
+  /** Interval between the leader's heartbeats. */
   readonly heartbeatMs: number;
-  /** A follower that heard nothing for a random time between these two starts an election (§5.2). */
+  /** Range of the randomized election timeout (§5.2). */
   readonly electionMinMs: number;
   readonly electionMaxMs: number;
-  /** The same for a cluster that never had a leader, and for a retry after an election that nobody could win. */
+  /** Election timeout range for a cluster that never had a leader, and for a retry after an unwinnable election. */
   readonly firstElectionMinMs: number;
   readonly firstElectionMaxMs: number;
-  /** The same once the leader's process is known to be gone (its connection was reset). */
+  /** Election timeout range after the leader's connection was reset, which shows that its process is gone. */
   readonly failoverMinMs: number;
   readonly failoverMaxMs: number;
-  /** Whoever grants a pre-vote holds back its own candidacy for this long, so that two neighbours do not split the vote. */
+  /** A replica that grants a pre-vote delays its own campaign by this long, to avoid a split vote. */
   readonly preVoteYieldMs: number;
-  /** A commit index that no other write carried to disk is written after this long; it only saves work after a restart. */
+  /** Delay before a new commit index is persisted on its own. Persisting it only saves work after a restart. */
   readonly commitFlushMs: number;
   /**
-   * How long a leader may wait for an append that tells followers of a newer commit index along with its entries. Whoever
-   * waits for it (its own proposal, a read) is told at once. 0: all are.
+   * How long the leader may wait to piggyback a new commit index on the next append. Followers that are waiting for the
+   * commit are notified immediately. With 0, all followers are.
    */
   readonly commitDelayMs: number;
-  /** Bytes of entries in one append message. A single larger entry still travels, alone. */
+  /** Maximum bytes of entries in one append message. A larger entry is sent in a message of its own. */
   readonly maxAppendBytes: number;
-  /** Append messages, and their bytes, under way to one follower before an acknowledgement is needed. */
+  /** Maximum number and total size of unacknowledged append messages per follower. */
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
   /**
-   * Append messages under way to one follower before entries that do not fill another wait for an answer: under load few
-   * large messages and writes instead of many small ones (Nagle's rule, RFC 896). Full messages know `maxInflight…` only.
+   * Once this many appends to a follower are in flight, entries that do not fill a message wait for a response. Under
+   * load this gives a few large messages and writes instead of many small ones (Nagle's algorithm, RFC 896). Full
+   * messages are limited only by `maxInflightMessages` and `maxInflightBytes`.
    */
   readonly maxPartialAppends: number;
-  /** An entry of this size is heavy: it holds up whoever applies it, by up to `heavyEntryMs` for each such size. */
+  /**
+   * An entry of at least this size is heavy: applying it may block a replica for `heavyEntryMs` per this many bytes.
+   */
   readonly heavyEntryBytes: number;
   readonly heavyEntryMs: number;
-  /** The longest silence that heavy entries excuse. */
+  /** Upper limit on the time for which heavy entries extend timeouts. */
   readonly heavyMaxMs: number;
-  /** Bytes that a leader accepts before the first of them is committed. Beyond: `overloaded`. */
+  /** Maximum bytes of uncommitted entries at the leader. Further proposals are rejected with `overloaded`. */
   readonly maxUncommittedBytes: number;
-  /** Committed entries that the state machine may lag behind before a leader refuses more. */
+  /** The leader rejects proposals while more than this many committed entries are waiting to be applied. */
   readonly maxUnappliedEntries: number;
-  /** Linearizable reads that may wait at one replica. */
+  /** Maximum number of pending linearizable reads per replica. */
   readonly maxPendingReads: number;
-  /** State digests remembered for comparison. */
+  /** Number of state digests retained for comparison. */
   readonly maxCheckpoints: number;
 }
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** Memory that one entry costs beyond its data: keeps limits in bytes honest for empty entries. */
+/** Memory overhead of an entry in addition to its data, so that byte limits also bound empty entries. */
 export const ENTRY_OVERHEAD_BYTES = 64;
 
 export const DEFAULT_CORE_CONFIG: CoreConfig = {
@@ -79,25 +82,25 @@ export const DEFAULT_CORE_CONFIG: CoreConfig = {
   maxCheckpoints: 64,
 };
 
-/** Fills in the defaults. Throws one error that lists every broken relation. */
-export function resolveConfig(given: Partial<CoreConfig>): CoreConfig {
-  const config: CoreConfig = { ...DEFAULT_CORE_CONFIG, ...given };
-  const faults: string[] = [];
+/** Fills in the defaults and validates the result. Throws a single error that lists every violated constraint. */
+export function resolveConfig(overrides: Partial<CoreConfig>): CoreConfig {
+  const config: CoreConfig = { ...DEFAULT_CORE_CONFIG, ...overrides };
+  const errors: string[] = [];
   for (const [name, value] of Object.entries(config)) {
     if (name === 'commitDelayMs' && value === 0) continue;
-    if (!Number.isFinite(value) || value <= 0) faults.push(`${name} is ${value}: must be positive`);
+    if (!Number.isFinite(value) || value <= 0) errors.push(`${name} is ${value}: must be positive`);
   }
   const ordered = (low: keyof CoreConfig, high: keyof CoreConfig, factor = 1): void => {
     if (config[low] * factor > config[high]) {
-      faults.push(`${low} (${config[low]}) × ${factor} must not exceed ${high} (${config[high]})`);
+      errors.push(`${low} (${config[low]}) × ${factor} must not exceed ${high} (${config[high]})`);
     }
   };
   ordered('electionMinMs', 'electionMaxMs');
   ordered('firstElectionMinMs', 'firstElectionMaxMs');
   ordered('failoverMinMs', 'failoverMaxMs');
-  // A single lost heartbeat must not cost an election.
+  // A single lost heartbeat must not trigger an election.
   ordered('heartbeatMs', 'electionMinMs', 2);
   ordered('maxAppendBytes', 'maxInflightBytes');
-  if (faults.length > 0) throw new Error(`raft configuration: ${faults.join('; ')}`);
+  if (errors.length > 0) throw new Error(`raft configuration: ${errors.join('; ')}`);
   return config;
 }

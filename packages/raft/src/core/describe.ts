@@ -1,5 +1,6 @@
 /**
- * One line per event, effect and message, for traces and scenario scripts. Stable: expected traces are compared with it.
+ * Formats events, effects and messages for traces and scenario scripts. The format must stay stable, because the
+ * expected traces contain it.
  */
 import type { Effect } from './effects.ts';
 import type { Event } from './events.ts';
@@ -16,15 +17,15 @@ export function describeConf(conf: ConfState): string {
   return `voters=(${conf.voters.join(' ')})${outgoing}${learners}${next}${conf.autoLeave ? ' autoLeave' : ''}`;
 }
 
-/** `5@2` is the entry at index 5 of term 2. */
+/** Formats an entry as `index@term`, followed by its kind or origin. */
 export function describeEntry(entry: Entry): string {
-  const place = `${entry.index}@${entry.term}`;
-  if (entry.kind === EntryKind.noop) return `${place} noop`;
+  const position = `${entry.index}@${entry.term}`;
+  if (entry.kind === EntryKind.noop) return `${position} noop`;
   const caller = entry.origin === '' ? '' : ` ${entry.origin}/${entry.seq}`;
-  if (entry.kind === EntryKind.normal) return `${place}${caller}`;
+  if (entry.kind === EntryKind.normal) return `${position}${caller}`;
   const steps = decodeConfEntry(entry.data)?.change.steps ?? [];
-  const what = steps.length === 0 ? 'leave-joint' : steps.map(({ op, id }) => `${op} ${id}`).join(', ');
-  return `${place} ${KIND_NAMES[entry.kind]}${caller} {${what}}`;
+  const summary = steps.length === 0 ? 'leave-joint' : steps.map(({ op, id }) => `${op} ${id}`).join(', ');
+  return `${position} ${KIND_NAMES[entry.kind]}${caller} {${summary}}`;
 }
 
 function describeEntries(entries: readonly Entry[]): string {
@@ -80,7 +81,7 @@ function describeMessage(message: Message): string {
   }
 }
 
-/** Several lines where effects wait inside. */
+/** Formats an effect. The effects that a write releases get one line each. */
 export function describeEffect(effect: Effect): string[] {
   switch (effect.type) {
     case 'persist': {

@@ -1,28 +1,29 @@
 /**
- * Consistency across replicas: at equal index all state machines have the equal digest. Followers report their newest
- * checkpoint with every acknowledgement; the leader compares. A majority decides who is wrong, be it the leader itself.
+ * Divergence detection: at the same index, all state machines must have the same digest. Followers report their latest
+ * checkpoint in every append response, and the leader compares them. The majority decides which replica has diverged,
+ * even if that is the leader.
  */
 import { majorityCount } from './quorum.ts';
 import type { Leadership, RaftState } from './state.ts';
 import type { Index, ReplicaId } from './types.ts';
 
-function forgetOldest<V>(map: Map<Index, V>, limit: number): void {
+function evictOldest<V>(map: Map<Index, V>, limit: number): void {
   for (const index of map.keys()) {
     if (map.size <= limit) return;
     map.delete(index);
   }
 }
 
-/** Our own state machine reached a checkpoint. */
-export function noteCheckpoint(s: RaftState, index: Index, digest: string): void {
+/** Records a checkpoint of the local state machine. */
+export function recordCheckpoint(s: RaftState, index: Index, digest: string): void {
   s.checkpoints.set(index, digest);
   s.lastCheckpoint = { index, digest };
-  forgetOldest(s.checkpoints, s.config.maxCheckpoints);
+  evictOldest(s.checkpoints, s.config.maxCheckpoints);
   if (s.leading !== null) compare(s, s.leading, index);
 }
 
-/** A follower reported one. */
-export function noteReport(
+/** Records a checkpoint that a follower reported. */
+export function recordReport(
   s: RaftState,
   leading: Leadership,
   from: ReplicaId,
@@ -35,7 +36,7 @@ export function noteReport(
   if (reports === undefined) {
     reports = new Map();
     leading.reports.set(index, reports);
-    forgetOldest(leading.reports, s.config.maxCheckpoints);
+    evictOldest(leading.reports, s.config.maxCheckpoints);
   }
   reports.set(from, digest);
   compare(s, leading, index);
@@ -47,18 +48,21 @@ function compare(s: RaftState, leading: Leadership, index: Index): void {
   if (ours === undefined || reports === undefined) return;
   if ([...reports.values()].every((digest) => digest === ours)) return;
   const all = new Map([...reports, [s.self, ours] as const]);
-  const truth = majorityDigest(s, all);
-  // Without a majority yet, wait for the other voters that are alive; if they do not settle it, the leader's word counts.
-  if (truth === null && isAwaitingReports(s, leading, all)) return;
+  const majority = majorityDigest(s, all);
+  // If there is no majority yet, wait for the remaining live voters. If there is still none, the leader's digest wins.
+  if (majority === null && isAwaitingReports(s, leading, all)) return;
   for (const [replica, digest] of all) {
-    if (digest === (truth ?? ours) || leading.diverged.has(replica)) continue;
+    if (digest === (majority ?? ours) || leading.diverged.has(replica)) continue;
     leading.diverged.add(replica);
-    const [mine, theirs] = replica === s.self ? [ours, truth ?? ours] : [truth ?? ours, digest];
+    const [mine, theirs] = replica === s.self ? [ours, majority ?? ours] : [majority ?? ours, digest];
     s.effects.push({ type: 'diverged', replica, index, ours: mine, theirs });
   }
 }
 
-/** Newest index at which this replica's state was equal to ours; 0 where it never was, or the last one compared differed. */
+/**
+ * Returns the latest index at which the digest of `id` was compared with the leader's, or 0 if the digests differed
+ * there or were never compared.
+ */
 export function agreedIndex(s: RaftState, leading: Leadership, id: ReplicaId): Index {
   let newest = 0;
   let agreed = 0;

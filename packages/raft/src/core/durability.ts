@@ -1,27 +1,29 @@
 /**
- * The core's view of the disk: turns what a step wants written into one persist effect, and learns what became durable.
- * Writes are confirmed strictly in order; what was cut off meanwhile is not counted (the ABA of asynchronous writes).
+ * Tracks what is on disk. Combines the writes of a step into one persist effect and processes their completion. Writes
+ * complete strictly in order. Entries that were truncated while their write was in flight do not count as durable (the
+ * ABA problem of asynchronous writes).
  */
 import { assert } from './assert.ts';
 import type { Effect } from './effects.ts';
 import { recordVote } from './election.ts';
 import { advanceCommit } from './replication.ts';
-import { snapshotInForce } from './snapshotting.ts';
+import { activateSnapshot } from './snapshotting.ts';
 import { emptyDraft, type RaftState } from './state.ts';
 
-/** One persist effect for everything that this step wants written, or null. */
+/** Returns one persist effect for all writes of this step, or null if there are none. */
 export function takeWrite(s: RaftState): Effect | null {
   const { draft, hardWritten } = s;
-  const votes = s.term !== hardWritten.term || s.vote !== hardWritten.vote;
+  const termOrVoteChanged = s.term !== hardWritten.term || s.vote !== hardWritten.vote;
   const flush = s.commit !== hardWritten.commit && s.nowMs >= s.commitFlushMs;
-  const writes = votes || flush || draft.append.length > 0 || draft.truncateFrom !== null || draft.install !== null;
+  const writes =
+    termOrVoteChanged || flush || draft.append.length > 0 || draft.truncateFrom !== null || draft.install !== null;
   if (!writes && draft.release.length === 0) {
     noteUnwrittenCommit(s);
     return null;
   }
   s.draft = emptyDraft();
   s.io += 1;
-  // A barrier repeats what was written last: it must not look like news.
+  // A barrier writes nothing, so it repeats the hard state of the previous write.
   if (writes) s.hardWritten = { term: s.term, vote: s.vote, commit: s.commit };
   s.commitFlushMs = Infinity;
   noteUnwrittenCommit(s);
@@ -48,17 +50,17 @@ function noteUnwrittenCommit(s: RaftState): void {
   else if (s.commitFlushMs === Infinity) s.commitFlushMs = s.nowMs + s.config.commitFlushMs;
 }
 
-/** Every write up to `io` is on disk. */
+/** Handles the completion of all writes up to `io`. */
 export function handlePersisted(s: RaftState, io: number): void {
-  assert(io <= s.io, 'only what was written can become durable');
+  assert(io <= s.io, 'only issued writes can complete');
   const before = s.durable;
   for (let write = s.writes[0]; write !== undefined && write.io <= io; write = s.writes[0]) {
     s.writes.shift();
     s.durable = Math.max(s.durable, write.durableTo);
     if (write.install !== null) {
       s.installing = s.writes.some((later) => later.install !== null);
-      // A newer one is being written already: the older never comes into force.
-      if (!s.installing) snapshotInForce(s, write.install);
+      // Skip this snapshot if a newer one is already being written.
+      if (!s.installing) activateSnapshot(s, write.install);
     }
     if (write.selfVoteTerm === s.term && s.role === 'candidate') recordVote(s, s.self, true);
   }

@@ -1,7 +1,7 @@
 /**
- * Elections: pre-vote, vote, tally (§5.2, §5.4.1; §9.6 and §4.2.3 of the thesis), and a leader's check that a quorum
- * still hears it. A leader is left alone by everyone who heard it lately (stickiness), so nobody is deposed by a replica
- * that merely came back.
+ * Elections: pre-vote, vote and tally (§5.2 and §5.4.1; §9.6 and §4.2.3 of the thesis), and the leader's CheckQuorum. A
+ * replica that has recently heard from the leader ignores vote requests (leader stickiness), so a rejoining replica
+ * cannot disrupt the cluster.
  */
 import type { VoteRequest, VoteResponse } from './messages.ts';
 import { send, sendDurable } from './outbox.ts';
@@ -17,14 +17,13 @@ function hasConfBetween(s: RaftState, after: Index, to: Index): boolean {
   return s.log.firstConfIndex(after + 1, to) !== null;
 }
 
-/** May this replica stand for election? Not with a committed change that it has not put in force (etcd#7625). */
+/** Whether this replica may campaign. It may not while a committed membership change is unapplied (etcd#7625). */
 export function isPromotable(s: RaftState): boolean {
   return (
     s.mayVote && isVoter(s.conf, s.self) && !s.installing && !s.diskStalled && !hasConfBetween(s, s.applying, s.commit)
   );
 }
 
-/** No leader was heard for too long. */
 export function handleElectionTimeout(s: RaftState): void {
   if (isPromotable(s)) campaign(s, { pre: true, transfer: false });
   else becomeFollower(s, s.term, null);
@@ -37,7 +36,7 @@ export function campaign(s: RaftState, kind: { readonly pre: boolean; readonly t
   for (const peer of membersOf(s.conf)) {
     if (peer !== s.self && isVoter(s.conf, peer)) requestVote(s, peer);
   }
-  // Alone, or the last of its half: nobody else to ask.
+  // The replica's own pre-vote may already be a quorum.
   if (kind.pre) tally(s);
 }
 
@@ -52,15 +51,15 @@ function requestVote(s: RaftState, peer: ReplicaId): void {
     transfer: s.campaignTransfer,
     ...knownCommit(s),
   };
-  // A real candidacy is a vote for oneself; it must be on disk before anybody hears of it.
+  // A candidate's vote for itself must be durable before it requests votes.
   if (pre) send(s, peer, request);
   else sendDurable(s, peer, request);
 }
 
-/** A link came up while we ask for votes: the request may have been lost with the old one. */
+/** Resends the vote request after a reconnect, since it may have been lost with the old connection. */
 export function repeatVoteRequest(s: RaftState, peer: ReplicaId): void {
-  const asking = s.role === 'pre-candidate' || s.role === 'candidate';
-  if (asking && isVoter(s.conf, peer) && !s.votes.has(peer)) requestVote(s, peer);
+  const isCampaigning = s.role === 'pre-candidate' || s.role === 'candidate';
+  if (isCampaigning && isVoter(s.conf, peer) && !s.votes.has(peer)) requestVote(s, peer);
 }
 
 function knownCommit(s: RaftState): { readonly commit?: Index; readonly commitTerm?: Term } {
@@ -68,30 +67,33 @@ function knownCommit(s: RaftState): { readonly commit?: Index; readonly commitTe
   return commitTerm === undefined || s.commit === 0 ? {} : { commit: s.commit, commitTerm };
 }
 
-/** What is committed stays so in every term: take it from anyone, if we have that very entry (raft-rs does the same). */
+/**
+ * Adopts the commit index from a vote message if the local log has that entry, as raft-rs does. This is safe whatever
+ * the sender's term, because a committed entry stays committed.
+ */
 export function learnCommit(s: RaftState, { commit = 0, commitTerm = 0 }: VoteRequest | VoteResponse): void {
   if (s.leading !== null || commit <= s.commit || s.log.termAt(commit) !== commitTerm) return;
   const changes = hasConfBetween(s, s.commit, commit);
   s.commit = commit;
   if (!changes || s.role === 'follower') return;
-  // Those we asked may not be those who decide any more: ask again.
+  // A membership change was committed, so the voters may have changed. Restart the campaign.
   becomeFollower(s, s.term, null);
   retrySoon(s);
 }
 
-/** A leader in office, heard lately, is not to be deposed. */
+/** Whether this replica is the leader or has recently heard from one. If so, it ignores vote requests. */
 export function inLease(s: RaftState): boolean {
   if (s.leading !== null) return true;
   return s.leader !== null && s.nowMs - s.leaderContactMs < s.config.electionMinMs;
 }
 
-/** The term is already adopted where the request is a real one. */
+/** Handles a vote or pre-vote request. For a real vote, the caller has already adopted the request's term. */
 export function handleVoteRequest(s: RaftState, from: ReplicaId, message: VoteRequest): void {
   learnCommit(s, message);
   if (!s.mayVote) return;
-  const free = s.vote === from || (s.vote === null && s.leader === null) || (message.pre && message.term > s.term);
-  const granted = free && message.term >= s.term && s.log.isUpToDate(message.lastIndex, message.lastTerm);
-  if (message.pre) return answerPreVote(s, from, message, granted);
+  const canVote = s.vote === from || (s.vote === null && s.leader === null) || (message.pre && message.term > s.term);
+  const granted = canVote && message.term >= s.term && s.log.isUpToDate(message.lastIndex, message.lastTerm);
+  if (message.pre) return respondToPreVote(s, from, message, granted);
   if (!granted) {
     send(s, from, { type: 'vote-response', term: s.term, pre: false, granted: false, ...knownCommit(s) });
     return;
@@ -101,8 +103,11 @@ export function handleVoteRequest(s: RaftState, from: ReplicaId, message: VoteRe
   sendDurable(s, from, { type: 'vote-response', term: s.term, pre: false, granted: true, ...knownCommit(s) });
 }
 
-/** A pre-vote binds nobody, so it waits for no disk. A refusal carries our term: it may be what the asker lacks. */
-function answerPreVote(s: RaftState, from: ReplicaId, message: VoteRequest, granted: boolean): void {
+/**
+ * A pre-vote is not binding, so the response does not wait for the disk. A rejection carries the local term, which the
+ * pre-candidate may not know yet.
+ */
+function respondToPreVote(s: RaftState, from: ReplicaId, message: VoteRequest, granted: boolean): void {
   if (granted && s.leader === null) {
     s.electionDeadlineMs = Math.max(s.electionDeadlineMs, s.nowMs + s.config.preVoteYieldMs);
   }
@@ -114,7 +119,7 @@ export function handleVoteResponse(s: RaftState, from: ReplicaId, message: VoteR
   learnCommit(s, message);
   const expected = message.pre ? 'pre-candidate' : 'candidate';
   if (s.role !== expected) return;
-  // A grant of an earlier pre-campaign says nothing about this term.
+  // Ignore a pre-vote that was granted for an earlier campaign.
   if (message.pre && message.granted && message.term !== s.term + 1) return;
   recordVote(s, from, message.granted);
 }
@@ -128,20 +133,20 @@ function tally(s: RaftState): void {
   const result = quorumVote(s.conf, s.votes);
   if (result === 'won') {
     if (s.role === 'pre-candidate') campaign(s, { pre: false, transfer: false });
-    else takeOffice(s);
+    else winElection(s);
     return;
   }
   const real = s.role === 'candidate';
   if (result === 'lost') becomeFollower(s, s.term, null);
-  // Neighbours split the vote: nobody can win this term, so it is no use to wait it out.
+  // The vote is split and this term cannot be won, so retry without waiting for the full election timeout.
   if (real && cannotWin(s, result)) retrySoon(s);
 }
 
 function cannotWin(s: RaftState, result: 'lost' | 'pending'): boolean {
   if (result === 'lost') return true;
-  const hoped = new Map(s.votes);
-  for (const peer of s.down) if (!hoped.has(peer)) hoped.set(peer, false);
-  return quorumVote(s.conf, hoped) === 'lost';
+  const votes = new Map(s.votes);
+  for (const peer of s.down) if (!votes.has(peer)) votes.set(peer, false);
+  return quorumVote(s.conf, votes) === 'lost';
 }
 
 function retrySoon(s: RaftState): void {
@@ -150,22 +155,25 @@ function retrySoon(s: RaftState): void {
   s.electionDeadlineMs = Math.min(s.electionDeadlineMs, soonMs);
 }
 
-function takeOffice(s: RaftState): void {
+function winElection(s: RaftState): void {
   becomeLeader(s);
   const leading = s.leading;
   if (leading === null) return;
-  // The no-op lets entries of earlier terms commit (§8), tells us what is committed, and tells the others who leads.
+  // The no-op commits the entries of earlier terms (§8), establishes the commit index and announces the new leader.
   appendAsLeader(s, leading, [{ kind: EntryKind.noop, origin: '', seq: 0, data: NO_DATA }]);
 }
 
-/** The leader's process is gone, as its kernel said: do not wait out the timeout. Voters that still hear it will refuse. */
+/**
+ * Starts a fast failover after the leader's connection was reset, instead of waiting for the election timeout. Voters
+ * that are still in contact with the leader will not grant their votes.
+ */
 export function forgetLeader(s: RaftState): void {
   const { failoverMinMs, failoverMaxMs } = s.config;
   becomeFollower(s, s.term, null);
   s.electionDeadlineMs = s.nowMs + s.random.betweenMs(failoverMinMs, failoverMaxMs);
 }
 
-/** Newest time at which a quorum had answered. */
+/** Returns the latest time at which the leader was in contact with a quorum. */
 export function quorumContactMs(s: RaftState, leading: Leadership): number {
   const contact = quorumValue(s.conf, (id) =>
     id === s.self ? s.nowMs : (leading.progress.get(id)?.aliveMs(s.nowMs) ?? -Infinity),
@@ -173,7 +181,10 @@ export function quorumContactMs(s: RaftState, leading: Leadership): number {
   return Math.min(contact, s.nowMs);
 }
 
-/** CheckQuorum: a leader that no quorum answers leaves office, so that its callers learn it and others may be elected. */
+/**
+ * CheckQuorum: the leader steps down if it has lost contact with a quorum, so that its callers get an error and another
+ * leader can be elected. Returns false if it stepped down.
+ */
 export function checkQuorum(s: RaftState, leading: Leadership): boolean {
   if (s.nowMs < leading.quorumGraceMs) return true;
   if (s.nowMs - quorumContactMs(s, leading) <= s.config.electionMaxMs) return true;

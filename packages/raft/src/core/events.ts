@@ -1,7 +1,8 @@
 /**
- * Everything that can happen to a replica. The core is a function of (state, event): it has no other input.
+ * Events are the only input of the core, which is a function of (state, event).
  *
- * `nowMs` is a monotonic clock in milliseconds (fractions allowed); `wallMs` is wall-clock time, used only to stamp entries.
+ * `nowMs` is monotonic time in milliseconds and may be fractional. `wallMs` is wall-clock time, used only to timestamp
+ * entries.
  */
 import type { Message, ProposalRefusal } from './messages.ts';
 import type { ConfChange, Index, ReplicaId, SnapshotMeta, Term } from './types.ts';
@@ -12,9 +13,9 @@ export interface Proposal {
 }
 
 export type Event =
-  /** Time has come; the driver sends it at or after the last `wake-at`. */
+  /** Timer event. The driver sends it at or after the time of the latest `wake-at`. */
   | { readonly type: 'time'; readonly nowMs: number; readonly wallMs: number }
-  /** The host's loop stalled for `gapMs`: deadlines that passed meanwhile prove nothing about the leader. */
+  /** The host's event loop stalled for `gapMs`. Timeouts that expired meanwhile do not indicate a failed leader. */
   | { readonly type: 'stall'; readonly nowMs: number; readonly gapMs: number }
   | {
       readonly type: 'receive';
@@ -36,11 +37,11 @@ export type Event =
       readonly seq: number;
       readonly change: ConfChange;
     }
-  /** `seq` is unique at this replica and rises; never reused, not even for a retry. */
+  /** Requests a linearizable read. `seq` increases and is never reused on this replica, not even for a retry. */
   | { readonly type: 'read-index'; readonly nowMs: number; readonly seq: number }
-  /** The persist effect with this number is durable. Strictly in order. */
+  /** The persist effect with this number is durable. Must be reported in order. */
   | { readonly type: 'persisted'; readonly nowMs: number; readonly io: number }
-  /** The state machine has applied everything up to `index`. `digest` where `index` is a checkpoint, else ''. */
+  /** The state machine has applied all entries up to `index`. `digest` is '' unless `index` is a checkpoint. */
   | {
       readonly type: 'applied';
       readonly nowMs: number;
@@ -48,9 +49,9 @@ export type Event =
       readonly index: Index;
       readonly digest: string;
     }
-  /** This replica has written a snapshot of itself; the log before it may go. */
+  /** This replica has saved a local snapshot, so the log before it can be compacted. */
   | { readonly type: 'snapshot-saved'; readonly nowMs: number; readonly meta: SnapshotMeta; readonly compactTo: Index }
-  /** A snapshot stream from the leader is complete and verified, but not in force yet. */
+  /** A snapshot from the leader has been received and verified, but not yet installed. */
   | {
       readonly type: 'snapshot-received';
       readonly nowMs: number;
@@ -65,15 +66,15 @@ export type Event =
       readonly index: Index;
       readonly ok: boolean;
     }
-  /** The connection to a peer broke (`reset`: its process is gone, the kernel said so). */
+  /** The connection to a peer was lost. `reset` means that the peer's kernel reset it, so its process is gone. */
   | { readonly type: 'link-down'; readonly nowMs: number; readonly peer: ReplicaId; readonly reset: boolean }
   | { readonly type: 'link-up'; readonly nowMs: number; readonly peer: ReplicaId }
-  /** Hand leadership to `to`, or to the most caught-up voter where null. */
+  /** Transfers leadership to `to`, or to the most up-to-date voter if `to` is null. */
   | { readonly type: 'transfer'; readonly nowMs: number; readonly wallMs: number; readonly to: ReplicaId | null }
-  /** The disk has not answered for too long (`stalled`) or is nearly full (`full`): see the driver. */
+  /** The disk state changed: a write is taking too long (`stalled`) or the disk is nearly full (`full`). */
   | { readonly type: 'disk'; readonly nowMs: number; readonly stalled: boolean; readonly full: boolean };
 
-/** What a waiting caller is told. `index` is where it was appended; its result is known once that entry is applied. */
+/** Whether a proposal was appended, and at which index. Its result is known only when that entry is applied. */
 export type ProposalOutcome =
   | { readonly seq: number; readonly accepted: true; readonly index: Index; readonly term: Term }
   | { readonly seq: number; readonly accepted: false; readonly refused: ProposalRefusal };

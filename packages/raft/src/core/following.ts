@@ -1,31 +1,31 @@
 /**
- * The follower's side of the log (§5.3): accept what fits, refuse with a hint what does not, cut off only what truly
- * conflicts. Acknowledgements leave only after the write that they speak of.
+ * Log replication on the follower (§5.3). Accepts appends that match the log, rejects others with a hint, and truncates
+ * only entries that conflict. An acknowledgement is sent only after its entries are durable.
  */
 import { assert } from './assert.ts';
 import { noteStamp } from './log-time.ts';
 import type { AppendRequest, Heartbeat } from './messages.ts';
 import { send, sendDurable } from './outbox.ts';
-import { waitForLeader } from './patience.ts';
+import { extendElectionDeadline } from './grace-periods.ts';
 import type { RaftState } from './state.ts';
 import type { Entry, Index, ReplicaId } from './types.ts';
 
 export function handleAppend(s: RaftState, from: ReplicaId, message: AppendRequest): void {
   if (!isContiguous(message)) return;
-  if (message.prevIndex < s.commit && !reaches(s, message)) return acknowledge(s, from, s.commit);
+  if (message.prevIndex < s.commit && !extendsPastCommit(s, message)) return acknowledge(s, from, s.commit);
   const known = s.log.termAt(message.prevIndex);
-  if (message.prevIndex >= s.commit && known !== message.prevTerm) return refuse(s, from, message);
+  if (message.prevIndex >= s.commit && known !== message.prevTerm) return reject(s, from, message);
   const lastNew = message.prevIndex + message.entries.length;
-  const fresh = firstUnknown(s, message.entries);
-  if (fresh.length > 0) takeEntries(s, fresh);
-  // Proven equal to the leader's log up to lastNew, and no further: only so far may its commit index be believed.
+  const fresh = unmatchedSuffix(s, message.entries);
+  if (fresh.length > 0) appendEntries(s, fresh);
+  // The log is known to match the leader's only up to lastNew, so the commit index must not advance beyond that.
   s.matched = Math.max(s.matched, lastNew);
   s.commit = Math.max(s.commit, Math.min(message.commit, s.matched));
   acknowledge(s, from, lastNew);
 }
 
-/** Does an append that begins before our commit index hold anything after it? Old news is answered with what we have. */
-function reaches(s: RaftState, message: AppendRequest): boolean {
+/** Whether an append extends past the local commit index. If not, it is stale and is acknowledged at that index. */
+function extendsPastCommit(s: RaftState, message: AppendRequest): boolean {
   return message.prevIndex + message.entries.length > s.commit;
 }
 
@@ -40,8 +40,10 @@ function isContiguous(message: AppendRequest): boolean {
   return true;
 }
 
-/** The tail that is not in our log, or conflicts with it. What is committed is equal by definition. */
-function firstUnknown(s: RaftState, entries: readonly Entry[]): readonly Entry[] {
+/**
+ * Returns the suffix of `entries` that is missing from the log or conflicts with it. Committed entries always match.
+ */
+function unmatchedSuffix(s: RaftState, entries: readonly Entry[]): readonly Entry[] {
   for (const [offset, entry] of entries.entries()) {
     if (entry.index > s.commit && s.log.termAt(entry.index) !== entry.term) {
       return offset === 0 ? entries : entries.slice(offset);
@@ -50,23 +52,23 @@ function firstUnknown(s: RaftState, entries: readonly Entry[]): readonly Entry[]
   return [];
 }
 
-function takeEntries(s: RaftState, entries: readonly Entry[]): void {
+function appendEntries(s: RaftState, entries: readonly Entry[]): void {
   const first = entries[0]?.index ?? 0;
-  if (first <= s.log.lastIndex) cutOff(s, first);
+  if (first <= s.log.lastIndex) truncateLog(s, first);
   s.log.append(entries);
-  waitForLeader(s, entries);
+  extendElectionDeadline(s, entries);
   for (const entry of entries) {
     s.draft.append.push(entry);
     noteStamp(s, entry);
   }
 }
 
-function cutOff(s: RaftState, from: Index): void {
-  assert(from > s.commit, 'nothing committed is ever cut off');
+function truncateLog(s: RaftState, from: Index): void {
+  assert(from > s.commit, 'committed entries must not be truncated');
   s.log.truncateFrom(from);
   s.draft.truncateFrom = from;
   s.durable = Math.min(s.durable, from - 1);
-  // Writes under way may yet put the old entries on disk; they no longer speak for this part of the log.
+  // In-flight writes may still store the truncated entries. They must not mark this part of the log as durable.
   for (const write of s.writes) write.durableTo = Math.min(write.durableTo, from - 1);
 }
 
@@ -83,8 +85,8 @@ function acknowledge(s: RaftState, to: ReplicaId, index: Index): void {
   });
 }
 
-/** A refusal promises nothing, so it need not wait for the disk. */
-function refuse(s: RaftState, to: ReplicaId, message: AppendRequest): void {
+/** A rejection makes no durability promise, so it does not wait for the disk. */
+function reject(s: RaftState, to: ReplicaId, message: AppendRequest): void {
   const hint = s.log.lastIndexWithTermAtMost(Math.min(message.prevIndex, s.log.lastIndex), message.prevTerm);
   send(s, to, {
     type: 'append-response',

@@ -1,11 +1,11 @@
-/** Log time as leases rely on it: it neither stands still nor runs ahead of what has passed, whoever leads and whatever clocks say. */
+/** Leases rely on log time neither stopping nor jumping ahead, despite leader changes and wrong wall clocks. */
 import { expect, it } from 'vitest';
 import { type LogClock, nextStamp, noteStamp } from './log-time.ts';
 
 const HOUR_MS = 3_600_000;
 
-it('does not leap when the clocks of the former leader and of the next one went apart for hours', () => {
-  // The wall clock of the leader is far behind, so it slews backwards; the follower hears an entry each second.
+it('does not jump log time when the clocks of the old and the new leader have drifted apart for hours', () => {
+  // The leader's wall clock is far behind, so it slews backward. The follower receives one entry per second.
   const leader: LogClock = { nowMs: 0, wallMs: 0, wallAtMs: 0, logLeadMs: 10 * HOUR_MS, stampedAtMs: 0 };
   const follower: LogClock = { nowMs: 0, wallMs: 0, wallAtMs: 0, logLeadMs: null, stampedAtMs: 0 };
   let stampMs = 0;
@@ -20,7 +20,7 @@ it('does not leap when the clocks of the former leader and of the next one went 
   expect(passedMs).toBeGreaterThanOrEqual(498);
 });
 
-it('goes on after all nodes were down and their wall clocks were set back', () => {
+it('advances log time after a full restart with the wall clocks set back', () => {
   const clock: LogClock = { nowMs: 0, wallMs: 0, wallAtMs: 0, logLeadMs: null, stampedAtMs: 0 };
   const first = nextStamp(clock, { stampMs: HOUR_MS });
   expect(first).toBe(HOUR_MS);

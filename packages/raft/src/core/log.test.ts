@@ -1,9 +1,9 @@
-/** The log window against a plain array of all entries ever kept. */
+/** Tests the in-memory log against a plain array as a model. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ENTRY_OVERHEAD_BYTES } from './config.ts';
 import { RaftLog } from './log.ts';
-import { entryOf } from '../testing/lone-core.ts';
+import { entryOf } from '../testing/core-harness.ts';
 import type { Entry } from './types.ts';
 
 const logOf = (terms: readonly number[]): RaftLog => {
@@ -18,8 +18,8 @@ const command = fc.oneof(
   fc.record({ do: fc.constant('compact' as const), share: fc.double({ min: 0, max: 1, noNaN: true }) }),
 );
 
-describe('the log window', () => {
-  it('agrees with a plain array whatever is appended, cut off and compacted', () => {
+describe('the in-memory log', () => {
+  it('matches an array model after random appends, truncations and compactions', () => {
     fc.assert(
       fc.property(fc.array(command, { maxLength: 40 }), (commands) => {
         const log = new RaftLog([], 1, 0);
@@ -48,7 +48,7 @@ describe('the log window', () => {
     );
   });
 
-  it('gives as many entries as fit, at least one', () => {
+  it('slices as many entries as fit in the byte limit, and at least one', () => {
     const log = new RaftLog([], 1, 0);
     log.append([1, 2, 3].map((index) => entryOf(index, 1, new Uint8Array(100))));
     const one = 100 + ENTRY_OVERHEAD_BYTES;
@@ -58,7 +58,7 @@ describe('the log window', () => {
     expect(log.sliceBytes(4, one).entries).toEqual([]);
   });
 
-  it('finds where another log may agree at best', () => {
+  it('finds the last index at which another log could match', () => {
     fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 1, max: 4 }), { maxLength: 12 }),
@@ -76,15 +76,15 @@ describe('the log window', () => {
     );
   });
 
-  it('refuses gaps, falling terms and cuts outside', () => {
+  it('rejects gaps, decreasing terms and out-of-range truncation or compaction', () => {
     const log = logOf([1, 2]);
     expect(() => log.append([entryOf(4, 2)])).toThrow('contiguous');
-    expect(() => log.append([entryOf(3, 1)])).toThrow('terms never fall');
+    expect(() => log.append([entryOf(3, 1)])).toThrow('terms must not decrease');
     expect(() => log.truncateFrom(3)).toThrow('within the log');
     expect(() => log.compactTo(4)).toThrow('within the log');
   });
 
-  it('says nothing about terms before an unknown base', () => {
+  it('returns no term for an index before the log if the base term is unknown', () => {
     const log = new RaftLog([entryOf(5, 2)], 5, undefined);
     expect([log.termAt(4), log.termAt(5), log.termAt(6)]).toEqual([undefined, 2, undefined]);
     expect(log.lastIndexWithTermAtMost(5, 1)).toEqual({ index: 4, term: 0 });

@@ -1,7 +1,6 @@
 /**
- * The part of the log that is in memory: what a store held packed, then an array of entries, and the index of the first. What
- * a snapshot covers may be cut off at the front; what conflicts with a leader is cut off at the back. Knows nothing of disks
- * or roles.
+ * The in-memory log: the packed entries recovered from the store, followed by an array of newer entries. Compaction
+ * removes entries from the front, and conflicts with a leader truncate the back. Independent of storage and roles.
  */
 import { ENTRY_OVERHEAD_BYTES } from './config.ts';
 import { assert } from './assert.ts';
@@ -11,31 +10,33 @@ export function entryBytes(entry: Entry): number {
   return entry.data.length + ENTRY_OVERHEAD_BYTES;
 }
 
-const NOTHING_PACKED: PackedEntries = {
+const EMPTY_PACKED: PackedEntries = {
   length: 0,
   at: () => undefined,
   slice: () => [],
-  part: () => NOTHING_PACKED,
+  part: () => EMPTY_PACKED,
   firstConf: () => -1,
   [Symbol.iterator]: () => [][Symbol.iterator](),
 };
 
 export class RaftLog {
-  /** Where the log begins; nothing is ever added to it. Contiguous; terms never fall, here and on into `entries`. */
+  /** The recovered prefix of the log. It never grows. Terms never decrease across it and `#entries`. */
   #packed: PackedEntries;
-  /** What follows. Invariant: entries[i].index === firstIndex + packed.length + i. */
+  /** The entries after the packed prefix. Invariant: entries[i].index === firstIndex + packed.length + i. */
   #entries: Entry[];
   #firstIndex: Index;
-  /** Term of the entry at firstIndex - 1; undefined where it is gone for good. */
+  /** Term of the entry at firstIndex - 1, or undefined if it is no longer known. */
   #baseTerm: Term | undefined;
 
-  /** `entries` as the store vouches for them: it has read each. Reading a million once more would hold the loop. */
+  /**
+   * Checks only the ends of `entries`. The store has verified each one, and a second pass would block the event loop.
+   */
   constructor(entries: EntryRow, firstIndex: Index, baseTerm: Term | undefined) {
-    assert((entries.at(0)?.index ?? firstIndex) === firstIndex, 'the log begins where it is said to');
+    assert((entries.at(0)?.index ?? firstIndex) === firstIndex, 'the log must start at firstIndex');
     const lastIndex = firstIndex + entries.length - 1;
     assert((entries.at(-1)?.index ?? lastIndex) === lastIndex, 'log is contiguous');
     const isPacked = 'part' in entries;
-    this.#packed = isPacked ? entries : NOTHING_PACKED;
+    this.#packed = isPacked ? entries : EMPTY_PACKED;
     this.#entries = isPacked ? [] : [...entries];
     this.#firstIndex = firstIndex;
     this.#baseTerm = baseTerm;
@@ -54,7 +55,7 @@ export class RaftLog {
     return last === undefined ? (this.#baseTerm ?? 0) : last.term;
   }
 
-  /** Undefined beyond either end of what is known. */
+  /** Returns the term at `index`, or undefined if the index is outside the known log. */
   termAt(index: Index): Term | undefined {
     if (index === this.#firstIndex - 1) return this.#baseTerm;
     return this.entryAt(index)?.term;
@@ -72,7 +73,7 @@ export class RaftLog {
     for (const entry of entries) {
       index += 1;
       assert(entry.index === index, 'log is contiguous');
-      assert(entry.term >= term, 'terms never fall along the log');
+      assert(entry.term >= term, 'terms must not decrease along the log');
       term = entry.term;
       this.#entries.push(entry);
     }
@@ -80,7 +81,7 @@ export class RaftLog {
 
   /** Drops entries from `index` on. */
   truncateFrom(index: Index): void {
-    assert(index >= this.#firstIndex && index <= this.lastIndex, 'truncation lies within the log');
+    assert(index >= this.#firstIndex && index <= this.lastIndex, 'truncation must be within the log');
     const keep = index - this.#firstIndex;
     this.#entries.length = Math.max(0, keep - this.#packed.length);
     if (keep < this.#packed.length) this.#packed = this.#packed.part(0, keep);
@@ -89,27 +90,27 @@ export class RaftLog {
   /** Drops entries before `index`. */
   compactTo(index: Index): void {
     if (index <= this.#firstIndex) return;
-    assert(index <= this.lastIndex + 1, 'compaction lies within the log');
+    assert(index <= this.lastIndex + 1, 'compaction must be within the log');
     this.#baseTerm = this.termAt(index - 1);
     const drop = index - this.#firstIndex;
     const packed = this.#packed.length;
     if (drop < packed) this.#packed = this.#packed.part(drop, packed);
     else {
-      this.#packed = NOTHING_PACKED;
+      this.#packed = EMPTY_PACKED;
       this.#entries = this.#entries.slice(drop - packed);
     }
     this.#firstIndex = index;
   }
 
-  /** Forgets everything: the log now begins behind a snapshot. */
+  /** Drops all entries. The log now starts after the snapshot at `index`. */
   resetTo(index: Index, term: Term): void {
-    this.#packed = NOTHING_PACKED;
+    this.#packed = EMPTY_PACKED;
     this.#entries = [];
     this.#firstIndex = index + 1;
     this.#baseTerm = term;
   }
 
-  /** Entries from `from` to `to`, both included and kept, in at most two rows. */
+  /** Returns the entries from `from` to `to` inclusive, as at most two ranges: one packed and one array. */
   rows(from: Index, to: Index): readonly EntryRow[] {
     const packed = this.#packed.length;
     const start = from - this.#firstIndex;
@@ -120,7 +121,7 @@ export class RaftLog {
     return rows;
   }
 
-  /** Index of the first change of membership from `from` to `to`, both included; null where there is none. */
+  /** Returns the index of the first membership change from `from` to `to` inclusive, or null if there is none. */
   firstConfIndex(from: Index, to: Index): Index | null {
     const packed = this.#packed.length;
     const start = Math.max(0, from - this.#firstIndex);
@@ -133,7 +134,7 @@ export class RaftLog {
     return null;
   }
 
-  /** Entries from `from` on, as many as fit into `maxBytes` but at least one. */
+  /** Returns as many entries starting at `from` as fit in `maxBytes`, but at least one. */
   sliceBytes(from: Index, maxBytes: number): { readonly entries: Entry[]; readonly bytes: number } {
     const start = from - this.#firstIndex - this.#packed.length;
     if (start >= 0) return this.#sliceBytes(start, maxBytes);
@@ -148,7 +149,7 @@ export class RaftLog {
     return { entries, bytes };
   }
 
-  /** The way of nearly every append: counted first, then copied at once. */
+  /** Fast path for nearly every append: finds the end first, then copies the entries with one slice. */
   #sliceBytes(start: number, maxBytes: number): { readonly entries: Entry[]; readonly bytes: number } {
     let end = start;
     let bytes = 0;
@@ -162,9 +163,9 @@ export class RaftLog {
   }
 
   /**
-   * The highest index from `index` down whose term is at most `term`: where two logs may agree at best. Stops at the
-   * compacted front. Lets one round trip skip a whole term of conflicting entries (end of §5.3). Terms never fall, so it
-   * is found by halves: a term may be a million entries long.
+   * Finds the highest index up to `index` whose term is at most `term`, which is the last position at which two logs
+   * can match. Stops at the compacted prefix. This lets one round trip skip a whole term of conflicting entries (end of
+   * §5.3). Uses binary search, since terms never decrease and one term can have a million entries.
    */
   lastIndexWithTermAtMost(index: Index, term: Term): { readonly index: Index; readonly term: Term } {
     const base = this.#firstIndex - 1;
@@ -176,11 +177,11 @@ export class RaftLog {
       if ((this.termAt(middle) ?? Infinity) <= term) low = middle;
       else high = middle - 1;
     }
-    const here = this.termAt(low);
-    return { index: low, term: here === undefined || here > term ? 0 : here };
+    const foundTerm = this.termAt(low);
+    return { index: low, term: foundTerm === undefined || foundTerm > term ? 0 : foundTerm };
   }
 
-  /** §5.4.1: is a log that ends with (index, term) at least as up to date as this one? */
+  /** Whether a log that ends at (index, term) is at least as up to date as this one (§5.4.1). */
   isUpToDate(index: Index, term: Term): boolean {
     return term > this.lastTerm || (term === this.lastTerm && index >= this.lastIndex);
   }

@@ -1,9 +1,11 @@
 /**
- * When membership changes: a change is in force once its entry is handed to the host (as in etcd, not when appended).
+ * Membership changes. As in etcd, a change takes effect when its entry is delivered to the host, not when it is
+ * appended.
  *
- * Three rules make that safe: the leader admits no second change before the first is in force; none before its no-op is
- * (so an earlier leader's change cannot linger); and nobody campaigns with a committed change not yet in force. An append
- * that carries a second change also carries the commit of the first, in the same write to disk.
+ * Three rules make this safe. The leader accepts no change until the previous one is in effect. It accepts none until
+ * its no-op is applied, so no change from an earlier leader can be pending. And no replica campaigns while a committed
+ * change is not yet in effect. An append that carries a second change also carries the commit index of the first, and
+ * both are persisted in the same write.
  */
 import { applyChange, decodeConfEntry, encodeConfEntry } from './conf-change.ts';
 import { assert } from './assert.ts';
@@ -23,7 +25,7 @@ export function isConfPending(s: RaftState, leading: Leadership): boolean {
   return leading.pendingConfIndex > s.applying || isJoint(s.conf);
 }
 
-/** Appends a change, or says why not. */
+/** Appends a membership change. Returns its index, or the reason for rejecting it. */
 export function appendConfChange(
   s: RaftState,
   leading: Leadership,
@@ -38,21 +40,21 @@ export function appendConfChange(
   return appendAsLeader(s, leading, [{ kind: EntryKind.conf, ...caller, data: encodeConfEntry({ change, conf }) }]);
 }
 
-/** The entry is committed and ours: from here on decisions are taken by the new configuration. */
-export function enforceConfEntry(s: RaftState, entry: Entry): void {
+/** Switches to the configuration in a committed, locally durable entry. */
+export function applyConfEntry(s: RaftState, entry: Entry): void {
   const decoded = decodeConfEntry(entry.data);
-  assert(decoded !== null, 'a committed membership change is readable');
+  assert(decoded !== null, 'a committed membership change must be decodable');
   s.conf = decoded.conf;
   s.effects.push({ type: 'conf', index: entry.index, conf: s.conf });
 }
 
-/** After `conf` took the place of `before`: the leader's list of followers, its own office, and what it means for commit. */
-export function leadUnderNewConf(s: RaftState, leading: Leadership, before: ConfState): void {
+/** Updates the leader's progress map, its own role and the commit index after the configuration has changed. */
+export function updateLeaderForConf(s: RaftState, leading: Leadership, before: ConfState): void {
   const members = new Set(membersOf(s.conf));
   for (const id of membersOf(before)) {
     const progress = leading.progress.get(id);
     if (progress === undefined || members.has(id)) continue;
-    // Tell it, as far as it follows, that its removal is committed; nobody will talk to it afterwards.
+    // Try to tell the removed member that its removal is committed. It gets no messages after this one.
     sendAppend(s, id, progress, 'commit');
     leading.progress.delete(id);
   }
@@ -61,8 +63,8 @@ export function leadUnderNewConf(s: RaftState, leading: Leadership, before: Conf
   }
   sortByKey(leading.progress);
   if (leading.transfer !== null && !isVoter(s.conf, leading.transfer.to)) leading.transfer = null;
-  if (!isVoter(s.conf, s.self)) startRetirement(s, leading);
-  // Fewer voters may make a quorum of what is already acknowledged.
+  if (!isVoter(s.conf, s.self)) startStepDown(s, leading);
+  // With fewer voters, the existing acknowledgements may already form a quorum.
   advanceCommit(s, leading);
   broadcastAppend(s, leading);
 }
@@ -74,24 +76,25 @@ function sortByKey(map: Map<ReplicaId, Progress>): void {
 }
 
 /**
- * We were removed or demoted. We lead on, counting for nothing, until a quorum of those who stay has one more entry: with
- * it on disk they know that the change is committed, and can elect one of their own without us (§6).
+ * Starts stepping down after the leader was removed or demoted. It keeps leading, without counting toward quorums,
+ * until one more entry is committed. The remaining voters that have this entry know that the change is committed, so
+ * they can elect a new leader on their own (§6).
  */
-function startRetirement(s: RaftState, leading: Leadership): void {
-  if (leading.farewell > 0) return;
-  leading.farewell = s.log.lastIndex + 1;
+function startStepDown(s: RaftState, leading: Leadership): void {
+  if (leading.stepDownIndex > 0) return;
+  leading.stepDownIndex = s.log.lastIndex + 1;
   appendAsLeader(s, leading, [{ kind: EntryKind.noop, origin: '', seq: 0, data: LEAVE_JOINT.context }]);
 }
 
-/** That entry is committed: let the best one take over at once. */
-export function retireIfDue(s: RaftState, leading: Leadership): void {
-  if (leading.farewell === 0 || s.commit < leading.farewell) return;
-  const heir = bestTarget(s, leading);
-  if (heir !== null) send(s, heir, { type: 'timeout-now', term: s.term });
+/** Once the removed leader's final entry is committed, asks the most up-to-date voter to campaign and steps down. */
+export function stepDownIfRemoved(s: RaftState, leading: Leadership): void {
+  if (leading.stepDownIndex === 0 || s.commit < leading.stepDownIndex) return;
+  const successor = bestTarget(s, leading);
+  if (successor !== null) send(s, successor, { type: 'timeout-now', term: s.term });
   becomeFollower(s, s.term, null);
 }
 
-/** The joint configuration is in force and meant to be passing: leave it. Harmless to ask again. */
+/** Proposes to leave a joint configuration that has `autoLeave` set. Safe to call repeatedly. */
 export function leaveJointIfDue(s: RaftState, leading: Leadership): void {
   if (!isJoint(s.conf) || !s.conf.autoLeave || leading.pendingConfIndex > s.applying) return;
   appendConfChange(s, leading, LEAVE_JOINT, { origin: '', seq: 0 });

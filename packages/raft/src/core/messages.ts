@@ -1,21 +1,21 @@
 /**
- * What replicas say to one another. Field by field; every message carries the sender's term (never 0 on the wire).
- * Snapshots travel as a stream on the bulk lane and reach the core as one `snapshot-received` event.
+ * Messages between replicas. Every message carries the sender's term, which is never 0 on the wire. Snapshots are
+ * streamed separately and reach the core as one `snapshot-received` event.
  */
 import type { ConfChange, Entry, Index, Term } from './types.ts';
 
-/** Asks for a vote (§5.2). With `pre`, asks only whether a vote would be given; grants then bind nobody. */
+/** Requests a vote (§5.2). With `pre`, it only asks whether a vote would be granted, which is not binding. */
 export interface VoteRequest {
   readonly type: 'vote';
   readonly term: Term;
   readonly pre: boolean;
   readonly lastIndex: Index;
   readonly lastTerm: Term;
-  /** Leadership transfer: the voter must not refuse for having heard from a leader lately. */
+  /** Set for a leadership transfer: the voter must respond even if it has recently heard from a leader. */
   readonly transfer: boolean;
   /**
-   * The last entry that the sender knows committed. Who has that very entry learns it too: a membership change may leave
-   * the only eligible candidates unaware of it, and those who know it not eligible; nobody could ever win.
+   * The last entry that the sender knows to be committed. A receiver that has this entry commits it too. Otherwise a
+   * membership change could be known only to replicas that cannot be elected, and no election could succeed.
    */
   readonly commit?: Index;
   readonly commitTerm?: Term;
@@ -31,7 +31,7 @@ export interface VoteResponse {
   readonly commitTerm?: Term;
 }
 
-/** Log replication (§5.3). An empty `entries` is a probe. */
+/** Replicates log entries (§5.3). An append without entries is a probe. */
 export interface AppendRequest {
   readonly type: 'append';
   readonly term: Term;
@@ -45,27 +45,27 @@ export interface AppendResponse {
   readonly type: 'append-response';
   readonly term: Term;
   readonly rejected: boolean;
-  /** Accepted: last index of the sender's log known to match. Rejected: the `prevIndex` that was refused. */
+  /** If accepted, the last index known to match the leader's log. If rejected, the `prevIndex` of the request. */
   readonly index: Index;
-  /** Rejected: the sender's best guess where the logs agree, and the term it has there (fast backtracking). */
+  /** If rejected, the last index at which the logs may match and the sender's term there (fast backtracking). */
   readonly hintIndex: Index;
   readonly hintTerm: Term;
-  /** Index and digest of the sender's state machine at its last checkpoint, '' where none: divergence is found, not presumed away. */
+  /** Index and digest of the sender's latest checkpoint, for divergence detection. `digest` is '' if there is none. */
   readonly digestIndex: Index;
   readonly digest: string;
 }
 
-/** Leader is alive. Small, on the control lane, never behind log data. */
+/** The leader's heartbeat. It uses the control lane, so it never queues behind log data. */
 export interface Heartbeat {
   readonly type: 'heartbeat';
   readonly term: Term;
-  /** min(match of this follower, commit): a follower may not learn of a commit beyond what it surely has. */
+  /** min(follower's match, commit): a follower must not commit beyond the entries that it is known to have. */
   readonly commit: Index;
-  /** Highest read sequence waiting for confirmation; monotone per leader, never reused. */
+  /** Highest read sequence number to confirm. It only increases and is never reused by a leader. */
   readonly readSeq: number;
 }
 
-/** The sender may be silent for this long although it is alive; 0 ends that. Versions before 0.3.0 do not know it. */
+/** Announces that the sender may be unresponsive for `forMs`; 0 cancels this. Unknown to versions before 0.3.0. */
 export interface Busy {
   readonly type: 'busy';
   readonly term: Term;
@@ -78,13 +78,13 @@ export interface HeartbeatResponse {
   readonly readSeq: number;
 }
 
-/** Leadership transfer: start an election at once (§3.10 of the thesis). */
+/** Tells the target of a leadership transfer to start an election immediately (§3.10 of the thesis). */
 export interface TimeoutNow {
   readonly type: 'timeout-now';
   readonly term: Term;
 }
 
-/** A follower's callers propose through the leader. Forwarded once; a replica that is not the leader answers `not-leader`. */
+/** Proposals that a follower forwards to the leader. They are never forwarded again: a non-leader rejects them. */
 export interface ForwardedProposals {
   readonly type: 'forward';
   readonly term: Term;
@@ -96,14 +96,14 @@ export interface ForwardResponse {
   readonly term: Term;
   readonly results: readonly {
     readonly seq: number;
-    /** Where it was appended; the origin knows its fate when the entry at `index` is applied. 0 where refused. */
+    /** Index of the appended entry, or 0 if rejected. The origin learns the result when this index is applied. */
     readonly index: Index;
     readonly entryTerm: Term;
     readonly refused: ProposalRefusal | null;
   }[];
 }
 
-/** A follower forwards a membership change of its caller. */
+/** A membership change that a follower forwards to the leader. */
 export interface ForwardedConf {
   readonly type: 'forward-conf';
   readonly term: Term;
@@ -111,7 +111,7 @@ export interface ForwardedConf {
   readonly change: ConfChange;
 }
 
-/** A follower asks for a linearizable read position (§6.4 of the thesis). `seq` is unique at the asking replica. */
+/** A follower's request for a read index (§6.4 of the thesis). `seq` is unique on the requesting replica. */
 export interface ReadIndexRequest {
   readonly type: 'read-index';
   readonly term: Term;
@@ -126,7 +126,7 @@ export interface ReadIndexResponse {
   readonly refused: ProposalRefusal | null;
 }
 
-/** Why the core did not take a proposal, a change or a read. Nothing happened: it is safe to try again. */
+/** Why the core rejected a proposal, membership change or read. The request had no effect and is safe to retry. */
 export type ProposalRefusal =
   | 'not-leader'
   | 'no-leader'

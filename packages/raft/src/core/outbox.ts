@@ -1,6 +1,6 @@
 /**
- * The two ways out for a message. `send` is for what needs no durability. `sendDurable` is for what promises something
- * (a vote, an acknowledgement) and leaves only after this step's write, and all before it, are on disk.
+ * Sends messages. `send` is for messages that do not depend on the disk. `sendDurable` is for votes and
+ * acknowledgements, which are sent only after this step's write and all earlier writes are durable.
  */
 import type { Lane } from './effects.ts';
 import type { Message } from './messages.ts';
@@ -8,7 +8,7 @@ import type { RaftState } from './state.ts';
 import type { ReplicaId } from './types.ts';
 
 function laneOf(message: Message): Lane {
-  // Appends keep their order among themselves, so empty ones travel with full ones: overtaking would look like a gap.
+  // Empty appends also use the bulk lane. If they overtook other appends, the follower would see a gap.
   return message.type === 'append' || message.type === 'forward' ? 'bulk' : 'control';
 }
 

@@ -1,37 +1,35 @@
-/**
- * How the core is created and asked: its options, its two methods and what `status` tells. Types only.
- */
+/** The interface of the core: its options, methods and status. Types only. */
 import type { CoreConfig } from './config.ts';
 import type { Effect } from './effects.ts';
 import type { Event } from './events.ts';
 import type { ConfState, EntryRow, HardState, Index, ReplicaId, Role, SnapshotMeta, Term } from './types.ts';
 
-/** What a disk held when it was opened. */
+/** The state that was recovered from disk at startup. */
 export interface RecoveredState {
   readonly hard: HardState;
-  /** Current snapshot. The host has restored its state machine from it before the first step. */
+  /** The current snapshot. The host must restore the state machine from it before the first step. */
   readonly snapshot: SnapshotMeta | null;
   /** Contiguous from `firstIndex`; may begin before `snapshot.index + 1`. */
   readonly entries: EntryRow;
-  /** Index of the first of `entries`, or where it would be. */
+  /** Index of the first element of `entries`, or of the next entry if there are none. */
   readonly firstIndex: Index;
-  /** Membership where there is no snapshot; with one, the snapshot's counts. */
+  /** The initial configuration. Ignored if there is a snapshot, which has its own. */
   readonly conf: ConfState;
 }
 
 export interface CoreOptions {
   readonly self: ReplicaId;
-  /** Only what differs from {@link DEFAULT_CORE_CONFIG}. */
+  /** Overrides for {@link DEFAULT_CORE_CONFIG}. */
   readonly config?: Partial<CoreConfig>;
-  /** Seeds the generator of election timeouts. Any integer; replicas must get different ones. */
+  /** Seed for the randomized election timeouts. Any integer, but different for each replica. */
   readonly seed: number;
   readonly recovered: RecoveredState;
-  /** False where the disk cannot be trusted to hold every vote and entry it promised: never votes, never campaigns. */
+  /** False if the disk may have lost votes or acknowledged entries. The replica then never votes or campaigns. */
   readonly mayVote: boolean;
-  /** The same clocks that later events carry. */
+  /** The current time, on the same clocks that later events use. */
   readonly nowMs: number;
   readonly wallMs: number;
-  /** Walk the whole state after every step, not only what costs O(1). For tests and simulations. */
+  /** Check the whole state after every step, in addition to the O(1) checks. For tests and simulations. */
   readonly deepChecks?: boolean;
 }
 
@@ -46,9 +44,9 @@ export interface PeerStatus {
   readonly next: Index;
   readonly inflightMessages: number;
   readonly inflightBytes: number;
-  /** Newest index at which its state was found equal to the leader's; 0 where there is none, or it differed since. */
+  /** Latest index at which the peer's digest matched the leader's. 0 if it never did, or if it has differed since. */
   readonly agreed: Index;
-  /** Time since it last answered. */
+  /** Time since the peer last responded. */
   readonly silentMs: number;
 }
 
@@ -58,39 +56,42 @@ export interface CoreStatus {
   readonly term: Term;
   readonly vote: ReplicaId | null;
   readonly leader: ReplicaId | null;
-  /** Leader: a quorum answered within the shortest election timeout. Others: the leader was heard within it. */
+  /** Whether the leader has heard from a quorum, or a follower from the leader, within the minimum election timeout. */
   readonly quorum: boolean;
-  /** Time since the leader was heard (0 at the leader itself); Infinity where never. */
+  /** Time since the last contact with the leader. 0 on the leader, and Infinity if there was never any. */
   readonly leaderSilentMs: number;
   readonly firstIndex: Index;
   readonly lastIndex: Index;
   /** Last index that is on this replica's disk. */
   readonly durableIndex: Index;
   readonly commit: Index;
-  /** Last index handed to the host in `apply` or `restore`. */
+  /** Last index delivered to the host in `apply` or `restore`. */
   readonly applying: Index;
   /** Last index that the host reported as applied. */
   readonly applied: Index;
   readonly snapshotIndex: Index;
   readonly conf: ConfState;
-  /** A change is appended but not in force yet, or a joint configuration is not left yet. */
+  /** A membership change is appended but not yet in effect, or the configuration is still joint. */
   readonly confPending: boolean;
   readonly mayVote: boolean;
   readonly transferringTo: ReplicaId | null;
   readonly uncommittedBytes: number;
   readonly pendingReads: number;
-  /** Leader only, else empty. */
+  /** Replication progress of the other members. Empty unless this replica is the leader. */
   readonly peers: readonly PeerStatus[];
-  /** The core met a broken invariant and answers nothing any more. */
+  /** The core has detected an invariant violation and ignores all further events. */
   readonly halted: boolean;
 }
 
 export interface RaftCore {
   /**
-   * Synchronous, total and deterministic: never throws. A broken invariant gives exactly one `halt` effect, and every
-   * later step gives none. The first step also tells the membership and hands over what was committed before a restart.
+   * Processes one event. Synchronous and deterministic, and never throws. An invariant violation returns exactly one
+   * `halt` effect, and later steps return no effects. The first step also reports the configuration and delivers the
+   * entries that were committed before a restart.
    */
   step(event: Event): readonly Effect[];
-  /** `nowMs` only ages the `…SilentMs` figures; without it they count to the last event. */
+  /**
+   * Returns the status. The `silentMs` values are relative to `nowMs`, which defaults to the time of the last event.
+   */
   status(nowMs?: number): CoreStatus;
 }

@@ -1,14 +1,15 @@
 /**
- * What a leader knows of one other replica, and how fast it may send to it (etcd's probe / replicate / snapshot machine).
+ * The leader's replication progress and flow control for one follower, with the same states as in etcd:
  *
- * probe: the follower's log is uncertain, one message per answer. replicate: appends flow ahead of their answers, within
- * the in-flight window. snapshot: the log it needs is gone, a snapshot is on its way and no appends are sent.
+ * - probe: the follower's log position is unknown, so one append is sent at a time.
+ * - replicate: appends are pipelined, up to the in-flight window.
+ * - snapshot: the needed entries are compacted, so a snapshot is being sent instead of appends.
  */
 import type { CoreConfig } from './config.ts';
 import type { PeerState } from './port.ts';
 import type { Index } from './types.ts';
 
-/** Appends under way, oldest first, bounded by count and bytes. */
+/** Unacknowledged appends, oldest first, with their count and total size. */
 class Inflights {
   #indexes: Index[] = [];
   #sizes: number[] = [];
@@ -52,21 +53,21 @@ class Inflights {
 }
 
 export class Progress {
-  /** Highest index known to be on the follower's disk and equal to ours. Never falls while we lead. */
+  /** Highest index known to be durable on the follower and to match the leader's log. Never decreases within a term. */
   match: Index = 0;
   /** Next index to send. Invariant: match < next. */
   next: Index;
   state: PeerState = 'probe';
-  /** probe: an append is unanswered; wait for its answer, or for a heartbeat's. */
+  /** In the probe state: an append is outstanding, so wait for its response or for a heartbeat response. */
   paused = false;
-  /** snapshot: index of the snapshot on its way. */
+  /** In the snapshot state: the index of the snapshot being sent. */
   pendingSnapshot: Index = 0;
-  /** Highest commit index that we sent it. */
+  /** Highest commit index sent to the follower. */
   sentCommit: Index = 0;
-  /** Highest read sequence that it confirmed; a counter, not a set, so a late or repeated answer can confirm nothing new. */
+  /** Highest read sequence that the follower confirmed. A late or duplicate response cannot increase it. */
   readAck = 0;
   lastContactMs: number;
-  /** It has announced that it may be silent until then. */
+  /** The follower has announced that it may be unresponsive until this time. */
   busyUntilMs = 0;
   readonly inflights = new Inflights();
 
@@ -75,13 +76,13 @@ export class Progress {
     this.lastContactMs = nowMs;
   }
 
-  /** The last time at which it is known, or has promised, to be alive. */
+  /** Returns the last time at which the follower counts as alive, including any announced busy period. */
   aliveMs(nowMs: number): number {
     return Math.max(this.lastContactMs, Math.min(nowMs, this.busyUntilMs));
   }
 
   becomeProbe(): void {
-    // After a snapshot the log to send begins behind it.
+    // After a snapshot, resume with the entry that follows it.
     this.next = Math.max(this.match, this.state === 'snapshot' ? this.pendingSnapshot : 0) + 1;
     this.#enter('probe');
   }
@@ -117,7 +118,7 @@ export class Progress {
     }
   }
 
-  /** True where the acknowledgement told something new. */
+  /** Records an acknowledgement. Returns true if it advanced `match`. */
   acknowledged(index: Index): boolean {
     this.inflights.freeTo(index);
     if (index <= this.match) return false;
@@ -128,8 +129,8 @@ export class Progress {
   }
 
   /**
-   * The append behind `rejected` was refused; `hint` is where the logs may agree at best. False where the refusal is of
-   * an older message than those that count.
+   * Records the rejection of the append whose `prevIndex` was `rejected`. `hint` is the last index at which the logs
+   * may match. Returns false if the rejection is stale.
    */
   refused(rejected: Index, hint: Index): boolean {
     if (this.state === 'replicate') {

@@ -1,7 +1,7 @@
 /**
- * Proposals: taken by the leader, or forwarded to it at most once. Every one gets a distinct answer. A refusal means that
- * nothing happened; an acceptance names the index whose application decides. A forwarded proposal whose answer is lost
- * gets none here: its outcome is unknown, and only the entry (origin, seq) in the log can tell.
+ * Proposals are appended by the leader, or forwarded to it at most once. Each gets its own outcome: a rejection means
+ * that it had no effect, and an acceptance gives the index of its entry. If the response to a forwarded proposal is
+ * lost, the core reports no outcome, and only an entry with its (origin, seq) shows that it was committed.
  */
 import { ENTRY_OVERHEAD_BYTES } from './config.ts';
 import type { ProposalOutcome, Proposal } from './events.ts';
@@ -13,22 +13,22 @@ import { appendAsLeader, type NewEntry } from './replication.ts';
 import type { Leadership, RaftState } from './state.ts';
 import { EntryKind, type ConfChange, type ReplicaId } from './types.ts';
 
-/** Why this leader takes nothing at the moment, or null. */
-function officeRefusal(s: RaftState, leading: Leadership): ProposalRefusal | null {
-  if (leading.transfer !== null || leading.farewell > 0) return 'transferring';
+/** Returns why the leader currently rejects all proposals, or null if it accepts them. */
+function leaderRefusal(s: RaftState, leading: Leadership): ProposalRefusal | null {
+  if (leading.transfer !== null || leading.stepDownIndex > 0) return 'transferring';
   if (s.diskFull) return 'disk-full';
-  // After a stall another may lead; accepting now would only make callers wait for nothing.
+  // After a stall there may be a new leader. Reject until leadership is confirmed, so that callers do not wait in vain.
   if (leading.confirmSeq > confirmedSeq(s, leading)) return 'no-quorum';
   return null;
 }
 
-/** One outcome per proposal, in order; what fits the limits is appended in one go. */
+/** Appends the proposals that fit within the limits as one batch. Returns one outcome per proposal, in order. */
 function appendProposals(s: RaftState, origin: ReplicaId, proposals: readonly Proposal[]): ProposalOutcome[] {
   const { leading } = s;
   const refuseAll = (refused: ProposalRefusal): ProposalOutcome[] =>
     proposals.map(({ seq }) => ({ seq, accepted: false, refused }));
   if (leading === null) return refuseAll('not-leader');
-  const refusal = officeRefusal(s, leading);
+  const refusal = leaderRefusal(s, leading);
   if (refusal !== null) return refuseAll(refusal);
   if (s.commit - s.applied > s.config.maxUnappliedEntries) return refuseAll('overloaded');
 
@@ -36,7 +36,7 @@ function appendProposals(s: RaftState, origin: ReplicaId, proposals: readonly Pr
   let uncommittedBytes = leading.uncommittedBytes;
   for (const { seq, data } of proposals) {
     const bytes = data.length + ENTRY_OVERHEAD_BYTES;
-    // One oversized proposal may pass when nothing else waits, or it could never pass.
+    // Accept an oversized proposal if nothing else is uncommitted, or it could never be accepted.
     if (uncommittedBytes > 0 && uncommittedBytes + bytes > s.config.maxUncommittedBytes) break;
     uncommittedBytes += bytes;
     accepted.push({ kind: EntryKind.normal, origin, seq, data });
@@ -49,7 +49,7 @@ function appendProposals(s: RaftState, origin: ReplicaId, proposals: readonly Pr
   );
 }
 
-/** Callers of this replica propose. */
+/** Handles proposals from local callers. */
 export function propose(s: RaftState, proposals: readonly Proposal[]): void {
   if (proposals.length === 0) return;
   if (s.leading === null && s.leader !== null) return forward(s, s.leader, proposals);
@@ -78,18 +78,18 @@ function forward(s: RaftState, leader: ReplicaId, proposals: readonly Proposal[]
 }
 
 /**
- * A request is good for the term in which it was sent only: its sender may conclude from a committed entry of a later term
- * that it was lost, and propose it again.
+ * Handles forwarded proposals. They are valid only in the term in which they were sent, because the sender treats them
+ * as lost and retries once it sees a committed entry of a later term.
  */
 export function handleForward(s: RaftState, from: ReplicaId, message: ForwardedProposals): void {
-  const late = message.term !== s.term;
-  const outcomes: ProposalOutcome[] = late
+  const isStale = message.term !== s.term;
+  const outcomes: ProposalOutcome[] = isStale
     ? message.proposals.map(({ seq }) => ({ seq, accepted: false, refused: 'not-leader' }))
     : appendProposals(s, from, message.proposals);
-  answer(s, from, outcomes);
+  respond(s, from, outcomes);
 }
 
-/** A caller of this replica wants the membership changed. */
+/** Handles a membership change from a local caller. */
 export function proposeConf(s: RaftState, seq: number, change: ConfChange): void {
   if (s.leading === null && s.leader !== null) {
     send(s, s.leader, { type: 'forward-conf', term: s.term, seq, change });
@@ -102,8 +102,8 @@ export function proposeConf(s: RaftState, seq: number, change: ConfChange): void
 
 export function handleForwardConf(s: RaftState, from: ReplicaId, message: ForwardedConf): void {
   const { seq } = message;
-  const late = message.term !== s.term;
-  answer(s, from, [late ? { seq, accepted: false, refused: 'not-leader' } : appendConf(s, from, message)]);
+  const isStale = message.term !== s.term;
+  respond(s, from, [isStale ? { seq, accepted: false, refused: 'not-leader' } : appendConf(s, from, message)]);
 }
 
 function appendConf(
@@ -112,14 +112,14 @@ function appendConf(
   { seq, change }: { readonly seq: number; readonly change: ConfChange },
 ): ProposalOutcome {
   if (s.leading === null) return { seq, accepted: false, refused: 'not-leader' };
-  const refused = officeRefusal(s, s.leading);
+  const refused = leaderRefusal(s, s.leading);
   if (refused !== null) return { seq, accepted: false, refused };
   const result = appendConfChange(s, s.leading, change, { origin, seq });
   if (typeof result === 'string') return { seq, accepted: false, refused: result };
   return { seq, accepted: true, index: result, term: s.term };
 }
 
-function answer(s: RaftState, to: ReplicaId, outcomes: readonly ProposalOutcome[]): void {
+function respond(s: RaftState, to: ReplicaId, outcomes: readonly ProposalOutcome[]): void {
   const results = outcomes.map((outcome) =>
     outcome.accepted
       ? { seq: outcome.seq, index: outcome.index, entryTerm: outcome.term, refused: null }

@@ -1,4 +1,4 @@
-/** Majorities against definitions written as plainly as possible, over many configurations. */
+/** Property tests that compare the quorum functions with naive definitions. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { majorityCount, majorityValue, majorityVote, quorumValue, quorumVote, type VoteResult } from './quorum.ts';
@@ -6,7 +6,7 @@ import { EMPTY_CONF, type ConfState } from './types.ts';
 
 const name = fc.constantFrom('a', 'b', 'c', 'd', 'e', 'f', 'g', 'h', 'i');
 const ids = fc.uniqueArray(name, { maxLength: 7 });
-const some = fc.uniqueArray(name, { minLength: 1, maxLength: 7 });
+const nonEmptyIds = fc.uniqueArray(name, { minLength: 1, maxLength: 7 });
 const values = fc.dictionary(name, fc.nat(12));
 const ballots = fc.array(fc.tuple(name, fc.boolean())).map((pairs) => new Map(pairs));
 
@@ -14,29 +14,29 @@ const joint = (voters: readonly string[], votersOutgoing: readonly string[]): Co
   return { ...EMPTY_CONF, voters, votersOutgoing };
 };
 
-/** All ways to take `count` of `items`. */
+/** Returns all combinations of `count` items. */
 function choose<T>(items: readonly T[], count: number): T[][] {
   if (count === 0) return [[]];
   return items.flatMap((item, at) => choose(items.slice(at + 1), count - 1).map((rest) => [item, ...rest]));
 }
 
 describe('majority', () => {
-  it('is more than half, and two always meet', () => {
+  it('requires more than half of the voters, so that any two majorities overlap', () => {
     expect([1, 2, 3, 4, 5, 6, 7].map(majorityCount)).toEqual([1, 2, 2, 3, 3, 4, 4]);
     fc.assert(
-      fc.property(some, (voters) => {
+      fc.property(nonEmptyIds, (voters) => {
         const majorities = choose(voters, majorityCount(voters.length));
-        for (const one of majorities) {
-          for (const other of majorities) expect(one.some((id) => other.includes(id))).toBe(true);
+        for (const majority of majorities) {
+          for (const other of majorities) expect(majority.some((id) => other.includes(id))).toBe(true);
         }
       }),
       { numRuns: 40 },
     );
   });
 
-  it('value: the best that every member of some majority has reached', () => {
+  it('returns the highest value that every member of some majority has reached', () => {
     fc.assert(
-      fc.property(some, values, (voters, reached) => {
+      fc.property(nonEmptyIds, values, (voters, reached) => {
         const valueOf = (id: string): number => reached[id] ?? 0;
         const best = Math.max(...choose(voters, majorityCount(voters.length)).map((m) => Math.min(...m.map(valueOf))));
         expect(majorityValue(voters, valueOf)).toBe(best);
@@ -44,9 +44,9 @@ describe('majority', () => {
     );
   });
 
-  it('vote: won if a majority granted, lost if none still can', () => {
+  it('wins a vote if a majority granted it, and loses if no majority is possible', () => {
     fc.assert(
-      fc.property(some, ballots, (voters, votes) => {
+      fc.property(nonEmptyIds, ballots, (voters, votes) => {
         const majorities = choose(voters, majorityCount(voters.length));
         const won = majorities.some((m) => m.every((id) => votes.get(id) === true));
         const open = majorities.some((m) => m.every((id) => votes.get(id) !== false));
@@ -58,9 +58,9 @@ describe('majority', () => {
 });
 
 describe('joint quorum', () => {
-  it('reaches what both halves have reached', () => {
+  it('returns the lower value of the two halves of a joint configuration', () => {
     fc.assert(
-      fc.property(some, ids, values, (incoming, outgoing, reached) => {
+      fc.property(nonEmptyIds, ids, values, (incoming, outgoing, reached) => {
         const valueOf = (id: string): number => reached[id] ?? 0;
         const both = Math.min(majorityValue(incoming, valueOf), majorityValue(outgoing, valueOf));
         expect(quorumValue(joint(incoming, outgoing), valueOf)).toBe(both);
@@ -68,9 +68,9 @@ describe('joint quorum', () => {
     );
   });
 
-  it('of equal halves is the plain quorum, and order of names does not matter', () => {
+  it('treats a joint configuration with equal halves as a simple one, in any order', () => {
     fc.assert(
-      fc.property(some, values, ballots, (voters, reached, votes) => {
+      fc.property(nonEmptyIds, values, ballots, (voters, reached, votes) => {
         const valueOf = (id: string): number => reached[id] ?? 0;
         const mirrored = joint(voters, voters.toReversed());
         expect(quorumValue(mirrored, valueOf)).toBe(majorityValue(voters, valueOf));
@@ -79,9 +79,9 @@ describe('joint quorum', () => {
     );
   });
 
-  it('is won only where both halves are, lost where either is', () => {
+  it('wins a joint vote only if both halves win, and loses if either loses', () => {
     fc.assert(
-      fc.property(some, some, ballots, (incoming, outgoing, votes) => {
+      fc.property(nonEmptyIds, nonEmptyIds, ballots, (incoming, outgoing, votes) => {
         const halves = [majorityVote(incoming, votes), majorityVote(outgoing, votes)];
         const expected = halves.includes('lost') ? 'lost' : halves.includes('pending') ? 'pending' : 'won';
         expect(quorumVote(joint(incoming, outgoing), votes)).toBe(expected);

@@ -1,6 +1,6 @@
 /**
- * Majority arithmetic, by sorting: clever incremental versions of this have lost data elsewhere (openraft#1802).
- * In a joint configuration a decision needs both halves, so every result is the weaker of the two (§6).
+ * Quorum calculations. They simply sort, because incremental versions have lost data elsewhere (openraft#1802). In a
+ * joint configuration a decision needs both majorities, so each result is the weaker of the two (§6).
  */
 import type { ConfState, ReplicaId } from './types.ts';
 
@@ -10,14 +10,14 @@ export function majorityCount(voterCount: number): number {
   return Math.floor(voterCount / 2) + 1;
 }
 
-/** The highest value that a majority of `ids` has reached. Infinity for no ids: an empty half agrees with anything. */
+/** The highest value that a majority of `ids` has reached. Infinity if `ids` is empty, so that it sets no limit. */
 export function majorityValue(ids: readonly ReplicaId[], valueOf: (id: ReplicaId) => number): number {
   if (ids.length === 0) return Infinity;
   const values = ids.map(valueOf).sort((a, b) => a - b);
   return values[ids.length - majorityCount(ids.length)] ?? 0;
 }
 
-/** The highest value that a quorum has reached: of match indexes the commit index, of times the last contact with a quorum. */
+/** The highest value that a quorum has reached, such as the commit index or the time of the last quorum contact. */
 export function quorumValue(conf: ConfState, valueOf: (id: ReplicaId) => number): number {
   return Math.min(majorityValue(conf.voters, valueOf), majorityValue(conf.votersOutgoing, valueOf));
 }
@@ -50,7 +50,7 @@ export function isJoint(conf: ConfState): boolean {
   return conf.votersOutgoing.length > 0;
 }
 
-/** Everyone in the configuration, learners included, sorted: no decision may hang on the order of a map. */
+/** All members, including learners. Sorted, so that behavior does not depend on insertion order. */
 export function membersOf(conf: ConfState): ReplicaId[] {
   return [...new Set([...conf.voters, ...conf.votersOutgoing, ...conf.learners])].sort();
 }

@@ -1,91 +1,93 @@
-/** What the core does beyond the paper: limits, refusals, faults of disk and loop, divergence, and how it ends. */
+/** Tests for behavior beyond the paper: limits, rejections, disk and event loop stalls, divergence and halting. */
 import { describe, expect, it } from 'vitest';
-import { ackOf, appendOf, entryOf, LoneCore, type LoneOptions } from '../testing/lone-core.ts';
+import { ackOf, appendOf, entryOf, CoreHarness, type CoreHarnessOptions } from '../testing/core-harness.ts';
 import { resolveConfig } from './config.ts';
 import { createCore } from './raft.ts';
 import { EMPTY_CONF } from './types.ts';
 
-const leader = (options: LoneOptions = {}): LoneCore => {
-  const lone = new LoneCore(options).elect();
-  return lone.receive('b', ackOf(lone.core.status().term, 1)).look();
+const leader = (options: CoreHarnessOptions = {}): CoreHarness => {
+  const node = new CoreHarness(options).elect();
+  return node.receive('b', ackOf(node.core.status().term, 1)).clearSeen();
 };
 
-const outcomes = (lone: LoneCore): string[] =>
-  lone.effects('proposed').flatMap((effect) => effect.outcomes.map((one) => (one.accepted ? 'accepted' : one.refused)));
+const outcomes = (node: CoreHarness): string[] =>
+  node
+    .effects('proposed')
+    .flatMap((effect) => effect.outcomes.map((outcome) => (outcome.accepted ? 'accepted' : outcome.refused)));
 
 describe('limits', () => {
-  it('uncommitted bytes are bounded, and free again once committed', () => {
-    const lone = leader({ config: { maxUncommittedBytes: 1000 } }).propose(3, 400);
-    expect(outcomes(lone)).toEqual(['accepted', 'accepted', 'overloaded']);
-    lone.write().receive('b', ackOf(1, 3)).look().propose(1, 400);
-    expect(outcomes(lone)).toEqual(['accepted']);
-    expect(lone.core.status().uncommittedBytes).toBe(464);
+  it('limits uncommitted bytes and frees them on commit', () => {
+    const node = leader({ config: { maxUncommittedBytes: 1000 } }).propose(3, 400);
+    expect(outcomes(node)).toEqual(['accepted', 'accepted', 'overloaded']);
+    node.write().receive('b', ackOf(1, 3)).clearSeen().propose(1, 400);
+    expect(outcomes(node)).toEqual(['accepted']);
+    expect(node.core.status().uncommittedBytes).toBe(464);
   });
 
-  it('one proposal larger than the limit passes when nothing else waits', () => {
+  it('accepts one oversized proposal if nothing else is uncommitted', () => {
     expect(outcomes(leader({ config: { maxUncommittedBytes: 1000 } }).propose(2, 5000))).toEqual([
       'accepted',
       'overloaded',
     ]);
   });
 
-  it('a state machine that lags too far behind stops the intake', () => {
-    const lone = leader({ config: { maxUnappliedEntries: 3 } })
+  it('rejects proposals while the state machine lags too far behind', () => {
+    const node = leader({ config: { maxUnappliedEntries: 3 } })
       .propose(4)
       .write()
       .receive('b', ackOf(1, 5))
-      .look();
-    expect(outcomes(lone.propose(1))).toEqual(['overloaded']);
-    lone.step({ type: 'applied', nowMs: lone.nowMs, wallMs: 0, index: 5, digest: '' });
-    expect(outcomes(lone.look().propose(1))).toEqual(['accepted']);
+      .clearSeen();
+    expect(outcomes(node.propose(1))).toEqual(['overloaded']);
+    node.step({ type: 'applied', nowMs: node.nowMs, wallMs: 0, index: 5, digest: '' });
+    expect(outcomes(node.clearSeen().propose(1))).toEqual(['accepted']);
   });
 
-  it('reads wait in a bounded queue', () => {
-    const lone = leader({ config: { maxPendingReads: 2 } });
-    for (const seq of [1, 2, 3]) lone.step({ type: 'read-index', nowMs: lone.nowMs, seq });
-    expect(lone.effects('read-failed')).toEqual([{ type: 'read-failed', seq: 3, refused: 'overloaded' }]);
+  it('rejects reads when the read queue is full', () => {
+    const node = leader({ config: { maxPendingReads: 2 } });
+    for (const seq of [1, 2, 3]) node.step({ type: 'read-index', nowMs: node.nowMs, seq });
+    expect(node.effects('read-failed')).toEqual([{ type: 'read-failed', seq: 3, refused: 'overloaded' }]);
   });
 
-  it('appends are cut to size, and the window holds the rest back', () => {
-    const lone = leader({ config: { maxAppendBytes: 300, maxInflightBytes: 600 } });
-    lone.receive('c', ackOf(1, 1)).look().propose(10, 100);
-    const toB = lone.sent('append').filter(({ to }) => to === 'b');
+  it('splits appends by size and stops sending when the in-flight window is full', () => {
+    const node = leader({ config: { maxAppendBytes: 300, maxInflightBytes: 600 } });
+    node.receive('c', ackOf(1, 1)).clearSeen().propose(10, 100);
+    const toB = node.sent('append').filter(({ to }) => to === 'b');
     expect(toB.map(({ message }) => message.entries.length)).toEqual([1, 1, 1, 1]);
-    lone.look().write().receive('b', ackOf(1, 3));
-    expect(lone.sent('append').filter(({ to }) => to === 'b')).toHaveLength(2);
+    node.clearSeen().write().receive('b', ackOf(1, 3));
+    expect(node.sent('append').filter(({ to }) => to === 'b')).toHaveLength(2);
   });
 
-  it('settings that contradict each other are all named at once', () => {
+  it('reports all contradictory settings in one error', () => {
     expect(() => resolveConfig({ heartbeatMs: 500, electionMinMs: 400, electionMaxMs: 300 })).toThrow(
       /electionMinMs \(400\).*electionMaxMs \(300\).*heartbeatMs \(500\)/,
     );
   });
 });
 
-describe('every caller gets an answer', () => {
-  it('without a leader', () => {
-    const lone = new LoneCore().look().propose(1).step({ type: 'read-index', nowMs: 0, seq: 1 });
-    expect(outcomes(lone)).toEqual(['no-leader']);
-    expect(lone.effects('read-failed')).toMatchObject([{ refused: 'no-leader' }]);
+describe('failed requests', () => {
+  it('rejects proposals and reads if there is no leader', () => {
+    const node = new CoreHarness().clearSeen().propose(1).step({ type: 'read-index', nowMs: 0, seq: 1 });
+    expect(outcomes(node)).toEqual(['no-leader']);
+    expect(node.effects('read-failed')).toMatchObject([{ refused: 'no-leader' }]);
   });
 
-  it('when the leader leaves office for lack of a quorum', () => {
-    const lone = leader().step({ type: 'read-index', nowMs: 0, seq: 1 });
-    for (let round = 0; round < 20; round += 1) lone.tick(100);
-    expect(lone.core.status()).toMatchObject({ role: expect.not.stringMatching('leader'), quorum: false });
-    expect(lone.effects('read-failed')).toMatchObject([{ seq: 1, refused: 'no-quorum' }]);
+  it('fails pending reads when the leader steps down after losing its quorum', () => {
+    const node = leader().step({ type: 'read-index', nowMs: 0, seq: 1 });
+    for (let round = 0; round < 20; round += 1) node.tick(100);
+    expect(node.core.status()).toMatchObject({ role: expect.not.stringMatching('leader'), quorum: false });
+    expect(node.effects('read-failed')).toMatchObject([{ seq: 1, refused: 'no-quorum' }]);
   });
 
-  it('when the leader that was asked to confirm a read is silent, or another takes its place', () => {
-    const lone = new LoneCore().receive('b', appendOf(1, [0, 0], [])).look();
-    lone.step({ type: 'read-index', nowMs: lone.nowMs, seq: 1 });
-    lone.receive('c', appendOf(2, [0, 0], []));
-    expect(lone.effects('read-failed')).toMatchObject([{ seq: 1, refused: 'no-leader' }]);
-    lone.look().step({ type: 'read-index', nowMs: lone.nowMs, seq: 2 });
+  it('fails a forwarded read if the leader changes or does not respond', () => {
+    const node = new CoreHarness().receive('b', appendOf(1, [0, 0], [])).clearSeen();
+    node.step({ type: 'read-index', nowMs: node.nowMs, seq: 1 });
+    node.receive('c', appendOf(2, [0, 0], []));
+    expect(node.effects('read-failed')).toMatchObject([{ seq: 1, refused: 'no-leader' }]);
+    node.clearSeen().step({ type: 'read-index', nowMs: node.nowMs, seq: 2 });
     for (let round = 0; round < 10; round += 1) {
-      lone.receive('c', { type: 'heartbeat', term: 2, commit: 0, readSeq: 0 }).tick(100);
+      node.receive('c', { type: 'heartbeat', term: 2, commit: 0, readSeq: 0 }).tick(100);
     }
-    expect(lone.effects('read-failed')).toMatchObject([{ seq: 2, refused: 'no-quorum' }]);
+    expect(node.effects('read-failed')).toMatchObject([{ seq: 2, refused: 'no-quorum' }]);
   });
 });
 
@@ -93,13 +95,13 @@ describe('forwarded requests', () => {
   const proposals = [{ seq: 7, data: new Uint8Array(0) }];
   const change = { steps: [{ op: 'add-learner', id: 'd' }], context: new Uint8Array(0) } as const;
 
-  it('are good for the term in which they were sent, so that a later term settles their fate', () => {
-    const lone = leader({ hard: { term: 4 } });
-    lone.receive('b', { type: 'forward', term: 4, proposals });
-    lone.receive('b', { type: 'forward-conf', term: 4, seq: 8, change });
-    lone.receive('b', { type: 'forward', term: 5, proposals });
-    const answers = lone.sent('forward-response').flatMap(({ message }) => message.results);
-    expect(answers.map(({ seq, refused }) => [seq, refused])).toEqual([
+  it('rejects forwarded requests that were sent in an earlier term', () => {
+    const node = leader({ hard: { term: 4 } });
+    node.receive('b', { type: 'forward', term: 4, proposals });
+    node.receive('b', { type: 'forward-conf', term: 4, seq: 8, change });
+    node.receive('b', { type: 'forward', term: 5, proposals });
+    const results = node.sent('forward-response').flatMap(({ message }) => message.results);
+    expect(results.map(({ seq, refused }) => [seq, refused])).toEqual([
       [7, 'not-leader'],
       [8, 'not-leader'],
       [7, null],
@@ -107,91 +109,104 @@ describe('forwarded requests', () => {
   });
 });
 
-describe('commit news that may wait', () => {
-  const told = (lone: LoneCore): string[] => lone.sent('append').map(({ to, message }) => `${to}:${message.commit}`);
-  const delayed = (): LoneCore => leader({ config: { commitDelayMs: 2 } });
+describe('delayed commit notification', () => {
+  const sentCommits = (node: CoreHarness): string[] =>
+    node.sent('append').map(({ to, message }) => `${to}:${message.commit}`);
+  const delayed = (): CoreHarness => leader({ config: { commitDelayMs: 2 } });
 
-  it('travels with the next entries', () => {
-    const lone = delayed().receive('c', ackOf(1, 1)).look().propose(1).write().look().receive('b', ackOf(1, 2));
-    expect(lone.core.status().commit).toBe(2);
-    expect(told(lone)).toEqual([]);
-    lone.propose(1);
-    expect(told(lone)).toEqual(['b:2', 'c:2']);
-    expect(told(lone.look().tick(2))).toEqual([]);
+  it('piggybacks the commit index on the next entries', () => {
+    const node = delayed()
+      .receive('c', ackOf(1, 1))
+      .clearSeen()
+      .propose(1)
+      .write()
+      .clearSeen()
+      .receive('b', ackOf(1, 2));
+    expect(node.core.status().commit).toBe(2);
+    expect(sentCommits(node)).toEqual([]);
+    node.propose(1);
+    expect(sentCommits(node)).toEqual(['b:2', 'c:2']);
+    expect(sentCommits(node.clearSeen().tick(2))).toEqual([]);
   });
 
-  it('goes by itself where no entries follow in time', () => {
-    const lone = delayed().receive('c', ackOf(1, 1)).look().propose(1).write().look().receive('b', ackOf(1, 2));
-    expect(lone.effects('wake-at').map(({ atMs }) => atMs)).toEqual([lone.nowMs + 2]);
-    expect(told(lone.tick(2))).toEqual(['b:2', 'c:2']);
-    expect(told(lone.look().tick(2))).toEqual([]);
+  it('sends the commit index on its own if no entries follow in time', () => {
+    const node = delayed()
+      .receive('c', ackOf(1, 1))
+      .clearSeen()
+      .propose(1)
+      .write()
+      .clearSeen()
+      .receive('b', ackOf(1, 2));
+    expect(node.effects('wake-at').map(({ atMs }) => atMs)).toEqual([node.nowMs + 2]);
+    expect(sentCommits(node.tick(2))).toEqual(['b:2', 'c:2']);
+    expect(sentCommits(node.clearSeen().tick(2))).toEqual([]);
   });
 
-  it('reaches the replica that waits for its own proposal at once', () => {
-    const lone = delayed().receive('c', ackOf(1, 1)).look();
-    lone
+  it('sends the commit index immediately to the replica that made the proposal', () => {
+    const node = delayed().receive('c', ackOf(1, 1)).clearSeen();
+    node
       .receive('c', { type: 'forward', term: 1, proposals: [{ seq: 7, data: new Uint8Array(1) }] })
       .write()
-      .look();
-    expect(told(lone.receive('b', ackOf(1, 2)))).toEqual(['c:2']);
+      .clearSeen();
+    expect(sentCommits(node.receive('b', ackOf(1, 2)))).toEqual(['c:2']);
   });
 
-  it('is never kept back for a change of membership', () => {
-    const lone = delayed().receive('c', ackOf(1, 1)).look();
+  it('never delays the commit index of a membership change', () => {
+    const node = delayed().receive('c', ackOf(1, 1)).clearSeen();
     const change = { steps: [{ op: 'add-learner', id: 'd' }], context: new Uint8Array(0) } as const;
-    lone.step({ type: 'propose-conf', nowMs: lone.nowMs, wallMs: 0, seq: 1, change }).write().look();
-    expect(told(lone.receive('b', ackOf(1, 2))).slice(0, 2)).toEqual(['b:2', 'c:2']);
+    node.step({ type: 'propose-conf', nowMs: node.nowMs, wallMs: 0, seq: 1, change }).write().clearSeen();
+    expect(sentCommits(node.receive('b', ackOf(1, 2))).slice(0, 2)).toEqual(['b:2', 'c:2']);
   });
 });
 
-describe('disk and loop', () => {
-  it('a full disk refuses, and a stalled one hands over or steps down', () => {
-    const lone = leader();
-    lone.step({ type: 'disk', nowMs: lone.nowMs, stalled: false, full: true }).propose(1);
-    expect(outcomes(lone)).toEqual(['disk-full']);
-    lone.step({ type: 'disk', nowMs: lone.nowMs, stalled: true, full: false });
-    expect(lone.sent('timeout-now').map(({ to }) => to)).toEqual(['b']);
-    lone.tick(400);
-    expect(lone.core.status()).toMatchObject({ role: 'follower', leader: null });
+describe('disk and event loop', () => {
+  it('rejects proposals on a full disk, and transfers leadership or steps down on a stalled one', () => {
+    const node = leader();
+    node.step({ type: 'disk', nowMs: node.nowMs, stalled: false, full: true }).propose(1);
+    expect(outcomes(node)).toEqual(['disk-full']);
+    node.step({ type: 'disk', nowMs: node.nowMs, stalled: true, full: false });
+    expect(node.sent('timeout-now').map(({ to }) => to)).toEqual(['b']);
+    node.tick(400);
+    expect(node.core.status()).toMatchObject({ role: 'follower', leader: null });
   });
 
-  it('a link that breaks while a follower is probed does not send the probe back to the beginning', () => {
-    const lone = new LoneCore({ terms: [1, 1, 1] }).elect().look();
-    lone.step({ type: 'link-down', nowMs: lone.nowMs, peer: 'c', reset: false });
-    lone.step({ type: 'link-up', nowMs: lone.nowMs, peer: 'c' });
-    const probes = lone.sent('append').filter(({ to }) => to === 'c');
+  it('keeps the probe position when the link to a follower breaks', () => {
+    const node = new CoreHarness({ terms: [1, 1, 1] }).elect().clearSeen();
+    node.step({ type: 'link-down', nowMs: node.nowMs, peer: 'c', reset: false });
+    node.step({ type: 'link-up', nowMs: node.nowMs, peer: 'c' });
+    const probes = node.sent('append').filter(({ to }) => to === 'c');
     expect(probes.map(({ message }) => message.prevIndex)).toEqual([3]);
   });
 
-  it('a replica on a stalled disk does not campaign', () => {
-    const lone = new LoneCore().step({ type: 'disk', nowMs: 0, stalled: true, full: false });
-    for (let round = 0; round < 20; round += 1) lone.tick(100);
-    expect(lone.core.status().role).toBe('follower');
+  it('does not campaign while its disk is stalled', () => {
+    const node = new CoreHarness().step({ type: 'disk', nowMs: 0, stalled: true, full: false });
+    for (let round = 0; round < 20; round += 1) node.tick(100);
+    expect(node.core.status().role).toBe('follower');
   });
 
-  it('a commit index that nothing else carries reaches the disk by itself', () => {
-    const lone = leader().write().look();
-    for (let round = 0; round < 5; round += 1) lone.tick(100);
-    expect(lone.effects('persist').map(({ hard, append }) => [hard.commit, append.length])).toEqual([[1, 0]]);
+  it('persists the commit index on its own if no other write carries it', () => {
+    const node = leader().write().clearSeen();
+    for (let round = 0; round < 5; round += 1) node.tick(100);
+    expect(node.effects('persist').map(({ hard, append }) => [hard.commit, append.length])).toEqual([[1, 0]]);
   });
 
-  const stampsOf = (lone: LoneCore): number[] =>
-    lone.effects('persist').flatMap(({ append }) => append.map(({ stampMs }) => stampMs));
-  const proposeAt = (lone: LoneCore, nowMs: number, wallMs: number): LoneCore =>
-    lone.step({ type: 'propose', nowMs, wallMs, proposals: [{ seq: nowMs, data: new Uint8Array(0) }] });
+  const stampsOf = (node: CoreHarness): number[] =>
+    node.effects('persist').flatMap(({ append }) => append.map(({ stampMs }) => stampMs));
+  const proposeAt = (node: CoreHarness, nowMs: number, wallMs: number): CoreHarness =>
+    node.step({ type: 'propose', nowMs, wallMs, proposals: [{ seq: nowMs, data: new Uint8Array(0) }] });
 
-  it('log time goes on at its own pace, whatever the wall clock of the leader does', () => {
-    const lone = leader().look();
-    proposeAt(lone, 1_000, 5_000_000);
-    proposeAt(lone, 2_000, 5_001_000 + 3_600_000);
-    proposeAt(lone, 3_000, 10);
-    const [first = 0, second = 0, third = 0] = stampsOf(lone);
-    // A second each, and half a millisecond toward what the wall clock says.
+  it("advances log time steadily when the leader's wall clock jumps", () => {
+    const node = leader().clearSeen();
+    proposeAt(node, 1_000, 5_000_000);
+    proposeAt(node, 2_000, 5_001_000 + 3_600_000);
+    proposeAt(node, 3_000, 10);
+    const [first = 0, second = 0, third = 0] = stampsOf(node);
+    // Each step is one second, plus up to half a millisecond of slew toward the wall clock.
     expect([second - first, third - second].every((ms) => ms >= 999 && ms <= 1_001)).toBe(true);
   });
 
-  it('a new leader continues the time of the log, not that of its own wall clock', () => {
-    const lone = new LoneCore();
+  it('continues log time on a new leader instead of using its wall clock', () => {
+    const node = new CoreHarness();
     const entry = {
       index: 1,
       term: 1,
@@ -201,24 +216,24 @@ describe('disk and loop', () => {
       seq: 0,
       data: new Uint8Array(0),
     } as const;
-    lone.receive('b', { type: 'append', term: 1, prevIndex: 0, prevTerm: 0, entries: [entry], commit: 0 }).write();
-    const heardAtMs = lone.nowMs;
-    lone.look().timeout();
-    lone.receive('b', { type: 'vote-response', term: 2, pre: true, granted: true }).write();
-    lone.receive('b', { type: 'vote-response', term: 2, pre: false, granted: true });
-    const [stamp = 0] = stampsOf(lone);
+    node.receive('b', { type: 'append', term: 1, prevIndex: 0, prevTerm: 0, entries: [entry], commit: 0 }).write();
+    const receivedAtMs = node.nowMs;
+    node.clearSeen().timeout();
+    node.receive('b', { type: 'vote-response', term: 2, pre: true, granted: true }).write();
+    node.receive('b', { type: 'vote-response', term: 2, pre: false, granted: true });
+    const [stamp = 0] = stampsOf(node);
     expect(stamp).toBeGreaterThanOrEqual(7_000_000);
-    expect(stamp - 7_000_000).toBeLessThanOrEqual(lone.nowMs - heardAtMs);
+    expect(stamp - 7_000_000).toBeLessThanOrEqual(node.nowMs - receivedAtMs);
   });
 
-  it('stamps are whole milliseconds: the leader applies the very stamp that wire and disk carry to the others', () => {
-    const lone = new LoneCore().look().timeout();
-    lone.receive('b', { type: 'vote-response', term: 1, pre: true, granted: true });
-    lone.receive('b', { type: 'vote-response', term: 1, pre: false, granted: true });
-    // Its own vote becomes durable between two milliseconds, by an event that carries no wall clock.
-    lone.nowMs += 0.25;
-    lone.write();
-    const stamps = lone.effects('persist').flatMap(({ append }) => append.map(({ stampMs }) => stampMs));
+  it('uses whole milliseconds for timestamps, so that the leader applies the same value as its followers', () => {
+    const node = new CoreHarness().clearSeen().timeout();
+    node.receive('b', { type: 'vote-response', term: 1, pre: true, granted: true });
+    node.receive('b', { type: 'vote-response', term: 1, pre: false, granted: true });
+    // The self-vote becomes durable at a fractional millisecond, in an event that has no wall clock.
+    node.nowMs += 0.25;
+    node.write();
+    const stamps = node.effects('persist').flatMap(({ append }) => append.map(({ stampMs }) => stampMs));
     expect(stamps).toHaveLength(1);
     expect(stamps.every(Number.isInteger)).toBe(true);
   });
@@ -227,28 +242,28 @@ describe('disk and loop', () => {
 describe('divergence', () => {
   const report = (index: number, digest: string) =>
     ({ ...ackOf(1, 1), digestIndex: index, digest }) as ReturnType<typeof ackOf>;
-  const checkpoint = (lone: LoneCore, digest: string): LoneCore =>
-    lone.step({ type: 'applied', nowMs: lone.nowMs, wallMs: 0, index: 1, digest });
+  const checkpoint = (node: CoreHarness, digest: string): CoreHarness =>
+    node.step({ type: 'applied', nowMs: node.nowMs, wallMs: 0, index: 1, digest });
 
-  it('equal digests are no news', () => {
-    const lone = checkpoint(leader(), 'x').receive('b', report(1, 'x')).receive('c', report(1, 'x'));
-    expect(lone.effects('diverged')).toEqual([]);
+  it('reports no divergence if the digests are equal', () => {
+    const node = checkpoint(leader(), 'x').receive('b', report(1, 'x')).receive('c', report(1, 'x'));
+    expect(node.effects('diverged')).toEqual([]);
   });
 
-  it('the odd one is named once, whoever reports first', () => {
-    const lone = leader().receive('b', report(1, 'y')).receive('c', report(1, 'x'));
-    checkpoint(lone, 'x').receive('b', report(1, 'y'));
-    expect(lone.effects('diverged')).toEqual([{ type: 'diverged', replica: 'b', index: 1, ours: 'x', theirs: 'y' }]);
+  it("reports a diverged replica once, even if its digest arrives before the leader's", () => {
+    const node = leader().receive('b', report(1, 'y')).receive('c', report(1, 'x'));
+    checkpoint(node, 'x').receive('b', report(1, 'y'));
+    expect(node.effects('diverged')).toEqual([{ type: 'diverged', replica: 'b', index: 1, ours: 'x', theirs: 'y' }]);
   });
 
-  it('a majority is right against the leader', () => {
-    const lone = checkpoint(leader(), 'x').receive('b', report(1, 'y')).receive('c', report(1, 'y'));
-    expect(lone.effects('diverged')).toEqual([{ type: 'diverged', replica: 'a', index: 1, ours: 'x', theirs: 'y' }]);
+  it('reports the leader as diverged if a majority disagrees with it', () => {
+    const node = checkpoint(leader(), 'x').receive('b', report(1, 'y')).receive('c', report(1, 'y'));
+    expect(node.effects('diverged')).toEqual([{ type: 'diverged', replica: 'a', index: 1, ours: 'x', theirs: 'y' }]);
   });
 });
 
-describe('the end', () => {
-  it('a broken invariant gives one halt and then nothing', () => {
+describe('halting and determinism', () => {
+  it('emits one halt on an invariant violation and no effects afterwards', () => {
     const options = { config: {}, seed: 1, mayVote: true, nowMs: 0, wallMs: 0 };
     const recovered = {
       hard: { term: 1, vote: null, commit: 1 },
@@ -261,13 +276,13 @@ describe('the end', () => {
     const message = appendOf(1, [0, 0], []);
     const from = (id: string) => core.step({ type: 'receive', nowMs: 1, wallMs: 1, from: id, message });
     expect(from('b').some(({ type }) => type === 'halt')).toBe(false);
-    // Two leaders in one term: one of us is not to be trusted.
+    // A second leader in the same term violates election safety.
     expect(from('c')).toEqual([{ type: 'halt', reason: 'invariant in receive: one leader per term' }]);
     expect(from('b')).toEqual([]);
     expect(core.status().halted).toBe(true);
   });
 
-  it('what does not hang together is not started from', () => {
+  it('refuses to start as a voter from inconsistent recovered state', () => {
     const recovered = {
       hard: { term: 1, vote: null, commit: 5 },
       snapshot: null,
@@ -280,10 +295,10 @@ describe('the end', () => {
     expect(createCore({ ...options, mayVote: false }).status().commit).toBe(0);
   });
 
-  it('the same events give the same effects', () => {
+  it('produces the same effects for the same events', () => {
     const run = (): string => {
-      const lone = leader().propose(3).write().receive('b', ackOf(1, 4)).tick(100);
-      return JSON.stringify(lone.seen);
+      const node = leader().propose(3).write().receive('b', ackOf(1, 4)).tick(100);
+      return JSON.stringify(node.seen);
     };
     expect(run()).toBe(run());
   });

@@ -1,10 +1,10 @@
 /**
- * The core: `createCore(options)` gives `step(event) -> effects` and `status()`. The only file that owns control flow:
- * first the rule of terms, then one switch over what happened, then what follows from any step.
+ * The Raft core: `createCore(options)` returns `step(event) -> effects` and `status()`. This file holds all top-level
+ * control flow: the term rules, the dispatch of events, and the work that follows every step.
  */
-import { handOver, handleApplied } from './applying.ts';
+import { deliverCommitted, handleApplied } from './applying.ts';
 import { assert, InvariantError } from './assert.ts';
-import { noteReport } from './digests.ts';
+import { recordReport } from './digests.ts';
 import { handlePersisted, takeWrite } from './durability.ts';
 import type { Effect } from './effects.ts';
 import {
@@ -21,8 +21,8 @@ import {
 } from './election.ts';
 import type { Event } from './events.ts';
 import { handleAppend, handleHeartbeat } from './following.ts';
-import { checkDeep, checkState, checkTransition, remember } from './invariants.ts';
-import { retireIfDue } from './membership.ts';
+import { checkDeep, checkState, checkTransition, captureState } from './invariants.ts';
+import { stepDownIfRemoved } from './membership.ts';
 import type { Busy, Message } from './messages.ts';
 import { send } from './outbox.ts';
 import type { CoreOptions, CoreStatus, RaftCore } from './port.ts';
@@ -37,18 +37,18 @@ import {
   requestRead,
 } from './reads.ts';
 import { broadcastCommit, handleAppendResponse, handleHeartbeatResponse, sendAppend } from './replication.ts';
-import { handleBusy } from './patience.ts';
+import { handleBusy } from './grace-periods.ts';
 import { becomeFollower, resetElectionDeadline } from './roles.ts';
 import { handleSnapshotSaved, handleSnapshotSent, installSnapshot } from './snapshotting.ts';
 import { createState, type RaftState } from './state.ts';
 import { describeStatus } from './status.ts';
-import { expireTransfer, finishTransfer, leaveStalledDisk, startTransfer } from './transfer.ts';
+import { expireTransfer, finishTransfer, stepDownIfDiskStalled, startTransfer } from './transfer.ts';
 import type { ReplicaId, Role, Term } from './types.ts';
 
 export { decodeConfEntry, type ConfEntry } from './conf-change.ts';
 export type { CoreOptions, CoreStatus, PeerStatus, RaftCore } from './port.ts';
 
-/** Throws where the options contradict themselves or what was recovered does not hang together. */
+/** Creates a core. Throws if the options are contradictory or the recovered state is inconsistent. */
 export function createCore(options: CoreOptions): RaftCore {
   return new Core(options);
 }
@@ -58,8 +58,8 @@ class Core implements RaftCore {
   readonly #deepChecks: boolean;
   #started = false;
   #halted = false;
-  /** As told by the last `role` effect. */
-  #told: { role: Role; term: Term; leader: ReplicaId | null } | null = null;
+  /** The values in the last `role` effect. */
+  #reportedRole: { role: Role; term: Term; leader: ReplicaId | null } | null = null;
   #wakeAtMs = Infinity;
 
   constructor(options: CoreOptions) {
@@ -74,11 +74,11 @@ class Core implements RaftCore {
   step(event: Event): readonly Effect[] {
     if (this.#halted) return [];
     const s = this.#state;
-    const before = remember(s);
+    const before = captureState(s);
     s.effects = [];
     try {
       readClocks(s, event);
-      // The host has used up its wake-up; should it have come early, it gets another.
+      // The host's timer has fired. If it fired early, a new wake-up must be requested.
       if (event.type === 'time') this.#wakeAtMs = Infinity;
       if (!this.#started) this.#start(s);
       handle(s, event);
@@ -88,32 +88,32 @@ class Core implements RaftCore {
       else checkState(s);
     } catch (error) {
       this.#halted = true;
-      const what = error instanceof InvariantError ? 'invariant' : 'fault';
+      const kind = error instanceof InvariantError ? 'invariant' : 'error';
       return [
-        { type: 'halt', reason: `${what} in ${event.type}: ${error instanceof Error ? error.message : 'unknown'}` },
+        { type: 'halt', reason: `${kind} in ${event.type}: ${error instanceof Error ? error.message : 'unknown'}` },
       ];
     }
     return s.effects;
   }
 
-  /** What the host must know before anything happens. */
+  /** Runs before the first event: reports the configuration, delivers committed entries and starts the timer. */
   #start(s: RaftState): void {
     this.#started = true;
     s.effects.push({ type: 'conf', index: s.applying, conf: s.conf });
-    handOver(s);
+    deliverCommitted(s);
     resetElectionDeadline(s);
-    // Alone there is nobody to wait for.
+    // A sole voter can campaign immediately.
     if (isPromotable(s) && s.conf.voters.length === 1 && s.conf.votersOutgoing.length === 0) {
       s.electionDeadlineMs = s.nowMs;
     }
   }
 
-  /** What follows from any step, in this order: applies, reads, the one write, the role, the next wake-up. */
+  /** Runs after every event: delivers entries, releases reads, then emits the write, the role and the next wake-up. */
   #finish(s: RaftState): void {
-    handOver(s);
+    deliverCommitted(s);
     if (s.leading !== null) {
       finishTransfer(s, s.leading);
-      retireIfDue(s, s.leading);
+      stepDownIfRemoved(s, s.leading);
     }
     if (s.leading !== null) {
       releaseReads(s, s.leading);
@@ -123,22 +123,22 @@ class Core implements RaftCore {
       }
     }
     const write = takeWrite(s);
-    // First of all, so that the disk works while we talk; what needs it waits inside.
+    // The write goes first, so that it runs in parallel with the sends. Messages that depend on it are in `release`.
     if (write !== null) s.effects.unshift(write);
-    this.#tellRole(s);
-    this.#tellWake(s);
+    this.#emitRole(s);
+    this.#emitWakeAt(s);
   }
 
-  #tellRole(s: RaftState): void {
+  #emitRole(s: RaftState): void {
     const { role, term, leader } = s;
-    const told = this.#told;
-    if (told !== null && told.role === role && told.term === term && told.leader === leader) return;
-    this.#told = { role, term, leader };
+    const reported = this.#reportedRole;
+    if (reported !== null && reported.role === role && reported.term === term && reported.leader === leader) return;
+    this.#reportedRole = { role, term, leader };
     s.effects.push({ type: 'role', role, term, leader });
   }
 
-  /** Deadlines mostly move away; an early wake-up costs less than telling each move. */
-  #tellWake(s: RaftState): void {
+  /** Requests a wake-up only if it is earlier than the pending one. An early wake-up is cheaper than rescheduling. */
+  #emitWakeAt(s: RaftState): void {
     const atMs = nextDeadlineMs(s);
     if (atMs === Infinity || (atMs >= this.#wakeAtMs && this.#wakeAtMs > s.nowMs)) return;
     this.#wakeAtMs = atMs;
@@ -182,7 +182,7 @@ function handle(s: RaftState, event: Event): void {
     case 'snapshot-saved':
       return handleSnapshotSaved(s, event.meta, event.compactTo);
     case 'snapshot-received':
-      if (hearLeader(s, event.from, event.term)) installSnapshot(s, event.from, event.meta);
+      if (acceptLeader(s, event.from, event.term)) installSnapshot(s, event.from, event.meta);
       return;
     case 'snapshot-sent':
       if (s.leading !== null) handleSnapshotSent(s.leading, event.to, event.index, event.ok);
@@ -207,19 +207,19 @@ function handleTime(s: RaftState): void {
   }
   if (s.nowMs >= s.leading.commitDueMs) broadcastCommit(s, s.leading);
   expireTransfer(s, s.leading);
-  leaveStalledDisk(s, s.leading);
+  stepDownIfDiskStalled(s, s.leading);
   if (s.leading === null || s.nowMs < s.leading.heartbeatDueMs) return;
   if (checkQuorum(s, s.leading)) broadcastHeartbeat(s, s.leading);
 }
 
-/** We were absent: silence proves nothing about others, but something about ourselves. */
+/** Handles a local stall. Timeouts of peers are reset, but a leader may have been replaced meanwhile. */
 function handleStall(s: RaftState, gapMs: number): void {
   if (s.leading === null) {
     resetElectionDeadline(s);
     return;
   }
   s.leading.quorumGraceMs = s.nowMs + s.config.electionMinMs;
-  // Long enough for another to be elected: make sure of our office before we take more.
+  // The stall was long enough for an election, so confirm leadership before accepting more proposals.
   if (gapMs >= s.config.electionMinMs) {
     s.readSeq += 1;
     s.leading.confirmSeq = s.readSeq;
@@ -230,11 +230,11 @@ function handleStall(s: RaftState, gapMs: number): void {
 function handleLinkDown(s: RaftState, peer: ReplicaId, reset: boolean): void {
   s.down.add(peer);
   const progress = s.leading?.progress.get(peer);
-  // Whatever was under way is lost. Its answer to a heartbeat, or the link's return, starts it again.
+  // In-flight messages are lost. Replication resumes on the next heartbeat response or when the link is back.
   if (progress !== undefined) {
     progress.pendingSnapshot = 0;
     if (reset) progress.busyUntilMs = 0;
-    // A probe keeps its place: begun anew behind `match`, which a new leader does not know yet, it would ask for a snapshot.
+    // A probe keeps its position. Restarting it from `match`, which is 0 on a new leader, could trigger a snapshot.
     if (progress.state !== 'probe') progress.becomeProbe();
   }
   if (reset && s.leader === peer) forgetLeader(s);
@@ -249,46 +249,46 @@ function handleLinkUp(s: RaftState, peer: ReplicaId): void {
   sendAppend(s, peer, progress, 'probe');
 }
 
-/** A disk that does not answer makes a leader useless, however alive its heartbeats look (etcd#13527). */
+/** A leader with a stalled disk must step down, even though it can still send heartbeats (etcd#13527). */
 function handleDisk(s: RaftState, stalled: boolean, full: boolean): void {
   s.diskStalled = stalled;
   s.diskFull = full;
   if (!stalled || s.leading === null) return;
   startTransfer(s, s.leading, null);
-  leaveStalledDisk(s, s.leading);
+  stepDownIfDiskStalled(s, s.leading);
 }
 
-/** §5.1: a later term is adopted, an earlier one is told. */
+/** Applies the term rules of §5.1, then dispatches the message. */
 function receive(s: RaftState, from: ReplicaId, message: Message): void {
   if (from === s.self || !Number.isSafeInteger(message.term) || message.term < 1) return;
   if (message.type === 'busy') return handleBusy(s, from, message.forMs);
-  if (message.term > s.term && !meetLaterTerm(s, from, message)) return;
-  if (message.term < s.term && !meetEarlierTerm(s, from, message)) return;
+  if (message.term > s.term && !handleHigherTerm(s, from, message)) return;
+  if (message.term < s.term && !handleLowerTerm(s, from, message)) return;
   const progress = s.leading?.progress.get(from);
   if (progress !== undefined && message.term === s.term) progress.lastContactMs = s.nowMs;
   dispatch(s, from, message);
 }
 
-/** False where the message is to be ignored. */
-function meetLaterTerm(s: RaftState, from: ReplicaId, message: Message): boolean {
+/** Handles a message with a higher term. Returns false if the message must be ignored. */
+function handleHigherTerm(s: RaftState, from: ReplicaId, message: Message): boolean {
   if (message.type === 'vote') {
     if (!message.transfer && inLease(s)) return false;
-    // Asking beforehand commits nobody to the later term.
+    // A pre-vote request does not change the term.
     if (message.pre) return true;
     if (!s.mayVote) return false;
   }
-  // Our own question, for a term that we have not entered yet.
+  // A granted pre-vote carries the future term that this replica asked about, so do not adopt it.
   if (message.type === 'vote-response' && message.pre && message.granted) return true;
   const isLeader = message.type === 'append' || message.type === 'heartbeat';
   becomeFollower(s, message.term, isLeader ? from : null);
   return true;
 }
 
-function meetEarlierTerm(s: RaftState, from: ReplicaId, message: Exclude<Message, Busy>): boolean {
+function handleLowerTerm(s: RaftState, from: ReplicaId, message: Exclude<Message, Busy>): boolean {
   switch (message.type) {
     case 'append':
     case 'heartbeat':
-      // A leader that we outran by a lost candidacy would never hear of it otherwise (etcd#8501).
+      // Report the higher term, which a lost election left behind. The leader cannot learn it otherwise (etcd#8501).
       send(s, from, {
         type: 'append-response',
         term: s.term,
@@ -309,7 +309,7 @@ function meetEarlierTerm(s: RaftState, from: ReplicaId, message: Exclude<Message
     case 'forward-response':
     case 'read-index':
     case 'read-index-response':
-      // Requests and answers between replicas: their worth does not hang on the term.
+      // Forwarded requests and their responses are handled whatever their term.
       return true;
     case 'vote-response':
     case 'append-response':
@@ -319,8 +319,8 @@ function meetEarlierTerm(s: RaftState, from: ReplicaId, message: Exclude<Message
   }
 }
 
-/** The sender leads `term`. False where that is over. */
-function hearLeader(s: RaftState, from: ReplicaId, term: Term): boolean {
+/** Records contact with the leader of `term`. Returns false if that term is stale. */
+function acceptLeader(s: RaftState, from: ReplicaId, term: Term): boolean {
   if (term < s.term) return false;
   assert(term > s.term || s.leading === null, 'one leader per term');
   assert(term > s.term || s.leader === null || s.leader === from, 'one leader per term');
@@ -337,20 +337,20 @@ function dispatch(s: RaftState, from: ReplicaId, message: Exclude<Message, Busy>
     case 'vote-response':
       return handleVoteResponse(s, from, message);
     case 'append':
-      if (hearLeader(s, from, message.term)) handleAppend(s, from, message);
+      if (acceptLeader(s, from, message.term)) handleAppend(s, from, message);
       return;
     case 'heartbeat':
-      if (hearLeader(s, from, message.term)) handleHeartbeat(s, from, message);
+      if (acceptLeader(s, from, message.term)) handleHeartbeat(s, from, message);
       return;
     case 'append-response':
       if (s.leading === null) return;
-      noteReport(s, s.leading, from, message);
+      recordReport(s, s.leading, from, message);
       return handleAppendResponse(s, s.leading, from, message);
     case 'heartbeat-response':
       if (s.leading !== null) handleHeartbeatResponse(s, s.leading, from, message);
       return;
     case 'timeout-now':
-      // No pre-vote: the leader itself wants it.
+      // Skip the pre-vote, since the leader itself requested this election.
       if (s.leading === null && isPromotable(s)) campaign(s, { pre: false, transfer: true });
       return;
     case 'forward':

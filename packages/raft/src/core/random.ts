@@ -1,5 +1,6 @@
 /**
- * Seeded generator (xoshiro128**, seeded by splitmix32): same seed, same timeouts, on every machine. Not for secrets.
+ * Seeded random generator (xoshiro128**, seeded by splitmix32). The same seed gives the same timeouts on every machine.
+ * Not cryptographically secure.
  */
 
 export class Random {
@@ -21,7 +22,7 @@ export class Random {
     this.#a = next();
     this.#b = next();
     this.#c = next();
-    // The all-zero state is the one from which the generator never leaves.
+    // Avoid the all-zero state, which the generator never leaves.
     this.#d = next() | 1;
   }
 
@@ -38,7 +39,7 @@ export class Random {
     return result;
   }
 
-  /** A whole number of milliseconds from `minMs` to `maxMs`, both included. */
+  /** Returns a random whole number from `minMs` to `maxMs` inclusive. */
   betweenMs(minMs: number, maxMs: number): number {
     return minMs + (this.nextUint32() % (maxMs - minMs + 1));
   }

@@ -1,9 +1,9 @@
 /**
- * Linearizable reads without writing to the log (ReadIndex, §6.4 of the thesis). The leader notes its commit index, makes
- * sure by one round of heartbeats that it still leads, and answers with the index that a reader has to wait for.
+ * Linearizable reads without a log write (ReadIndex, §6.4 of the thesis). The leader records its commit index, confirms
+ * its leadership with a round of heartbeats, and returns the index that the reader must wait for.
  *
- * A round confirms every read that was asked before it was sent. Rounds are numbered; answers are counters, never sets of
- * ids, so a late or duplicated answer can only confirm what it could have confirmed in time (etcd#20418).
+ * A round confirms all reads that were requested before it was sent. Rounds are numbered and responses carry the
+ * number, not a set of ids, so a late or duplicate response cannot confirm a newer read (etcd#20418).
  */
 import type { ProposalRefusal, ReadIndexRequest, ReadIndexResponse } from './messages.ts';
 import { send } from './outbox.ts';
@@ -11,7 +11,7 @@ import { quorumValue } from './quorum.ts';
 import type { Leadership, PendingRead, RaftState } from './state.ts';
 import type { ReplicaId } from './types.ts';
 
-/** Answers every read that waits at this leader: it leads no more. */
+/** Fails all pending reads when the leader steps down. */
 export function failReads(s: RaftState, refused: ProposalRefusal): void {
   for (const read of s.leading?.reads ?? []) refuse(s, read.from, read.seq, refused);
 }
@@ -21,7 +21,7 @@ export function failForwardedReads(s: RaftState, refused: ProposalRefusal): void
   s.forwardedReads.clear();
 }
 
-/** Requests or answers get lost; the caller must not wait for ever. It may ask again under a new number. */
+/** Fails forwarded reads that have timed out, since messages can be lost. The caller may retry with a new `seq`. */
 export function expireForwardedReads(s: RaftState): void {
   for (const [seq, deadlineMs] of s.forwardedReads) {
     if (deadlineMs > s.nowMs) return;
@@ -41,7 +41,7 @@ function grant(s: RaftState, read: PendingRead): void {
   else send(s, from, { type: 'read-index-response', term: s.term, seq, index, refused: null });
 }
 
-/** A caller of this replica asks for a read position. */
+/** Handles a read request from a local caller. */
 export function requestRead(s: RaftState, seq: number): void {
   if (s.leading !== null) return enqueue(s, s.leading, s.self, seq);
   if (s.leader === null) return refuse(s, s.self, seq, 'no-leader');
@@ -64,19 +64,19 @@ export function handleReadIndexResponse(s: RaftState, message: ReadIndexResponse
 
 function enqueue(s: RaftState, leading: Leadership, from: ReplicaId, seq: number): void {
   if (leading.reads.length >= s.config.maxPendingReads) return refuse(s, from, seq, 'overloaded');
-  // Before its first commit a leader may not know of everything that is committed (etcd#7331): the index comes later.
+  // A new leader may not know the commit index until its first commit (etcd#7331), so the index is assigned later.
   const index = s.commit >= leading.termStart ? s.commit : -1;
   leading.reads.push({ seq, from, index, confirmSeq: s.readSeq + 1 });
 }
 
-/** The first entry of the term is committed: reads that waited for it get their index. */
+/** Assigns the commit index to the reads that were waiting for the first commit of the term. */
 export function assignWaitingReads(s: RaftState, leading: Leadership): void {
   for (const read of leading.reads) {
     if (read.index === -1) read.index = s.commit;
   }
 }
 
-/** The newest round that a quorum has answered. */
+/** Returns the latest round that a quorum has confirmed. */
 export function confirmedSeq(s: RaftState, leading: Leadership): number {
   return quorumValue(s.conf, (id) => (id === s.self ? Infinity : (leading.progress.get(id)?.readAck ?? 0)));
 }
@@ -93,13 +93,13 @@ export function releaseReads(s: RaftState, leading: Leadership): void {
   if (count > 0) leading.reads.splice(0, count);
 }
 
-/** True where reads wait for a round that was not sent, and no round is under way that they would crowd. */
+/** Whether reads are waiting for a new round and the previous round is already confirmed. */
 export function needsRound(s: RaftState, leading: Leadership): boolean {
   const last = leading.reads.at(-1);
   return last !== undefined && last.confirmSeq > s.readSeq && confirmedSeq(s, leading) >= leading.readSeqSent;
 }
 
-/** One heartbeat to everyone; closes the round of reads that wait. */
+/** Sends a heartbeat to all members. Starts a new read round if reads are waiting for one. */
 export function broadcastHeartbeat(s: RaftState, leading: Leadership): void {
   const last = leading.reads.at(-1);
   if (last !== undefined && last.confirmSeq > s.readSeq) s.readSeq += 1;

@@ -1,6 +1,6 @@
 /**
- * Moves between roles (figure 4 of the paper), and nothing else: what a new leader sends or a candidate asks is told in
- * replication and election. The only writer of term, role and leader.
+ * Role transitions (figure 4 of the paper). Only this file writes term, role and leader. The messages that a new leader
+ * or candidate sends are in replication.ts and election.ts.
  */
 import { assert } from './assert.ts';
 import { Progress } from './progress.ts';
@@ -10,34 +10,34 @@ import type { ProposalRefusal } from './messages.ts';
 import type { RaftState } from './state.ts';
 import type { ReplicaId, Term } from './types.ts';
 
-/** Whoever waits for the leader waits from now on; randomised anew each time (§5.2). */
+/** Restarts the election timer with a new random timeout (§5.2). */
 export function resetElectionDeadline(s: RaftState): void {
   const { config, random } = s;
   const waitMs =
     s.term === 0
       ? random.betweenMs(config.firstElectionMinMs, config.firstElectionMaxMs)
       : random.betweenMs(config.electionMinMs, config.electionMaxMs);
-  s.electionDeadlineMs = Math.max(s.nowMs + waitMs, s.patientUntilMs, s.leaderBusyUntilMs);
+  s.electionDeadlineMs = Math.max(s.nowMs + waitMs, s.leaderGraceUntilMs, s.leaderBusyUntilMs);
 }
 
 function setLeader(s: RaftState, leader: ReplicaId | null): void {
   if (s.leader === leader) return;
   s.leader = leader;
-  s.patientUntilMs = 0;
+  s.leaderGraceUntilMs = 0;
   s.leaderBusyUntilMs = 0;
-  // The old leader's answer may still come, but nobody can say whether: a read is safe to ask again.
+  // The old leader may never respond. Fail the forwarded reads, which are safe to retry.
   failForwardedReads(s, 'no-leader');
 }
 
 function enterTerm(s: RaftState, term: Term): void {
-  assert(term >= s.term, 'the term never falls');
+  assert(term >= s.term, 'the term must not decrease');
   if (term === s.term) return;
   s.term = term;
   s.vote = null;
   s.matched = 0;
 }
 
-function leaveOffice(s: RaftState, refusal: ProposalRefusal): void {
+function dropLeadership(s: RaftState, refusal: ProposalRefusal): void {
   if (s.leading === null) return;
   failReads(s, refusal);
   s.leading = null;
@@ -49,7 +49,7 @@ export function becomeFollower(
   leader: ReplicaId | null,
   refusal: ProposalRefusal = 'not-leader',
 ): void {
-  leaveOffice(s, refusal);
+  dropLeadership(s, refusal);
   enterTerm(s, term);
   s.role = 'follower';
   s.votes = new Map();
@@ -57,7 +57,7 @@ export function becomeFollower(
   resetElectionDeadline(s);
 }
 
-/** Asks around without raising the term, so a replica that cannot win disturbs nobody (§9.6 of the thesis). */
+/** Starts a pre-vote. The term is unchanged, so a replica that cannot win causes no disruption (§9.6 of the thesis). */
 export function becomePreCandidate(s: RaftState): void {
   assert(s.role !== 'leader', 'a leader does not campaign');
   s.role = 'pre-candidate';
@@ -73,7 +73,7 @@ export function becomeCandidate(s: RaftState): void {
   s.role = 'candidate';
   s.vote = s.self;
   s.votes = new Map();
-  // Counts only once it is on disk.
+  // The self-vote counts only once it is durable.
   s.draft.selfVote = true;
   setLeader(s, null);
   resetElectionDeadline(s);
@@ -92,7 +92,7 @@ export function becomeLeader(s: RaftState): void {
     termStart,
     pendingConfIndex: termStart,
     uncommittedBytes: 0,
-    farewell: 0,
+    stepDownIndex: 0,
     heartbeatDueMs: s.nowMs + s.config.heartbeatMs,
     commitDueMs: Infinity,
     quorumGraceMs: s.nowMs + s.config.electionMaxMs,

@@ -1,6 +1,6 @@
 /**
- * Snapshots: our own (the log before them may go), those we send to a follower that is too far behind, and those we get.
- * The bytes are never seen here; the core decides when one counts.
+ * Snapshots in the core: compacting the log after a local snapshot, sending one to a lagging follower, and installing
+ * one from the leader. The core handles only the metadata, never the bytes.
  */
 import { assert } from './assert.ts';
 import type { SnapshotMeta } from './types.ts';
@@ -9,18 +9,18 @@ import type { Progress } from './progress.ts';
 import type { Leadership, RaftState } from './state.ts';
 import type { Index, ReplicaId } from './types.ts';
 
-/** This replica has written a snapshot of itself. */
+/** Compacts the log after the host has saved a local snapshot. */
 export function handleSnapshotSaved(s: RaftState, meta: SnapshotMeta, compactTo: Index): void {
-  assert(meta.index <= s.applied, 'a snapshot holds only what was applied');
+  assert(meta.index <= s.applied, 'a snapshot must not be beyond the applied index');
   if (meta.index <= (s.snapshot?.index ?? 0)) return;
   s.snapshot = meta;
   s.log.compactTo(Math.min(compactTo, meta.index + 1));
 }
 
-/** The entries that `to` needs are gone: it gets the newest snapshot instead. False where that is no use now. */
+/** Sends the latest snapshot to a follower that needs compacted entries. Returns false if none can be sent now. */
 export function startSnapshot(s: RaftState, to: ReplicaId, progress: Progress): boolean {
   if (s.snapshot === null) return false;
-  // Whoever is silent would not finish it; its next answer asks again.
+  // Skip an unresponsive follower. Its next response triggers another attempt.
   if (s.down.has(to) || s.nowMs - progress.lastContactMs > s.config.electionMaxMs) return false;
   progress.becomeSnapshot(s.snapshot.index);
   s.effects.push({ type: 'send-snapshot', to, term: s.term, meta: s.snapshot });
@@ -32,20 +32,21 @@ export function handleSnapshotSent(leading: Leadership, to: ReplicaId, index: In
   if (progress === undefined || progress.state !== 'snapshot' || progress.pendingSnapshot !== index) return;
   if (!ok) progress.pendingSnapshot = 0;
   progress.becomeProbe();
-  // Its acknowledgement goes on from here; if that is lost, or the transfer failed, the next heartbeat's answer does.
+  // Replication resumes on the follower's acknowledgement or, failing that, on its next heartbeat response.
   progress.paused = true;
 }
 
-/** A snapshot from the leader of this term is here, complete and verified. */
+/** Handles a complete, verified snapshot from the current leader. */
 export function installSnapshot(s: RaftState, from: ReplicaId, meta: SnapshotMeta): void {
-  const known = meta.index <= s.commit;
-  if (!known && s.log.termAt(meta.index) === meta.term) {
-    // We have that very entry, so all before it too: the log stays (§7). Behind it may be what we have acknowledged already.
+  const isStale = meta.index <= s.commit;
+  if (!isStale && s.log.termAt(meta.index) === meta.term) {
+    // The log has the snapshot's last entry, so keep it (§7). It may contain later entries that are already
+    // acknowledged.
     s.commit = meta.index;
     s.matched = Math.max(s.matched, meta.index);
-  } else if (!known) {
+  } else if (!isStale) {
     s.log.resetTo(meta.index, meta.term);
-    // On disk, of what still counts, is what we already acted on; the rest comes with the snapshot.
+    // Until the snapshot is written, only the entries that were already delivered count as durable.
     for (const write of s.writes) write.durableTo = Math.min(write.durableTo, s.applying);
     s.durable = s.applying;
     s.commit = meta.index;
@@ -57,7 +58,7 @@ export function installSnapshot(s: RaftState, from: ReplicaId, meta: SnapshotMet
     type: 'append-response',
     term: s.term,
     rejected: false,
-    index: known ? s.commit : meta.index,
+    index: isStale ? s.commit : meta.index,
     hintIndex: 0,
     hintTerm: 0,
     digestIndex: s.lastCheckpoint.index,
@@ -65,8 +66,8 @@ export function installSnapshot(s: RaftState, from: ReplicaId, meta: SnapshotMet
   });
 }
 
-/** The received snapshot is on disk: the state machine is replaced before anything after it is applied. */
-export function snapshotInForce(s: RaftState, meta: SnapshotMeta): void {
+/** Activates a received snapshot once it is durable. The host restores it before applying any later entry. */
+export function activateSnapshot(s: RaftState, meta: SnapshotMeta): void {
   s.snapshot = meta;
   s.conf = meta.conf;
   s.applying = meta.index;

@@ -1,6 +1,6 @@
 /**
- * Everything that a replica knows, and nothing that it does. Each field says what it means, which file of this folder writes
- * it (where none is named: whoever makes the record, once) and what holds. What holds is checked by invariants.ts.
+ * The state of a replica, without behavior. Each field names the files in this folder that write it. If none is named,
+ * the field is set once at creation. invariants.ts checks the invariants.
  */
 import { resolveConfig, type CoreConfig } from './config.ts';
 import type { Effect } from './effects.ts';
@@ -11,72 +11,77 @@ import type { Progress } from './progress.ts';
 import { Random } from './random.ts';
 import type { ConfState, Entry, HardState, Index, ReplicaId, Role, SnapshotMeta, Term } from './types.ts';
 
-/** A linearizable read that waits for its round of heartbeats at the leader. */
+/** A linearizable read that is waiting at the leader for a round of heartbeats. */
 export interface PendingRead {
-  /** Number of the read at the replica that asked. */
+  /** Sequence number of the read on the requesting replica. */
   readonly seq: number;
-  /** Who asked: ourselves, or the follower that forwarded it and gets the answer. */
+  /** The requesting replica: the leader itself, or the follower that forwarded the read. */
   readonly from: ReplicaId;
-  /** Commit index when it was asked; -1 until the leader has committed an entry of its term (reads). Set once. */
+  /** Commit index at the time of the request, or -1 until the first commit of the term. Written once by reads.ts. */
   index: Index;
-  /** It is confirmed once a quorum answered a heartbeat with this sequence or a later one. */
+  /** The read is confirmed once a quorum has acknowledged a heartbeat with this or a later sequence number. */
   readonly confirmSeq: number;
 }
 
-/** An office that is being handed over. While there is one, nothing is accepted. */
+/** A leadership transfer in progress. The leader rejects proposals meanwhile. */
 export interface Transfer {
-  /** A voter other than ourselves. */
+  /** The target, which is a voter other than the leader. */
   readonly to: ReplicaId;
-  /** When we give up and go on as before, on the monotonic clock. */
+  /** Monotonic time at which the transfer is aborted. */
   readonly deadlineMs: number;
-  /** TimeoutNow was sent: the target has every entry. Written by transfer; never taken back. */
-  asked: boolean;
+  /** Whether the target has caught up and TimeoutNow has been sent. Set by transfer.ts and never cleared. */
+  timeoutNowSent: boolean;
 }
 
-/** Everything that lives and dies with one leadership; dropped as a whole, so nothing leaks into another term. */
+/** Leader-only state. It is dropped as a whole on stepping down, so nothing leaks into another term. */
 export interface Leadership {
   /**
-   * One per other member, sorted by id. Entries written by replication, reads and raft; members come and go in
-   * membership.
+   * Progress of each other member, sorted by id. Updated by replication.ts, reads.ts and raft.ts. membership.ts adds
+   * and removes members.
    */
   readonly progress: Map<ReplicaId, Progress>;
-  /** Index of the no-op with which the term began. Only from here on does counting copies commit (§5.4.2). */
+  /**
+   * Index of the no-op that started the term. Only entries from here on are committed by counting replicas (§5.4.2).
+   */
   readonly termStart: Index;
   /**
-   * No further membership change before everything up to here is in force: one at a time, and none before the no-op. Written
-   * by membership; only rises.
+   * Membership changes are rejected until this index has been delivered, which allows one change at a time and none
+   * before the no-op. Only increases. Written by membership.ts.
    */
   pendingConfIndex: Index;
-  /** Size of what we appended in this term and nobody has committed. Written by replication; never negative. */
+  /** Size of the uncommitted entries appended in this term. Never negative. Written by replication.ts. */
   uncommittedBytes: number;
-  /** We are no voter any more and leave office once this is committed; 0 while we stay. Written by membership, once. */
-  farewell: Index;
-  /** Next heartbeat, on the monotonic clock. Written by reads, which sends them. */
+  /**
+   * If the leader was removed or demoted, it steps down once this index is committed; otherwise 0. Written once by
+   * membership.ts.
+   */
+  stepDownIndex: Index;
+  /** Monotonic time of the next heartbeat. Written by reads.ts, which sends the heartbeats. */
   heartbeatDueMs: number;
   /**
-   * When followers that no entries told of the newest commit index are told by themselves; Infinity where all were. Written
-   * by replication.
+   * When to send the commit index to followers that have not received it with an append, or Infinity if none is
+   * pending. Written by replication.ts.
    */
   commitDueMs: number;
   /**
-   * No step-down for a silent quorum before this time: its answers may still be waiting in our sockets, or it is busy
-   * with a heavy entry. Written by raft and patience.
+   * CheckQuorum is suspended until this time, because responses may still be unread after a stall or the followers may
+   * be applying a heavy entry. Written by raft.ts and grace-periods.ts.
    */
   quorumGraceMs: number;
   /**
-   * Proposals are refused until a quorum answered this read sequence; 0 where nothing is to be confirmed. Written by
-   * raft.
+   * Proposals are rejected until a quorum has confirmed this read sequence, or 0 if no confirmation is needed. Written
+   * by raft.ts.
    */
   confirmSeq: number;
-  /** Reads in the order of their `confirmSeq`; at most `maxPendingReads`. Written by reads. */
+  /** Pending reads in order of `confirmSeq`, at most `maxPendingReads`. Written by reads.ts. */
   reads: PendingRead[];
-  /** Highest read sequence sent in a heartbeat of this term. Written by reads. Invariant: readSeqSent <= readSeq. */
+  /** Highest read sequence sent in a heartbeat of this term. Never above `readSeq`. Written by reads.ts. */
   readSeqSent: number;
-  /** Written by transfer; membership drops it where its target is no voter any more. */
+  /** The transfer in progress. Written by transfer.ts. membership.ts aborts it if the target is no longer a voter. */
   transfer: Transfer | null;
-  /** Digests reported by index; see digests.ts, which writes them and bounds them. */
+  /** Digests reported by followers, by index. Written and bounded by digests.ts. */
   readonly reports: Map<Index, Map<ReplicaId, string>>;
-  /** Replicas already reported as diverged: each is told once per term. Written by digests. */
+  /** Replicas already reported as diverged, so that each is reported once per term. Written by digests.ts. */
   readonly diverged: Set<ReplicaId>;
 }
 
@@ -84,150 +89,148 @@ export interface Leadership {
 export interface PendingWrite {
   readonly io: number;
   /**
-   * Log up to here is on disk once this write is. Lowered by following and snapshotting when the entries are cut off again
-   * (the ABA of asynchronous writes); never raised.
+   * The log is durable up to this index once the write completes. following.ts and snapshotting.ts lower it if the
+   * entries are truncated meanwhile (the ABA problem of asynchronous writes). Never increases.
    */
   durableTo: Index;
-  /** Term in which this write carries our vote for ourselves; 0 where it does not. */
+  /** Term of the self-vote that this write persists, or 0 if there is none. */
   readonly selfVoteTerm: Term;
-  /** Snapshot that is in force once this write is on disk. */
+  /** The snapshot that takes effect when this write completes. */
   readonly install: SnapshotMeta | null;
 }
 
-/** What this step wants written; becomes one persist effect. Begun empty and taken by durability. */
+/** The writes collected during one step. durability.ts turns them into one persist effect. */
 export interface Draft {
-  /** Delete the log from here on, in the same batch; null where nothing conflicts. Written by following. */
+  /** Delete the log from this index on in the same batch, or null if there is no conflict. Written by following.ts. */
   truncateFrom: Index | null;
-  /** In order, behind what is left. Written by following and replication. */
+  /** Entries to append after any truncation. Written by following.ts and replication.ts. */
   append: Entry[];
-  /** Written by snapshotting. */
+  /** A received snapshot to install. Written by snapshotting.ts. */
   install: SnapshotMeta | null;
-  /** The hard state carries our vote for ourselves, which counts once it is on disk. Written by roles. */
+  /** Whether the hard state contains a self-vote, which counts once it is durable. Written by roles.ts. */
   selfVote: boolean;
-  /** Effects that must not be seen before the write is durable: votes, acknowledgements. Written by outbox only. */
+  /** Votes and acknowledgements that must wait until the write is durable. Written only by outbox.ts. */
   release: Effect[];
 }
 
 export interface RaftState {
-  /** Who we are on this disk, for ever. */
+  /** The id of this replica. It never changes for a data directory. */
   readonly self: ReplicaId;
   readonly config: CoreConfig;
-  /** Draws election timeouts, and nothing else. */
+  /** Random generator, used only for election timeouts. */
   readonly random: Random;
-  /** False: this disk may have forgotten promises; never votes, never campaigns. */
+  /** False if the disk may have lost votes or acknowledged entries. The replica then never votes or campaigns. */
   readonly mayVote: boolean;
-  /** Monotonic clock of the event being handled. Written by raft; never falls. */
+  /** Monotonic time of the current event. Never decreases. Written by raft.ts. */
   nowMs: number;
-  /** Wall clock at `wallAtMs` of the monotonic one; only for stamps. Both written by raft. */
+  /** Wall-clock time at the monotonic time `wallAtMs`. Used only for timestamps. Both are written by raft.ts. */
   wallMs: number;
   wallAtMs: number;
   /**
-   * Log time minus the monotonic clock, as the newest entries showed it; null where none came since we started.
-   * Written by log-time.
+   * Offset of log time from the monotonic clock, or null if no entry has been seen since startup. Written by
+   * log-time.ts.
    */
   logLeadMs: number | null;
-  /**
-   * When the newest entry was stamped, by us or, as far as we know, by another leader; on the monotonic clock. Written by
-   * log-time.
-   */
+  /** Monotonic time at which this replica last stamped or received an entry. Written by log-time.ts. */
   stampedAtMs: number;
 
-  /** Latest term seen. Never falls; on disk before anything that depends on it leaves. Written by roles. */
+  /** Latest term seen. Never decreases, and is persisted before dependent messages are sent. Written by roles.ts. */
   term: Term;
   /**
-   * Whom we voted for in `term`. Set at most once per term. Written by election; roles clears it with the term, and
-   * sets it to ourselves.
+   * The candidate that this replica voted for in `term`. Set at most once per term. Written by election.ts. roles.ts
+   * clears it in a new term and sets the self-vote.
    */
   vote: ReplicaId | null;
-  /** Written by roles (figure 4). A candidate or leader voted for itself, and may vote. */
+  /** A candidate or leader has voted for itself and has `mayVote` set. Written by roles.ts (figure 4). */
   role: Role;
-  /** Leader of `term` as far as known. Self exactly while role is leader. Written by roles. */
+  /** The leader of `term`, if known. Equals `self` exactly when the role is leader. Written by roles.ts. */
   leader: ReplicaId | null;
   /**
-   * Appended to by following and replication, cut by following, compacted or begun anew by snapshotting. Contiguous;
-   * terms never fall along it.
+   * The log is contiguous and its terms never decrease. following.ts and replication.ts append to it, following.ts
+   * truncates it, and snapshotting.ts compacts or resets it.
    */
   readonly log: RaftLog;
   /**
-   * Highest index known committed. Never falls. commit <= log.lastIndex. Written by replication as leader, else by
-   * following, election and snapshotting.
+   * Highest index known to be committed. Never decreases, and commit <= log.lastIndex. Written by replication.ts on the
+   * leader, and otherwise by following.ts, election.ts and snapshotting.ts.
    */
   commit: Index;
   /**
-   * Log up to here is on our disk. durable <= log.lastIndex. Raised by durability; lowered by following and
-   * snapshotting where the log is cut off.
+   * Highest index on the local disk, and durable <= log.lastIndex. Raised by durability.ts. Lowered by following.ts and
+   * snapshotting.ts when the log is truncated.
    */
   durable: Index;
   /**
-   * Handed to the host. applied <= applying <= min(commit, durable). Never falls. Membership in force is that of
-   * here. Written by applying and snapshotting.
+   * Highest index delivered to the host. Never decreases, and applied <= applying <= min(commit, durable). Written by
+   * applying.ts and snapshotting.ts.
    */
   applying: Index;
-  /** Reported as applied by the host. Never falls. Written by applying. */
+  /** Highest index that the host reported as applied. Never decreases. Written by applying.ts. */
   applied: Index;
-  /** Newest snapshot on our disk; the log begins at its index + 1 or before. Written by snapshotting. */
+  /** Latest snapshot on the local disk. The log starts at or before its index + 1. Written by snapshotting.ts. */
   snapshot: SnapshotMeta | null;
-  /** Membership in force (the one of `applying`). Written by membership and snapshotting. */
+  /** The configuration in effect at `applying`. Written by membership.ts and snapshotting.ts. */
   conf: ConfState;
-  /** A received snapshot is being written; nothing is applied meanwhile. Written by snapshotting and durability. */
+  /** A received snapshot is being written, so nothing is applied. Written by snapshotting.ts and durability.ts. */
   installing: boolean;
   /**
-   * Follower: our log equals the leader's up to here, proven by an append of this term; 0 where nothing is proven yet. The
-   * leader's commit index is believed no further. Raised by following and snapshotting; roles clears it with the term.
+   * On a follower, the highest index at which an append of this term proved that the log matches the leader's, or 0.
+   * The leader's commit index is adopted only up to here. Raised by following.ts and snapshotting.ts, and cleared by
+   * roles.ts in a new term.
    */
   matched: Index;
 
-  /** Answers to the current (pre-)campaign; the first of each counts. Written by election; roles clears it. */
+  /** Votes in the current campaign. Each voter's first response counts. Written by election.ts, cleared by roles.ts. */
   votes: Map<ReplicaId, boolean>;
-  /** The current campaign was asked for by the leader. Written by election. */
+  /** Whether the current campaign is part of a leadership transfer. Written by election.ts. */
   campaignTransfer: boolean;
-  /** When to campaign unless a leader is heard; Infinity while leading. Written by roles, election and raft. */
+  /** When the election timer expires, or Infinity on the leader. Written by roles.ts, election.ts and raft.ts. */
   electionDeadlineMs: number;
-  /** No campaign before: the leader is busy with a heavy entry. Falls back to 0 with its office. Written by patience and roles. */
-  patientUntilMs: number;
-  /** The same, because the leader has said so. */
+  /**
+   * No campaign starts before this time, because the leader is applying a heavy entry. Reset when the leader changes.
+   * Written by grace-periods.ts and roles.ts.
+   */
+  leaderGraceUntilMs: number;
+  /** No campaign starts before this time, because the leader has announced that it is busy. */
   leaderBusyUntilMs: number;
-  /** When the leader was last heard; -Infinity where never. Written by raft. */
+  /** Time of the last contact with the leader, or -Infinity if there was none. Written by raft.ts. */
   leaderContactMs: number;
-  /** Non-null exactly while role is leader. Written by roles. */
+  /** Leader-only state. Non-null exactly when the role is leader. Written by roles.ts. */
   leading: Leadership | null;
   /**
-   * Numbers rounds of read confirmation. Only rises, for the life of the process: an old answer can never fit a new
-   * read. Written by reads and raft.
+   * Sequence number of the latest read round. It only increases during the life of the process, so an old response can
+   * never confirm a new read. Written by reads.ts and raft.ts.
    */
   readSeq: number;
   /**
-   * Our reads that the leader was asked about: sequence to deadline, oldest first; at most `maxPendingReads`. Written
-   * by reads.
+   * Deadlines of the reads forwarded to the leader, by sequence number and oldest first. At most `maxPendingReads`.
+   * Written by reads.ts.
    */
   readonly forwardedReads: Map<number, number>;
-  /** Peers whose link is known to be down. Written by raft. */
+  /** Peers whose link is known to be down. Written by raft.ts. */
   readonly down: Set<ReplicaId>;
   /**
-   * As the host last said: a write takes too long; room runs out. Both written by raft. A stalled disk neither leads
-   * nor campaigns, a full one accepts nothing.
+   * The disk state that the host last reported. A replica with a stalled disk neither leads nor campaigns, and a leader
+   * with a full disk rejects proposals. Both are written by raft.ts.
    */
   diskStalled: boolean;
   diskFull: boolean;
-  /** Our own state digests by index, oldest first; at most `maxCheckpoints`. Written by digests. */
+  /** Local state digests by index, oldest first. At most `maxCheckpoints`. Written by digests.ts. */
   readonly checkpoints: Map<Index, string>;
-  /** Newest of them: travels with every acknowledgement. Written by digests. */
+  /** The latest checkpoint, which is sent in every append response. Written by digests.ts. */
   lastCheckpoint: { readonly index: Index; readonly digest: string };
 
-  /** Number of the last persist effect emitted; rises by one. Written by durability. */
+  /** Sequence number of the last persist effect. Written by durability.ts. */
   io: number;
-  /** Hard state in that effect. Written by durability. */
+  /** Hard state in the last persist effect. Written by durability.ts. */
   hardWritten: HardState;
-  /** Not confirmed yet, oldest first: they are confirmed in this order and no other. Written by durability. */
+  /** Incomplete writes, oldest first. They complete in this order. Written by durability.ts. */
   readonly writes: PendingWrite[];
-  /** When an otherwise unwritten commit index is flushed; Infinity where there is none. Written by durability. */
+  /** When to flush an unpersisted commit index, or Infinity if there is none. Written by durability.ts. */
   commitFlushMs: number;
-  /** Of the step under way. */
+  /** The writes of the current step. */
   draft: Draft;
-  /**
-   * Effects of the step under way, in the order in which they are to be performed. Begun anew by raft, added to by
-   * all.
-   */
+  /** The effects of the current step, in execution order. raft.ts resets the list, and all files add to it. */
   effects: Effect[];
 }
 
@@ -243,10 +246,10 @@ export function createState(options: CoreOptions): RaftState {
   assert(baseIndex <= snapshotIndex, 'no gap between snapshot and log');
   const baseTerm = baseIndex === 0 ? 0 : baseIndex === snapshotIndex ? snapshot?.term : undefined;
   const log = new RaftLog(recovered.entries, recovered.firstIndex, baseTerm);
-  assert(log.lastIndex >= snapshotIndex, 'the log reaches the snapshot');
-  // A disk that lost its tail may break the next two; it does not vote, so it may start over from what it has.
-  assert(!options.mayVote || hard.commit <= log.lastIndex, 'nothing is committed beyond the log');
-  assert(!options.mayVote || hard.term >= log.lastTerm, 'no entry is of a later term than ours');
+  assert(log.lastIndex >= snapshotIndex, 'the log must reach the snapshot');
+  // A disk that lost its tail may violate the next two checks. Such a replica does not vote, so it may start anyway.
+  assert(!options.mayVote || hard.commit <= log.lastIndex, 'the commit index must not be beyond the log');
+  assert(!options.mayVote || hard.term >= log.lastTerm, 'no entry may have a term above the current term');
   return {
     self: options.self,
     config: resolveConfig(options.config ?? {}),
@@ -273,7 +276,7 @@ export function createState(options: CoreOptions): RaftState {
     votes: new Map(),
     campaignTransfer: false,
     electionDeadlineMs: Infinity,
-    patientUntilMs: 0,
+    leaderGraceUntilMs: 0,
     leaderBusyUntilMs: 0,
     leaderContactMs: -Infinity,
     leading: null,

@@ -1,4 +1,4 @@
-/** Renders the state for those outside: metrics, API, tests. Copies, never hands out what the core goes on writing. */
+/** Builds the status for metrics, the API and tests. The result never references mutable state of the core. */
 import { agreedIndex } from './digests.ts';
 import { quorumContactMs } from './election.ts';
 import { isConfPending } from './membership.ts';

@@ -1,6 +1,6 @@
 /**
- * Leadership transfer (§3.10 of the thesis): stop accepting, let the target catch up, tell it to campaign at once. If it
- * has not taken over within an election timeout, the leader goes on as before.
+ * Leadership transfer (§3.10 of the thesis). The leader stops accepting proposals, lets the target catch up, and tells
+ * it to campaign immediately. If the target has not taken over within an election timeout, the transfer is aborted.
  */
 import { send } from './outbox.ts';
 import { sendAppend } from './replication.ts';
@@ -8,7 +8,7 @@ import { becomeFollower } from './roles.ts';
 import type { Leadership, RaftState } from './state.ts';
 import type { ReplicaId } from './types.ts';
 
-/** The voter that can take over soonest: reachable, and with most of the log. */
+/** Returns the reachable voter with the most up-to-date log, or null if there is none. */
 export function bestTarget(s: RaftState, leading: Leadership): ReplicaId | null {
   let best: ReplicaId | null = null;
   let bestMatch = -1;
@@ -21,7 +21,7 @@ export function bestTarget(s: RaftState, leading: Leadership): ReplicaId | null 
   return best;
 }
 
-/** `wanted`: to whom; null: to whoever can take over soonest. */
+/** Starts a transfer to `wanted`, or to the most up-to-date voter if `wanted` is null. */
 export function startTransfer(s: RaftState, leading: Leadership, wanted: ReplicaId | null): void {
   const to = wanted ?? bestTarget(s, leading);
   if (to === null || to === s.self || !s.conf.voters.includes(to)) return;
@@ -29,20 +29,20 @@ export function startTransfer(s: RaftState, leading: Leadership, wanted: Replica
   leading.transfer = {
     to,
     deadlineMs: s.nowMs + s.config.electionMinMs,
-    asked: false,
+    timeoutNowSent: false,
   };
   finishTransfer(s, leading);
   const progress = leading.progress.get(to);
-  // What was sent may be lost: find out now, not at the next heartbeat.
-  if (!leading.transfer.asked && progress !== undefined) sendAppend(s, to, progress, 'probe');
+  // Earlier appends may have been lost. Probe now instead of waiting for the next heartbeat.
+  if (!leading.transfer.timeoutNowSent && progress !== undefined) sendAppend(s, to, progress, 'probe');
 }
 
-/** Once the target has everything, it may campaign. */
+/** Sends TimeoutNow once the target has the whole log. */
 export function finishTransfer(s: RaftState, leading: Leadership): void {
   const { transfer } = leading;
-  if (transfer === null || transfer.asked) return;
+  if (transfer === null || transfer.timeoutNowSent) return;
   if (leading.progress.get(transfer.to)?.match !== s.log.lastIndex) return;
-  transfer.asked = true;
+  transfer.timeoutNowSent = true;
   send(s, transfer.to, { type: 'timeout-now', term: s.term });
 }
 
@@ -52,7 +52,7 @@ export function expireTransfer(s: RaftState, leading: Leadership): void {
   leading.transfer = null;
 }
 
-/** On a disk that does not answer a leader stays only while it hands over, and where there is no other voter. */
-export function leaveStalledDisk(s: RaftState, leading: Leadership): void {
+/** Steps down if the disk is stalled, unless a transfer is in progress or there is no other voter. */
+export function stepDownIfDiskStalled(s: RaftState, leading: Leadership): void {
   if (s.diskStalled && leading.transfer === null && s.conf.voters.length > 1) becomeFollower(s, s.term, null);
 }

@@ -1,12 +1,12 @@
 /**
- * The nouns of consensus: ids, log entries, durable state, membership. Plain data, no behaviour.
+ * Basic Raft data types: ids, log entries, durable state and membership.
  *
- * Vocabulary follows the Raft paper and etcd/raft, so that their scenarios can be read beside ours.
+ * The vocabulary follows the Raft paper and etcd/raft, so that their scenarios can be compared with ours.
  */
 
 /**
- * Identity of one replica on one disk: `name#incarnation`, e.g. `n1#9f2c01ab`. An incarnation is drawn when a data
- * directory is created and never used again, so a node that lost its disk can never vote as its former self.
+ * Identifies one replica on one disk as `name#incarnation`, such as `n1#9f2c01ab`. The incarnation is generated when
+ * the data directory is created and never reused, so a node that lost its disk cannot vote under its old id.
  */
 export type ReplicaId = string;
 
@@ -16,48 +16,50 @@ export type Index = number;
 /** Election epoch, from 1. 0 means "no term yet". Safe integer. */
 export type Term = number;
 
-/** What an entry carries: a command for the state machine, a membership change, or nothing (a new leader's first entry). */
+/** Kind of an entry: a state machine command, a membership change, or the no-op that starts a leader's term. */
 export const EntryKind = { normal: 0, conf: 1, noop: 2 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
-/** One slot of the replicated log. Immutable once created; the bytes in `data` are never copied again. */
+/** An entry of the replicated log. It is immutable, so `data` is shared and not copied. */
 export interface Entry {
   readonly index: Index;
   readonly term: Term;
   readonly kind: EntryKind;
   /**
-   * Wall-clock stamp of the leader that appended it, in milliseconds since the epoch. The state machine's time is
-   * `max(previous, stampMs)`: the only clock that replicated state may read.
+   * Timestamp from the leader that appended the entry, in milliseconds since the epoch. The state machine's time is
+   * `max(previous, stampMs)`, which is the only clock that replicated state may read.
    */
   readonly stampMs: number;
-  /** Replica whose caller waits for this entry's result; '' where nobody does (noop). */
+  /** The replica whose caller is waiting for the result, or '' if there is no caller, as for a no-op. */
   readonly origin: ReplicaId;
-  /** Number of the proposal at its origin. (origin, seq) is unique for ever: sequences start at random per process. */
+  /**
+   * Sequence number of the proposal at its origin. (origin, seq) is unique, as each process starts at a random number.
+   */
   readonly seq: number;
-  /** Command bytes; for `conf` an encoded {@link ConfChange} and what it leads to: see `decodeConfEntry`. */
+  /** The command. A `conf` entry holds a {@link ConfChange} and the resulting configuration; see `decodeConfEntry`. */
   readonly data: Uint8Array;
 }
 
 /**
- * Entries of a store that are kept as bytes, each made an object when it is asked for: a million objects that live long would
- * hold the event loop whenever garbage is collected. Immutable. Positions count from 0.
+ * Immutable entries that are stored as bytes and decoded on access. A million long-lived objects would block the event
+ * loop during garbage collection. Positions start at 0.
  */
 export interface PackedEntries extends Iterable<Entry> {
   readonly length: number;
-  /** As of an array: from the end where negative, undefined outside. */
+  /** Like `Array.prototype.at`: negative positions count from the end, and out-of-range ones return undefined. */
   at(position: number): Entry | undefined;
-  /** Entries from `from` up to and without `to`, as objects. 0 <= from <= to <= length. */
+  /** Decodes the entries in the range [from, to). Requires 0 <= from <= to <= length. */
   slice(from: number, to: number): Entry[];
-  /** The same, still packed. */
+  /** Returns the range [from, to) without decoding it. */
   part(from: number, to: number): PackedEntries;
-  /** Position of the first membership change from `from` up to and without `to`; -1 where there is none. Looks at no entry. */
+  /** Position of the first membership change in [from, to), or -1 if there is none. Decodes no entries. */
   firstConf(from: number, to: number): number;
 }
 
-/** Entries one after the other, each index one more than the one before, however they are kept. */
+/** A range of entries with consecutive indexes, either decoded or packed. */
 export type EntryRow = readonly Entry[] | PackedEntries;
 
-/** What must be durable before any message that depends on it leaves this replica (§5, figure 2 "persistent state"). */
+/** State that must be durable before any message that depends on it is sent ("persistent state" in figure 2). */
 export interface HardState {
   readonly term: Term;
   /** Candidate voted for in `term`, or null. */
@@ -66,15 +68,15 @@ export interface HardState {
   readonly commit: Index;
 }
 
-/** Membership in force. While `votersOutgoing` is non-empty the change is joint: decisions need both majorities (§6). */
+/** A cluster configuration. It is joint if `votersOutgoing` is non-empty, and then needs both majorities (§6). */
 export interface ConfState {
   readonly voters: readonly ReplicaId[];
   readonly votersOutgoing: readonly ReplicaId[];
-  /** Receive the log, count for nothing. */
+  /** Members that receive the log but do not count toward quorums. */
   readonly learners: readonly ReplicaId[];
-  /** Voters of the outgoing half that become learners when the joint phase ends. */
+  /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly ReplicaId[];
-  /** The leader leaves the joint configuration by itself as soon as it is committed. */
+  /** Whether the leader leaves the joint configuration automatically once it is committed. */
   readonly autoLeave: boolean;
 }
 
@@ -84,14 +86,14 @@ export interface ConfStep {
   readonly id: ReplicaId;
 }
 
-/** A membership change: several steps are taken jointly (§6); none means "leave the joint configuration". */
+/** A membership change. Several steps are applied jointly (§6), and no steps means "leave the joint configuration". */
 export interface ConfChange {
   readonly steps: readonly ConfStep[];
-  /** Opaque bytes of the caller, e.g. addresses; handed to the state machine with the entry. */
+  /** Opaque data from the caller, such as addresses. The state machine receives it with the entry. */
   readonly context: Uint8Array;
 }
 
-/** What a snapshot is of. The bytes are the storage's and the state machine's business. */
+/** Snapshot metadata. The storage and the state machine handle the content. */
 export interface SnapshotMeta {
   readonly index: Index;
   readonly term: Term;
@@ -99,17 +101,17 @@ export interface SnapshotMeta {
   /** Digest of the state machine at `index`, hex. Checked after restore. */
   readonly digest: string;
   readonly sizeBytes: number;
-  /** SHA-256 of the whole byte stream, hex; absent until a store has written it. Checked by whoever receives it. */
+  /** SHA-256 of the content in hex, verified by the receiver. Absent until a store has written the snapshot. */
   readonly checksum?: string;
 }
 
-/** Role of a replica. `pre-candidate`: asks whether an election could be won, without raising its term (§9.6 of the thesis). */
+/** Role of a replica. A `pre-candidate` checks whether it could win before raising its term (§9.6 of the thesis). */
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** The only voter of a group whose log is in a database outside: that decides, and every node follows it. */
+/** The only voter of a group whose log is in an external database. All nodes follow it as their leader. */
 export const STORE_REPLICA: ReplicaId = 'store#0';
 
-/** An empty configuration: a replica that belongs to no cluster yet. */
+/** The configuration of a replica that does not belong to a cluster yet. */
 export const EMPTY_CONF: ConfState = {
   voters: [],
   votersOutgoing: [],

@@ -1,4 +1,4 @@
-/** Where digests are taken: at the same indexes on every replica, however entries arrive and however few there are. */
+/** Tests that all replicas take digests at the same indexes, however the entries are batched. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { EMPTY_CONF } from '../core/types.ts';
@@ -13,8 +13,8 @@ function entryAt(index: number, stampMs: number): Entry {
   return { index, term: 1, kind: 0, stampMs, origin: 'a#1', seq: index, data };
 }
 
-/** Applies entries in pieces of these lengths; answers the digests by index. */
-async function checkpoints(entries: readonly Entry[], pieces: readonly number[]): Promise<Map<number, string>> {
+/** Applies the entries in batches of the given sizes and returns the digests by index. */
+async function checkpoints(entries: readonly Entry[], batchSizes: readonly number[]): Promise<Map<number, string>> {
   const found = new Map<number, string>();
   let applied = 0;
   const applier = new Applier({
@@ -35,7 +35,7 @@ async function checkpoints(entries: readonly Entry[], pieces: readonly number[])
     },
   });
   for (let at = 0, turn = 0; at < entries.length; turn++) {
-    const count = pieces[turn % pieces.length] ?? 1;
+    const count = batchSizes[turn % batchSizes.length] ?? 1;
     applier.add(entries.slice(at, at + count));
     at += count;
     applier.run();
@@ -44,7 +44,7 @@ async function checkpoints(entries: readonly Entry[], pieces: readonly number[])
   return found;
 }
 
-test('digests are taken at every sixteenth index and where log time enters another half second', async () => {
+test('takes a digest at every 16th index and at the first entry of each half second of log time', async () => {
   const stamps = [100, 200, 600, 700, 1_400, 1_400, 1_500];
   const entries = stamps.map((stampMs, at) => entryAt(at + 1, stampMs));
   expect([...(await checkpoints(entries, [7])).keys()]).toEqual([3, 5, 7]);
@@ -52,21 +52,21 @@ test('digests are taken at every sixteenth index and where log time enters anoth
   expect([...(await checkpoints(busy, [40])).keys()]).toEqual([16, 32]);
 });
 
-test('the same digests at the same indexes, in pieces of any size', async () => {
+test('takes the same digests at the same indexes for any batch size', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(fc.constantFrom(0, 0, 1, 300, 900), { minLength: 1, maxLength: 150 }),
       fc.array(fc.integer({ min: 1, max: 70 }), { minLength: 1, maxLength: 5 }),
-      async (waits, pieces) => {
+      async (waits, batchSizes) => {
         let stampMs = 0;
         const entries = waits.map((waitMs, at) => entryAt(at + 1, (stampMs += waitMs)));
-        expect(await checkpoints(entries, pieces)).toEqual(await checkpoints(entries, [1]));
+        expect(await checkpoints(entries, batchSizes)).toEqual(await checkpoints(entries, [1]));
       },
     ),
   );
 });
 
-test('a long backlog is applied without digests until its end, which has those that it has in small pieces', async () => {
+test('skips digests during a long backlog and takes the usual ones near its end', async () => {
   const backlog = Array.from({ length: LONG_BACKLOG_COUNT + 1_000 }, (_, at) => entryAt(at + 1, at));
   const atOnce = await checkpoints(backlog, [backlog.length]);
   const inPieces = [...(await checkpoints(backlog, [100]))];
@@ -74,7 +74,7 @@ test('a long backlog is applied without digests until its end, which has those t
   expect(inPieces.length).toBeGreaterThan(atOnce.size);
 });
 
-test('a restore that still waits gives way to a newer one: the store does not hold its snapshot any more', async () => {
+test('skips a queued restore when a newer snapshot replaces it', async () => {
   const restored: number[] = [];
   const applied: number[] = [];
   const machine = new RecordingMachine();

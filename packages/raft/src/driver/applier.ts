@@ -1,7 +1,7 @@
 /**
- * Feeds committed entries to the state machine in slices of a few milliseconds, so that heartbeats are answered while a
- * backlog is worked off. Order is the log's; a restore waits its turn like everything else. The owner runs the first
- * slice of what it adds; the rest runs by itself.
+ * Applies committed entries to the state machine in slices of a few milliseconds, so that heartbeats are still handled
+ * during a backlog. Entries and restores are processed in log order. The owner calls `run` for the first slice, and the
+ * remaining slices are scheduled automatically.
  */
 import type { Entry, EntryRow, Index, SnapshotMeta, Term } from '../core/types.ts';
 import {
@@ -23,15 +23,15 @@ export interface ApplierOptions {
   readonly clock: Clock;
   readonly metrics: RaftMetrics;
   /**
-   * A digest is taken at every multiple of this index, and of the first entry in each period of log time; none where a long
-   * backlog waits behind it, as after a start.
+   * A digest is taken at every multiple of this index and at the first entry of each period of log time. Digests are
+   * skipped during a long backlog, such as after a restart.
    */
   readonly digestEvery: number;
   readonly onEntries: (entries: readonly Entry[], results: readonly ApplyResult[]) => void;
-  /** After each slice; `digest` is '' unless `index` is a checkpoint. */
+  /** Called after each batch of entries. `digest` is '' unless `index` is a checkpoint. */
   readonly onApplied: (index: Index, digest: string) => void;
   readonly restore: (meta: SnapshotMeta) => Promise<void>;
-  /** The store gives up the snapshot that it holds for a newer one, whose own restore is sure to follow. */
+  /** Whether the store is replacing its snapshot with a newer one, whose restore will follow. */
   readonly isReplacing: () => boolean;
   readonly onRestored: (meta: SnapshotMeta) => void;
   readonly onError: (error: unknown) => void;
@@ -40,15 +40,15 @@ export interface ApplierOptions {
 export class Applier {
   readonly #options: ApplierOptions;
   #queue: Work[] = [];
-  /** Last index applied. Invariant: `entries` come without gap from here. */
+  /** Last applied index. Queued entries continue from here without a gap. */
   index: Index = 0;
   /** Term of the entry at `index`. */
   term: Term = 0;
-  /** Period of log time that the last entry belongs to; null before the first: what came before it is not known. */
+  /** Log time period of the last applied entry, or null before the first one. */
   #period: number | null = null;
-  /** Up to here it was given what to do. */
+  /** Highest index that has been queued. */
   #addedIndex: Index = 0;
-  /** Data of what was added since the last slice, counted until it is too much for this turn. */
+  /** Bytes of data queued since the last slice. Counting stops above APPLY_AT_ONCE_MAX_BYTES. */
   #addedBytes = 0;
   #scheduled = false;
   #restoring = false;
@@ -58,13 +58,13 @@ export class Applier {
     this.#options = options;
   }
 
-  /** The state machine was given this snapshot before anything else. */
+  /** Sets the initial position after the state machine was restored from this snapshot. */
   beginAfter({ index, term }: SnapshotMeta): void {
     this.index = index;
     this.term = term;
   }
 
-  /** So many entries are known to come after the last one applied. */
+  /** Number of entries that are waiting to be applied. */
   get backlog(): number {
     return this.#addedIndex - this.index;
   }
@@ -74,13 +74,13 @@ export class Applier {
     this.#queue.push({ type: 'apply', entries, at: 0 });
     this.#addedIndex = entries.at(-1)?.index ?? this.#addedIndex;
     for (const entry of entries) {
-      // More is not asked for, and after a start a whole log comes at once.
+      // Stop counting at the limit, since the whole log arrives at once after a restart.
       if (this.#addedBytes > APPLY_AT_ONCE_MAX_BYTES) break;
       this.#addedBytes += entry.data.length;
     }
   }
 
-  /** A restore that waits is overtaken by a newer one, with whatever lies between: the store holds only the newest snapshot. */
+  /** Queues a restore. Drops any queued restore and the work after it, since the store has only the latest snapshot. */
   restore(meta: SnapshotMeta): void {
     const older = this.#queue.findIndex(({ type }) => type === 'restore');
     if (older >= 0) this.#queue.splice(older);
@@ -94,8 +94,8 @@ export class Applier {
   }
 
   /**
-   * Runs a slice now, unless one is to come anyway or there is nothing to do. True where it ran. Large entries wait for the
-   * next turn: what this one has sent leaves first.
+   * Runs a slice now, unless one is already scheduled or there is no work. Returns true if it ran. Large entries are
+   * deferred to the next event loop turn, so that pending messages are sent first.
    */
   run(): boolean {
     if (this.#queue.length === 0 || this.#scheduled || this.#restoring || this.#stopped) return false;
@@ -127,7 +127,7 @@ export class Applier {
         const work = this.#queue[0];
         if (work === undefined) break;
         if (work.type === 'restore') {
-          // What waits here cannot be read any more; the newer one takes its place and goes on.
+          // This snapshot can no longer be read. The restore of the newer one will replace it and resume the queue.
           if (this.#options.isReplacing()) return;
           this.#queue.shift();
           this.#beginRestore(work.meta);
@@ -146,12 +146,12 @@ export class Applier {
     if (this.#queue.length > 0) this.#runSoon();
   }
 
-  /** Applies a few entries, never across a checkpoint, and reports them. Answers how many. */
+  /** Applies and reports a small batch of entries that ends at or before the next checkpoint. Returns its length. */
   #applyStep(work: Extract<Work, { type: 'apply' }>): number {
     const { stateMachine, digestEvery } = this.#options;
     const toCheckpoint = digestEvery - (this.index % digestEvery);
-    const most = Math.min(work.entries.length - work.at, APPLY_STEP_ENTRIES_COUNT, toCheckpoint);
-    const next = nextOf(work, most);
+    const maxCount = Math.min(work.entries.length - work.at, APPLY_STEP_ENTRIES_COUNT, toCheckpoint);
+    const next = nextOf(work, maxCount);
     const toPeriod = this.#entriesToPeriod(next);
     const entries = toPeriod === null || toPeriod === next.length ? next : next.slice(0, toPeriod);
     const first = entries[0];
@@ -165,15 +165,15 @@ export class Applier {
     this.term = last.term;
     this.#options.onEntries(entries, results);
     const isCheckpoint = toPeriod !== null || this.index % digestEvery === 0;
-    // Hashing what the next entries replace costs more than applying them, and nobody compares digests of so long ago.
+    // In a long backlog, hashing costs more than applying, and the peers no longer have digests this old to compare.
     const isCompared = isCheckpoint && this.backlog < LONG_BACKLOG_COUNT;
     this.#options.onApplied(this.index, isCompared ? stateMachine.digest() : '');
     return entries.length;
   }
 
   /**
-   * How many of the next entries end with the first one of a new period; null where all are of the same. Stamps are
-   * in the log, so the checkpoint is at the same index on every replica, however little is written.
+   * Counts the entries up to and including the first one of a new period, or returns null if no period starts. The
+   * timestamps are in the log, so every replica takes this checkpoint at the same index, even at a low write rate.
    */
   #entriesToPeriod(next: readonly Entry[]): number | null {
     for (let at = 0; at < next.length; at++) {
@@ -206,8 +206,8 @@ export class Applier {
   }
 }
 
-/** What comes next, at most so many. Packed entries become objects here, a few at a time. */
-function nextOf({ entries, at }: Extract<Work, { type: 'apply' }>, most: number): readonly Entry[] {
-  if (most === entries.length && !('part' in entries)) return entries;
-  return entries.slice(at, at + most);
+/** Returns up to `most` of the next entries. Packed entries are decoded here, a few at a time. */
+function nextOf({ entries, at }: Extract<Work, { type: 'apply' }>, maxCount: number): readonly Entry[] {
+  if (maxCount === entries.length && !('part' in entries)) return entries;
+  return entries.slice(at, at + maxCount);
 }

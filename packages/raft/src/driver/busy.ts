@@ -1,6 +1,7 @@
 /**
- * Tells the peers that this process is about to block its event loop with long work, so that they take its silence for neither a
- * failure nor a reason to hold an election. The message leaves at once, without passing through the core: there may be no next turn.
+ * Tells the peers that this process is about to block its event loop, so that they do not treat it as failed or start
+ * an election. The message bypasses the core and is sent immediately, because the next event loop turn may come too
+ * late.
  */
 import * as limits from './limits.ts';
 import type { TimerHandle, Transport } from './ports.ts';
@@ -17,13 +18,13 @@ export class BusyNotice {
     this.#transport = transport;
   }
 
-  /** Returns the function that ends it. */
+  /** Starts announcing that this process is busy. Returns a function that ends the announcement. */
   begin(): () => void {
     if (this.#count++ === 0) this.#repeat();
-    let isOver = false;
+    let ended = false;
     return () => {
-      if (isOver) return;
-      isOver = true;
+      if (ended) return;
+      ended = true;
       if (--this.#count > 0) return;
       this.stop();
       this.#broadcast(0);

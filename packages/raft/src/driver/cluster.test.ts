@@ -1,4 +1,4 @@
-/** Whole nodes over real TCP and LevelDB in one process. */
+/** Tests complete nodes with real TCP and LevelDB in one process. */
 import { afterEach, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { RecordingMachine } from '../testing/recording-machine.ts';
@@ -34,7 +34,7 @@ test('three nodes form a cluster, elect a leader and commit from every node', as
   expect([...leader.machine.commands].sort()).toEqual(['from n1', 'from n2', 'from n3']);
 });
 
-test('reads through any node see what was acknowledged before', async () => {
+test('reads an acknowledged write through a follower', async () => {
   const c = await start();
   const follower = await c.follower();
   const leader = await c.leader();
@@ -45,7 +45,7 @@ test('reads through any node see what was acknowledged before', async () => {
   expect(follower.machine.commands).toContain('seen');
 });
 
-test('a killed leader is replaced and nothing acknowledged is lost', async () => {
+test('replaces a killed leader without losing acknowledged writes', async () => {
   const c = await start();
   const acknowledged: string[] = [];
   for (let round = 0; round < 3; round++) {
@@ -67,9 +67,9 @@ test('a killed leader is replaced and nothing acknowledged is lost', async () =>
   for (const { machine } of c.running) expect(machine.commands).toEqual(acknowledged);
 });
 
-test('every node tells its checkpoints: the same digests at the same indexes', async () => {
+test('emits the same checkpoint digests at the same indexes on every node', async () => {
   const c = await start({ digestEvery: 4 });
-  const told = c.running.map(({ node }) => {
+  const checkpoints = c.running.map(({ node }) => {
     const digests = new Map<number, string>();
     node.on('checkpoint', ({ index, digest }) => digests.set(index, digest));
     return digests;
@@ -77,50 +77,50 @@ test('every node tells its checkpoints: the same digests at the same indexes', a
   const leader = await c.leader();
   for (let count = 0; count < 40; count++) await leader.node.propose(bytes(`${count}`));
   await c.converged();
-  const [first = new Map<number, string>(), ...others] = told.map(
+  const [first = new Map<number, string>(), ...others] = checkpoints.map(
     (digests) => new Map([...digests].filter(([index]) => index % 4 === 0)),
   );
   expect(first.size).toBeGreaterThanOrEqual(9);
   for (const other of others) expect(other).toEqual(first);
 });
 
-test('a node that was away for long catches up by a snapshot', async () => {
+test('catches up a lagging node with a snapshot', async () => {
   const c = await start({ snapshots: { everyEntries: 50, trailingEntries: 5 }, digestEvery: 16 });
-  const away = await c.follower();
-  await c.kill(away.name);
+  const lagging = await c.follower();
+  await c.kill(lagging.name);
   const leader = await c.leader();
   for (let i = 0; i < 40; i++) {
     await Promise.all(Array.from({ length: 10 }, (_, j) => leader.node.propose(bytes(`${i}/${j}`))));
   }
   await waitFor('a compacted log', () => leader.node.status().firstIndex > 100);
-  const back = await c.startMember(away.name);
+  const restarted = await c.startMember(lagging.name);
   await c.converged();
-  expect(back.machine.commands).toHaveLength(400);
-  expect(back.node.status().snapshotIndex).toBeGreaterThan(100);
-  // It goes on from there, and still knows everything after a restart.
-  await back.node.propose(bytes('last'));
-  await c.kill(back.name);
-  const again = await c.startMember(away.name);
+  expect(restarted.machine.commands).toHaveLength(400);
+  expect(restarted.node.status().snapshotIndex).toBeGreaterThan(100);
+  // The node continues from the snapshot and keeps its state across a restart.
+  await restarted.node.propose(bytes('last'));
+  await c.kill(restarted.name);
+  const again = await c.startMember(lagging.name);
   await c.converged();
   expect(again.machine.commands.at(-1)).toBe('last');
 });
 
-test('without a majority writes and reads are refused in time, and work again when it is back', async () => {
+test('rejects writes and reads without a quorum and recovers when the quorum returns', async () => {
   const c = await start();
   const leader = await c.leader();
   await leader.node.propose(bytes('before'));
-  const [one, two] = c.running.filter((member) => member !== leader);
-  await c.kill(one?.name ?? '');
-  await c.kill(two?.name ?? '');
+  const [first, second] = c.running.filter((member) => member !== leader);
+  await c.kill(first?.name ?? '');
+  await c.kill(second?.name ?? '');
   await waitFor('the leader to step down', () => leader.node.status().role !== 'leader');
   await expect(leader.node.propose(bytes('lost'), { timeoutMs: 300 })).rejects.toMatchObject({ code: 'NO_QUORUM' });
   await expect(leader.node.readIndex({ timeoutMs: 300 })).rejects.toMatchObject({ code: 'NO_QUORUM' });
-  await c.startMember(one?.name ?? '');
+  await c.startMember(first?.name ?? '');
   await leader.node.propose(bytes('after'));
   expect(leader.machine.commands).toEqual(['before', 'after']);
 });
 
-test('leadership is handed over, also by a leader that stops', async () => {
+test('transfers leadership on request and when the leader shuts down', async () => {
   const c = await start();
   const first = await c.leader();
   const successor = await first.node.transferLeadership();
@@ -138,7 +138,7 @@ test('leadership is handed over, also by a leader that stops', async () => {
   await c.leader();
 });
 
-test('a command of ten megabytes through a follower costs no leader its office', async () => {
+test('commits a 10 MB command through a follower without a leader change', async () => {
   const c = await start();
   const leader = await c.leader();
   const follower = await c.follower();
@@ -151,13 +151,13 @@ test('a command of ten megabytes through a follower costs no leader its office',
   await expect(leader.node.propose(Buffer.alloc(20_000_000))).rejects.toMatchObject({ code: 'TOO_LARGE' });
 });
 
-test('a member is added as a learner and removed', async () => {
+test('adds and removes a learner', async () => {
   const c = await start();
   const leader = await c.leader();
   const change = (op: 'add-learner' | 'add-voter' | 'remove', id: string): Promise<unknown> =>
     leader.node.changeMembership({ steps: [{ op, id }], context: bytes('{}') });
   const confs: string[] = [];
-  // No change is taken before the first entry of the leader's own term is committed.
+  // The leader rejects membership changes until the first entry of its term is committed.
   await leader.node.propose(bytes('first'));
   leader.node.on('conf', ({ conf }) => confs.push(`${conf.voters.length} ${conf.learners.length}`));
   await change('add-learner', 'n4#d');
@@ -167,12 +167,12 @@ test('a member is added as a learner and removed', async () => {
   expect(confs).toEqual(['3 1', '3 0']);
 });
 
-test('a leader removes itself: the others go on under another, with all that it acknowledged', async () => {
+test('elects a new leader without losing writes after the leader removes itself', async () => {
   const c = await start();
   const leader = await c.leader();
   await leader.node.propose(bytes('before'));
   await leader.node.changeMembership({ steps: [{ op: 'remove', id: leader.replica }], context: bytes('{}') });
-  await waitFor('it to leave office', () => leader.node.status().role !== 'leader');
+  await waitFor('the leader to step down', () => leader.node.status().role !== 'leader');
   await c.kill(leader.name);
   const next = await c.leader();
   await next.node.propose(bytes('after'));
@@ -181,7 +181,7 @@ test('a leader removes itself: the others go on under another, with all that it 
   for (const { machine } of c.running) expect(machine.commands).toEqual(['before', 'after']);
 });
 
-test('writes through a follower outlive the death of the leader, each applied exactly once', async () => {
+test('applies writes through a follower exactly once across a leader failure', async () => {
   const c = await start();
   const leader = await c.leader();
   const follower = await c.follower();
@@ -207,7 +207,7 @@ test('writes through a follower outlive the death of the leader, each applied ex
   }
 });
 
-test('an orderly stop keeps what was committed last: a node alone serves it after a restart', async () => {
+test('persists the commit index on shutdown, so that a restarted node applies its log without peers', async () => {
   const c = await start();
   const leader = await c.leader();
   const { index } = await leader.node.propose(bytes('newest'));
@@ -221,7 +221,7 @@ test('an orderly stop keeps what was committed last: a node alone serves it afte
   await waitFor('the command to be applied', () => machine.commands.includes('newest'));
 });
 
-test('a leader whose peers all stop does not wait for a successor', async () => {
+test('does not wait for a successor when all nodes shut down together', async () => {
   const c = await start();
   await c.leader();
   const members = c.running;
@@ -232,7 +232,7 @@ test('a leader whose peers all stop does not wait for a successor', async () => 
     ends.push(performance.now());
   };
   await Promise.all(members.map(({ node }) => close(node)));
-  // Whoever leads last sees at once that nobody is left: it does not wait for the whole of TRANSFER_TIMEOUT_MS.
+  // The last leader sees immediately that no peer is left, so it does not wait for TRANSFER_TIMEOUT_MS.
   const [last = 0, before = 0] = ends.reverse();
   expect(last - before).toBeLessThan(TRANSFER_TIMEOUT_MS);
 });

@@ -1,6 +1,6 @@
 /**
- * Watches the disk: a write that takes longer than an election would (a leader with a dead disk must not go on sending
- * heartbeats) and free space that runs out (refused politely before LevelDB meets ENOSPC). Says only what changed.
+ * Monitors the disk for stalled writes and low free space, and reports changes. A leader with a stalled disk must stop
+ * sending heartbeats, and proposals must be rejected before LevelDB fails with ENOSPC.
  */
 import { FREE_SPACE_CHECK_EVERY_MS } from './limits.ts';
 import type { RaftLogger, Storage } from './ports.ts';
@@ -37,7 +37,7 @@ export class DiskWatch {
     return this.#reported;
   }
 
-  /** The state if it differs from what was told last, else null. */
+  /** Returns the disk state if it has changed since the last report, otherwise null. */
   check(nowMs: number, overdueMs: number): DiskState | null {
     this.#stalled = overdueMs > this.#stallMs;
     if (nowMs >= this.#checkAtMs && !this.#checking) {

@@ -1,4 +1,4 @@
-/** Nodes whose disks misbehave: on stores and a network in memory, with the production driver. */
+/** Tests the production driver with failing disks, using in-memory storage and transport. */
 import { afterEach, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { EMPTY_CONF } from '../core/types.ts';
@@ -50,7 +50,7 @@ function leader(): Promise<Member> {
   );
 }
 
-test('a node whose disk fails stops for good, with DISK, and the others go on', async () => {
+test('halts a node with DISK when its disk fails, while the others continue', async () => {
   await start();
   const failing = await leader();
   await failing.node.propose(Buffer.from('one'));
@@ -66,7 +66,7 @@ test('a node whose disk fails stops for good, with DISK, and the others go on', 
   expect(next.machine.commands.at(-1)).toBe('four');
 });
 
-test('a leader whose disk does not answer gives up its office, and takes part again when it does', async () => {
+test('replaces a leader whose disk stalls, and lets it catch up when the disk recovers', async () => {
   await start();
   const stuck = await leader();
   await stuck.node.propose(Buffer.from('one'));
@@ -88,7 +88,7 @@ test('a leader whose disk does not answer gives up its office, and takes part ag
   expect([...stuck.machine.commands].sort()).toEqual(['one', 'three', 'two']);
 });
 
-test('a nearly full disk refuses writes politely', async () => {
+test('rejects writes with DISK_FULL when the disk is nearly full', async () => {
   const [only] = await start(['n1#a']);
   if (only === undefined) throw new Error('no member');
   await only.node.propose(Buffer.from('one'));
@@ -97,7 +97,7 @@ test('a nearly full disk refuses writes politely', async () => {
   await expect(only.node.propose(Buffer.from('two'))).rejects.toMatchObject({ code: 'DISK_FULL' });
 });
 
-test('a damaged store is not run', () => {
+test('refuses to start a node on a damaged store', () => {
   const recovered = { ...emptyRecovered(), faults: ['log block 1: checksum differs'] };
   const storage = new MemoryStorage(new MemoryDisk());
   const transport = new MemoryTransport(new MemoryNetwork(), 'n1#a');

@@ -1,49 +1,49 @@
 /**
- * Errors that callers of a raft node can meet. Match on `code`, never on text.
+ * Errors returned to the callers of a Raft node. Match on `code`, never on the message.
  *
- * Only UNKNOWN_OUTCOME leaves open whether the command took effect; after every other code nothing happened (or, for
- * DISK, the process must end).
+ * Only UNKNOWN_OUTCOME means that the command may have taken effect. With any other code it had no effect, and with
+ * DISK the process must exit.
  */
 export type RaftErrorCode =
   /** No leader is known, or leadership changed before the command was committed. Safe to retry. */
   | 'NO_LEADER'
-  /** This node cannot reach a majority. Safe to retry, elsewhere too. */
+  /** This node cannot reach a majority. Safe to retry, also on another node. */
   | 'NO_QUORUM'
-  /** Only the leader can do this; `leader` says who that is. */
+  /** Only the leader can do this. `leader` identifies it. */
   | 'NOT_LEADER'
-  /** Too much is under way. Retry later. */
+  /** Too many requests are pending. Retry later. */
   | 'OVERLOADED'
-  /** The command is larger than a log entry may be. */
+  /** The command exceeds the maximum size of a log entry. */
   | 'TOO_LARGE'
-  /** Sent, but not heard of again in time: it may or may not be committed. */
+  /** The command was sent, but no result arrived in time. It may or may not be committed. */
   | 'UNKNOWN_OUTCOME'
-  /** Another membership change is under way. */
+  /** Another membership change is in progress. */
   | 'CONF_PENDING'
   | 'CONF_INVALID'
   | 'DISK_FULL'
-  /** The store failed; the process must end (exit code 74). */
+  /** The store failed. The process must exit with code 74. */
   | 'DISK'
-  /** The store is damaged or belongs to someone else. */
+  /** The store is damaged or belongs to another node. */
   | 'DAMAGED'
-  /** The cluster exists without this replica: it must be added through a member. */
+  /** The cluster exists, but this replica is not a member. It must be added through a member. */
   | 'NOT_MEMBER'
   | 'STOPPED'
-  /** Something waited for did not happen in time; nothing was changed by it. */
+  /** The operation timed out without changing anything. */
   | 'TIMEOUT';
 
 export interface RaftErrorDetails {
   readonly leader?: string | null;
-  /** What helps, where the code alone does not tell. */
+  /** Advice on how to fix the error, if the code alone is not enough. */
   readonly hint?: string;
   readonly cause?: unknown;
 }
 
 export class RaftError extends Error {
   readonly code: RaftErrorCode;
-  /** Last known leader, where that helps. */
+  /** The last known leader, if relevant. */
   readonly leader: string | null;
   readonly hint: string | null;
-  /** The store failed for want of space only: with some, it can be opened again. */
+  /** The store failed only because the disk is full. It can be reopened once space is freed. */
   readonly noSpace: boolean;
 
   constructor(code: RaftErrorCode, message: string, details: RaftErrorDetails = {}) {
@@ -56,7 +56,7 @@ export class RaftError extends Error {
   }
 }
 
-/** The file system says so with a code, LevelDB in words only. */
+/** Whether an error was caused by a full disk. The file system reports a code, but LevelDB only a message. */
 function lacksSpace(cause: unknown): boolean {
   for (let error = cause; error instanceof Error; error = error.cause) {
     const { code } = error as NodeJS.ErrnoException;

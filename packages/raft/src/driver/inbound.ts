@@ -1,4 +1,4 @@
-/** What the network brings, as events for the core. */
+/** Converts transport callbacks into events for the core. */
 import type { Event } from '../core/events.ts';
 import type { Links } from './links.ts';
 import type { Clock, TransportHandlers } from './ports.ts';
@@ -16,7 +16,7 @@ export function inbound(options: InboundOptions): TransportHandlers {
   return {
     onMessage: (from, message) => {
       const nowMs = clock.nowMs();
-      links.heard(from, message, nowMs);
+      links.recordMessage(from, message, nowMs);
       options.enqueue({ type: 'receive', nowMs, wallMs: clock.wallMs(), from, message });
     },
     onLinkUp: (peer) => {

@@ -1,6 +1,6 @@
 /**
- * Which peers are connected, and whether they and we are a majority: tells "no leader yet" from "no majority". Counts the
- * heartbeats, and answers to heartbeats, that did not come in their time.
+ * Tracks which peers are connected and whether they form a quorum with this node, to distinguish NO_LEADER from
+ * NO_QUORUM. Also counts missed heartbeats and heartbeat responses.
  */
 import type { Message } from '../core/messages.ts';
 import type { ConfState, ReplicaId } from '../core/types.ts';
@@ -14,8 +14,8 @@ export class Links {
   readonly #self: ReplicaId;
   readonly #heartbeats: HeartbeatWatch;
   readonly #up = new Set<ReplicaId>();
-  /** When each connected peer last sent one. */
-  readonly #beatMs = new Map<ReplicaId, number>();
+  /** Time of the last heartbeat or heartbeat response from each connected peer. */
+  readonly #lastHeartbeatMs = new Map<ReplicaId, number>();
 
   constructor(self: ReplicaId, heartbeats: HeartbeatWatch) {
     this.#self = self;
@@ -28,15 +28,18 @@ export class Links {
 
   down(peer: ReplicaId): void {
     this.#up.delete(peer);
-    this.#beatMs.delete(peer);
+    this.#lastHeartbeatMs.delete(peer);
   }
 
-  /** A gap of three intervals is two heartbeats missed. Who ceased to be leader or follower is not missed: only gaps count. */
-  heard(peer: ReplicaId, message: Message, nowMs: number): void {
+  /**
+   * Counts missed heartbeats: a gap of three intervals means that two were missed. A gap is counted only when the next
+   * heartbeat arrives, so a peer that stops sending after a role change adds nothing.
+   */
+  recordMessage(peer: ReplicaId, message: Message, nowMs: number): void {
     if (message.type !== 'heartbeat' && message.type !== 'heartbeat-response') return;
-    const beforeMs = this.#beatMs.get(peer) ?? nowMs;
-    this.#beatMs.set(peer, nowMs);
-    const missed = Math.round((nowMs - beforeMs) / this.#heartbeats.everyMs) - 1;
+    const previousMs = this.#lastHeartbeatMs.get(peer) ?? nowMs;
+    this.#lastHeartbeatMs.set(peer, nowMs);
+    const missed = Math.round((nowMs - previousMs) / this.#heartbeats.everyMs) - 1;
     if (missed > 0) this.#heartbeats.missed?.(missed);
   }
 
@@ -48,7 +51,7 @@ export class Links {
     return [...this.#up].sort();
   }
 
-  /** Each half of the membership has a majority among us and the peers that are connected. */
+  /** Whether this node and its connected peers form a majority, in both halves if the configuration is joint. */
   reachesQuorum(conf: ConfState): boolean {
     return this.#majority(conf.voters) && (conf.votersOutgoing.length === 0 || this.#majority(conf.votersOutgoing));
   }

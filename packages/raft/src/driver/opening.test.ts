@@ -1,4 +1,4 @@
-/** A node that is asked for everything, at once, while it still reads the snapshot on its disk. */
+/** Tests requests and messages that reach a node while it is still restoring its snapshot at startup. */
 import { createHash } from 'node:crypto';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
@@ -16,10 +16,10 @@ const PEER = 'n2#b';
 const COMMITTED = ['1', '2', '3', '4', '5'];
 const NO_CHANGE = { steps: [], context: new Uint8Array(0) };
 
-/** Begins to read its snapshot when it is told to. */
-class HeldMachine extends RecordingMachine {
-  goOn: () => void = () => undefined;
-  readonly #held = new Promise<void>((resolve) => (this.goOn = resolve));
+/** A state machine whose restore blocks until the test resumes it. */
+class BlockedMachine extends RecordingMachine {
+  resume: () => void = () => undefined;
+  readonly #held = new Promise<void>((resolve) => (this.resume = resolve));
 
   override async restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     await this.#held;
@@ -29,20 +29,20 @@ class HeldMachine extends RecordingMachine {
 
 interface Opening {
   readonly node: RaftNode;
-  readonly machine: HeldMachine;
+  readonly machine: BlockedMachine;
   readonly network: MemoryNetwork;
   readonly opened: Promise<void>;
 }
 
-const running: { readonly node: RaftNode; readonly machine: HeldMachine }[] = [];
+const running: { readonly node: RaftNode; readonly machine: BlockedMachine }[] = [];
 afterEach(async () => {
-  for (const { machine } of running) machine.goOn();
+  for (const { machine } of running) machine.resume();
   await Promise.all(running.splice(0).map(({ node }) => node.close({ transfer: false })));
 });
 
-async function begin(disk: MemoryDisk): Promise<Opening> {
+async function startOpening(disk: MemoryDisk): Promise<Opening> {
   const storage = new MemoryStorage(disk);
-  const machine = new HeldMachine();
+  const machine = new BlockedMachine();
   const network = new MemoryNetwork();
   const transport = new MemoryTransport(network, SELF);
   const node = new RaftNode({ storage, recovered: await storage.open(), transport, stateMachine: machine });
@@ -52,14 +52,14 @@ async function begin(disk: MemoryDisk): Promise<Opening> {
   return { node, machine, network, opened };
 }
 
-/** What has five commands, of which its snapshot holds three. */
-async function written(voters = [SELF]): Promise<MemoryDisk> {
+/** Returns a disk with five commands, three of which are in its snapshot. */
+async function diskWithSnapshot(voters = [SELF]): Promise<MemoryDisk> {
   const disk = new MemoryDisk();
   const identity = { clusterId: 'c1', replica: SELF, format: 1, createdMs: 0 };
   const store = new MemoryStorage(disk);
   await store.open();
   await store.initialise(identity, { ...EMPTY_CONF, voters: [SELF] });
-  const { node, opened } = await begin(disk);
+  const { node, opened } = await startOpening(disk);
   await opened;
   for (const command of COMMITTED.slice(0, 3)) await node.propose(Buffer.from(command));
   await node.saveSnapshot();
@@ -71,75 +71,77 @@ async function written(voters = [SELF]): Promise<MemoryDisk> {
   return disk;
 }
 
-/** The same content on a disk of its own. */
 function copy(disk: MemoryDisk): MemoryDisk {
   return Object.assign(new MemoryDisk(), disk, { entries: [...disk.entries] });
 }
 
-/** Many turns of the event loop: whatever was begun too early has done its harm. */
+/** Waits many event loop turns, so that any work that started too early has taken effect. */
 async function turns(): Promise<void> {
   for (let turn = 0; turn < 50; turn++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Everything that can be asked, and the code of the refusal; null where there is none. */
-const QUESTIONS: Record<string, { ask(node: RaftNode): Promise<unknown>; readonly refused: string | null }> = {
-  propose: { ask: (node) => node.propose(Buffer.from('6')), refused: null },
-  changeMembership: { ask: (node) => node.changeMembership(NO_CHANGE), refused: 'CONF_PENDING' },
-  readIndex: { ask: (node) => node.readIndex(), refused: null },
-  transferLeadership: { ask: (node) => node.transferLeadership(), refused: 'NOT_LEADER' },
-  saveSnapshot: { ask: (node) => node.saveSnapshot(), refused: null },
-  setPeers: { ask: (node) => Promise.resolve(node.setPeers([])), refused: null },
-  status: { ask: (node) => Promise.resolve(node.status()), refused: null },
-  open: { ask: (node) => node.open(), refused: 'STOPPED' },
+/** Every method of the node, with the expected error code, or null if the call succeeds. */
+const CALLS: Record<string, { call(node: RaftNode): Promise<unknown>; readonly errorCode: string | null }> = {
+  propose: { call: (node) => node.propose(Buffer.from('6')), errorCode: null },
+  changeMembership: { call: (node) => node.changeMembership(NO_CHANGE), errorCode: 'CONF_PENDING' },
+  readIndex: { call: (node) => node.readIndex(), errorCode: null },
+  transferLeadership: { call: (node) => node.transferLeadership(), errorCode: 'NOT_LEADER' },
+  saveSnapshot: { call: (node) => node.saveSnapshot(), errorCode: null },
+  setPeers: { call: (node) => Promise.resolve(node.setPeers([])), errorCode: null },
+  status: { call: (node) => Promise.resolve(node.status()), errorCode: null },
+  open: { call: (node) => node.open(), errorCode: 'STOPPED' },
 };
 
-describe('while the snapshot is not the state yet', () => {
+describe('calls during the initial restore', () => {
   let original: MemoryDisk;
   let disk: MemoryDisk;
-  beforeAll(async () => void (original = await written()));
+  beforeAll(async () => void (original = await diskWithSnapshot()));
   beforeEach(() => void (disk = copy(original)));
 
-  test.each(Object.entries(QUESTIONS))('%s changes nothing and is answered', async (_name, { ask, refused }) => {
-    const { node, machine, opened } = await begin(disk);
-    const answer = ask(node).then(
-      () => null,
-      (error: { code: string }) => error.code,
-    );
-    await turns();
-    expect(node.status()).toMatchObject({ applied: 0, role: 'follower', term: 1 });
-    expect(machine.commands).toEqual([]);
-    machine.goOn();
-    await opened;
-    expect(await answer).toBe(refused);
-    await node.readIndex();
-    expect(machine.commands.slice(0, 5)).toEqual(COMMITTED);
-  });
+  test.each(Object.entries(CALLS))(
+    '%s does not change the state during the initial restore, and completes',
+    async (_name, { call, errorCode }) => {
+      const { node, machine, opened } = await startOpening(disk);
+      const result = call(node).then(
+        () => null,
+        (error: { code: string }) => error.code,
+      );
+      await turns();
+      expect(node.status()).toMatchObject({ applied: 0, role: 'follower', term: 1 });
+      expect(machine.commands).toEqual([]);
+      machine.resume();
+      await opened;
+      expect(await result).toBe(errorCode);
+      await node.readIndex();
+      expect(machine.commands.slice(0, 5)).toEqual(COMMITTED);
+    },
+  );
 
-  test('a linearizable read waits for all that was committed before', async () => {
-    const { node, machine } = await begin(disk);
+  test('delays a linearizable read until all previously committed entries are applied', async () => {
+    const { node, machine } = await startOpening(disk);
     const seen = node.readIndex().then(() => machine.commands.slice(0, 5));
     await turns();
-    machine.goOn();
+    machine.resume();
     expect(await seen).toEqual(COMMITTED);
   });
 
-  test('a caller waits no longer than it said, and is told why', async () => {
-    const { node, machine, opened } = await begin(disk);
-    const why = { code: 'NO_LEADER', message: 'this node is still reading its state; nothing was changed' };
-    await expect(node.propose(Buffer.from('late'), { timeoutMs: 30 })).rejects.toMatchObject(why);
-    await expect(node.readIndex({ timeoutMs: 30 })).rejects.toMatchObject(why);
-    machine.goOn();
+  test('times out requests during the initial restore with an explanatory error', async () => {
+    const { node, machine, opened } = await startOpening(disk);
+    const expected = { code: 'NO_LEADER', message: 'this node is still reading its state; nothing was changed' };
+    await expect(node.propose(Buffer.from('late'), { timeoutMs: 30 })).rejects.toMatchObject(expected);
+    await expect(node.readIndex({ timeoutMs: 30 })).rejects.toMatchObject(expected);
+    machine.resume();
     await opened;
     await node.readIndex();
     expect(machine.commands).not.toContain('late');
   });
 
-  test('close breaks the opening off, and nothing begins after it', async () => {
-    const { node, machine, network, opened } = await begin(disk);
+  test('aborts the initial restore on close and starts nothing afterwards', async () => {
+    const { node, machine, network, opened } = await startOpening(disk);
     const proposal = node.propose(Buffer.from('never'));
     const closed = node.close();
     await expect(proposal).rejects.toMatchObject({ code: 'STOPPED' });
-    machine.goOn();
+    machine.resume();
     await expect(opened).rejects.toMatchObject({ code: 'STOPPED' });
     await closed;
     await turns();
@@ -148,14 +150,14 @@ describe('while the snapshot is not the state yet', () => {
     expect(disk.inUse).toBeNull();
   });
 
-  test('a snapshot that is not what it says ends the opening, and those who wait are told', async () => {
+  test('fails open and all pending calls if the snapshot has the wrong digest', async () => {
     const { snapshot } = disk;
     if (snapshot === null) throw new Error('no snapshot');
     disk.snapshot = { ...snapshot, meta: { ...snapshot.meta, digest: 'another' } };
-    const { node, machine, opened } = await begin(disk);
+    const { node, machine, opened } = await startOpening(disk);
     const proposal = node.propose(Buffer.from('never'));
     const snapshotting = node.saveSnapshot();
-    machine.goOn();
+    machine.resume();
     await expect(opened).rejects.toMatchObject({ code: 'DAMAGED' });
     await expect(snapshotting).rejects.toMatchObject({ code: 'DAMAGED' });
     await expect(proposal).rejects.toMatchObject({ code: 'STOPPED' });
@@ -165,7 +167,7 @@ describe('while the snapshot is not the state yet', () => {
 
 const TERM = 7;
 const POSITION = { term: TERM, seq: 1 };
-/** One of each kind that a peer can send, as from a leader or candidate of a later term. */
+/** One message of each type, as sent by a leader or candidate with a higher term. */
 const MESSAGES: { readonly [K in Message['type']]: Extract<Message, { type: K }> } = {
   vote: { type: 'vote', term: TERM, pre: false, lastIndex: 99, lastTerm: TERM, transfer: true },
   'vote-response': { type: 'vote-response', term: TERM, pre: false, granted: true, commit: 6, commitTerm: 1 },
@@ -191,16 +193,16 @@ const MESSAGES: { readonly [K in Message['type']]: Extract<Message, { type: K }>
   'read-index-response': { type: 'read-index-response', ...POSITION, index: 6, refused: null },
 };
 
-describe('a peer that talks to a node whose snapshot is not the state yet', () => {
+describe('peer messages during the initial restore', () => {
   let original: MemoryDisk;
   let disk: MemoryDisk;
-  beforeAll(async () => void (original = await written([SELF, PEER, 'n3#c'])));
+  beforeAll(async () => void (original = await diskWithSnapshot([SELF, PEER, 'n3#c'])));
   beforeEach(() => void (disk = copy(original)));
 
-  async function connect(network: MemoryNetwork, heard: Message[]): Promise<MemoryTransport> {
+  async function connect(network: MemoryNetwork, received: Message[]): Promise<MemoryTransport> {
     const peer = new MemoryTransport(network, PEER);
     const handlers: TransportHandlers = {
-      onMessage: (_from, message) => void heard.push(message),
+      onMessage: (_from, message) => void received.push(message),
       onLinkUp: () => undefined,
       onLinkDown: () => undefined,
       onSnapshot: () => Promise.reject(new Error('not wanted')),
@@ -210,28 +212,28 @@ describe('a peer that talks to a node whose snapshot is not the state yet', () =
     return peer;
   }
 
-  test.each(Object.values(MESSAGES))('$type is neither answered nor stepped', async (message) => {
-    const { node, machine, network, opened } = await begin(disk);
+  test.each(Object.values(MESSAGES))('ignores a $type message during the initial restore', async (message) => {
+    const { node, machine, network, opened } = await startOpening(disk);
     node.setPeers([{ replica: PEER, host: '', port: 0 }]);
-    const heard: Message[] = [];
-    const peer = await connect(network, heard);
+    const received: Message[] = [];
+    const peer = await connect(network, received);
     for (let turn = 0; turn < 20; turn++) {
       peer.send(SELF, message, 'control');
       await new Promise((resolve) => setImmediate(resolve));
     }
-    expect(heard).toEqual([]);
+    expect(received).toEqual([]);
     expect(node.status()).toMatchObject({ applied: 0, term: 1, linked: [] });
-    machine.goOn();
+    machine.resume();
     await opened;
-    await waitFor('the committed log to be the state', () => {
+    await waitFor('the committed log to be applied', () => {
       peer.send(SELF, MESSAGES.heartbeat, 'control');
       return machine.commands.length === 5;
     });
     expect(machine.commands).toEqual(COMMITTED);
   });
 
-  test('a stream with another snapshot is refused, and taken when it comes again', async () => {
-    const { machine, network, opened } = await begin(disk);
+  test('rejects a snapshot stream during the initial restore and accepts it afterwards', async () => {
+    const { machine, network, opened } = await startOpening(disk);
     const peer = await connect(network, []);
     const source = new RecordingMachine();
     source.index = 49;
@@ -242,10 +244,10 @@ describe('a peer that talks to a node whose snapshot is not the state yet', () =
     const newer = { index: 50, term: TERM, conf, digest, sizeBytes, checksum };
     const send = (): Promise<void> => peer.sendSnapshot(SELF, TERM, newer, () => source.capture().chunks);
     await expect(send()).rejects.toThrow('cannot be reached');
-    machine.goOn();
+    machine.resume();
     await opened;
     await send();
-    await waitFor('the newer one to be the state', () => machine.index === 50);
+    await waitFor('the newer snapshot to be restored', () => machine.index === 50);
     expect(machine.commands).toEqual(['newer']);
   });
 });

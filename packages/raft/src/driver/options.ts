@@ -1,6 +1,4 @@
-/**
- * What a raft node is made of and what it tells. Types and defaults only.
- */
+/** Options, events and status of a Raft node. Types only. */
 import type { CoreConfig } from '../core/config.ts';
 import type { CoreStatus } from '../core/port.ts';
 import type { ConfState, Index, ReplicaId, Role, SnapshotMeta, Term } from '../core/types.ts';
@@ -11,7 +9,7 @@ import type { Clock, Random, RaftLogger, RaftMetrics, Recovered, StateMachine, S
 
 export interface RaftNodeOptions {
   readonly storage: Storage;
-  /** What `storage.open()` (or `formCluster`) answered. */
+  /** The result of `storage.open()` or `formCluster`. */
   readonly recovered: Recovered;
   readonly transport: Transport;
   readonly stateMachine: StateMachine;
@@ -19,17 +17,17 @@ export interface RaftNodeOptions {
   readonly metrics?: RaftMetrics;
   readonly clock?: Clock;
   readonly random?: Random;
-  /** Timing and limits of the core; only what differs from its defaults. */
+  /** Overrides for the timeouts and limits of the core. */
   readonly core?: Partial<CoreConfig>;
   readonly snapshots?: Partial<SnapshotPolicy>;
-  /** A digest of the state machine is compared across replicas at every multiple of this index, and twice a second of log time. */
+  /** State digests are compared across replicas at every multiple of this index, and twice per second of log time. */
   readonly digestEvery?: number;
   /**
-   * A leader whose write takes longer gives up its office. Default: the longest election timeout, since shared disks hold
-   * a sync back for some hundred milliseconds now and then, and a change of leaders costs as much.
+   * A leader steps down if a write takes longer than this. Defaults to the maximum election timeout, since shared disks
+   * occasionally delay a sync by a few hundred milliseconds and a leader change costs as much.
    */
   readonly diskStallMs?: number;
-  /** Writes are refused when the disk has less free. */
+  /** Writes are rejected when the disk has less free space than this. */
   readonly minFreeBytes?: number;
 }
 
@@ -51,31 +49,33 @@ export interface Divergence {
   readonly theirs: string;
 }
 
-/** Everything that a node announces. Subscribe before `open`. */
+/** Events emitted by a node. Subscribe before calling `open`. */
 export interface RaftNodeEvents {
   readonly role: RoleChange;
   readonly applied: Index;
   /**
-   * A digest of the state machine was taken: at the same indexes on every replica, and equal there. While a replica works off a
-   * long backlog it takes none.
+   * A digest of the state machine was taken. All replicas take equal digests at the same indexes, except that a replica
+   * skips them during a long backlog.
    */
   readonly checkpoint: { readonly index: Index; readonly digest: string };
   readonly conf: ConfInForce;
   readonly diverged: Divergence;
-  /** It is on this disk, and is what `storage.readSnapshot` reads until the next one is saved. */
+  /** A snapshot was saved locally. `storage.readSnapshot` can read it until the next one is saved. */
   readonly snapshot: SnapshotMeta;
-  /** The node has stopped for good: `DISK` (exit 74) or a broken invariant (exit 70). */
+  /** The node has stopped permanently after a disk error (`DISK`, exit 74) or an invariant violation (exit 70). */
   readonly halt: RaftError;
 }
 
 export interface RaftStatus extends CoreStatus {
   readonly clusterId: string;
   readonly disk: DiskState;
-  /** Peers with a standing control connection. */
+  /** Peers with an established control connection. */
   readonly linked: readonly ReplicaId[];
   readonly pendingProposals: number;
-  /** Age of what this node knows: 0 at a leader with quorum, else time since the leader was heard. Infinity where never. */
+  /** Time since the last contact with the leader: 0 on a leader with a quorum, Infinity if there was never any. */
   readonly staleMs: number;
-  /** Where the log is in a database outside: which, and why it cannot be used now. Absent where the nodes keep it themselves. */
+  /**
+   * Name and current error of the external database that holds the log. Absent if the nodes store the log themselves.
+   */
   readonly store?: { readonly name: string; readonly fault: string | null; readonly warning?: string | null };
 }

@@ -1,6 +1,4 @@
-/**
- * What a waiting caller holds: a promise with a deadline. One object per caller, no timer of its own.
- */
+/** Pending requests and their errors. Each request is one object with a deadline and has no timer of its own. */
 import { RaftError } from './errors.ts';
 import type { RaftErrorCode } from './errors.ts';
 import type { ProposalRefusal } from '../core/messages.ts';
@@ -11,16 +9,16 @@ export interface Waiter<T> {
   readonly deadlineMs: number;
 }
 
-/** What is known about the cluster when a wait ends in vain. */
-export interface Outlook {
+/** The view of the cluster that determines which error a failed request gets. */
+export interface ClusterView {
   readonly leader: string | null;
-  /** Links to a majority of voters stand. */
+  /** Whether a majority of the voters is connected. */
   readonly quorumReachable: boolean;
-  /** This node still reads the state that it had when it stopped, and asks nobody yet. */
+  /** Whether this node is still restoring its state and has not contacted its peers yet. */
   readonly opening?: boolean;
 }
 
-/** Refusals after which the same request may simply be tried again: nothing happened, and it may work soon. */
+/** Whether a rejection is temporary, so that the same request may succeed if it is retried soon. */
 export function isTransient(refused: ProposalRefusal): boolean {
   return refused === 'not-leader' || refused === 'no-leader' || refused === 'transferring' || refused === 'no-quorum';
 }
@@ -52,9 +50,9 @@ export function raftError(code: RaftErrorCode, leader: string | null): RaftError
   return new RaftError(code, MESSAGES[code] ?? code, { leader });
 }
 
-export function refusalError(refused: ProposalRefusal, outlook: Outlook): RaftError {
+export function refusalError(refused: ProposalRefusal, view: ClusterView): RaftError {
   const code = CODES[refused];
-  if (outlook.opening) return new RaftError(code, 'this node is still reading its state; nothing was changed');
-  if (code === 'NO_LEADER' && !outlook.quorumReachable) return raftError('NO_QUORUM', outlook.leader);
-  return raftError(code, outlook.leader);
+  if (view.opening) return new RaftError(code, 'this node is still reading its state; nothing was changed');
+  if (code === 'NO_LEADER' && !view.quorumReachable) return raftError('NO_QUORUM', view.leader);
+  return raftError(code, view.leader);
 }

@@ -1,4 +1,4 @@
-/** Group commit: what waits is merged into one write with the same outcome, and nothing is released before it is durable. */
+/** Tests group commit: queued writes are merged with the same result, and effects are released only once durable. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -22,7 +22,7 @@ function entries(from: Index, count: number, term: number): Entry[] {
   }));
 }
 
-/** Writes as a follower may get them: each appends after some point of the log, cutting what conflicts. */
+/** Generates writes as on a follower: each appends at some point of the log and truncates any conflicting entries. */
 function writes(plan: readonly { readonly back: number; readonly count: number }[]): Persist[] {
   let last = 0;
   return plan.map(({ back, count }, i) => {
@@ -50,24 +50,24 @@ async function stored(disk: MemoryDisk): Promise<MemoryStorage> {
   return storage;
 }
 
-test('a merged write leaves what the single ones leave', async () => {
+test('stores the same state with a merged write as with the individual writes', async () => {
   const plan = fc.array(fc.record({ back: fc.nat({ max: 6 }), count: fc.integer({ min: 1, max: 5 }) }), {
     minLength: 1,
     maxLength: 8,
   });
   await fc.assert(
     fc.asyncProperty(plan, async (steps) => {
-      const [one, other] = [new MemoryDisk(), new MemoryDisk()];
-      const single = await stored(one);
+      const [singleDisk, mergedDisk] = [new MemoryDisk(), new MemoryDisk()];
+      const single = await stored(singleDisk);
       for (const write of writes(steps)) await single.persist(write);
-      await (await stored(other)).persist(merge(writes(steps)));
-      expect(log(other)).toBe(log(one));
-      expect(other.hard).toEqual(one.hard);
+      await (await stored(mergedDisk)).persist(merge(writes(steps)));
+      expect(log(mergedDisk)).toBe(log(singleDisk));
+      expect(mergedDisk.hard).toEqual(singleDisk.hard);
     }),
   );
 });
 
-test('what waits during a write goes into the next one, and effects come in order, after it', async () => {
+test('batches writes that queue up during a write, and releases their effects in order', async () => {
   const disk = new MemoryDisk();
   const storage = await stored(disk);
   let batches = 0;
@@ -97,7 +97,7 @@ test('what waits during a write goes into the next one, and effects come in orde
   await persister.idle();
 });
 
-test('a barrier waits for the writes before it and writes nothing', async () => {
+test('completes a barrier after the earlier writes without writing anything', async () => {
   const disk = new MemoryDisk();
   const storage = await stored(disk);
   let batches = 0;
@@ -125,7 +125,7 @@ test('a barrier waits for the writes before it and writes nothing', async () => 
   expect(durable).toEqual([1, 2, 3]);
 });
 
-test('after a failed write nothing is written or released any more', async () => {
+test('stops writing and releasing effects after a failed write', async () => {
   const disk = new MemoryDisk();
   const storage = await stored(disk);
   let attempts = 0;

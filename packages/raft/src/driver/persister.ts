@@ -1,6 +1,6 @@
 /**
- * Writes, one at a time, in order: everything that waits while a synced batch is under way goes into the next one (group
- * commit). What an effect releases is performed only when its batch is durable.
+ * Performs writes one at a time and in order. Writes that queue up during a synced batch are merged into the next one
+ * (group commit). The effects that a write releases are performed only when its batch is durable.
  */
 import { entryBytes } from '../codec/entries.ts';
 import type { Effect } from '../core/effects.ts';
@@ -13,7 +13,7 @@ export interface PersisterOptions {
   readonly storage: Storage;
   readonly clock: Clock;
   readonly metrics: RaftMetrics;
-  /** Durable: perform what was held back, then tell the core. Called in order, once per effect. */
+  /** Called in order with the effects that became durable. Must perform their `release` and notify the core. */
   readonly onDurable: (effects: readonly Persist[]) => void;
   /** The disk failed; nothing more will be written. */
   readonly onError: (error: unknown) => void;
@@ -22,15 +22,15 @@ export interface PersisterOptions {
 export class Persister {
   readonly #options: PersisterOptions;
   #queue: Persist[] = [];
-  /** When the batch under way was begun; null where none is. */
+  /** Start time of the batch in flight, or null if there is none. */
   #writingSinceMs: number | null = null;
   #writingBytes = 0;
-  /** Durable, but not handed on yet; oldest first. */
+  /** Durable batches that have not been passed to `onDurable` yet, oldest first. */
   readonly #finished: (readonly Persist[])[] = [];
   #delivering = false;
-  /** Received snapshots among all these. */
+  /** Number of snapshot installs that are queued, in flight or not yet reported. */
   #installCount = 0;
-  #dead = false;
+  #failed = false;
   #idle: (() => void)[] = [];
 
   constructor(options: PersisterOptions) {
@@ -45,31 +45,31 @@ export class Persister {
     this.#deliver();
   }
 
-  /** Age of the write under way beyond what its size excuses; 0 where there is none. */
+  /** Age of the write in flight minus an allowance for its size, or 0 if there is none. */
   overdueMs(nowMs: number): number {
     if (this.#writingSinceMs === null) return 0;
     return Math.max(0, nowMs - this.#writingSinceMs - this.#writingBytes / PERSIST_BYTES_PER_MS);
   }
 
-  /** A received snapshot is being written or waits for that: the store has no older one to read any more. */
+  /** Whether a received snapshot is queued or being installed. If so, the previous snapshot can no longer be read. */
   get installs(): boolean {
     return this.#installCount > 0;
   }
 
-  /** The disk failed: nothing is written any more. */
+  /** Whether a write has failed. If so, nothing more is written. */
   get failed(): boolean {
-    return this.#dead;
+    return this.#failed;
   }
 
   /** Resolves when nothing is being written. */
   async idle(): Promise<void> {
-    if (this.#writingSinceMs === null || this.#dead) return;
+    if (this.#writingSinceMs === null || this.#failed) return;
     await new Promise<void>((resolve) => this.#idle.push(resolve));
   }
 
-  /** Begins the next write, if any. Barriers in front of it have nothing to wait for any more. */
+  /** Starts the next write, if any. Barriers at the head of the queue complete immediately. */
   #next(): void {
-    while (this.#queue.length > 0 && this.#writingSinceMs === null && !this.#dead) {
+    while (this.#queue.length > 0 && this.#writingSinceMs === null && !this.#failed) {
       const effects = this.#takeGroup();
       if (effects.every((effect) => effect.barrier === true)) this.#finished.push(effects);
       else this.#write(effects);
@@ -88,20 +88,20 @@ export class Persister {
         metrics.persistEntries?.(batch.append.length);
         this.#writingSinceMs = null;
         this.#finished.push(effects);
-        // The disk works on the next batch while the effects of this one are performed.
+        // Start the next batch first, so that it runs in parallel with the effects of this one.
         this.#next();
         this.#deliver();
         if (this.#writingSinceMs === null) this.#wakeIdle();
       },
       (error: unknown) => {
-        this.#dead = true;
+        this.#failed = true;
         this.#wakeIdle();
         this.#options.onError(error);
       },
     );
   }
 
-  /** Hands on what is durable, in order, also where that brings new work. */
+  /** Passes durable batches to `onDurable` in order, even if the callback adds more writes. */
   #deliver(): void {
     if (this.#delivering) return;
     this.#delivering = true;
@@ -116,7 +116,7 @@ export class Persister {
     for (const resolve of this.#idle.splice(0)) resolve();
   }
 
-  /** The longest run of waiting effects that may share a batch. An installed snapshot has a batch to itself. */
+  /** Dequeues as many effects as can share a batch. A snapshot install always gets its own batch. */
   #takeGroup(): Persist[] {
     let bytes = 0;
     let count = 0;
@@ -130,7 +130,7 @@ export class Persister {
   }
 }
 
-/** One batch with the same outcome as these writes one after the other. */
+/** Merges writes into one batch that has the same result as performing them in order. */
 export function merge(effects: readonly Persist[]): PersistBatch {
   const first = effects[0];
   const last = effects.at(-1);

@@ -1,6 +1,6 @@
 /**
- * What the driver needs from a disk, a network and a state machine. Real ones live in `storage/`, `transport/` and with
- * the caller; in-memory ones in `testing/`. Each port has an acceptance suite that every implementation passes.
+ * The interfaces that the driver needs for storage, transport and the state machine. The real implementations are in
+ * `storage/`, `transport/` and the caller's code. `testing/` has in-memory ones and the conformance suites.
  */
 import type { Message } from '../core/messages.ts';
 import type { Lane } from '../core/effects.ts';
@@ -15,18 +15,18 @@ export interface Identity {
   readonly createdMs: number;
 }
 
-/** What a store holds when opened. `faults` non-empty: the log is damaged; this replica must not vote with it. */
+/** The content of a store when it is opened. If `faults` is non-empty, it is damaged and the replica must not vote. */
 export interface Recovered {
   readonly identity: Identity | null;
   readonly hard: HardState;
   readonly snapshot: SnapshotMeta | null;
-  /** Contiguous from snapshot.index + 1 (or an earlier kept index, see `firstIndex`). */
+  /** Contiguous entries from `firstIndex`, which is at most snapshot.index + 1. */
   readonly entries: EntryRow;
   readonly firstIndex: Index;
   readonly faults: readonly string[];
-  /** Membership where there is no snapshot yet (a freshly formed cluster). */
+  /** The initial configuration of the cluster, used until there is a snapshot. */
   readonly initialConf: ConfState;
-  /** Replica id that an unformed store reserved for itself, so that a restart before formation keeps it. */
+  /** The replica id that was reserved before cluster formation, so that it survives a restart. */
   readonly reserved: ReplicaId | null;
 }
 
@@ -37,21 +37,24 @@ export interface PersistBatch {
   readonly installSnapshot: SnapshotMeta | null;
 }
 
-/** Durable state of one replica. Any rejected promise means the disk can no longer be trusted: the process must end (exit 74). */
+/** Durable state of a replica. After any rejection the disk cannot be trusted, and the process must exit with 74. */
 export interface Storage {
-  /** Opens and verifies everything. Called once. */
+  /** Opens the store and verifies its content. Called once. */
   open(): Promise<Recovered>;
-  /** Durably reserves a replica id in an empty store and answers the one that is reserved (the earlier one wins). */
+  /** Durably reserves a replica id in an empty store. Returns the reserved id; an earlier reservation wins. */
   reserveReplica(replica: ReplicaId): Promise<ReplicaId>;
-  /** Marks an empty store as a member of a cluster, durably. Throws where an identity exists. */
+  /** Durably marks an empty store as a member of a cluster. Throws if it already has an identity. */
   initialise(identity: Identity, conf: ConfState): Promise<void>;
-  /** One synced batch. The caller never has two in flight (concurrent LevelDB batches commit out of order). */
+  /** Writes one synced batch. Calls must not overlap, because LevelDB may commit concurrent batches out of order. */
   persist(batch: PersistBatch): Promise<void>;
-  /** Saves a snapshot of the local state machine and makes it current by one pointer flip; then drops log up to `compactTo`. Answers the meta with true size and checksum. */
+  /**
+   * Saves a local snapshot, makes it current atomically, and compacts the log up to `compactTo`. Returns the metadata
+   * with the actual size and checksum.
+   */
   saveSnapshot(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>, compactTo: Index): Promise<SnapshotMeta>;
-  /** Takes a snapshot from a peer; stored aside until `persist({installSnapshot})` makes it current. Resumable by offset. */
+  /** Receives a snapshot from a peer, resuming if possible. It is staged until `persist({installSnapshot})`. */
   receiveSnapshot(meta: SnapshotMeta): Promise<SnapshotSink>;
-  /** Bytes of the current snapshot, verified while read. */
+  /** Streams the current snapshot and verifies it while reading. */
   readSnapshot(meta: SnapshotMeta, offsetBytes?: number): AsyncIterable<Uint8Array>;
   /** Free bytes of the file system that holds the store. */
   freeBytes(): Promise<number>;
@@ -59,14 +62,14 @@ export interface Storage {
 }
 
 export interface SnapshotSink {
-  /** Bytes already held from an interrupted transfer. */
+  /** Number of bytes already stored by an interrupted transfer. */
   readonly offsetBytes: number;
   write(chunk: Uint8Array): Promise<void>;
-  /** Verifies size and checksum. Rejects, and forgets the bytes, where they are wrong. */
+  /** Verifies the size and checksum. On a mismatch, it discards the data and rejects. */
   finish(): Promise<void>;
 }
 
-/** A name is looked up whenever it is dialled. */
+/** A network address. A host name is resolved on every dial. */
 export interface Place {
   readonly host: string;
   readonly port: number;
@@ -74,16 +77,16 @@ export interface Place {
 
 export interface PeerAddress extends Place {
   readonly replica: ReplicaId;
-  /** Where else it may be, should it not answer there. */
+  /** Alternative addresses to try if the peer does not respond at the primary one. */
   readonly others?: readonly Place[];
 }
 
 export interface TransportHandlers {
   onMessage(from: ReplicaId, message: Message): void;
   onLinkUp(peer: ReplicaId): void;
-  /** `reset`: the peer's kernel refused or reset the connection: its process is gone. */
+  /** `reset` means that the peer's kernel refused or reset the connection, so its process is gone. */
   onLinkDown(peer: ReplicaId, reset: boolean): void;
-  /** A peer streams a snapshot. Resolves when it is stored and verified; rejects to refuse it. */
+  /** Handles an incoming snapshot stream. Resolves once it is stored and verified, or rejects to refuse it. */
   onSnapshot(inbound: InboundSnapshot): Promise<void>;
 }
 
@@ -92,19 +95,19 @@ export interface InboundSnapshot {
   readonly term: Term;
   readonly meta: SnapshotMeta;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** Must be called before `chunks` is read: bytes that are here already. */
+  /** Tells the sender how many bytes are already stored. Must be called before `chunks` is read. */
   readonly resumeAt: (offsetBytes: number) => void;
 }
 
-/** Authenticated message passing between replicas. Sends never block and never queue without bound: what does not fit is dropped. */
+/** Authenticated messaging between replicas. Sends never block, and messages are dropped if the queue is full. */
 export interface Transport {
   start(handlers: TransportHandlers): Promise<void>;
   /**
-   * Replaces the address book. Connections to replicas that are no longer in it are closed, those of `confIndex` and before
-   * for good: it is the log index of the membership that the book was made from.
+   * Replaces the list of peers and closes the connections to replicas that are no longer in it. `confIndex` is the log
+   * index of the configuration that the list is based on. Unlisted replicas are accepted only if they know a later one.
    */
   setPeers(peers: readonly PeerAddress[], confIndex?: Index): void;
-  /** False where the message was dropped and surely never left. */
+  /** Queues a message. Returns false if it was dropped and definitely not sent. */
   send(to: ReplicaId, message: Message, lane: Lane): boolean;
   sendSnapshot(
     to: ReplicaId,
@@ -115,33 +118,37 @@ export interface Transport {
   close(): Promise<void>;
 }
 
-/** What a command did, as its proposer will be told. Any msgpack-able value; errors are values, apply never throws. */
+/** The result of a command, returned to its proposer. Any MessagePack value. Errors are returned, not thrown. */
 export type ApplyResult = unknown;
 
-/** The replicated state machine. Everything is synchronous and deterministic; a throw ends the process. */
+/** The replicated state machine. It must be deterministic, and an exception ends the process. */
 export interface StateMachine {
   /**
-   * Applies committed entries in order; one result each (undefined for noop). The first entry has index 1, or follows the
-   * snapshot that was restored; each other one the entry before it. A state machine that knows its index throws otherwise.
+   * Applies committed entries in order and returns one result per entry (undefined for a no-op). Entries are
+   * contiguous, starting at index 1 or after the restored snapshot. A state machine that tracks its index should throw
+   * on a gap.
    */
   apply(entries: readonly Entry[]): readonly ApplyResult[];
-  /** Hex digest of the whole state; equal at equal index on every replica. */
+  /** Returns a hex digest of the whole state. It must be equal on all replicas at the same index. */
   digest(): string;
-  /** Captures the state now; `chunks` may be read later, in slices, while new entries are applied. */
+  /** Captures the current state. `chunks` may be read later, while new entries are being applied. */
   capture(): { readonly sizeBytes: number; readonly digest: string; readonly chunks: AsyncIterable<Uint8Array> };
-  /** Nothing is applied before it resolves. Takes its time; the state is the former one until, at the end, it is replaced in one step: it may be read meanwhile. */
+  /**
+   * Restores the state from a snapshot. No entries are applied until it resolves. The old state may be read meanwhile,
+   * so it must be replaced in one step at the end.
+   */
   restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
-/** The only source of time for driver and transport: real in `system.ts`, virtual in a simulator. */
+/** The only source of time for the driver and transport. `system.ts` has the real clock; a simulator has its own. */
 export interface Clock {
   /** Monotonic milliseconds, fractions allowed. */
   nowMs(): number;
-  /** Wall clock, whole milliseconds since the epoch. Used to stamp entries, never to measure. */
+  /** Wall-clock time in whole milliseconds since the epoch. Used to timestamp entries, never to measure durations. */
   wallMs(): number;
   /** Calls `run` once, at `atMs` or later. */
   setTimer(atMs: number, run: () => void): TimerHandle;
-  /** Calls `run` after the I/O that is ready now has been read. */
+  /** Calls `run` after pending I/O has been processed, like `setImmediate`. */
   immediate(run: () => void): void;
 }
 
@@ -151,12 +158,12 @@ export interface TimerHandle {
 
 /** The only source of randomness for driver and transport. */
 export interface Random {
-  /** Uniform in [0, bound), bound ≤ 2^48. */
+  /** Returns a uniform integer in [0, bound). `bound` must be at most 2^48. */
   integer(bound: number): number;
   bytes(lengthBytes: number): Uint8Array;
 }
 
-/** The part of a logger that raft uses; pino has this shape. */
+/** The logger methods that Raft uses. Compatible with pino. */
 export interface RaftLogger {
   debug(fields: object, message: string): void;
   info(fields: object, message: string): void;
@@ -164,21 +171,21 @@ export interface RaftLogger {
   error(fields: object, message: string): void;
 }
 
-/** Where measurements go. Every member is optional; the caller maps them to its metrics library. */
+/** Optional metric callbacks. The caller connects them to its metrics library. */
 export interface RaftMetrics {
   /** Duration of one synced batch. */
   readonly fsyncSeconds?: (seconds: number) => void;
-  /** From proposal at this node to its application at this node. */
+  /** Time from proposing a command on this node to applying it on this node. */
   readonly commitSeconds?: (seconds: number) => void;
   readonly applySliceSeconds?: (seconds: number) => void;
   readonly persistEntries?: (count: number) => void;
   readonly leaderChange?: () => void;
   readonly stallMs?: (gapMs: number) => void;
-  /** Heartbeats of the leader, or answers of a follower, that were due and did not come before the next one that did. */
+  /** Number of heartbeats or heartbeat responses that were missed, reported when the next one arrives. */
   readonly heartbeatsMissed?: (count: number) => void;
-  /** A message that did not fit or had no connection. */
+  /** A message was dropped because there was no connection or the queue was full. */
   readonly messageDropped?: (lane: Lane, reason: 'no-link' | 'full') => void;
-  /** A connection that was refused or broken off, by code. */
+  /** A connection was rejected or aborted with this code. */
   readonly connectionRefused?: (code: string) => void;
   readonly snapshotSaved?: (seconds: number, sizeBytes: number) => void;
   readonly snapshotTransferred?: (direction: 'in' | 'out', ok: boolean) => void;

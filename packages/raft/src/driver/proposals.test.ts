@@ -1,12 +1,12 @@
-/** What callers are told about their proposals, and which ones are tried again. */
+/** Tests the results that proposers get, and which proposals are retried. */
 import { expect, test } from 'vitest';
 import { EntryKind } from '../core/types.ts';
 import type { Entry, Term } from '../core/types.ts';
-import { HAND_OVER_PATIENCE_MS } from './limits.ts';
+import { DISK_FULL_RETRY_MS } from './limits.ts';
 import { Proposals } from './proposals.ts';
 import type { Committed } from './proposals.ts';
 
-const OUTLOOK = { leader: null, quorumReachable: true };
+const VIEW = { leader: null, quorumReachable: true };
 
 function setUp(deadlineMs = 1000): {
   proposals: Proposals;
@@ -15,8 +15,8 @@ function setUp(deadlineMs = 1000): {
   const proposals = new Proposals({ self: 'n1#a', firstSeq: 100, commitSeconds: undefined });
   const submit = (text: string, once = false): Promise<Committed> =>
     new Promise((resolve, reject) => {
-      const given = { data: Buffer.from(text), change: null, once, startedMs: 0, deadlineMs };
-      proposals.submit({ ...given, resolve, reject });
+      const submission = { data: Buffer.from(text), change: null, once, startedMs: 0, deadlineMs };
+      proposals.submit({ ...submission, resolve, reject });
     });
   return { proposals, submit };
 }
@@ -27,29 +27,29 @@ function applied(term: Term, seq: number, origin = 'n1#a'): Entry {
 
 const seqs = (proposals: Proposals): number[] => proposals.take().proposals.map(({ seq }) => seq);
 
-test('a proposal resolves with the result of its application', async () => {
+test('resolves a proposal with the result of applying it', async () => {
   const { proposals, submit } = setUp();
   const result = submit('a');
   expect(seqs(proposals)).toEqual([100]);
-  proposals.outcomes([{ seq: 100, accepted: true, index: 7, term: 3 }], 1, OUTLOOK);
+  proposals.outcomes([{ seq: 100, accepted: true, index: 7, term: 3 }], 1, VIEW);
   proposals.applied(applied(3, 100, 'n2#b'), 'another', 1);
   proposals.applied(applied(3, 100), 'ours', 1);
   await expect(result).resolves.toEqual({ index: 7, term: 3, result: 'ours' });
   expect(proposals.count).toBe(0);
 });
 
-test('one that was refused for want of a leader is tried again under a new number', () => {
+test('retries a proposal with a new sequence number if there was no leader', () => {
   const { proposals, submit } = setUp();
   void submit('a');
   expect(seqs(proposals)).toEqual([100]);
-  proposals.outcomes([{ seq: 100, accepted: false, refused: 'no-leader' }], 1, OUTLOOK);
+  proposals.outcomes([{ seq: 100, accepted: false, refused: 'no-leader' }], 1, VIEW);
   proposals.retry(2, false);
   expect(seqs(proposals)).toEqual([]);
   proposals.retry(2, true);
   expect(seqs(proposals)).toEqual([101]);
 });
 
-test('one that was forwarded is tried again once an entry of a later term is applied, not before', () => {
+test('retries a forwarded proposal only after an entry of a later term is applied', () => {
   const { proposals, submit } = setUp();
   void submit('a');
   proposals.take();
@@ -60,36 +60,36 @@ test('one that was forwarded is tried again once an entry of a later term is app
   proposals.applied(applied(4, 0, ''), null, 1);
   proposals.retry(500, true);
   expect(seqs(proposals)).toEqual([101]);
-  // The late answer to the first attempt changes nothing.
-  proposals.outcomes([{ seq: 100, accepted: false, refused: 'not-leader' }], 1, OUTLOOK);
+  // A late response to the first attempt is ignored.
+  proposals.outcomes([{ seq: 100, accepted: false, refused: 'not-leader' }], 1, VIEW);
   proposals.retry(500, true);
   expect(seqs(proposals)).toEqual([]);
 });
 
-test('one whose term is not known is not tried again', async () => {
+test('does not retry a proposal whose term is unknown', async () => {
   const { proposals, submit } = setUp();
   const result = submit('a');
   proposals.take();
   proposals.applied(applied(9, 0, ''), null, 1);
   proposals.retry(500, true);
   expect(seqs(proposals)).toEqual([]);
-  proposals.expire(2000, OUTLOOK);
+  proposals.expire(2000, VIEW);
   await expect(result).rejects.toMatchObject({ code: 'UNKNOWN_OUTCOME' });
 });
 
-test('one that is meant for this moment is not tried again: what it follows from may hold no longer', async () => {
+test('does not retry a proposal that has `once` set', async () => {
   const { proposals, submit } = setUp();
   const [refused, lost] = [submit('a', true), submit('b', true)];
   proposals.take();
   proposals.forwarded([101], 3, true, 1);
-  proposals.outcomes([{ seq: 100, accepted: false, refused: 'transferring' }], 1, OUTLOOK);
+  proposals.outcomes([{ seq: 100, accepted: false, refused: 'transferring' }], 1, VIEW);
   await expect(refused).rejects.toMatchObject({ code: 'NO_LEADER' });
   proposals.applied(applied(4, 0, ''), null, 1);
   await expect(lost).rejects.toMatchObject({ code: 'NO_LEADER' });
   expect(proposals.count).toBe(0);
 });
 
-test('one that never left is tried again', () => {
+test('retries a proposal that was never sent', () => {
   const { proposals, submit } = setUp();
   void submit('a');
   proposals.take();
@@ -98,7 +98,7 @@ test('one that never left is tried again', () => {
   expect(seqs(proposals)).toEqual([101]);
 });
 
-test('a snapshot that may hold it makes its outcome unknown', async () => {
+test('fails a proposal with UNKNOWN_OUTCOME if an installed snapshot may contain it', async () => {
   const { proposals, submit } = setUp();
   const inside = submit('a');
   void submit('b');
@@ -110,29 +110,29 @@ test('a snapshot that may hold it makes its outcome unknown', async () => {
   expect(proposals.count).toBe(1);
 });
 
-test('deadlines tell a lost chance from an open question, and no majority from no leader', async () => {
+test('fails timed-out proposals with UNKNOWN_OUTCOME, NO_QUORUM or NO_LEADER as appropriate', async () => {
   const { proposals, submit } = setUp();
   const sent = submit('a');
   proposals.take();
   proposals.forwarded([100], 3, true, 1);
   const waiting = submit('b');
-  proposals.expire(999, OUTLOOK);
+  proposals.expire(999, VIEW);
   expect(proposals.count).toBe(2);
   proposals.expire(1000, { leader: null, quorumReachable: false });
   await expect(sent).rejects.toMatchObject({ code: 'UNKNOWN_OUTCOME' });
   await expect(waiting).rejects.toMatchObject({ code: 'NO_QUORUM' });
   const later = submit('c');
-  proposals.expire(1000, OUTLOOK);
+  proposals.expire(1000, VIEW);
   await expect(later).rejects.toMatchObject({ code: 'NO_LEADER' });
 });
 
-test('a leader without space gets a moment to hand over, then its refusal is told', async () => {
-  const { proposals, submit } = setUp(HAND_OVER_PATIENCE_MS + 1_000);
+test("retries briefly if the leader's disk is full, then fails with DISK_FULL", async () => {
+  const { proposals, submit } = setUp(DISK_FULL_RETRY_MS + 1_000);
   const result = submit('a');
   proposals.take();
-  proposals.outcomes([{ seq: 100, accepted: false, refused: 'disk-full' }], 1, OUTLOOK);
+  proposals.outcomes([{ seq: 100, accepted: false, refused: 'disk-full' }], 1, VIEW);
   proposals.retry(1, true);
   expect(proposals.take().proposals).toHaveLength(1);
-  proposals.outcomes([{ seq: 101, accepted: false, refused: 'disk-full' }], HAND_OVER_PATIENCE_MS, OUTLOOK);
+  proposals.outcomes([{ seq: 101, accepted: false, refused: 'disk-full' }], DISK_FULL_RETRY_MS, VIEW);
   await expect(result).rejects.toMatchObject({ code: 'DISK_FULL' });
 });

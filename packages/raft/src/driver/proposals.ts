@@ -1,22 +1,22 @@
 /**
- * Proposals of this node's callers, from submission to the result of their application here.
+ * Tracks local proposals from submission until they are applied on this node.
  *
- * A proposal is tried again, silently and until its deadline, only when it surely had no effect: it was refused, it never
- * left, or an entry of a later term was applied here. The last needs a word: a proposal is good for one term only, so it
- * stands, if anywhere, among entries of that term; once an entry of a later term is applied, every entry of the earlier
- * one that will ever be committed has been applied before it. What cannot be told so ends in UNKNOWN_OUTCOME.
+ * A proposal is retried until its deadline, but only if it definitely had no effect: it was rejected, it was never
+ * sent, or an entry of a later term has been applied. The last case is safe because a proposal can only be appended in
+ * the term in which it was sent. Once an entry of a later term is applied, all committed entries of the earlier term
+ * have been applied too. In any other case the proposal fails with UNKNOWN_OUTCOME.
  */
 import type { Proposal, ProposalOutcome } from '../core/events.ts';
 import type { ProposalRefusal } from '../core/messages.ts';
 import type { ConfChange, Entry, Index, ReplicaId, Term } from '../core/types.ts';
 import {
-  HAND_OVER_PATIENCE_MS,
+  DISK_FULL_RETRY_MS,
   PROPOSALS_PENDING_MAX_BYTES,
   PROPOSALS_PENDING_MAX_COUNT,
   RETRY_AFTER_MS,
 } from './limits.ts';
 import { isTransient, raftError, refusalError } from './pending.ts';
-import type { Outlook, Waiter } from './pending.ts';
+import type { ClusterView, Waiter } from './pending.ts';
 
 export interface Committed {
   readonly index: Index;
@@ -25,13 +25,13 @@ export interface Committed {
   readonly result: unknown;
 }
 
-/** Handed to the core in this very step: which term it is good for will be known when the step is over. */
+/** The term of a proposal that was just passed to the core. The real term is known after the step. */
 const TERM_UNKNOWN = Infinity;
 
 interface Pending extends Submission {
-  /** A new one for each attempt: a late answer to an earlier one must not be taken for the answer to this one. */
+  /** Changes with each attempt, so that a late response to an earlier attempt is ignored. */
   seq: number;
-  /** `waiting`: it had no effect so far. `sent`: it stands in a log of `term`, or will, or is lost. */
+  /** `waiting`: it has had no effect so far. `sent`: it is or will be appended in `term`, or it was lost. */
   state: 'waiting' | 'sent';
   term: Term;
   retryAtMs: number;
@@ -40,7 +40,7 @@ interface Pending extends Submission {
 export interface Submission extends Waiter<Committed> {
   readonly data: Uint8Array;
   readonly change: ConfChange | null;
-  /** Meant for the cluster as it is now: not tried again under another leader. */
+  /** If true, the proposal depends on the current state of the cluster and is not retried under another leader. */
   readonly once: boolean;
   readonly startedMs: number;
 }
@@ -49,10 +49,10 @@ export class Proposals {
   readonly #self: ReplicaId;
   readonly #pending = new Map<number, Pending>();
   readonly #commitSeconds: ((seconds: number) => void) | undefined;
-  /** For the next event. */
+  /** Proposals to pass to the core in the next event. */
   #batch: Pending[] = [];
-  /** Without effect so far; tried again a little later, or when a leader is known. */
-  #resting: Pending[] = [];
+  /** Proposals that had no effect. They are retried after a delay or as soon as a leader is known. */
+  #delayed: Pending[] = [];
   #bytes = 0;
   #nextSeq: number;
   /** Highest term of an applied entry. */
@@ -72,7 +72,7 @@ export class Proposals {
     return this.#pending.size;
   }
 
-  /** True where something waits to be handed to the core. */
+  /** Whether any proposals are waiting to be passed to the core. */
   get ready(): boolean {
     return this.#batch.length > 0;
   }
@@ -90,7 +90,7 @@ export class Proposals {
     this.#batch.push(pending);
   }
 
-  /** Everything that waits, for one event; membership changes apart, since each is an event of its own. */
+  /** Dequeues all waiting proposals. Membership changes are returned separately, since each needs its own event. */
   take(): { readonly proposals: Proposal[]; readonly changes: { seq: number; change: ConfChange }[] } {
     const proposals: Proposal[] = [];
     const changes: { seq: number; change: ConfChange }[] = [];
@@ -105,92 +105,92 @@ export class Proposals {
     return { proposals, changes };
   }
 
-  /** Forwarded to the leader of this term; `left`: false where the message was dropped before it left. */
-  forwarded(seqs: readonly number[], term: Term, left: boolean, nowMs: number): void {
+  /** Records that proposals were forwarded to the leader of `term`. `wasSent` is false if the message was dropped. */
+  forwarded(seqs: readonly number[], term: Term, wasSent: boolean, nowMs: number): void {
     for (const seq of seqs) {
       const pending = this.#pending.get(seq);
       if (!pending) continue;
-      if (left) pending.term = term;
-      else this.#rest(pending, nowMs);
+      if (wasSent) pending.term = term;
+      else this.#retryLater(pending, nowMs);
     }
   }
 
-  outcomes(outcomes: readonly ProposalOutcome[], nowMs: number, outlook: Outlook): void {
+  outcomes(outcomes: readonly ProposalOutcome[], nowMs: number, view: ClusterView): void {
     for (const outcome of outcomes) {
       const pending = this.#pending.get(outcome.seq);
       if (!pending) continue;
       if (outcome.accepted) {
         if (pending.term === TERM_UNKNOWN) pending.term = outcome.term;
-      } else if (mayPass(pending, outcome.refused, nowMs)) {
-        this.#rest(pending, nowMs);
+      } else if (shouldRetry(pending, outcome.refused, nowMs)) {
+        this.#retryLater(pending, nowMs);
       } else {
-        this.#forget(pending);
-        pending.reject(refusalError(outcome.refused, outlook));
+        this.#remove(pending);
+        pending.reject(refusalError(outcome.refused, view));
       }
     }
   }
 
-  /** An entry was applied here with this result. */
+  /** Resolves the proposal of an applied entry, and retries the proposals of earlier terms. */
   applied(entry: Entry, result: unknown, nowMs: number): void {
     if (entry.term > this.#appliedTerm) {
       this.#appliedTerm = entry.term;
       for (const pending of this.#pending.values()) {
-        if (pending.state === 'sent' && pending.term < entry.term) this.#rest(pending, nowMs);
+        if (pending.state === 'sent' && pending.term < entry.term) this.#retryLater(pending, nowMs);
       }
     }
     if (entry.origin !== this.#self) return;
     const pending = this.#pending.get(entry.seq);
     if (!pending) return;
-    this.#forget(pending);
+    this.#remove(pending);
     this.#commitSeconds?.((nowMs - pending.startedMs) / 1000);
     pending.resolve({ index: entry.index, term: entry.term, result });
   }
 
-  /** A snapshot with entries up to this term replaced the log: what it holds is not applied one by one any more. */
+  /** Fails the proposals that an installed snapshot of `term` may contain, since their results will never be seen. */
   skippedTo(term: Term): void {
     this.#appliedTerm = Math.max(this.#appliedTerm, term);
     for (const pending of this.#pending.values()) {
       if (pending.state !== 'sent' || pending.term > term) continue;
-      this.#forget(pending);
+      this.#remove(pending);
       pending.reject(raftError('UNKNOWN_OUTCOME', null));
     }
   }
 
-  /** Retries. `leaderChanged`: rested long enough. */
+  /** Requeues the proposals whose retry delay has passed, or all of them if the leader has changed. */
   retry(nowMs: number, leaderChanged: boolean): void {
-    if (this.#resting.length === 0) return;
-    const resting = this.#resting;
-    this.#resting = [];
-    for (const pending of resting) {
+    if (this.#delayed.length === 0) return;
+    const delayed = this.#delayed;
+    this.#delayed = [];
+    for (const pending of delayed) {
       if (!this.#pending.has(pending.seq)) continue;
-      (leaderChanged || pending.retryAtMs <= nowMs ? this.#batch : this.#resting).push(pending);
+      (leaderChanged || pending.retryAtMs <= nowMs ? this.#batch : this.#delayed).push(pending);
     }
   }
 
-  /** Deadlines. */
-  expire(nowMs: number, outlook: Outlook): void {
+  /** Fails the proposals whose deadline has passed. */
+  expire(nowMs: number, view: ClusterView): void {
     for (const pending of this.#pending.values()) {
       if (pending.deadlineMs > nowMs) continue;
-      this.#forget(pending);
-      if (pending.state === 'waiting') pending.reject(refusalError('no-leader', outlook));
-      else pending.reject(raftError('UNKNOWN_OUTCOME', outlook.leader));
+      this.#remove(pending);
+      if (pending.state === 'waiting') pending.reject(refusalError('no-leader', view));
+      else pending.reject(raftError('UNKNOWN_OUTCOME', view.leader));
     }
   }
 
-  /** The node stops: what was sent may still be committed by the others. */
+  /** Fails all proposals on shutdown. Those already sent may still be committed by the other members. */
   stop(): void {
     for (const pending of this.#pending.values()) {
       pending.reject(raftError(pending.state === 'waiting' ? 'STOPPED' : 'UNKNOWN_OUTCOME', null));
     }
     this.#pending.clear();
     this.#batch = [];
-    this.#resting = [];
+    this.#delayed = [];
     this.#bytes = 0;
   }
 
-  #rest(pending: Pending, nowMs: number): void {
+  #retryLater(pending: Pending, nowMs: number): void {
     if (pending.once) {
-      this.#forget(pending);
+      this.#remove(pending);
       pending.reject(raftError('NO_LEADER', null));
       return;
     }
@@ -199,17 +199,17 @@ export class Proposals {
     this.#pending.set(pending.seq, pending);
     pending.state = 'waiting';
     pending.retryAtMs = nowMs + RETRY_AFTER_MS;
-    this.#resting.push(pending);
+    this.#delayed.push(pending);
   }
 
-  #forget(pending: Pending): void {
+  #remove(pending: Pending): void {
     if (this.#pending.delete(pending.seq)) this.#bytes -= pending.data.length;
   }
 }
 
-/** Whether a refused proposal is worth another try before its caller hears of it. */
-function mayPass(pending: Pending, refused: ProposalRefusal, nowMs: number): boolean {
+/** Whether a rejected proposal should be retried instead of failing. */
+function shouldRetry(pending: Pending, refused: ProposalRefusal, nowMs: number): boolean {
   if (nowMs >= pending.deadlineMs) return false;
   if (refused !== 'disk-full') return isTransient(refused);
-  return !pending.once && nowMs - pending.startedMs < HAND_OVER_PATIENCE_MS;
+  return !pending.once && nowMs - pending.startedMs < DISK_FULL_RETRY_MS;
 }

@@ -1,12 +1,12 @@
 /**
- * One member of a raft group: what callers use. Commands go in, results of their application come out; everything between
- * is the runtime's. Not a singleton, owns no process: `halt` tells the owner when it must end.
+ * The public API of one member of a Raft group. Callers propose commands and get the results of applying them, and the
+ * runtime does the work. A node never exits the process itself: it emits `halt` when its owner must do so.
  */
 import type { ConfChange, Index, ReplicaId } from '../core/types.ts';
 import { BusyNotice } from './busy.ts';
 import { RaftError } from './errors.ts';
 import {
-  HAND_OVER_LOOK_MS,
+  TRANSFER_POLL_MS,
   PROPOSAL_MAX_BYTES,
   PROPOSAL_TIMEOUT_MS,
   READ_TIMEOUT_MS,
@@ -25,7 +25,7 @@ export interface TimeoutOption {
 
 const NO_BYTES = new Uint8Array(0);
 
-/** What a node uses of the log, wherever that is kept. */
+/** The interface of a replicated log, whether Raft or an external database stores it. */
 export type ReplicatedLog = Pick<RaftNode, keyof RaftNode>;
 
 export class RaftNode {
@@ -47,11 +47,11 @@ export class RaftNode {
   #opened: Promise<void> | null = null;
   #closed: Promise<void> | null = null;
 
-  /** Throws DAMAGED where the store is damaged or belongs to no cluster yet (see `formCluster`). */
+  /** Throws DAMAGED if the store is damaged or does not belong to a cluster yet (see `formCluster`). */
   constructor(options: RaftNodeOptions) {
     const { identity, faults } = options.recovered;
     if (faults.length > 0) throw new RaftError('DAMAGED', `the store is damaged: ${faults.join('; ')}`);
-    if (identity === null) throw new RaftError('DAMAGED', 'the store belongs to no cluster yet');
+    if (identity === null) throw new RaftError('DAMAGED', 'the store does not belong to a cluster yet');
     this.replica = identity.replica;
     this.clusterId = identity.clusterId;
     this.#options = options;
@@ -59,7 +59,7 @@ export class RaftNode {
     this.#busy = new BusyNotice(this.#runtime, options.transport);
   }
 
-  /** Subscribes; answers how to unsubscribe. Subscribe before `open` to miss nothing. */
+  /** Subscribes to an event and returns a function that unsubscribes. Subscribe before `open` to get all events. */
   on<K extends keyof RaftNodeEvents>(name: K, listener: (value: RaftNodeEvents[K]) => void): () => void {
     const listeners = this.#listeners[name];
     listeners.add(listener);
@@ -67,8 +67,8 @@ export class RaftNode {
   }
 
   /**
-   * Restores the state machine from the newest snapshot, then takes part in the cluster. What callers ask meanwhile waits for
-   * it. Rejects with STOPPED where the node is closed before it is open.
+   * Restores the state machine from the latest snapshot, then joins the cluster. Requests made meanwhile wait. Rejects
+   * with STOPPED if the node is closed before it has opened.
    */
   open(): Promise<void> {
     if (this.#state !== 'new') {
@@ -76,7 +76,7 @@ export class RaftNode {
     }
     this.#state = 'open';
     this.#opened = this.#runtime.start().catch((error: unknown) => {
-      // Whoever waits for it must not wait for ever.
+      // Fail the requests that are waiting for the node to open.
       this.#runtime.stop();
       throw error;
     });
@@ -84,25 +84,26 @@ export class RaftNode {
   }
 
   /**
-   * Proposes a command from any node; resolves when it is committed and applied here. Rejects with NO_LEADER, NO_QUORUM,
-   * OVERLOADED, DISK_FULL or STOPPED when nothing happened, with UNKNOWN_OUTCOME when that cannot be told.
+   * Proposes a command on any node. Resolves when it is committed and applied locally. Rejects with NO_LEADER,
+   * NO_QUORUM, OVERLOADED, DISK_FULL or STOPPED if it had no effect, and with UNKNOWN_OUTCOME if it may have been
+   * committed.
    */
   propose(data: Uint8Array, options: TimeoutOption = {}): Promise<Committed> {
     if (data.length > PROPOSAL_MAX_BYTES) {
-      return Promise.reject(new RaftError('TOO_LARGE', `a command has at most ${PROPOSAL_MAX_BYTES} bytes`));
+      return Promise.reject(new RaftError('TOO_LARGE', `a command must not exceed ${PROPOSAL_MAX_BYTES} bytes`));
     }
     return this.#submit(data, null, options);
   }
 
   /**
-   * Changes the membership; resolves when the change's entry is applied here. `once`: it follows from the membership of this
-   * moment, and is given up where leadership changes before it is appended.
+   * Changes the membership. Resolves when the change is applied locally. Set `once` if the change is based on the
+   * current membership: it then fails instead of being retried if the leader changes before appending it.
    */
   changeMembership(change: ConfChange, options: TimeoutOption & { readonly once?: boolean } = {}): Promise<Committed> {
     return this.#submit(NO_BYTES, change, options);
   }
 
-  /** A linearizable read position: state read after this resolves holds every write acknowledged before the call. */
+  /** Linearizable read barrier. Once it resolves, the local state includes every write acknowledged before the call. */
   readIndex(options: TimeoutOption = {}): Promise<Index> {
     return new Promise((resolve, reject) => {
       if (this.#state !== 'open' || this.#runtime.stopped) return reject(raftError('STOPPED', null));
@@ -112,12 +113,12 @@ export class RaftNode {
     });
   }
 
-  /** Hands leadership over, to the most caught-up voter where `to` is not given. Resolves with the new leader. */
+  /** Transfers leadership to `to`, or by default to the most up-to-date voter. Resolves with the new leader. */
   async transferLeadership(to: ReplicaId | null = null, options: TimeoutOption = {}): Promise<ReplicaId> {
     const runtime = this.#runtime;
     if (this.#state === 'closed' || runtime.stopped) throw raftError('STOPPED', null);
     const { role, leader } = runtime.role;
-    if (role !== 'leader') throw new RaftError('NOT_LEADER', 'only the leader hands leadership over', { leader });
+    if (role !== 'leader') throw new RaftError('NOT_LEADER', 'only the leader can transfer leadership', { leader });
     if (to === this.replica) return to;
     const nowMs = runtime.clock.nowMs();
     const changed = this.#nextLeader(nowMs + (options.timeoutMs ?? TRANSFER_TIMEOUT_MS));
@@ -126,20 +127,21 @@ export class RaftNode {
   }
 
   /**
-   * Call this before work that blocks the event loop for longer than an election timeout, and the returned function after it. Peers
-   * then wait up to 20 s for this process, unless its connections are reset. All members must run version 0.3.0 or later.
+   * Call this before work that blocks the event loop for longer than an election timeout, and call the returned
+   * function afterwards. Peers then wait up to 20 s for this process, unless its connections are reset. All members
+   * must run version 0.3.0 or later.
    */
   announceBusy(): () => void {
     return this.#busy.begin();
   }
 
-  /** Where to reach the other members. Connections to replicas that are no longer listed are closed. */
+  /** Sets the addresses of the other members. Connections to replicas that are no longer listed are closed. */
   setPeers(peers: readonly PeerAddress[]): void {
     const others = peers.filter((peer) => peer.replica !== this.replica);
     this.#options.transport.setPeers(others, this.#runtime.confIndex);
   }
 
-  /** Takes a snapshot now and compacts the log behind it. */
+  /** Takes a snapshot now and compacts the log. */
   async saveSnapshot(): Promise<void> {
     if (!this.#runtime.started) await this.#opened;
     return this.#runtime.saveSnapshot();
@@ -148,11 +150,11 @@ export class RaftNode {
   status(): RaftStatus {
     const runtime = this.#runtime;
     const core = runtime.core.status(runtime.clock.nowMs());
-    // A leader whose peers' connections are gone has lost its quorum now, not when their silence has lasted long enough.
-    const quorum = !runtime.stopped && core.quorum && (core.role !== 'leader' || runtime.outlook.quorumReachable);
+    // A leader loses its quorum as soon as the connections to its peers are gone, without waiting for a timeout.
+    const quorum = !runtime.stopped && core.quorum && (core.role !== 'leader' || runtime.view.quorumReachable);
     return {
       ...core,
-      // Whatever it was when it stopped.
+      // A stopped node reports itself as a follower, whatever its last role was.
       ...(runtime.stopped ? { role: 'follower', leader: null } : {}),
       quorum,
       applied: runtime.applier.index,
@@ -165,8 +167,8 @@ export class RaftNode {
   }
 
   /**
-   * Stops. With `transfer` (the default) a leader finishes what it accepted and hands over first, so that no write fails
-   * and no election is needed. Idempotent.
+   * Stops the node. With `transfer` (the default), a leader first completes pending proposals and transfers leadership,
+   * so that no write fails and no election timeout is needed. Idempotent.
    */
   close(options: { readonly transfer?: boolean } = {}): Promise<void> {
     this.#closed ??= this.#close(options.transfer ?? true);
@@ -179,40 +181,40 @@ export class RaftNode {
     this.#state = 'closing';
     if (wasOpen && transfer && !runtime.stopped) {
       await this.#settle();
-      await this.#handOver();
+      await this.#transferBeforeStop();
     }
-    const sound = wasOpen && !runtime.stopped;
+    const wasRunning = wasOpen && !runtime.stopped;
     runtime.stop();
     this.#busy.stop();
     await runtime.snapshots.stop();
-    // Told to whoever called `open`; here it only has to be over.
+    // The caller of `open` gets any error. Here it only needs to have finished.
     await this.#opened?.catch(() => undefined);
     await this.#options.transport.close();
     await runtime.persister.idle();
-    if (sound) await this.#keepCommit();
+    if (wasRunning) await this.#persistCommit();
     await this.#options.storage.close();
     this.#state = 'closed';
   }
 
-  /** Gives leadership away while anybody is there to take it: where all stop at once, nobody is, a moment later. */
-  async #handOver(): Promise<void> {
+  /** Transfers leadership. Gives up as soon as no other voter is connected, as when all nodes stop together. */
+  async #transferBeforeStop(): Promise<void> {
     const { clock, links, conf, core } = this.#runtime;
     const leads = (): boolean => this.#runtime.role.role === 'leader' && !this.#runtime.stopped;
-    const heirs = conf.voters.filter((voter) => voter !== this.replica);
+    const successors = conf.voters.filter((voter) => voter !== this.replica);
     const deadlineMs = clock.nowMs() + TRANSFER_TIMEOUT_MS;
-    while (leads() && heirs.some((heir) => links.has(heir)) && clock.nowMs() < deadlineMs) {
+    while (leads() && successors.some((successor) => links.has(successor)) && clock.nowMs() < deadlineMs) {
       const { transferringTo } = core.status();
       if (transferringTo === null || !links.has(transferringTo)) {
         const nowMs = clock.nowMs();
         this.#runtime.enqueue({ type: 'transfer', nowMs, wallMs: clock.wallMs(), to: null });
       }
-      await new Promise<void>((resolve) => clock.setTimer(clock.nowMs() + HAND_OVER_LOOK_MS, resolve));
+      await new Promise<void>((resolve) => clock.setTimer(clock.nowMs() + TRANSFER_POLL_MS, resolve));
     }
-    if (heirs.length > 0 && leads()) this.#options.logger?.info({}, 'stopping without a successor');
+    if (successors.length > 0 && leads()) this.#options.logger?.info({}, 'stopping without a successor');
   }
 
-  /** What was committed last is on the disk as committed, so that this node alone can serve it after a restart. */
-  async #keepCommit(): Promise<void> {
+  /** Persists the latest commit index, so that after a restart this node can apply its log without any peers. */
+  async #persistCommit(): Promise<void> {
     const { core, persister } = this.#runtime;
     const { term, vote, commit, lastIndex } = core.status();
     if (persister.failed || term === 0) return;
@@ -224,7 +226,7 @@ export class RaftNode {
       });
   }
 
-  /** Waits until every accepted proposal has its outcome, for a while. */
+  /** Waits up to SETTLE_MS for the pending proposals to complete. */
   async #settle(): Promise<void> {
     const { clock, proposals } = this.#runtime;
     const deadlineMs = clock.nowMs() + SETTLE_MS;
@@ -238,9 +240,7 @@ export class RaftNode {
     return new Promise((resolve, reject) => {
       const timer = clock.setTimer(deadlineMs, () => {
         stop();
-        reject(
-          new RaftError('TIMEOUT', 'leadership was not taken over in time', { leader: this.#runtime.role.leader }),
-        );
+        reject(new RaftError('TIMEOUT', 'the leadership transfer timed out', { leader: this.#runtime.role.leader }));
       });
       const stop = this.on('role', ({ leader }) => {
         if (leader === null || leader === this.replica) return;

@@ -1,13 +1,13 @@
 /**
- * Linearizable read positions. Callers of one loop turn share a round of ReadIndex; a caller never joins a round that
- * began before it asked, because that round's answer may be older than the caller's question.
+ * Batches linearizable reads. Reads of the same event loop turn share one ReadIndex round. A read never joins a round
+ * that has already started, because that round's index could be stale.
  */
 import type { ProposalRefusal } from '../core/messages.ts';
 import type { Index } from '../core/types.ts';
 import type { RaftError } from './errors.ts';
 import { READ_ROUNDS_MAX_COUNT, READS_PENDING_MAX_COUNT, RETRY_AFTER_MS } from './limits.ts';
 import { isTransient, raftError, refusalError } from './pending.ts';
-import type { Outlook, Waiter } from './pending.ts';
+import type { ClusterView, Waiter } from './pending.ts';
 
 interface Confirmed {
   readonly index: Index;
@@ -16,11 +16,11 @@ interface Confirmed {
 
 export class Reads {
   #nextSeq: number;
-  /** Callers that no round serves yet. */
+  /** Reads that are not part of a round yet. */
   #waiting: Waiter<Index>[] = [];
-  #restUntilMs = 0;
+  #retryAtMs = 0;
   readonly #rounds = new Map<number, Waiter<Index>[]>();
-  /** Confirmed, but the position is not applied here yet. */
+  /** Confirmed rounds whose index has not been applied locally yet. */
   #confirmed: Confirmed[] = [];
   #count = 0;
 
@@ -37,9 +37,9 @@ export class Reads {
     this.#waiting.push(waiter);
   }
 
-  /** Sequence number of a round to begin now, or null. */
+  /** Starts a round for the waiting reads and returns its sequence number, or null if no round is due. */
   take(nowMs: number): number | null {
-    if (this.#waiting.length === 0 || nowMs < this.#restUntilMs || this.#rounds.size >= READ_ROUNDS_MAX_COUNT) {
+    if (this.#waiting.length === 0 || nowMs < this.#retryAtMs || this.#rounds.size >= READ_ROUNDS_MAX_COUNT) {
       return null;
     }
     const seq = this.#nextSeq++;
@@ -60,17 +60,17 @@ export class Reads {
     readonly seq: number;
     readonly refused: ProposalRefusal;
     readonly nowMs: number;
-    readonly outlook: Outlook;
+    readonly view: ClusterView;
   }): void {
     const callers = this.#rounds.get(options.seq);
     if (!callers) return;
     this.#rounds.delete(options.seq);
     if (isTransient(options.refused)) {
       this.#waiting = callers.concat(this.#waiting);
-      this.#restUntilMs = options.nowMs + RETRY_AFTER_MS;
+      this.#retryAtMs = options.nowMs + RETRY_AFTER_MS;
       return;
     }
-    for (const caller of callers) this.#reject(caller, refusalError(options.refused, options.outlook));
+    for (const caller of callers) this.#reject(caller, refusalError(options.refused, options.view));
   }
 
   applied(index: Index): void {
@@ -83,10 +83,10 @@ export class Reads {
     this.#confirmed = later;
   }
 
-  /** Deadlines; `leaderChanged` ends the rest after a refusal and drops rounds that the former leader will not answer. */
-  sweep(nowMs: number, leaderChanged: boolean, outlook: Outlook): void {
+  /** Fails expired reads. If the leader has changed, also ends the retry delay and restarts the rounds in flight. */
+  sweep(nowMs: number, leaderChanged: boolean, view: ClusterView): void {
     if (leaderChanged) {
-      this.#restUntilMs = 0;
+      this.#retryAtMs = 0;
       for (const callers of this.#rounds.values()) this.#waiting = callers.concat(this.#waiting);
       this.#rounds.clear();
     }
@@ -94,7 +94,7 @@ export class Reads {
     const keep = (callers: Waiter<Index>[]): Waiter<Index>[] =>
       callers.filter((caller) => {
         if (caller.deadlineMs > nowMs) return true;
-        this.#reject(caller, refusalError('no-leader', outlook));
+        this.#reject(caller, refusalError('no-leader', view));
         return false;
       });
     this.#waiting = keep(this.#waiting);

@@ -1,4 +1,4 @@
-/** Snapshots that are installed faster than a slow state machine takes them in. */
+/** Tests snapshots that are installed faster than the state machine can restore them. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,23 +16,23 @@ import { RecordingMachine } from '../testing/recording-machine.ts';
 import { chunksOf, CONF, IDENTITY } from '../testing/storage-suite.ts';
 import { RaftNode } from './raft-node.ts';
 
-/** Ends a restore when it is told to. */
+/** A state machine whose restores finish only when the test resumes it. */
 class SlowMachine extends RecordingMachine {
   started = 0;
-  #goOn: (() => void)[] = [];
+  #resumers: (() => void)[] = [];
 
   override async restore(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<void> {
     this.started++;
     await super.restore(meta, chunks);
-    await new Promise<void>((resolve) => this.#goOn.push(resolve));
+    await new Promise<void>((resolve) => this.#resumers.push(resolve));
   }
 
-  goOn(): void {
-    for (const resolve of this.#goOn.splice(0)) resolve();
+  resume(): void {
+    for (const resolve of this.#resumers.splice(0)) resolve();
   }
 }
 
-/** LevelDB whose writes of the snapshot pointer wait while `holds` says so. */
+/** Wraps a database so that writes of the snapshot pointer wait for the promise from `holds`. */
 function gated(database: Database, holds: () => Promise<void> | null): Database {
   return databaseWith(database, async (operations, options) => {
     if (operations.some(({ type, key }) => type === 'put' && key.equals(KEY.snapshot))) await holds();
@@ -54,14 +54,14 @@ function snapshotAt(index: number): { readonly meta: SnapshotMeta; readonly byte
   };
 }
 
-test('a snapshot that waits to be restored while the next is being written leaves the place to that one', async () => {
+test('skips the restore of a snapshot that is replaced while it is queued', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raft-restore-'));
   let held: Promise<void> | null = null;
-  let letThrough = (): void => undefined;
+  let release = (): void => undefined;
   let pointers = 0;
-  const { storage: former } = await openStorage({ directory });
-  await former.initialise(IDENTITY, CONF);
-  await former.close();
+  const { storage: initial } = await openStorage({ directory });
+  await initial.initialise(IDENTITY, CONF);
+  await initial.close();
   const host = levelHost(directory);
   const database = gated(host.database, () => {
     pointers++;
@@ -96,16 +96,16 @@ test('a snapshot that waits to be restored while the next is being written leave
   await send(snapshotAt(10));
   await waitFor('the first to be restored', () => machine.started === 1);
   await send(snapshotAt(20));
-  await waitFor('the second to be in force', () => node.status().snapshotIndex === 20);
-  held = new Promise((resolve) => (letThrough = resolve));
+  await waitFor('the second snapshot to be installed', () => node.status().snapshotIndex === 20);
+  held = new Promise((resolve) => (release = resolve));
   await send(snapshotAt(30));
   await waitFor('the third to be written', () => pointers === 3);
-  machine.goOn();
-  await waitFor('the first to be in place', () => node.status().applied === 10);
+  machine.resume();
+  await waitFor('the first restore to finish', () => node.status().applied === 10);
   await new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
-  letThrough();
+  release();
   await waitFor('the last', () => {
-    machine.goOn();
+    machine.resume();
     return halted !== null || node.status().applied === 30;
   });
   expect(halted).toBeNull();

@@ -1,9 +1,8 @@
 /**
- * The engine of a node: one queue of events, one core, one executor. Events enter from the network, the disk, the ticker
- * and callers; the core answers with effects; they are performed here, in order, and nowhere else.
+ * The event loop of a node. It queues events from the network, the disk, the ticker and callers, passes them to the
+ * core, and performs the resulting effects in order. Effects are performed nowhere else.
  *
- * One drain per loop turn: everything that arrived meanwhile is stepped before anything waits for the disk again, which is
- * what makes batches of single proposals.
+ * The queue is drained once per event loop turn, so that proposals that arrive together are batched into one write.
  */
 import { createCore } from '../core/raft.ts';
 import type { Effect } from '../core/effects.ts';
@@ -13,7 +12,7 @@ import type { ConfState, Entry, Index, ReplicaId, SnapshotMeta } from '../core/t
 import { entryBytes } from '../codec/entries.ts';
 import { DEFAULT_CORE_CONFIG } from '../core/config.ts';
 import { Applier } from './applier.ts';
-import { Confs } from './confs.ts';
+import { ConfHistory } from './conf-history.ts';
 import { DiskWatch } from './disk-watch.ts';
 import { RaftError } from './errors.ts';
 import { inbound } from './inbound.ts';
@@ -21,7 +20,7 @@ import * as limits from './limits.ts';
 import { Links } from './links.ts';
 import type { RaftNodeEvents, RaftNodeOptions, RoleChange } from './options.ts';
 import { raftError } from './pending.ts';
-import type { Outlook } from './pending.ts';
+import type { ClusterView } from './pending.ts';
 import { Persister } from './persister.ts';
 import type { Persist } from './persister.ts';
 import type { ApplyResult, Clock, RaftLogger, RaftMetrics } from './ports.ts';
@@ -33,7 +32,7 @@ import { Ticker } from './ticker.ts';
 
 type Emit = <K extends keyof RaftNodeEvents>(name: K, value: RaftNodeEvents[K]) => void;
 
-/** Sequence numbers of proposals and reads begin at random, so that none is used twice across restarts. */
+/** Sequence numbers of proposals and reads start at a random value, so that they are not reused after a restart. */
 const FIRST_SEQ_BOUND = 2 ** 47;
 
 export class Runtime {
@@ -48,18 +47,18 @@ export class Runtime {
   readonly persister: Persister;
   readonly links: Links;
   role: RoleChange = { role: 'follower', term: 0, leader: null };
-  /** Newest membership that the core announced. */
+  /** The latest configuration that the core reported. */
   conf: ConfState;
-  /** Log index from which it is in force. */
+  /** Log index from which `conf` is in effect. */
   confIndex: Index;
-  /** The state is there: events are stepped. */
+  /** Whether the state has been restored, so that events can be processed. */
   started = false;
   readonly #options: RaftNodeOptions;
   readonly #logger: RaftLogger;
   readonly #metrics: RaftMetrics;
   readonly #emit: Emit;
   readonly #ticker: Ticker;
-  readonly #confs: Confs;
+  readonly #confs: ConfHistory;
   #queue: Event[] = [];
   #draining = false;
   #scheduled = false;
@@ -79,7 +78,7 @@ export class Runtime {
     const snapshot = recovered.snapshot;
     this.conf = snapshot?.conf ?? recovered.initialConf;
     this.confIndex = snapshot?.index ?? 0;
-    this.#confs = new Confs(snapshot?.index ?? 0, this.conf);
+    this.#confs = new ConfHistory(snapshot?.index ?? 0, this.conf);
     this.core = createCore({
       self,
       seed: random.integer(2 ** 32),
@@ -102,13 +101,7 @@ export class Runtime {
       ...shared,
       transport,
       stateMachine,
-      policy: {
-        everyEntries: limits.SNAPSHOT_EVERY_ENTRIES_COUNT,
-        everyLogBytes: limits.SNAPSHOT_EVERY_LOG_BYTES,
-        trailingEntries: limits.SNAPSHOT_TRAILING_ENTRIES_COUNT,
-        trailingBytes: limits.SNAPSHOT_TRAILING_MAX_BYTES,
-        ...options.snapshots,
-      },
+      policy: { ...limits.SNAPSHOT_POLICY, ...options.snapshots },
       index: snapshot?.index ?? 0,
       enqueue: (event) => {
         this.enqueue(event);
@@ -139,7 +132,7 @@ export class Runtime {
     });
   }
 
-  get outlook(): Outlook {
+  get view(): ClusterView {
     const { role, links, conf, started } = this;
     return { leader: role.leader, quorumReachable: links.reachesQuorum(conf), opening: !started };
   }
@@ -149,8 +142,8 @@ export class Runtime {
   }
 
   /**
-   * Nothing is stepped before the recovered snapshot is the state: its log would be applied to an empty one. Callers wait in
-   * their queues meanwhile, until their own deadlines; peers are not let in.
+   * Restores the snapshot, then starts processing events. Otherwise the log would be applied to an empty state.
+   * Meanwhile callers wait until their deadlines, and peers are rejected.
    */
   async start(): Promise<void> {
     const { transport, recovered } = this.#options;
@@ -170,7 +163,7 @@ export class Runtime {
     this.schedule();
   }
 
-  /** Something waits: drain after the I/O of this turn was read. */
+  /** Schedules a drain of the queue after the I/O of this event loop turn. */
   schedule(): void {
     if (this.#scheduled || this.#stopped) return;
     this.#scheduled = true;
@@ -180,7 +173,7 @@ export class Runtime {
     });
   }
 
-  /** Ends everything for good; waiting callers are told. The disk is left to `close`. */
+  /** Stops permanently and fails all pending requests. `RaftNode.close` closes the store. */
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
@@ -191,7 +184,7 @@ export class Runtime {
     this.#queue = [];
   }
 
-  /** The node cannot go on. */
+  /** Stops the node after a fatal error and emits `halt`. */
   fail(error: unknown): void {
     if (this.#stopped) return;
     this.stop();
@@ -217,7 +210,7 @@ export class Runtime {
       while (!this.#stopped) {
         if (this.#queue.length === 0) this.#collect();
         if (this.#queue.length === 0) {
-          // Last of all, so that no message waits for it; one slice, so that sockets are served before the next.
+          // Apply last, so that no message is delayed, and only one slice, so that I/O runs before the next.
           if (applied || !this.applier.run()) break;
           applied = true;
         }
@@ -240,7 +233,7 @@ export class Runtime {
     this.#drain();
   }
 
-  /** Turns what callers submitted into events. */
+  /** Turns submitted proposals and reads into events. */
   #collect(): void {
     const nowMs = this.clock.nowMs();
     if (this.proposals.ready) {
@@ -272,13 +265,13 @@ export class Runtime {
           this.applier.restore(effect.meta);
           break;
         case 'proposed':
-          this.proposals.outcomes(effect.outcomes, this.clock.nowMs(), this.outlook);
+          this.proposals.outcomes(effect.outcomes, this.clock.nowMs(), this.view);
           break;
         case 'read-ready':
           this.reads.ready(effect.seq, effect.index, this.applier.index);
           break;
         case 'read-failed':
-          this.reads.failed({ ...effect, nowMs: this.clock.nowMs(), outlook: this.outlook });
+          this.reads.failed({ ...effect, nowMs: this.clock.nowMs(), view: this.view });
           break;
         case 'role':
           this.#roleChanged(effect);
@@ -303,15 +296,15 @@ export class Runtime {
     }
   }
 
-  /** Requests of our callers that surely never left are not lost: they wait for a better moment. */
+  /** Sends a message. Forwarded proposals that were definitely not sent are scheduled for a retry. */
   #send(effect: Extract<Effect, { type: 'send' }>): void {
     const { to, message, lane } = effect;
-    const left = this.#options.transport.send(to, message, lane);
+    const wasSent = this.#options.transport.send(to, message, lane);
     if (message.type === 'forward') {
       const seqs = message.proposals.map(({ seq }) => seq);
-      this.proposals.forwarded(seqs, message.term, left, this.clock.nowMs());
+      this.proposals.forwarded(seqs, message.term, wasSent, this.clock.nowMs());
     } else if (message.type === 'forward-conf') {
-      this.proposals.forwarded([message.seq], message.term, left, this.clock.nowMs());
+      this.proposals.forwarded([message.seq], message.term, wasSent, this.clock.nowMs());
     }
   }
 
@@ -338,7 +331,7 @@ export class Runtime {
     }
     if (leader !== null) {
       this.proposals.retry(this.clock.nowMs(), true);
-      this.reads.sweep(this.clock.nowMs(), true, this.outlook);
+      this.reads.sweep(this.clock.nowMs(), true, this.view);
       this.schedule();
     }
     this.#emit('role', this.role);
@@ -352,7 +345,7 @@ export class Runtime {
       bytes += entryBytes(entry);
       this.proposals.applied(entry, results[i], nowMs);
     }
-    this.snapshots.grew(entries.at(-1)?.index ?? 0, bytes);
+    this.snapshots.recordApplied(entries.at(-1)?.index ?? 0, bytes);
   }
 
   #applied(index: number, digest: string): void {
@@ -390,8 +383,8 @@ export class Runtime {
   #housekeeping(): void {
     const nowMs = this.clock.nowMs();
     this.proposals.retry(nowMs, false);
-    this.proposals.expire(nowMs, this.outlook);
-    this.reads.sweep(nowMs, false, this.outlook);
+    this.proposals.expire(nowMs, this.view);
+    this.reads.sweep(nowMs, false, this.view);
     if (!this.started) return;
     const disk = this.disk.check(nowMs, this.persister.overdueMs(nowMs));
     if (disk) this.#queue.push({ type: 'disk', nowMs, ...disk });

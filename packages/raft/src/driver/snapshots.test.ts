@@ -1,4 +1,4 @@
-/** Snapshots that meet a disk that fails, or one another. */
+/** Tests snapshots with a failing disk, concurrent snapshots and a long backlog. */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ import type { Storage } from './ports.ts';
 import { Snapshots } from './snapshots.ts';
 import { silentLogger, systemClock } from './system.ts';
 
-/** LevelDB as it is, until `fails` says otherwise. */
+/** Wraps a database so that writes fail while `fails` returns true. */
 function failing(database: Database, fails: () => boolean): Database {
   return databaseWith(database, (operations, options) =>
     fails() ? Promise.reject(new Error('no space left')) : database.batch(operations, options),
@@ -40,7 +40,7 @@ function snapshotsOn(storage: Storage, seen: { readonly events: Event[]; readonl
   });
 }
 
-test('a snapshot of its own that a received one overtook is not announced as the received one', async () => {
+test('does not report a local snapshot as saved if a received one was installed first', async () => {
   const disk = new MemoryDisk();
   const storage = new MemoryStorage(disk);
   await storage.open();
@@ -51,10 +51,10 @@ test('a snapshot of its own that a received one overtook is not announced as the
   await sink.write(bytes);
   await sink.finish();
   const seen = { events: [], errors: [] };
-  let goOn: (() => void) | null = null;
-  disk.beforeWrite = () => new Promise((resolve) => (goOn = resolve));
+  let resume: (() => void) | null = null;
+  disk.beforeWrite = () => new Promise((resolve) => (resume = resolve));
   const saving = snapshotsOn(storage, seen).save(20, 1, EMPTY_CONF);
-  await waitFor('its write', () => goOn !== null);
+  await waitFor('its write', () => resume !== null);
   disk.beforeWrite = () => Promise.resolve();
   await storage.persist({
     hard: { term: 1, vote: null, commit: 50 },
@@ -62,12 +62,12 @@ test('a snapshot of its own that a received one overtook is not announced as the
     append: [],
     installSnapshot: meta,
   });
-  (goOn as (() => void) | null)?.();
+  (resume as (() => void) | null)?.();
   await saving;
   expect(seen).toEqual({ events: [], errors: [] });
 });
 
-test('a disk that cannot take a snapshot ends the node, instead of refusing the sender for ever', async () => {
+test('halts the node if its disk cannot store a received snapshot', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raft-snapshots-'));
   let full = false;
   const host = levelHost(directory);
@@ -93,7 +93,7 @@ test('a disk that cannot take a snapshot ends the node, instead of refusing the 
   await rm(directory, { recursive: true });
 });
 
-test('in a long backlog a snapshot is taken when as much was applied since the last one as still waits', async () => {
+test('takes a snapshot during a long backlog once as many entries were applied as remain', async () => {
   const storage = new MemoryStorage(new MemoryDisk());
   await storage.open();
   const events: Event[] = [];

@@ -1,6 +1,6 @@
 /**
- * When a snapshot is taken, sent and received. Capturing is one synchronous step beside the applied index; everything
- * after that runs in the background. At most one snapshot is written, one received and a few sent at a time.
+ * Takes, sends and receives snapshots. The state is captured synchronously at the applied index, and everything else
+ * runs in the background. At most one snapshot is saved, one is received and a few are sent at a time.
  */
 import type { Effect } from '../core/effects.ts';
 import type { Event } from '../core/events.ts';
@@ -9,24 +9,24 @@ import { RaftError } from './errors.ts';
 import { LONG_BACKLOG_COUNT, SNAPSHOT_SENDS_MAX_COUNT } from './limits.ts';
 import { raftError } from './pending.ts';
 import type { Clock, InboundSnapshot, RaftLogger, RaftMetrics, StateMachine, Storage, Transport } from './ports.ts';
-import { Trailing } from './trailing.ts';
+import { LogRetention } from './log-retention.ts';
 
 export interface SnapshotPolicy {
-  /** A snapshot after this many applied entries … */
+  /** Take a snapshot after this many applied entries. */
   readonly everyEntries: number;
-  /** … or this many bytes of log, whichever comes first. */
+  /** Take a snapshot after this many bytes of applied entries, if that comes first. */
   readonly everyLogBytes: number;
-  /** Entries kept behind it … */
+  /** Maximum number of entries to retain before a snapshot. */
   readonly trailingEntries: number;
-  /** … as far as they are no more bytes of log than this. */
+  /** Maximum total size of the retained entries. */
   readonly trailingBytes: number;
 }
 
-/** How far the state machine is. */
+/** The position of the state machine. */
 export interface Applied {
   readonly index: Index;
   readonly term: Term;
-  /** Entries that are committed and wait. */
+  /** Number of committed entries that are waiting to be applied. */
   readonly backlog: number;
 }
 
@@ -41,13 +41,13 @@ export interface SnapshotsOptions {
   /** Index of the snapshot that the store holds. */
   readonly index: Index;
   readonly enqueue: (event: Event) => void;
-  /** Our own disk failed. */
+  /** Called if the local disk fails. */
   readonly onError: (error: unknown) => void;
 }
 
 export class Snapshots {
   readonly #options: SnapshotsOptions;
-  readonly #trailing: Trailing;
+  readonly #retention: LogRetention;
   #index: Index;
   #bytesSince = 0;
   #saving: Promise<void> | null = null;
@@ -58,20 +58,20 @@ export class Snapshots {
 
   constructor(options: SnapshotsOptions) {
     this.#options = options;
-    this.#trailing = new Trailing(options.policy.trailingEntries, options.policy.trailingBytes);
+    this.#retention = new LogRetention(options.policy.trailingEntries, options.policy.trailingBytes);
     this.#index = options.index;
   }
 
-  /** So many bytes of log were applied, up to `index`; they count towards the next snapshot. */
-  grew(index: Index, bytes: number): void {
+  /** Records that `bytes` of entries up to `index` were applied. They count toward the next snapshot. */
+  recordApplied(index: Index, bytes: number): void {
     this.#bytesSince += bytes;
-    this.#trailing.grew(index, bytes);
+    this.#retention.recordApplied(index, bytes);
   }
 
-  /** Replaces the state machine by this snapshot and checks that it became what the snapshot says. Breaks off at `stop`. */
+  /** Restores the state machine from a snapshot and verifies its digest. Aborted by `stop`. */
   restore(meta: SnapshotMeta): Promise<void> {
     const restoring = this.#restore(meta);
-    // Whoever asked for it is told; this one is for `stop` alone.
+    // The caller gets any error. This promise only lets `stop` wait for the restore.
     this.#restoring = restoring.catch(() => undefined);
     return restoring;
   }
@@ -92,15 +92,16 @@ export class Snapshots {
     }
   }
 
-  /** After a restore: the log begins anew. */
+  /** Restarts the snapshot interval after a restore. */
   installed(index: Index): void {
     this.#index = Math.max(this.#index, index);
     this.#bytesSince = 0;
   }
 
   /**
-   * Takes a snapshot if it is due. Must be called synchronously after `index` was applied. In a long backlog one is due when as
-   * much was applied as still waits: a handful, and whoever is killed meanwhile has not lost more than half of the work.
+   * Takes a snapshot if one is due. Must be called synchronously after `index` was applied. During a long backlog, one
+   * is due when as many entries were applied as remain. This takes few snapshots, and a crash loses at most half of the
+   * work.
    */
   maybeSave({ index, term, backlog }: Applied, conf: () => ConfState): void {
     const { everyEntries, everyLogBytes } = this.#options.policy;
@@ -109,14 +110,14 @@ export class Snapshots {
     void this.save(index, term, conf());
   }
 
-  /** Takes a snapshot now; joins the one under way. Never rejects: a failing disk ends the node by `onError`. */
+  /** Takes a snapshot now, or waits for the one in progress. Never rejects: disk errors go to `onError`. */
   async save(index: Index, term: Term, conf: ConfState): Promise<void> {
     if (this.#saving) return this.#saving;
     if (this.#stopped || index <= this.#index) return;
     const { storage, stateMachine, clock, logger, metrics, enqueue, onError } = this.#options;
     const startedMs = clock.nowMs();
     const captured = stateMachine.capture();
-    const compactTo = this.#trailing.compactTo(index);
+    const compactTo = this.#retention.compactTo(index);
     const meta = { index, term, conf, digest: captured.digest, sizeBytes: captured.sizeBytes };
     this.#index = index;
     this.#bytesSince = 0;
@@ -126,7 +127,7 @@ export class Snapshots {
         const seconds = (clock.nowMs() - startedMs) / 1000;
         metrics.snapshotSaved?.(seconds, saved.sizeBytes);
         logger.info({ index, sizeBytes: saved.sizeBytes, seconds }, 'snapshot saved');
-        // One that was installed meanwhile stays the current one; the core knows it, and may not have applied it yet.
+        // If a newer snapshot was installed meanwhile, it stays current. The core knows it but may not have applied it.
         if (this.#stopped || saved.index !== index) return;
         enqueue({ type: 'snapshot-saved', nowMs: clock.nowMs(), meta: saved, compactTo });
       },
@@ -169,7 +170,7 @@ export class Snapshots {
       );
   }
 
-  /** A peer streams a snapshot. Rejects to refuse it. */
+  /** Stores a snapshot streamed by a peer. Rejects to refuse it. */
   async receive(inbound: InboundSnapshot): Promise<void> {
     if (this.#stopped) throw new RaftError('STOPPED', 'this node is stopping');
     if (this.#receiving) throw new RaftError('OVERLOADED', 'another snapshot is being received');
@@ -185,7 +186,7 @@ export class Snapshots {
       await sink.finish();
       ok = true;
     } catch (error) {
-      // Our own disk failed: refusing the sender for ever would leave a member that lives and never catches up.
+      // Halt on a local disk error. Otherwise this member would stay alive, reject every snapshot and never catch up.
       if (error instanceof RaftError && error.code === 'DISK' && !this.#stopped) onError(error);
       throw error;
     } finally {
@@ -195,7 +196,7 @@ export class Snapshots {
     if (!this.#stopped) enqueue({ type: 'snapshot-received', nowMs: clock.nowMs(), from, term, meta });
   }
 
-  /** Lets the snapshot under way finish, breaks a restore off; begins no other. After this nothing reads the store. */
+  /** Waits for the save in progress, aborts any restore and starts no more. Nothing reads the store afterwards. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#restoring;

@@ -1,6 +1,4 @@
-/**
- * Real time and real randomness: the only file of the driver that touches either.
- */
+/** The system clock and random source. No other file of the driver accesses them directly. */
 import { randomBytes, randomInt } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import type { Clock, Random, RaftLogger } from './ports.ts';
@@ -22,5 +20,5 @@ export const systemRandom: Random = {
 
 const ignore = (): void => undefined;
 
-/** Says nothing: for callers that bring no logger. */
+/** A logger that discards everything. Used if the caller provides none. */
 export const silentLogger: RaftLogger = { debug: ignore, info: ignore, warn: ignore, error: ignore };

@@ -1,9 +1,9 @@
-/** The one timer of a node, on a clock that the test turns. */
+/** Tests the node's timer with a manual clock. */
 import { expect, test } from 'vitest';
 import type { Clock } from './ports.ts';
 import { Ticker } from './ticker.ts';
 
-class HandClock implements Clock {
+class ManualClock implements Clock {
   #nowMs = 0;
   timers: { readonly atMs: number; readonly run: () => void }[] = [];
   immediates: (() => void)[] = [];
@@ -26,7 +26,7 @@ class HandClock implements Clock {
     this.immediates.push(run);
   }
 
-  /** Lets the pending timer fire at this time, however late that is; what it deferred waits for `turn`. */
+  /** Sets the time and fires the due timers. Their immediates run on the next call to `turn`. */
   fire(nowMs: number): void {
     this.#nowMs = nowMs;
     const due = this.timers.filter(({ atMs }) => atMs <= nowMs);
@@ -39,19 +39,19 @@ class HandClock implements Clock {
   }
 }
 
-function setUp(): { clock: HandClock; ticker: Ticker; told: string[] } {
-  const clock = new HandClock();
-  const told: string[] = [];
+function setUp(): { clock: ManualClock; ticker: Ticker; events: string[] } {
+  const clock = new ManualClock();
+  const events: string[] = [];
   const ticker = new Ticker(clock, 100, {
-    onStall: (gapMs) => told.push(`stall ${gapMs}`),
-    onTime: () => told.push(`time ${clock.nowMs()}`),
-    onHousekeeping: () => told.push('housekeeping'),
+    onStall: (gapMs) => events.push(`stall ${gapMs}`),
+    onTime: () => events.push(`time ${clock.nowMs()}`),
+    onHousekeeping: () => events.push('housekeeping'),
   });
   ticker.start();
-  return { clock, ticker, told };
+  return { clock, ticker, events };
 }
 
-test('there is never more than one pending timer', () => {
+test('keeps at most one timer pending', () => {
   const { clock, ticker } = setUp();
   for (const atMs of [500, 7, 300, 3, 9]) {
     ticker.wakeAt(atMs);
@@ -60,41 +60,41 @@ test('there is never more than one pending timer', () => {
   expect(clock.timers[0]?.atMs).toBe(3);
 });
 
-test('time is reported after the sockets were read, once, and not before it was asked for', () => {
-  const { clock, ticker, told } = setUp();
+test('reports a due wake-up once, after I/O has been processed', () => {
+  const { clock, ticker, events } = setUp();
   ticker.wakeAt(10);
   clock.fire(10);
-  expect(told).toEqual([]);
+  expect(events).toEqual([]);
   clock.turn();
-  expect(told).toEqual(['time 10']);
+  expect(events).toEqual(['time 10']);
   clock.fire(20);
   clock.turn();
-  expect(told).toEqual(['time 10', 'housekeeping']);
+  expect(events).toEqual(['time 10', 'housekeeping']);
 });
 
-test('a heartbeat that is read meanwhile takes the wish back', () => {
-  const { clock, ticker, told } = setUp();
+test('skips a wake-up that a heartbeat postpones after the timer has fired', () => {
+  const { clock, ticker, events } = setUp();
   ticker.wakeAt(10);
   clock.fire(12);
   ticker.wakeAt(400);
   clock.turn();
-  expect(told).toEqual([]);
+  expect(events).toEqual([]);
 });
 
-test('a stall is told before time is', () => {
-  const { clock, ticker, told } = setUp();
+test('reports a stall before the time event', () => {
+  const { clock, ticker, events } = setUp();
   ticker.wakeAt(10);
   clock.fire(350);
   clock.turn();
-  expect(told.slice(0, 2)).toEqual(['stall 340', 'time 350']);
+  expect(events.slice(0, 2)).toEqual(['stall 340', 'time 350']);
 });
 
-test('after stop nothing is told', () => {
-  const { clock, ticker, told } = setUp();
+test('reports nothing after it is stopped', () => {
+  const { clock, ticker, events } = setUp();
   ticker.wakeAt(10);
   clock.fire(10);
   ticker.stop();
   clock.turn();
-  expect(told).toEqual([]);
+  expect(events).toEqual([]);
   expect(clock.timers).toEqual([]);
 });

@@ -1,17 +1,17 @@
 /**
- * The timer that drives a node; there is never more than one pending. It notices when the event loop stalled and says so
- * before it says that time has passed, and it reports time one `immediate` later, so that heartbeats which already wait in
- * the sockets are read first (otherwise a 300 ms stall starts an election against a healthy leader).
+ * The single timer that drives a node. It detects event loop stalls and reports them before the time event. The time
+ * event is deferred by one `immediate`, so that heartbeats waiting in the sockets are read first. Otherwise a 300 ms
+ * stall would start an election against a healthy leader.
  */
 import { HOUSEKEEPING_EVERY_MS } from './limits.ts';
 import type { Clock, TimerHandle } from './ports.ts';
 
 export interface TickerHandlers {
-  /** The loop was held for `gapMs` longer than asked. */
+  /** Called if the timer fired `gapMs` late because the event loop was blocked. */
   readonly onStall: (gapMs: number) => void;
-  /** The core asked to be woken by now. */
+  /** Called when the wake-up time that the core requested has been reached. */
   readonly onTime: () => void;
-  /** Deadlines, retries, disk: at least every HOUSEKEEPING_EVERY_MS. */
+  /** Called every HOUSEKEEPING_EVERY_MS to check deadlines, retries and the disk. */
   readonly onHousekeeping: () => void;
 }
 
@@ -44,7 +44,7 @@ export class Ticker {
     this.#timer = null;
   }
 
-  /** The core wants to be woken at this time; the newest wish counts. A pending timer that is early enough is kept. */
+  /** Sets the core's wake-up time, replacing the previous one. A pending timer is kept if it fires early enough. */
   wakeAt(atMs: number): void {
     this.#wakeAtMs = atMs;
     if (!this.#running || this.#timer === null || atMs >= this.#dueMs) return;

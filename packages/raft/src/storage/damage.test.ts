@@ -1,6 +1,6 @@
 /**
- * A store that was damaged while nobody looked: one bit flipped, or a file cut, at offsets spread over every file. It must
- * be right or refuse; to be silently wrong is the one thing that it may not do.
+ * Damages a closed store by flipping a bit or truncating a file, at offsets spread over every file. The store must
+ * either return the correct content or report the damage. It must never silently return wrong data.
  */
 import { cp, mkdtemp, readdir, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,10 +19,10 @@ const SNAPSHOT_BYTES = Buffer.alloc(300_000, 'state of the machine ');
 
 let root = '';
 let original = '';
-let truth = '';
+let expectedContents = '';
 let lastIndex = 0;
 
-/** Everything that a restart would build upon, as text. */
+/** Serializes everything that a restart would recover. */
 async function contents(storage: LevelStorage, recovered: Recovered): Promise<string> {
   const { snapshot, entries: list } = recovered;
   const state = snapshot ? (await collect(storage.readSnapshot(snapshot))).toString('hex') : '';
@@ -43,7 +43,7 @@ async function opened(directory: string): Promise<{ readonly outcome: 'right' | 
     storage = store.storage;
     if (store.recovered.faults.length > 0) return { outcome: 'refused', why: store.recovered.faults.join('; ') };
     const found = await contents(storage, store.recovered);
-    return { outcome: found === truth ? 'right' : 'wrong', why: found.slice(0, 400) };
+    return { outcome: found === expectedContents ? 'right' : 'wrong', why: found.slice(0, 400) };
   } catch (error) {
     if (error instanceof RaftError) return { outcome: 'refused', why: error.message };
     throw error;
@@ -64,7 +64,7 @@ beforeAll(async () => {
   }
   await storage.saveSnapshot(meta(60, 2), chunksOf(SNAPSHOT_BYTES, 50_000), 40);
   await storage.close();
-  // Opened again, LevelDB moves what is in its journal to tables: both kinds of file are damaged below.
+  // On reopening, LevelDB moves its journal into table files, so the tests damage both kinds of file.
   const second = await openStorage({ directory: original });
   await second.storage.persist(batch({ hard: hard(5, 98, 'n2#b'), truncateFrom: 99, append: entries(99, 110, 5) }));
   await second.storage.persist(batch({ hard: hard(6, 110), append: entries(111, 120, 6) }));
@@ -72,7 +72,7 @@ beforeAll(async () => {
   const third = join(root, 'third');
   await cp(original, third, { recursive: true });
   const { storage: reader, recovered } = await openStorage({ directory: third });
-  truth = await contents(reader, recovered);
+  expectedContents = await contents(reader, recovered);
   await reader.close();
   lastIndex = recovered.entries.at(-1)?.index ?? 0;
 });
@@ -81,7 +81,7 @@ afterAll(async () => {
   await rm(root, { recursive: true });
 });
 
-/** Damages a copy at offsets spread over every file of the store and counts how it went. */
+/** Damages a copy of the store at offsets spread over every file, and counts the outcomes. */
 async function damageAll(damage: (file: string, offset: number) => Promise<void>): Promise<Record<string, number>> {
   const counts: Record<string, number> = { right: 0, refused: 0, wrong: 0 };
   const copy = join(root, 'copy');
@@ -101,11 +101,11 @@ async function damageAll(damage: (file: string, offset: number) => Promise<void>
   return counts;
 }
 
-test('the store that is damaged below is whole', () => {
+test('recovers the whole log from the undamaged store', () => {
   expect(lastIndex).toBe(120);
 });
 
-test('one bit flipped anywhere: right or refused', { timeout: 60_000 }, async () => {
+test('returns correct data or reports damage after any bit flip', { timeout: 60_000 }, async () => {
   const counts = await damageAll(async (file, offset) => {
     const bytes = await readFile(file);
     bytes[offset] = (bytes[offset] ?? 0) ^ 0x10;
@@ -114,19 +114,19 @@ test('one bit flipped anywhere: right or refused', { timeout: 60_000 }, async ()
   expect(counts.refused).toBeGreaterThan(20);
 });
 
-test('a file cut anywhere: right or refused', { timeout: 60_000 }, async () => {
+test('returns correct data or reports damage after any file truncation', { timeout: 60_000 }, async () => {
   const counts = await damageAll((file, offset) => truncate(file, offset));
   expect(counts.refused).toBeGreaterThan(20);
 });
 
-test('a damaged entry is named, and those of the blocks before it are there', async () => {
+test('names the damaged entry and recovers the blocks before it', async () => {
   const copy = join(root, 'named');
   await cp(original, copy, { recursive: true });
   const { database } = levelHost(copy);
   await database.open();
   const key = blockKey(111);
   const value = Buffer.from((await database.get(key)) ?? []);
-  // The data of the third of ten.
+  // Corrupt the data of the third of the block's ten entries.
   const at = value.indexOf(entries(113, 113, 6)[0]?.data ?? '');
   value[at] = (value[at] ?? 0) ^ 1;
   await database.batch([{ type: 'put', key, value }], { sync: true });
@@ -137,14 +137,14 @@ test('a damaged entry is named, and those of the blocks before it are there', as
   expect(recovered.entries.at(-1)?.index).toBe(110);
 });
 
-test('a lost database is not taken for a new one', async () => {
+test('does not mistake a deleted database for a new store', async () => {
   const copy = join(root, 'emptied');
   await cp(original, copy, { recursive: true });
   await rm(join(copy, 'db'), { recursive: true });
   expect(await opened(copy)).toMatchObject({ outcome: 'refused' });
 });
 
-test('a store with faults is not written any more', async () => {
+test('rejects writes to a damaged store', async () => {
   const copy = join(root, 'closed');
   await cp(original, copy, { recursive: true });
   await rm(join(copy, 'db'), { recursive: true });
@@ -154,7 +154,7 @@ test('a store with faults is not written any more', async () => {
   await storage.close();
 });
 
-test('a second process is refused while the first has the store open', async () => {
+test('refuses to open a store that is already open', async () => {
   const directory = join(root, 'locked');
   const { storage } = await openStorage({ directory });
   await expect(openStorage({ directory })).rejects.toMatchObject({ code: 'DISK' });

@@ -1,4 +1,4 @@
-/** A store that was closed after a write failed: what it says of itself must not be more than what it holds. */
+/** Tests that a store that is closed after a failed write does not record that write as durable. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ beforeEach(async () => {
 
 afterEach(() => rm(directory, { recursive: true, force: true }));
 
-/** LevelDB on a real directory, whose disk is full from the given batch on. */
+/** Returns a LevelDB host whose disk is full from the given batch on. */
 function fullFrom(batch: number): StoreHost {
   const host = levelHost(directory);
   const { database } = host;
@@ -49,7 +49,7 @@ const write = (index: number) => ({
   installSnapshot: null,
 });
 
-it('a write that failed is not vouched for: the store opens again with what it holds', async () => {
+it('reopens without errors and with the earlier entries after a failed write', async () => {
   const storage = new LevelStorage({ directory }, fullFrom(3));
   await storage.open();
   await storage.initialise({ clusterId: 'c', replica: 'a#1', format: 1, createdMs: 0 }, EMPTY_CONF);

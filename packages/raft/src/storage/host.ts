@@ -1,6 +1,6 @@
 /**
- * What the store stands on: a database of sorted keys, a small file beside it, and the file system that holds both. The
- * one seam below the store's own logic, so that a simulator can put a disk of its own making there.
+ * The environment of the store: a sorted key-value database, the witness file next to it, and the file system. The
+ * simulator replaces this layer with a simulated disk.
  */
 import { mkdir, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -24,7 +24,7 @@ export interface Database {
   open(): Promise<void>;
   close(): Promise<void>;
   get(key: Buffer): Promise<Buffer | undefined>;
-  /** Atomic; durable before it resolves where `sync`. */
+  /** Writes the operations atomically. With `sync`, they are durable when the promise resolves. */
   batch(operations: Operation[], options: { readonly sync: boolean }): Promise<void>;
   iterator(options: KeyRange & { readonly highWaterMarkBytes: number }): {
     nextv(count: number): Promise<[Buffer, Buffer][]>;
@@ -40,17 +40,17 @@ export interface Database {
 
 export interface StoreHost {
   readonly database: Database;
-  /** Makes the place that holds the store. Called before anything else. */
+  /** Creates the data directory. Called first. */
   prepare(): Promise<void>;
-  /** The place and its parent are on disk too. Called once the database is open. */
+  /** Syncs the data directory and its parent. Called once the database is open. */
   settle(): Promise<void>;
   readWitness(): Promise<Witness | null>;
-  /** Atomic and durable. */
+  /** Replaces the witness file atomically and durably. */
   writeWitness(witness: Witness): Promise<void>;
   freeBytes(): Promise<number>;
 }
 
-/** LevelDB in a directory of the real file system. */
+/** Returns a host that uses LevelDB in a directory of the real file system. */
 export function levelHost(directory: string): StoreHost {
   return {
     database: new Level<Buffer, Buffer>(join(directory, 'db'), {

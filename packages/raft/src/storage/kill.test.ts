@@ -1,6 +1,6 @@
 /**
- * A process that writes is killed with SIGKILL, again and again: every acknowledged write is there afterwards. (The page
- * cache survives; what a power cut does is the simulator's business.)
+ * Repeatedly kills a writing process with SIGKILL and checks that every acknowledged write survives. The page cache
+ * survives too, so power failures are left to the simulator.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,7 +14,7 @@ import { openStorage } from './level-storage.ts';
 const ROUNDS = 6;
 const CHILD = fileURLToPath(new URL('../testing/writer-child.ts', import.meta.url));
 
-/** Runs the writer until it acknowledged some writes, kills it, answers the last acknowledgement. */
+/** Runs the writer until it has acknowledged some writes, kills it, and returns the last acknowledgement. */
 async function writeAndDie(directory: string, acknowledgements: number): Promise<{ index: number; term: number }> {
   const child = spawn(process.execPath, [CHILD, directory], { stdio: ['ignore', 'pipe', 'inherit'] });
   let text = '';
@@ -29,14 +29,14 @@ async function writeAndDie(directory: string, acknowledgements: number): Promise
   return { index: last[0] ?? 0, term: last[1] ?? 0 };
 }
 
-test('acknowledged writes survive SIGKILL', { timeout: 60_000 }, async () => {
+test('keeps acknowledged writes after SIGKILL', { timeout: 60_000 }, async () => {
   const directory = await mkdtemp(join(tmpdir(), 'raft-kill-'));
   for (let round = 0; round < ROUNDS; round++) {
     const acknowledged = await writeAndDie(directory, 20 + round * 37);
     const { storage, recovered } = await openStorage({ directory });
     expect(recovered.faults).toEqual([]);
     const last = recovered.entries.at(-1);
-    // The write under way may be there or not; it replaces at most three entries.
+    // The write in flight may or may not have completed. It replaces at most three entries.
     expect(recovered.hard.term).toBeGreaterThanOrEqual(acknowledged.term);
     expect(last?.term).toBeGreaterThanOrEqual(acknowledged.term);
     const least = last?.term === acknowledged.term ? acknowledged.index : acknowledged.index + 1;

@@ -1,6 +1,6 @@
 /**
- * The LevelDB store of one replica: log in blocks, hard state in every batch, snapshots in chunks. All writes are synced
- * and pass one lane; what is read at `open` is verified, and a store with faults says so instead of guessing.
+ * The LevelDB store of a replica. It stores the log in blocks, the hard state in every batch, and snapshots in chunks.
+ * All writes are synced and go through one queue. `open` verifies the content and reports damage without repairing it.
  */
 import { resolve } from 'node:path';
 import { errorText } from '@flotilla/shared';
@@ -18,7 +18,7 @@ import { SnapshotStore } from './snapshot-store.ts';
 import { WriteLane } from './write-lane.ts';
 
 export interface LevelStorageOptions {
-  /** Data directory; created where it does not exist. One process at a time. */
+  /** The data directory, created if it does not exist. Only one process can use it at a time. */
   readonly directory: string;
 }
 
@@ -34,7 +34,7 @@ export class LevelStorage implements Storage {
   #identity: Identity | null = null;
   #reserved: ReplicaId | null = null;
   #batch = 0;
-  /** Last batch that is surely durable: the one under way may never be, and one that failed least of all. */
+  /** Number of the last batch known to be durable. Excludes a batch that is in flight or has failed. */
   #durableBatch = 0;
   #lastIndex: Index = 0;
   /** Term of the entry (or snapshot) at `#lastIndex`. */
@@ -42,9 +42,9 @@ export class LevelStorage implements Storage {
   #persisting = false;
   #compaction: Promise<void> = Promise.resolve();
   #opened = false;
-  #sound = false;
+  #intact = false;
 
-  /** `host`: what to stand on instead of LevelDB in that directory. */
+  /** `host` replaces LevelDB and the file system, for tests and the simulator. */
   constructor(options: LevelStorageOptions, host: StoreHost = levelHost(resolve(options.directory))) {
     this.#directory = resolve(options.directory);
     this.#host = host;
@@ -53,7 +53,7 @@ export class LevelStorage implements Storage {
   }
 
   async open(): Promise<Recovered> {
-    if (this.#opened) throw new Error('the store is opened once');
+    if (this.#opened) throw new Error('the store can be opened only once');
     this.#opened = true;
     await this.#host.prepare();
     const witness = await this.#host.readWitness();
@@ -75,8 +75,8 @@ export class LevelStorage implements Storage {
     const end = recovered.entries.at(-1) ?? recovered.snapshot;
     this.#lastIndex = end?.index ?? 0;
     this.#lastTerm = end?.term ?? 0;
-    this.#sound = recovered.faults.length === 0;
-    if (!this.#sound) return recovered;
+    this.#intact = recovered.faults.length === 0;
+    if (!this.#intact) return recovered;
     const { database, lane } = { database: this.#database, lane: this.#lane };
     const { snapshot: current, receiving, generations } = store;
     this.#snapshots = new SnapshotStore({ database, lane, current, receiving, generations });
@@ -85,7 +85,7 @@ export class LevelStorage implements Storage {
   }
 
   async reserveReplica(replica: ReplicaId): Promise<ReplicaId> {
-    this.#assertSound();
+    this.#assertUsable();
     if (this.#identity) throw new Error('the store belongs to a cluster already');
     if (this.#reserved) return this.#reserved;
     await this.#lane.write([{ type: 'put', key: KEY.reserved, value: encodeReserved(replica) }], 'urgent');
@@ -94,7 +94,7 @@ export class LevelStorage implements Storage {
   }
 
   async initialise(identity: Identity, conf: ConfState): Promise<void> {
-    this.#assertSound();
+    this.#assertUsable();
     if (this.#identity) throw new Error('the store belongs to a cluster already');
     await this.#lane.write(
       [
@@ -110,7 +110,7 @@ export class LevelStorage implements Storage {
   }
 
   async persist(batch: PersistBatch): Promise<void> {
-    const snapshots = this.#assertSound();
+    const snapshots = this.#assertUsable();
     if (this.#persisting) throw new Error('two persists at once');
     this.#persisting = true;
     try {
@@ -135,7 +135,7 @@ export class LevelStorage implements Storage {
   }
 
   async saveSnapshot(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>, compactTo: Index): Promise<SnapshotMeta> {
-    const snapshots = this.#assertSound();
+    const snapshots = this.#assertUsable();
     const saved = await snapshots.save(meta, chunks);
     await this.#writeWitness();
     this.#compaction = this.#compaction.then(() => this.#compact(Math.min(compactTo, saved.index)));
@@ -144,11 +144,11 @@ export class LevelStorage implements Storage {
   }
 
   receiveSnapshot(meta: SnapshotMeta): Promise<SnapshotSink> {
-    return this.#assertSound().receive(meta);
+    return this.#assertUsable().receive(meta);
   }
 
   readSnapshot(meta: SnapshotMeta, offsetBytes = 0): AsyncIterable<Uint8Array> {
-    return this.#assertSound().read(meta, offsetBytes);
+    return this.#assertUsable().read(meta, offsetBytes);
   }
 
   freeBytes(): Promise<number> {
@@ -158,11 +158,11 @@ export class LevelStorage implements Storage {
   async close(): Promise<void> {
     if (this.#database.status !== 'open') return;
     await this.#lane.idle();
-    if (this.#sound && this.#identity) await this.#writeWitness();
+    if (this.#intact && this.#identity) await this.#writeWitness();
     await this.#database.close();
   }
 
-  #assertSound(): SnapshotStore {
+  #assertUsable(): SnapshotStore {
     if (this.#snapshots === null) throw new RaftError('DAMAGED', 'the store is damaged or not open');
     return this.#snapshots;
   }
@@ -175,7 +175,7 @@ export class LevelStorage implements Storage {
     for (const block of blocks) operations.push({ type: 'del', key: blockKey(block.first) });
   }
 
-  /** Deletes from `index` on; a block that begins before it is written anew without its tail. */
+  /** Deletes the entries from `index` on. A block that starts before `index` is rewritten without its tail. */
   async #truncate(index: Index, operations: Operation[]): Promise<void> {
     if (index > this.#lastIndex) return;
     const popped = this.#log.popFrom(index);
@@ -235,7 +235,7 @@ export class LevelStorage implements Storage {
 
   async #compact(index: Index): Promise<void> {
     for (;;) {
-      // The last block stays, so that the store always knows where its log ends.
+      // Keep the last block, so that the store always knows where its log ends.
       const end = Math.min(index, (this.#log.last?.first ?? 1) - 1);
       const blocks = this.#log.upTo(end, DELETES_PER_BATCH_COUNT);
       const last = blocks.at(-1);
@@ -243,7 +243,7 @@ export class LevelStorage implements Storage {
       const operations: Operation[] = [];
       this.#drop(blocks, operations);
       await this.#lane.write(operations, 'background');
-      // Only now: an installed snapshot that overtakes this must know of every block that is still there.
+      // Update the index only after the write, so that a concurrent snapshot install sees every remaining block.
       this.#log.shiftTo(last.last);
     }
   }
@@ -254,7 +254,7 @@ export class LevelStorage implements Storage {
     try {
       await this.#host.writeWitness({ clusterId, replica, batch: this.#durableBatch });
     } catch (error) {
-      throw new RaftError('DISK', `cannot write beside the store: ${errorText(error)}`, { cause: error });
+      throw new RaftError('DISK', `cannot write identity.json: ${errorText(error)}`, { cause: error });
     }
   }
 }
@@ -268,7 +268,7 @@ function openError(error: unknown, directory: string): RaftError {
   return new RaftError(cause?.code === 'LEVEL_CORRUPTION' ? 'DAMAGED' : 'DISK', text, { cause: error });
 }
 
-/** Opens a store; answers it with what it held. */
+/** Opens a store and returns it with its recovered content. */
 export async function openStorage(
   options: LevelStorageOptions,
 ): Promise<{ readonly storage: LevelStorage; readonly recovered: Recovered }> {

@@ -1,4 +1,4 @@
-/** The index of blocks against a plain list of them. */
+/** Tests the block index against a plain list as a model. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LogIndex } from './log-index.ts';
@@ -10,30 +10,33 @@ const command = fc.record({
   at: fc.integer({ min: -3, max: 30 }),
 });
 
-test('the index of blocks is the list of what was pushed and not taken off', () => {
+test('matches a list model after random pushes and removals of blocks', () => {
   fc.assert(
     fc.property(fc.array(command, { maxLength: 40 }), fc.integer({ min: 1, max: 9 }), (commands, begin) => {
       const index = new LogIndex();
       let list: BlockSpan[] = [];
       let next = begin;
-      for (const [turn, { do: what, count, at }] of commands.entries()) {
-        const place = (list[0]?.first ?? next) + at;
-        let [answer, expected]: [readonly BlockSpan[], readonly BlockSpan[]] = [[], []];
-        if (what === 'push') {
+      for (const [turn, { do: operation, count, at }] of commands.entries()) {
+        const position = (list[0]?.first ?? next) + at;
+        let [actual, expected]: [readonly BlockSpan[], readonly BlockSpan[]] = [[], []];
+        if (operation === 'push') {
           const block = { first: next, last: next + count - 1, lastTerm: turn };
           index.push(block);
           list.push(block);
           next += count;
-        } else if (what === 'pop') {
-          [answer, expected] = [index.popFrom(place), list.filter(({ last }) => last >= place)];
-          list = list.filter(({ last }) => last < place);
+        } else if (operation === 'pop') {
+          [actual, expected] = [index.popFrom(position), list.filter(({ last }) => last >= position)];
+          list = list.filter(({ last }) => last < position);
           next = expected[0]?.first ?? next;
         } else {
-          [answer, expected] = [index.upTo(place, count), list.filter(({ last }) => last <= place).slice(0, count)];
-          index.shiftTo(place);
-          list = list.filter(({ last }) => last > place);
+          [actual, expected] = [
+            index.upTo(position, count),
+            list.filter(({ last }) => last <= position).slice(0, count),
+          ];
+          index.shiftTo(position);
+          list = list.filter(({ last }) => last > position);
         }
-        expect(answer).toEqual(expected);
+        expect(actual).toEqual(expected);
         expect(index.last).toEqual(list.at(-1));
         for (let probe = begin - 1; probe <= next; probe++) {
           expect(index.find(probe)).toEqual(list.find(({ first, last }) => probe >= first && probe <= last));
@@ -43,7 +46,7 @@ test('the index of blocks is the list of what was pushed and not taken off', () 
   );
 });
 
-test('a block that does not follow the last one is refused', () => {
+test('rejects a block that does not follow the last one', () => {
   const index = new LogIndex();
   index.push({ first: 5, last: 9, lastTerm: 1 });
   for (const first of [9, 11]) {

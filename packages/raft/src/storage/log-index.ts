@@ -1,7 +1,7 @@
 /**
- * Where entries stand: first index, last index and last term of every block, in memory, ascending. Kept in two arrays of
- * numbers: where each entry was written alone there are as many blocks, and as many objects would hold the loop whenever
- * garbage is collected.
+ * In-memory index of the log blocks, with the first index, last index and last term of each. It uses two arrays of
+ * numbers because there can be one block per entry, and that many objects would block the event loop during garbage
+ * collection.
  */
 import type { Index, Term } from '../core/types.ts';
 
@@ -12,9 +12,9 @@ export interface BlockSpan {
 }
 
 export class LogIndex {
-  /** First index of each block. Each begins one after the end of the one before. */
+  /** First index of each block. The blocks are contiguous. */
   #firsts: Index[] = [];
-  /** Term of the last entry of each. */
+  /** Term of the last entry of each block. */
   #lastTerms: Term[] = [];
   /** Last index of the last block. */
   #end: Index = 0;
@@ -32,7 +32,7 @@ export class LogIndex {
     this.#end = last;
   }
 
-  /** Takes off every block that reaches `index` or beyond; the first of them may begin before it. */
+  /** Removes and returns all blocks that end at or after `index`. The first of them may start before it. */
   popFrom(index: Index): BlockSpan[] {
     let keep = this.#firsts.length;
     while (keep > 0 && this.#lastOf(keep - 1) >= index) keep--;
@@ -43,14 +43,14 @@ export class LogIndex {
     return popped;
   }
 
-  /** At most `maxCount` of the blocks that end at `index` or before, from the first one on. */
+  /** Returns up to `maxCount` of the oldest blocks that end at or before `index`. */
   upTo(index: Index, maxCount: number): readonly BlockSpan[] {
     let count = 0;
     while (count < maxCount && count < this.#firsts.length && this.#lastOf(count) <= index) count++;
     return this.#spans(0, count);
   }
 
-  /** Takes off the blocks that end at `index` or before. */
+  /** Removes the blocks that end at or before `index`. */
   shiftTo(index: Index): void {
     let drop = 0;
     while (drop < this.#firsts.length && this.#lastOf(drop) <= index) drop++;

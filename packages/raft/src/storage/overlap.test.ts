@@ -1,6 +1,7 @@
 /**
- * Snapshots that are saved, received and installed at the same time. The store takes one batch at a time and appends
- * overtake the rest, so each pointer must be right whatever overtakes what; here every batch waits until it is let through.
+ * Tests snapshots that are saved, received and installed concurrently. The store writes one batch at a time and appends
+ * have priority, so the snapshot pointers must be correct in any order. The tests control that order by holding
+ * batches.
  */
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -22,7 +23,7 @@ let storage: LevelStorage;
 let waiting: (() => void)[] = [];
 let held = false;
 
-/** LevelDB on a real directory, whose batches wait while `held`. */
+/** Returns a LevelDB host whose batches wait while `held` is true. */
 function gated(): StoreHost {
   const host = levelHost(directory);
   const { database } = host;
@@ -35,7 +36,7 @@ function gated(): StoreHost {
   };
 }
 
-/** The batch that waits goes through; resolves when the next one waits, or the store is idle. */
+/** Waits until a batch is held, then lets it through. */
 async function step(): Promise<void> {
   await waitFor('a batch', () => waiting.length > 0);
   waiting.shift()?.();
@@ -46,7 +47,7 @@ function release(): void {
   for (const resume of waiting.splice(0)) resume();
 }
 
-/** As after a crash: what did not reach the disk never will. */
+/** Simulates a crash, which loses all held batches, and returns the recovered state. */
 async function crash(database: StoreHost['database']): Promise<Recovered> {
   await database.close();
   const again = await openStorage({ directory });
@@ -86,7 +87,7 @@ async function opened(): Promise<StoreHost['database']> {
   return host.database;
 }
 
-it('a snapshot of its own whose pointer is still to be written does not take the place of one installed meanwhile', async () => {
+it('does not replace an installed snapshot with an older local one whose pointer is written late', async () => {
   const database = await opened();
   const [first, second] = [offer(50, 6, 'a'), offer(60, 6, 'b')];
   await receive(first);
@@ -105,13 +106,13 @@ it('a snapshot of its own whose pointer is still to be written does not take the
   expect(recovered.snapshot?.index).toBe(50);
 });
 
-it('a snapshot that waits to be installed stays whole when the next one begins to arrive', async () => {
+it('keeps a received snapshot intact for installation while the next one arrives', async () => {
   const database = await opened();
   const [first, second] = [offer(50, 6, 'a'), offer(60, 6, 'b')];
   await receive(first);
   const sink = await storage.receiveSnapshot(second.meta);
   await sink.write(second.bytes);
-  // What would be deleted is deleted behind the next write.
+  // Background deletions would run after the next write.
   await storage.persist(batch({ hard: hard(5) }));
   await install(first.meta);
   expect((await collect(storage.readSnapshot(first.meta))).equals(first.bytes)).toBe(true);
@@ -123,7 +124,7 @@ it('a snapshot that waits to be installed stays whole when the next one begins t
   expect(recovered.snapshot?.index).toBe(60);
 });
 
-it('an installed snapshot that overtakes compaction leaves no old blocks behind', async () => {
+it('leaves no old blocks when a snapshot install overtakes compaction', async () => {
   const database = await opened();
   const [first, second] = [offer(50, 6, 'a'), offer(60, 6, 'b')];
   await receive(first);

@@ -1,4 +1,4 @@
-/** A log that begins with what a store held packed against the same log made of objects. */
+/** Compares a log that starts with packed entries with the same log made of objects. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RaftLog } from '../core/log.ts';
@@ -8,8 +8,8 @@ import { PACKED_PIECE_BYTES } from './limits.ts';
 import { LogPacker } from './packed-log.ts';
 import { decodeBlock, encodeBlock } from './records.ts';
 
-/** What a store may hold: sizes up to more than a piece, terms that rise, changes of membership in between. */
-const anEntry = fc.record({
+/** Arbitrary stored entries, including some larger than a buffer, term changes and membership changes. */
+const entryShape = fc.record({
   isConf: fc.nat(5).map((n) => n === 0),
   newer: fc.nat(5).map((n) => (n === 0 ? 1 : 0)),
   bytes: fc.oneof(
@@ -18,8 +18,8 @@ const anEntry = fc.record({
   ),
   origin: fc.constantFrom('n1#a', 'n2#bb', ''),
 });
-const someEntries = fc.array(anEntry, { minLength: 1, maxLength: 25 });
-type Shape = typeof anEntry extends fc.Arbitrary<infer T> ? T : never;
+const entryShapes = fc.array(entryShape, { minLength: 1, maxLength: 25 });
+type Shape = typeof entryShape extends fc.Arbitrary<infer T> ? T : never;
 
 function entriesOf(shapes: readonly Shape[], first: number, term: number): Entry[] {
   let newest = term;
@@ -31,7 +31,7 @@ function entriesOf(shapes: readonly Shape[], first: number, term: number): Entry
   });
 }
 
-/** The way of a start: blocks of so many entries, as they come from the database. */
+/** Packs entries as recovery does, in blocks of `blockCount` entries. */
 function packed(entries: readonly Entry[], blockCount: number): PackedEntries {
   const packer = new LogPacker();
   for (let at = 0; at < entries.length; at += blockCount) {
@@ -46,10 +46,10 @@ function packed(entries: readonly Entry[], blockCount: number): PackedEntries {
 const plain = (entries: Iterable<Entry>): unknown[] =>
   [...entries].map((entry) => ({ ...entry, data: Buffer.from(entry.data).toString('latin1') }));
 
-test('packed entries are those that were packed, in every part of a part', () => {
+test('returns the original entries from a packed log and from its nested ranges', () => {
   fc.assert(
     fc.property(
-      someEntries,
+      entryShapes,
       fc.integer({ min: 1, max: 7 }),
       fc.tuple(fc.nat(25), fc.nat(25), fc.nat(25)),
       (shapes, blockCount, [a, b, c]) => {
@@ -76,22 +76,22 @@ test('packed entries are those that were packed, in every part of a part', () =>
 });
 
 const command = fc.oneof(
-  fc.record({ do: fc.constant('append' as const), shapes: someEntries }),
+  fc.record({ do: fc.constant('append' as const), shapes: entryShapes }),
   fc.record({ do: fc.constant('truncate' as const), at: fc.nat(40) }),
   fc.record({ do: fc.constant('compact' as const), at: fc.nat(40) }),
 );
 
-function act(log: RaftLog, each: typeof command extends fc.Arbitrary<infer T> ? T : never): void {
+function act(log: RaftLog, operation: typeof command extends fc.Arbitrary<infer T> ? T : never): void {
   const count = log.lastIndex - log.firstIndex + 1;
-  if (each.do === 'append') log.append(entriesOf(each.shapes, log.lastIndex + 1, Math.max(1, log.lastTerm)));
+  if (operation.do === 'append') log.append(entriesOf(operation.shapes, log.lastIndex + 1, Math.max(1, log.lastTerm)));
   else if (count > 0) {
-    const index = log.firstIndex + (each.at % count);
-    if (each.do === 'compact') log.compactTo(index);
+    const index = log.firstIndex + (operation.at % count);
+    if (operation.do === 'compact') log.compactTo(index);
     else log.truncateFrom(index);
   }
 }
 
-/** Everything that the core asks of its log. */
+/** Returns the results of every query that the core makes on its log. */
 function seen(log: RaftLog, from: number, maxBytes: number): unknown {
   const { firstIndex, lastIndex, lastTerm } = log;
   const start = Math.max(firstIndex, Math.min(from, lastIndex));
@@ -108,20 +108,20 @@ function seen(log: RaftLog, from: number, maxBytes: number): unknown {
   };
 }
 
-test('a log that begins packed is the same log, whatever is appended, cut off and compacted', () => {
+test('behaves like an unpacked log after random appends, truncations and compactions', () => {
   fc.assert(
     fc.property(
-      someEntries,
+      entryShapes,
       fc.integer({ min: 1, max: 7 }),
       fc.array(command, { maxLength: 8 }),
       fc.tuple(fc.nat(60), fc.nat(1_000)),
       (shapes, blockCount, commands, [from, maxBytes]) => {
-        const held = entriesOf(shapes, 1, 1);
-        const objects = new RaftLog(held, 1, 0);
-        const bytes = new RaftLog(packed(held, blockCount), 1, 0);
-        for (const each of commands) {
-          act(objects, each);
-          act(bytes, each);
+        const stored = entriesOf(shapes, 1, 1);
+        const objects = new RaftLog(stored, 1, 0);
+        const bytes = new RaftLog(packed(stored, blockCount), 1, 0);
+        for (const operation of commands) {
+          act(objects, operation);
+          act(bytes, operation);
           expect(seen(bytes, from, maxBytes)).toEqual(seen(objects, from, maxBytes));
         }
       },

@@ -1,6 +1,6 @@
 /**
- * The log as a store held it, in memory as bytes: few large pieces, however many entries and blocks there are. An entry
- * becomes an object when somebody asks for it, and is garbage of the cheap kind soon after.
+ * Holds the recovered log in memory as a few large buffers, however many entries it has. An entry is decoded on access,
+ * so it becomes short-lived garbage that is cheap to collect.
  */
 import { ByteReader } from '../codec/bytes.ts';
 import { EntryReader } from '../codec/entries.ts';
@@ -8,23 +8,23 @@ import { EntryKind } from '../core/types.ts';
 import type { Entry, Index, PackedEntries, Term } from '../core/types.ts';
 import { PACKED_PIECE_BYTES } from './limits.ts';
 
-/** Entries made at once while somebody goes through all of them. */
+/** Number of entries decoded at a time during iteration. */
 const ITERATED_AT_ONCE_COUNT = 64;
 
 interface Piece {
-  /** Position of its first entry in the whole log. */
+  /** Position of the piece's first entry in the whole log. */
   readonly first: number;
   readonly reader: ByteReader;
-  /** Where in the piece each entry's record begins. */
+  /** Offset of each entry's record within the piece. */
   readonly offsets: Uint32Array;
 }
 
-/** A stretch of the log. Several share their pieces; one that nobody needs any more goes with the last stretch over it. */
+/** A range of the log. Ranges share their pieces, and a piece is freed with the last range that uses it. */
 class PackedLog implements PackedEntries {
   readonly #pieces: readonly Piece[];
-  /** Positions in the whole log of membership changes; ascending. */
+  /** Positions of the membership changes in the whole log, in ascending order. */
   readonly #confs: readonly number[];
-  /** First position in the whole log. */
+  /** Position of this range's first entry in the whole log. */
   readonly #from: number;
   readonly #entryReader = new EntryReader();
   readonly length: number;
@@ -87,7 +87,7 @@ class PackedLog implements PackedEntries {
   }
 }
 
-/** Takes records in the order of the log. */
+/** Builds a packed log from records that are added in log order. */
 export class LogPacker {
   readonly #pieces: Piece[] = [];
   readonly #confs: number[] = [];
@@ -95,10 +95,10 @@ export class LogPacker {
   #bytes: Buffer = Buffer.alloc(0);
   #used = 0;
   #offsets: number[] = [];
-  /** Where the log ends so far; undefined before the first entry. */
+  /** The last entry added so far, or undefined if there is none. */
   last: { readonly index: Index; readonly term: Term } | undefined;
 
-  /** `records`: bytes that hold the record of each of `entries`, at `offsets`. They are copied. */
+  /** Copies `records`, which contains the record of each of `entries` at the corresponding offset. */
   add(records: Buffer, entries: readonly Entry[], offsets: readonly number[]): void {
     if (this.#used + records.length > this.#bytes.length) {
       this.#seal();
@@ -115,7 +115,7 @@ export class LogPacker {
     if (last !== undefined) this.last = { index: last.index, term: last.term };
   }
 
-  /** All of it. Nothing may be added afterwards. */
+  /** Returns the packed log. Nothing may be added afterwards. */
   done(): PackedEntries {
     this.#seal();
     return new PackedLog(this.#pieces, this.#confs, 0, this.#count);
@@ -124,7 +124,7 @@ export class LogPacker {
   #seal(): void {
     const first = this.#count - this.#offsets.length;
     if (this.#offsets.length > 0) {
-      // Most logs are short: they need no whole piece.
+      // Most logs are short, so copy a buffer that is at most half full to save memory.
       const isFull = this.#used * 2 > this.#bytes.length;
       const reader = new ByteReader(isFull ? this.#bytes : Buffer.from(this.#bytes.subarray(0, this.#used)));
       this.#pieces.push({ first, reader, offsets: Uint32Array.from(this.#offsets) });

@@ -1,13 +1,13 @@
 /**
- * Keys and values of the store, with a CRC in every value. LevelDB does not tell when it loses a record, so whatever is
- * read back must prove by itself that it is whole and that it belongs where it stands.
+ * Keys and values of the store. LevelDB can lose records silently, so every value has a CRC and enough information to
+ * verify that it belongs under its key.
  *
- *   I            identity and first membership, written once
- *   N            replica id that an unformed store reserved
+ *   I            identity and initial configuration, written once
+ *   N            replica id reserved before cluster formation
  *   H            term, vote, commit, batch number, last index: rewritten in every batch
- *   L | u64      block of entries; key is the first index; the header names the term before it
- *   S            current snapshot: generation, description, chunk count
- *   R            snapshot being received: generation, description
+ *   L | u64      block of entries; key is the first index; the header has the term of the previous entry
+ *   S            current snapshot: generation, metadata, chunk count
+ *   R            snapshot being received: generation, metadata
  *   C | u32 | u32  chunk of a snapshot, by generation and number
  */
 import { crc32 } from 'node:zlib';
@@ -60,7 +60,7 @@ export function chunkKeyParts(key: Buffer): { readonly generation: number; reado
 
 export const CHUNK_RANGE = { gte: Buffer.from([CHUNK]), lt: Buffer.from([CHUNK + 1]) } as const;
 
-/** CRC in front of the bytes it covers. */
+/** Encodes a value and prefixes it with its CRC. */
 function sealed(write: (writer: ByteWriter) => void): Buffer {
   const writer = new ByteWriter(256);
   writer.reserve(4);
@@ -80,7 +80,7 @@ function unsealed<T>(value: Buffer, read: (reader: ByteReader) => T): T {
 
 export interface HardRecord {
   readonly hard: HardState;
-  /** Number of the batch that wrote it. */
+  /** Number of the batch that wrote this record. */
   readonly batch: number;
   readonly lastIndex: Index;
 }
@@ -161,7 +161,7 @@ export function decodeSnapshot(value: Buffer): SnapshotRecord {
   });
 }
 
-/** The key is part of what the CRC covers: a chunk in another's place is noticed. */
+/** Encodes a snapshot chunk. The CRC also covers the key, which detects a chunk stored under the wrong key. */
 export function encodeChunk(key: Buffer, bytes: Uint8Array): Buffer {
   const value = Buffer.allocUnsafe(4 + bytes.length);
   value.writeUInt32BE(crc32(bytes, crc32(key)), 0);
@@ -180,8 +180,8 @@ export function decodeChunk(key: Buffer, value: Buffer): Buffer {
 const BLOCK_HEADER_BYTES = 4 + 8 + 4;
 
 /**
- * A block of entries. `prevTerm` is the term of the entry before the first: by Raft's log matching an older block that
- * LevelDB brought back from the dead does not fit there.
+ * Encodes a block of entries. `prevTerm` is the term of the entry before the first. By Raft's log matching property, it
+ * exposes a deleted block that reappears after LevelDB has lost the deletion.
  */
 export function encodeBlock(entries: readonly Entry[], prevTerm: Term): Buffer {
   const writer = new ByteWriter(BLOCK_HEADER_BYTES + entries.length * 128);
@@ -200,11 +200,11 @@ export function encodeBlock(entries: readonly Entry[], prevTerm: Term): Buffer {
 export interface Block {
   readonly prevTerm: Term;
   readonly entries: Entry[];
-  /** Where in the value the record of each begins. */
+  /** Offset of each entry's record in the value. */
   readonly offsets: number[];
 }
 
-/** `first`: index of the first entry, for whoever reads what is wrong. */
+/** Decodes and verifies a block. `first` is the index of its first entry, used only in error messages. */
 export function decodeBlock(value: Buffer, first: Index = 1): Block {
   const reader = new ByteReader(value);
   const headerCrc = reader.u32();

@@ -1,6 +1,7 @@
 /**
- * Reads a store back and verifies all of it: checksums, contiguity, order of terms, hard state, snapshot. Whatever does
- * not fit becomes a fault; a store with faults is not used. It never repairs: a repaired log may have lost a vote.
+ * Reads a store and verifies its checksums, contiguity, term order, hard state and snapshot. Each problem is reported
+ * in `faults`, and a store with problems is not used. Nothing is repaired, because a repaired store may have lost a
+ * vote.
  */
 import { createHash } from 'node:crypto';
 import { errorText } from '@flotilla/shared';
@@ -35,11 +36,11 @@ export interface RecoveredStore {
   readonly batch: number;
   readonly snapshot: SnapshotRecord | null;
   readonly receiving: SnapshotRecord | null;
-  /** Generations of which chunks exist. */
+  /** The snapshot generations that have chunks in the store. */
   readonly generations: ReadonlySet<number>;
 }
 
-/** All key-value pairs of a range, in pages. */
+/** Yields all key-value pairs of a range, in pages. */
 async function* scan(
   database: Database,
   range: { readonly gte: Buffer; readonly lt: Buffer },
@@ -56,7 +57,7 @@ async function* scan(
   }
 }
 
-/** `witness`: what a file beside the database says about it, null where there is none. */
+/** Recovers the store. `witness` is the content of the witness file, or null if there is none. */
 export async function recover(database: Database, witness: Witness | null): Promise<RecoveredStore> {
   const faults: string[] = [];
   const read = async <T>(key: Buffer, name: string, decode: (value: Buffer) => T): Promise<T | null> => {
@@ -77,7 +78,7 @@ export async function recover(database: Database, witness: Witness | null): Prom
   const { log, entries } = await readLog(database, faults);
   if (snapshot) await verifySnapshot(database, snapshot, faults);
   const firstIndex = entries.at(0)?.index ?? (snapshot?.meta.index ?? 0) + 1;
-  checkWhole({ identity, witness, hardRecord, snapshot, entries, firstIndex, faults });
+  checkConsistency({ identity, witness, hardRecord, snapshot, entries, firstIndex, faults });
   const noHard: HardState = { term: 0, vote: null, commit: 0 };
   return {
     recovered: {
@@ -103,7 +104,7 @@ async function readLog(database: Database, faults: string[]): Promise<{ log: Log
   const packer = new LogPacker();
   for await (const page of scan(database, LOG_RANGE)) {
     for (const [key, value] of page) {
-      // One fault is enough to refuse the store; what follows a hole would only repeat it.
+      // One error is enough to reject the store, and the blocks after a gap would only repeat it.
       if (faults.some((fault) => fault.startsWith('log'))) return { log, entries: packer.done() };
       try {
         readBlock(blockKeyIndex(key), value, { log, packer });
@@ -127,8 +128,8 @@ function readBlock(first: Index, value: Buffer, into: { readonly log: LogIndex; 
   let term = block.prevTerm;
   if (index !== first) throw new Error(`expected index ${index}`);
   for (const entry of block.entries) {
-    if (entry.index !== index) throw new Error(`entry ${entry.index} where ${index} belongs`);
-    if (entry.term < term) throw new Error(`term falls from ${term} to ${entry.term} at ${index}`);
+    if (entry.index !== index) throw new Error(`expected entry ${index}, found ${entry.index}`);
+    if (entry.term < term) throw new Error(`term decreases from ${term} to ${entry.term} at ${index}`);
     term = entry.term;
     index++;
   }
@@ -161,7 +162,7 @@ async function verifySnapshot(database: Database, record: SnapshotRecord, faults
       `snapshot ${meta.index} has ${sizeBytes} bytes in ${number} chunks, not ${meta.sizeBytes} in ${chunkCount}`,
     );
   } else if (hash.digest('hex') !== meta.checksum) {
-    faults.push(`snapshot ${meta.index}: checksum of the whole differs`);
+    faults.push(`snapshot ${meta.index}: overall checksum differs`);
   }
 }
 
@@ -181,8 +182,8 @@ async function readGenerations(database: Database): Promise<Set<number>> {
   }
 }
 
-/** What the records say about one another. */
-function checkWhole(store: {
+/** Checks that the records are consistent with each other. */
+function checkConsistency(store: {
   readonly identity: IdentityRecord | null;
   readonly witness: Witness | null;
   readonly hardRecord: HardRecord | null;
@@ -197,12 +198,12 @@ function checkWhole(store: {
   const snapshotTerm = snapshot?.meta.term ?? 0;
   const last = entries.at(-1);
   const lastIndex = Math.max(last?.index ?? 0, snapshotIndex);
-  const fault = (condition: boolean, text: string): void => {
+  const reportIf = (condition: boolean, text: string): void => {
     if (condition) faults.push(text);
   };
   if (identity === null) {
-    fault(witness !== null, 'identity is missing, but a file says that this store belongs to a cluster');
-    fault(
+    reportIf(witness !== null, 'identity is missing, but a file says that this store belongs to a cluster');
+    reportIf(
       hardRecord !== null || snapshot !== null || last !== undefined,
       'identity is missing in a store that was used',
     );
@@ -213,17 +214,20 @@ function checkWhole(store: {
     return;
   }
   const { hard } = hardRecord;
-  fault(
+  reportIf(
     witness !== null && (witness.replica !== identity.identity.replica || witness.batch > hardRecord.batch),
-    `writes are missing: the store ends at batch ${hardRecord.batch}, once it had ${witness?.batch}`,
+    `writes are missing: the store ends at batch ${hardRecord.batch}, but had reached ${witness?.batch}`,
   );
-  fault(hardRecord.lastIndex !== lastIndex, `last entry is ${lastIndex}, should be ${hardRecord.lastIndex}`);
-  fault(firstIndex > snapshotIndex + 1, `entries from ${snapshotIndex + 1} to ${firstIndex - 1} are missing`);
-  fault(last !== undefined && last.index < snapshotIndex && firstIndex <= last.index, 'log ends before the snapshot');
-  fault(hard.term < Math.max(last?.term ?? 0, snapshotTerm), `term ${hard.term} is older than the log's`);
-  fault(hard.commit > lastIndex, `commit ${hard.commit} is beyond the last entry ${lastIndex}`);
+  reportIf(hardRecord.lastIndex !== lastIndex, `last entry is ${lastIndex}, should be ${hardRecord.lastIndex}`);
+  reportIf(firstIndex > snapshotIndex + 1, `entries from ${snapshotIndex + 1} to ${firstIndex - 1} are missing`);
+  reportIf(
+    last !== undefined && last.index < snapshotIndex && firstIndex <= last.index,
+    'log ends before the snapshot',
+  );
+  reportIf(hard.term < Math.max(last?.term ?? 0, snapshotTerm), `term ${hard.term} is older than the log's`);
+  reportIf(hard.commit > lastIndex, `commit ${hard.commit} is beyond the last entry ${lastIndex}`);
   const atSnapshot = snapshotIndex < firstIndex ? undefined : entries.at(snapshotIndex - firstIndex);
-  fault(
+  reportIf(
     atSnapshot !== undefined && snapshot !== null && atSnapshot.term !== snapshotTerm,
     `the log has term ${atSnapshot?.term} at ${snapshotIndex}, the snapshot ${snapshotTerm}`,
   );

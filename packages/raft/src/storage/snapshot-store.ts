@@ -1,6 +1,6 @@
 /**
- * Snapshots in the store: chunks under a generation, made current by one pointer. A reader keeps its generation alive; a
- * transfer that broke off is resumed at the last whole chunk.
+ * Stores each snapshot as chunks under a generation number. Writing one pointer makes a generation current. A
+ * generation is not deleted while it is being read, and an interrupted transfer resumes after the last complete chunk.
  */
 import { createHash } from 'node:crypto';
 import type { Hash } from 'node:crypto';
@@ -21,7 +21,7 @@ export class SnapshotStore {
   readonly #lane: WriteLane;
   #current: SnapshotRecord | null;
   #receiving: SnapshotRecord | null;
-  /** Complete and verified, oldest first; `install` may still ask for any of them. */
+  /** Received and verified snapshots, oldest first. `install` may be called for any of them. */
   #complete: SnapshotRecord[] = [];
   #lastGeneration: number;
   readonly #readers = new Map<number, number>();
@@ -47,23 +47,23 @@ export class SnapshotStore {
     return this.#current?.meta ?? null;
   }
 
-  /** Writes a snapshot and makes it current, unless a newer one became so meanwhile. Answers the current one. */
+  /** Writes a snapshot and makes it current, unless a newer one became current meanwhile. Returns the current one. */
   async save(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<SnapshotMeta> {
     const generation = ++this.#lastGeneration;
     const writer = new ChunkWriter(this.#lane, generation, 0, createHash('sha256'));
     for await (const chunk of chunks) await writer.add(chunk);
     await writer.flush();
     const saved = { ...meta, sizeBytes: writer.sizeBytes, checksum: writer.hash.digest('hex') };
-    const before = this.#current;
-    if (before !== null && before.meta.index >= meta.index) {
+    const previous = this.#current;
+    if (previous !== null && previous.meta.index >= meta.index) {
       this.#retire(generation);
-      return before.meta;
+      return previous.meta;
     }
     const record = { generation, meta: saved, chunkCount: writer.count };
     this.#current = record;
-    // Pointers pass the lane in the order in which they are decided: one installed meanwhile is written after this one.
+    // Pointers are written in the order in which they are set, so a concurrent install is written after this one.
     await this.#lane.write([{ type: 'put', key: KEY.snapshot, value: encodeSnapshot(record) }], 'urgent');
-    if (before) this.#retire(before.generation);
+    if (previous) this.#retire(previous.generation);
     return saved;
   }
 
@@ -81,7 +81,7 @@ export class SnapshotStore {
         const value = await this.#database.get(key);
         if (value === undefined) break;
         const bytes = decodeChunk(key, value);
-        // A short chunk is the last one; anything else would shift the offsets of what follows.
+        // Only the last chunk may be short. Any other short chunk would shift the following offsets.
         if (bytes.length !== SNAPSHOT_CHUNK_BYTES && sizeBytes + bytes.length !== meta.sizeBytes) break;
         hash.update(bytes);
         sizeBytes += bytes.length;
@@ -101,27 +101,27 @@ export class SnapshotStore {
       finish: async () => {
         await writer.flush();
         if (writer.sizeBytes !== meta.sizeBytes || writer.hash.digest('hex') !== meta.checksum) {
-          await this.#forgetReceiving(record);
-          throw new RaftError('DAMAGED', `received snapshot ${meta.index} is not what was announced`);
+          await this.#discardReceiving(record);
+          throw new RaftError('DAMAGED', `received snapshot ${meta.index} failed verification`);
         }
         this.#keep({ ...record, chunkCount: writer.count });
       },
     };
   }
 
-  /** Operations that make a received snapshot the current one. */
+  /** Returns the operations that make a received snapshot current. */
   install(meta: SnapshotMeta): Operation[] {
-    const at = this.#complete.findIndex((one) => sameSnapshot(one.meta, meta));
+    const at = this.#complete.findIndex((complete) => sameSnapshot(complete.meta, meta));
     const record = this.#complete[at];
     if (record === undefined) {
       throw new RaftError('DISK', `snapshot ${meta.index} is to be installed, but was not received`);
     }
-    const before = this.#current;
+    const previous = this.#current;
     this.#current = { ...record, meta };
     const obsolete = this.#complete.splice(0, at + 1).slice(0, -1);
-    for (const { generation } of before ? [...obsolete, before] : obsolete) this.#retire(generation);
+    for (const { generation } of previous ? [...obsolete, previous] : obsolete) this.#retire(generation);
     const operations: Operation[] = [{ type: 'put', key: KEY.snapshot, value: encodeSnapshot(this.#current) }];
-    // The next one may be arriving already.
+    // Keep the receiving pointer if it already refers to the next snapshot.
     if (this.#receiving?.generation === record.generation) {
       this.#receiving = null;
       operations.push({ type: 'del', key: KEY.receiving });
@@ -132,7 +132,7 @@ export class SnapshotStore {
   async *read(meta: SnapshotMeta, offsetBytes: number): AsyncIterable<Uint8Array> {
     const record = this.#current;
     if (record === null || record.meta.index !== meta.index || record.meta.term !== meta.term) {
-      throw new RaftError('TIMEOUT', `snapshot ${meta.index} is not the current one any more`);
+      throw new RaftError('TIMEOUT', `snapshot ${meta.index} is no longer current`);
     }
     const { generation, chunkCount } = record;
     this.#readers.set(generation, (this.#readers.get(generation) ?? 0) + 1);
@@ -145,7 +145,7 @@ export class SnapshotStore {
         }
         const key = chunkKey(generation, number);
         const value = await this.#database.get(key);
-        if (value === undefined) throw new RaftError('DAMAGED', `snapshot ${meta.index} misses chunk ${number}`);
+        if (value === undefined) throw new RaftError('DAMAGED', `snapshot ${meta.index} is missing chunk ${number}`);
         yield decodeChunk(key, value).subarray(skipBytes);
         skipBytes = 0;
       }
@@ -158,10 +158,10 @@ export class SnapshotStore {
   }
 
   #isComplete(record: SnapshotRecord): boolean {
-    return this.#complete.some((one) => one.generation === record.generation);
+    return this.#complete.some((complete) => complete.generation === record.generation);
   }
 
-  /** A snapshot that waits for `install` outlives the arrival of the next one, not of the one after that. */
+  /** Keeps a received snapshot for `install`, and drops the oldest ones beyond COMPLETE_MAX_COUNT. */
   #keep(record: SnapshotRecord): void {
     if (this.#isComplete(record)) return;
     this.#complete.push(record);
@@ -170,20 +170,20 @@ export class SnapshotStore {
     }
   }
 
-  async #forgetReceiving(record: SnapshotRecord): Promise<void> {
+  async #discardReceiving(record: SnapshotRecord): Promise<void> {
     this.#receiving = null;
     await this.#lane.write([{ type: 'del', key: KEY.receiving }], 'background');
     this.#retire(record.generation);
   }
 
-  /** Deletes a generation in the background, once nobody reads it. */
+  /** Deletes a generation in the background once it has no readers. */
   #retire(generation: number): void {
     if ((this.#readers.get(generation) ?? 0) > 0) {
       this.#obsolete.add(generation);
       return;
     }
     this.#obsolete.delete(generation);
-    // A failure here is a failure of the lane: the next append meets it and ends the node.
+    // A write error is sticky in the queue, so the next append fails with it and halts the node.
     this.#deleteChunks(generation).catch(() => undefined);
   }
 
@@ -200,7 +200,7 @@ export class SnapshotStore {
   }
 }
 
-/** Cuts a stream into chunks of one size and writes them, each durable before the next. */
+/** Splits a stream into fixed-size chunks and writes each durably before the next. */
 class ChunkWriter {
   readonly hash: Hash;
   sizeBytes: number;
@@ -208,7 +208,7 @@ class ChunkWriter {
   readonly #lane: WriteLane;
   readonly #generation: number;
   #parts: Uint8Array[] = [];
-  #held = 0;
+  #bufferedBytes = 0;
 
   // oxlint-disable-next-line max-params -- positions of one stream, used in this file only
   constructor(lane: WriteLane, generation: number, count: number, hash: Hash, sizeBytes = 0) {
@@ -222,25 +222,25 @@ class ChunkWriter {
   async add(chunk: Uint8Array): Promise<void> {
     this.sizeBytes += chunk.length;
     let rest = chunk;
-    while (this.#held + rest.length >= SNAPSHOT_CHUNK_BYTES) {
-      const head = rest.subarray(0, SNAPSHOT_CHUNK_BYTES - this.#held);
+    while (this.#bufferedBytes + rest.length >= SNAPSHOT_CHUNK_BYTES) {
+      const head = rest.subarray(0, SNAPSHOT_CHUNK_BYTES - this.#bufferedBytes);
       rest = rest.subarray(head.length);
       this.#parts.push(head);
-      this.#held += head.length;
+      this.#bufferedBytes += head.length;
       await this.flush();
     }
     if (rest.length > 0) {
-      // Copied: the caller may reuse its buffer while this waits for more.
+      // Copy the remainder, since the caller may reuse its buffer.
       this.#parts.push(Uint8Array.from(rest));
-      this.#held += rest.length;
+      this.#bufferedBytes += rest.length;
     }
   }
 
   async flush(): Promise<void> {
-    if (this.#held === 0) return;
-    const bytes = Buffer.concat(this.#parts, this.#held);
+    if (this.#bufferedBytes === 0) return;
+    const bytes = Buffer.concat(this.#parts, this.#bufferedBytes);
     this.#parts = [];
-    this.#held = 0;
+    this.#bufferedBytes = 0;
     this.hash.update(bytes);
     const key = chunkKey(this.#generation, this.count++);
     await this.#lane.write([{ type: 'put', key, value: encodeChunk(key, bytes) }], 'background');

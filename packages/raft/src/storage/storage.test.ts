@@ -1,4 +1,4 @@
-/** The acceptance suite of stores, on the store in memory and on LevelDB. */
+/** Runs the storage conformance suite on the LevelDB and in-memory stores. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,8 +1,8 @@
 /**
- * A small file beside the database that says whose it is and how far it once was. LevelDB drops damaged records silently,
- * at worst all of them; a store that has fewer batches than its witness has lost some.
+ * The witness file next to the database records the store's identity and the last batch known to be durable. LevelDB
+ * silently drops damaged records, possibly all of them, so a store with fewer batches than its witness has lost writes.
  *
- * Written when the store is made, at each snapshot and at close: a lower bound, not a second log.
+ * The file is written at initialization, after each snapshot and on close, so it is only a lower bound.
  */
 import { open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,8 +1,8 @@
 /**
- * The single file in front of LevelDB's door: one synced batch under way, ever. LevelDB commits batches that are issued
- * together in any order, which would corrupt a log. Appends overtake waiting chunks of snapshots.
+ * Serializes writes to LevelDB, so that only one synced batch is in flight. LevelDB may commit concurrent batches in
+ * any order, which would corrupt the log. Appends have priority over queued snapshot chunks.
  *
- * After the first error nothing is written any more: LevelDB itself no longer knows what reached the disk.
+ * After the first error nothing more is written, because the state of the disk is unknown.
  */
 import { RaftError } from '../driver/errors.ts';
 import type { Database, Operation } from './host.ts';
@@ -32,7 +32,7 @@ export class WriteLane {
     });
   }
 
-  /** Resolves when nothing is under way or waiting. */
+  /** Resolves when no write is in flight or queued. */
   async idle(): Promise<void> {
     if (!this.#writing) return;
     await new Promise<void>((resolve) => this.#idle.push(resolve));

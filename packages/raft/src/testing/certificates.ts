@@ -1,4 +1,4 @@
-/** A certificate authority for one test run: issues certificates that name nodes. */
+/** A certificate authority for tests that issues node certificates. */
 import 'reflect-metadata';
 import { BasicConstraintsExtension, SubjectAlternativeNameExtension, X509CertificateGenerator } from '@peculiar/x509';
 import type { X509Certificate } from '@peculiar/x509';

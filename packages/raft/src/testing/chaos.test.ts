@@ -1,4 +1,4 @@
-/** Many seeds of chaos; every safety property is checked after every step, and the cluster must come together at the end. */
+/** Runs many chaos seeds. Safety is checked after every step, and the cluster must converge at the end. */
 import { describe, expect, it } from 'vitest';
 import { rounds } from '@flotilla/shared/testing';
 import { Chaos } from './chaos.ts';
@@ -21,7 +21,7 @@ function runSeeds(membership: boolean): Record<string, number> {
 }
 
 describe('a cluster of cores under chaos', () => {
-  it('keeps every safety property with fixed membership, and heals', () => {
+  it('stays safe and converges under random faults with a fixed membership', () => {
     const counts = runSeeds(false);
     expect(counts['elections']).toBeGreaterThan(SEED_COUNT);
     for (const name of ['committed', 'truncations', 'installs', 'reads', 'restarts']) {
@@ -29,7 +29,7 @@ describe('a cluster of cores under chaos', () => {
     }
   });
 
-  it('keeps them while membership changes too', () => {
+  it('stays safe and converges under random faults with membership changes', () => {
     const counts = runSeeds(true);
     for (const name of ['committed', 'truncations', 'installs', 'reads', 'restarts', 'confChanges']) {
       expect(counts[name], name).toBeGreaterThan(10);

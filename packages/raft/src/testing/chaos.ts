@@ -1,7 +1,7 @@
 /**
- * Chaos for a cluster of cores: a seed decides which messages are lost, repeated and reordered, who crashes with unwritten
- * data, who stalls, and which membership changes, snapshots and transfers happen meanwhile. Afterwards everything is
- * healed and the cluster has to come together again. Small and fast; the simulator does the same to the whole product.
+ * Randomized fault injection for a cluster of cores. A seed determines message loss, duplication and reordering,
+ * crashes that lose unwritten data, stalls, membership changes, snapshots and transfers. Afterwards all faults end and
+ * the cluster must converge. This is a small, fast counterpart of the simulator, which tests the whole product.
  */
 import { Random } from '../core/random.ts';
 import type { ConfChange, ReplicaId } from '../core/types.ts';
@@ -62,14 +62,14 @@ export class Chaos {
 
   #act(): void {
     if (this.#options.membership && this.#below(40) === 0) return this.#changeMembership();
-    const dice = this.#below(100);
-    if (dice < 45) return this.#several(() => this.#deliver());
-    if (dice < 65) return this.#several(() => this.#write());
-    if (dice < 72) return this.#several(() => this.#apply());
-    if (dice < 84) return this.cluster.wake(this.cluster.nowMs + this.#below(80));
-    if (dice < 91) return this.#propose();
-    if (dice < 94) return this.#read();
-    if (dice < 97) return this.#disturb();
+    const roll = this.#below(100);
+    if (roll < 45) return this.#several(() => this.#deliver());
+    if (roll < 65) return this.#several(() => this.#write());
+    if (roll < 72) return this.#several(() => this.#apply());
+    if (roll < 84) return this.cluster.wake(this.cluster.nowMs + this.#below(80));
+    if (roll < 91) return this.#propose();
+    if (roll < 94) return this.#read();
+    if (roll < 97) return this.#injectFault();
     this.#administer();
   }
 
@@ -78,17 +78,17 @@ export class Chaos {
   }
 
   #deliver(): void {
-    const { parcels } = this.cluster;
-    if (parcels.length === 0) return;
-    const at = this.#below(Math.min(parcels.length, 12));
-    const parcel = parcels[at];
-    if (parcel === undefined) return;
-    const fate = this.#below(100);
-    const repeated = fate >= 95;
-    if (!repeated) parcels.splice(at, 1);
-    const separated = this.#cut.has(parcel.from) !== this.#cut.has(parcel.to);
-    if (separated || fate < this.#lossPercent) this.cluster.lose(parcel);
-    else this.cluster.deliver(parcel);
+    const { inFlight } = this.cluster;
+    if (inFlight.length === 0) return;
+    const at = this.#below(Math.min(inFlight.length, 12));
+    const envelope = inFlight[at];
+    if (envelope === undefined) return;
+    const roll = this.#below(100);
+    const repeated = roll >= 95;
+    if (!repeated) inFlight.splice(at, 1);
+    const separated = this.#cut.has(envelope.from) !== this.#cut.has(envelope.to);
+    if (separated || roll < this.#lossPercent) this.cluster.lose(envelope);
+    else this.cluster.deliver(envelope);
   }
 
   #write(): void {
@@ -113,29 +113,29 @@ export class Chaos {
     const id = this.#pick(this.#ids(true));
     if (id === undefined) return;
     this.#seq += 1;
-    this.cluster.checks.readAsked(this.cluster.get(id), this.#seq);
+    this.cluster.checks.readRequested(this.cluster.get(id), this.#seq);
     this.cluster.step(id, { type: 'read-index', nowMs: this.cluster.nowMs, seq: this.#seq });
   }
 
-  #disturb(): void {
+  #injectFault(): void {
     const { cluster } = this;
     const { nowMs } = cluster;
     const id = this.#pick(this.#ids(true));
     const peer = this.#pick([...cluster.replicas.keys()]);
     if (id === undefined || peer === undefined) return;
-    const dice = this.#below(6);
-    if (dice === 0 && this.#below(3) < this.#crashPercent) {
+    const roll = this.#below(6);
+    if (roll === 0 && this.#below(3) < this.#crashPercent) {
       cluster.crash(id, this.#below(cluster.get(id).writes.length + 1));
-    } else if (dice === 1) {
+    } else if (roll === 1) {
       const down = this.#pick(this.#ids(false));
       if (down !== undefined) cluster.restart(down, { seed: this.#random.nextUint32() });
-    } else if (dice === 2) {
+    } else if (roll === 2) {
       cluster.step(id, { type: 'stall', nowMs, gapMs: this.#below(1000) });
-    } else if (dice === 3 && peer !== id) {
+    } else if (roll === 3 && peer !== id) {
       cluster.step(id, { type: 'link-down', nowMs, peer, reset: this.#below(2) === 0 });
-    } else if (dice === 4 && peer !== id) {
+    } else if (roll === 4 && peer !== id) {
       cluster.step(id, { type: 'link-up', nowMs, peer });
-    } else if (dice === 5) {
+    } else if (roll === 5) {
       this.#cut = new Set([...cluster.replicas.keys()].filter(() => this.#below(3) === 0));
     }
   }
@@ -145,9 +145,9 @@ export class Chaos {
     const { nowMs } = cluster;
     const id = this.#pick(this.#ids(true));
     if (id === undefined) return;
-    const dice = this.#below(5);
-    if (dice < 3) cluster.snapshot(id, this.#below(8));
-    else if (dice === 3) cluster.step(id, { type: 'transfer', nowMs, wallMs: nowMs, to: null });
+    const roll = this.#below(5);
+    if (roll < 3) cluster.snapshot(id, this.#below(8));
+    else if (roll === 3) cluster.step(id, { type: 'transfer', nowMs, wallMs: nowMs, to: null });
     else cluster.step(id, { type: 'disk', nowMs, stalled: this.#below(2) === 0, full: false });
   }
 
@@ -168,7 +168,7 @@ export class Chaos {
     cluster.step(id, { type: 'propose-conf', nowMs, wallMs: nowMs, seq: (this.#seq += 1), change });
   }
 
-  /** Faults end. Now a leader must be found and everyone must catch up. */
+  /** Ends all faults, then expects a leader to be elected and all members to catch up. */
   #heal(): void {
     const { cluster } = this;
     this.#cut = new Set();
@@ -181,14 +181,14 @@ export class Chaos {
       }
     }
     const endMs = cluster.nowMs + HEAL_LIMIT_MS;
-    while (cluster.nowMs < endMs && !this.#isWhole()) {
+    while (cluster.nowMs < endMs && !this.#hasConverged()) {
       cluster.wake(cluster.nowMs + 10);
       cluster.settle();
     }
-    if (!this.#isWhole()) throw new Error(`seed ${this.#options.seed}: the healed cluster does not come together`);
+    if (!this.#hasConverged()) throw new Error(`seed ${this.#options.seed}: the healed cluster did not converge`);
   }
 
-  #isWhole(): boolean {
+  #hasConverged(): boolean {
     const { replicas } = this.cluster;
     const leader = [...replicas.values()].find((replica) => {
       const status = replica.core.status();

@@ -1,6 +1,6 @@
 /**
- * Three (or more) whole nodes in one process: the production driver, LevelDB and TCP, or their twins in memory. Verbs for
- * tests that tell stories: kill, restart, wait for a leader, compare states.
+ * A test cluster of complete nodes in one process, with the production driver, LevelDB and TCP. Provides helpers to
+ * kill and restart nodes, wait for a leader and compare states.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -64,9 +64,9 @@ export class TestCluster<M extends StateMachine = RecordingMachine> {
     return [...this.members.values()].filter((member) => this.#running.has(member.name));
   }
 
-  /** Everybody learns everybody's address. */
+  /** Gives every running member the addresses of all members. */
   introduce(): void {
-    for (const member of this.running) member.node.setPeers(this.#book());
+    for (const member of this.running) member.node.setPeers(this.#addresses());
   }
 
   async startMember(name: string): Promise<Member<M>> {
@@ -107,13 +107,13 @@ export class TestCluster<M extends StateMachine = RecordingMachine> {
     return member;
   }
 
-  /** Stops without handing anything over, as far as one process can. */
+  /** Stops a member without transferring leadership, which is the closest to a crash within one process. */
   async kill(name: string): Promise<void> {
     this.#running.delete(name);
     await this.member(name).node.close({ transfer: false });
   }
 
-  /** The test stopped this member itself. */
+  /** Marks a member as stopped after the test has closed it directly. */
   forget(name: string): void {
     this.#running.delete(name);
   }
@@ -124,7 +124,7 @@ export class TestCluster<M extends StateMachine = RecordingMachine> {
     return member;
   }
 
-  /** The one leader that all running members agree on. */
+  /** Waits until all running members agree on a leader, and returns it. */
   leader(): Promise<Member<M>> {
     return waitFor('one leader', () => {
       const statuses = this.running.map(({ node }) => node.status());
@@ -140,7 +140,7 @@ export class TestCluster<M extends StateMachine = RecordingMachine> {
     return this.running.find((member) => member !== leader) as Member<M>;
   }
 
-  /** All running members applied the same entries. */
+  /** Waits until all running members have applied the same entries. */
   async converged(): Promise<void> {
     await waitFor('equal states', () => {
       const applied = this.running.map(({ node, machine }) => `${node.status().applied} ${machine.digest()}`);
@@ -154,7 +154,7 @@ export class TestCluster<M extends StateMachine = RecordingMachine> {
     await rm(this.#root, { recursive: true });
   }
 
-  #book(): PeerAddress[] {
+  #addresses(): PeerAddress[] {
     return [...this.members.values()].map(({ replica, port }) => ({ replica, host: '127.0.0.1', port }));
   }
 }

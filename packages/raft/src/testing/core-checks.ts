@@ -1,6 +1,6 @@
 /**
- * The safety properties of Raft (figure 3 of the paper), checked from outside: only effects and disks are looked at, never
- * the core's own state. Each is checked when something happens that could break it.
+ * Checks Raft's safety properties (figure 3 of the paper) from outside the core, using its effects, status and disks.
+ * Each property is checked whenever an event could violate it.
  */
 import type { Effect } from '../core/effects.ts';
 import type { Message } from '../core/messages.ts';
@@ -11,16 +11,16 @@ class SafetyViolation extends Error {
   override readonly name = 'SafetyViolation';
 }
 
-function demand(condition: boolean, what: string): void {
-  if (!condition) throw new SafetyViolation(what);
+function check(condition: boolean, message: string): void {
+  if (!condition) throw new SafetyViolation(message);
 }
 
 export class ClusterChecks {
-  /** What happened how often: a run that exercised nothing proves nothing. */
+  /** Event counts, so that tests can assert that a run exercised each mechanism. */
   readonly counts = { elections: 0, committed: 0, truncations: 0, installs: 0, confChanges: 0, reads: 0, restarts: 0 };
-  /** Highest index that any replica has handed over. */
+  /** Highest index that any replica has delivered. */
   highestCommitted: Index = 0;
-  /** Membership changed at some time: the first configuration no longer tells how many disks make a quorum. */
+  /** Whether the membership has ever changed. If so, the initial configuration no longer defines the quorum. */
   confChanged = false;
   readonly #leaders = new Map<Term, ReplicaId>();
   readonly #entries = new Map<string, string>();
@@ -30,21 +30,21 @@ export class ClusterChecks {
   readonly #last = new Map<ReplicaId, { term: Term; commit: Index }>();
 
   /** Election Safety, Leader Completeness. */
-  roleTold(replica: Replica, told: { readonly role: Role; readonly term: Term }): void {
-    if (told.role !== 'leader') return;
-    const known = this.#leaders.get(told.term);
-    demand(known === undefined || known === replica.id, `two leaders in term ${told.term}: ${known}, ${replica.id}`);
+  roleChanged(replica: Replica, change: { readonly role: Role; readonly term: Term }): void {
+    if (change.role !== 'leader') return;
+    const known = this.#leaders.get(change.term);
+    check(known === undefined || known === replica.id, `two leaders in term ${change.term}: ${known}, ${replica.id}`);
     if (known !== undefined) return;
-    this.#leaders.set(told.term, replica.id);
+    this.#leaders.set(change.term, replica.id);
     this.counts.elections += 1;
     for (const [index, entry] of this.#committed) {
       const covered = index <= (replica.planned.state.snapshot?.index ?? 0);
       const has = covered || replica.planned.termAt(index) === entry.term;
-      demand(has, `leader ${replica.id} of term ${told.term} lacks committed entry ${index}`);
+      check(has, `leader ${replica.id} of term ${change.term} lacks committed entry ${index}`);
     }
   }
 
-  /** Log Matching: an entry's place and term tell its content and its predecessor. */
+  /** Log Matching: an entry's index and term determine its content and its predecessor. */
   planned(replica: Replica, effect: Extract<Effect, { type: 'persist' }>): void {
     if (effect.truncateFrom !== null) this.counts.truncations += 1;
     if (effect.installSnapshot !== null) this.counts.installs += 1;
@@ -54,10 +54,10 @@ export class ClusterChecks {
       prevTerm = effect.installSnapshot?.term ?? replica.planned.termAt(first.index - 1);
       const last = effect.truncateFrom === null ? replica.planned.lastIndex : effect.truncateFrom - 1;
       const hole = effect.installSnapshot === null && first.index !== last + 1;
-      demand(!hole, `${replica.id} appends ${first.index} after ${last}`);
+      check(!hole, `${replica.id} appends ${first.index} after ${last}`);
     }
     for (const entry of effect.append) {
-      // What lies before may be compacted away; then there is nothing to compare.
+      // The previous entry may be compacted, in which case there is nothing to compare.
       if (prevTerm === undefined && entry.index > 1) {
         prevTerm = entry.term;
         continue;
@@ -65,36 +65,36 @@ export class ClusterChecks {
       const known = `${entry.kind}/${entry.origin}/${entry.seq}/${entry.data.join()} after ${prevTerm ?? 0}`;
       const key = `${entry.index}@${entry.term}`;
       const before = this.#entries.get(key);
-      demand(before === undefined || before === known, `entry ${key} is both ${before} and ${known}`);
+      check(before === undefined || before === known, `entry ${key} is both ${before} and ${known}`);
       this.#entries.set(key, known);
       prevTerm = entry.term;
     }
   }
 
-  /** Nothing is promised that is not on the promiser's disk. */
+  /** A vote or acknowledgement may be sent only after it is on the sender's disk. */
   sent(replica: Replica, message: Message, to: ReplicaId): void {
     const { hard, snapshot } = replica.disk.state;
     if (message.type === 'vote' && !message.pre) {
       const kept = hard.term === message.term && hard.vote === replica.id;
-      demand(kept, `${replica.id} campaigns in term ${message.term} before its own vote is on disk`);
+      check(kept, `${replica.id} campaigns in term ${message.term} before its own vote is on disk`);
     }
     if (message.type === 'vote-response' && message.granted && !message.pre) {
       const kept = hard.term === message.term && hard.vote === to;
-      demand(kept, `${replica.id} votes for ${to} in term ${message.term} before that is on disk`);
+      check(kept, `${replica.id} votes for ${to} in term ${message.term} before that is on disk`);
     }
     if (message.type === 'append-response' && !message.rejected) {
       const held = message.index <= Math.max(replica.disk.lastIndex, snapshot?.index ?? 0);
-      demand(held, `${replica.id} acknowledges ${message.index} before it is on disk`);
+      check(held, `${replica.id} acknowledges ${message.index} before it is on disk`);
     }
   }
 
-  /** State Machine Safety: the same entry at the same index, everywhere; and a quorum of disks holds it. */
-  handedOver(replicas: ReadonlyMap<ReplicaId, Replica>, replica: Replica, entries: Iterable<Entry>): void {
+  /** State Machine Safety: all replicas apply the same entry at an index, and it is on a quorum of disks. */
+  delivered(replicas: ReadonlyMap<ReplicaId, Replica>, replica: Replica, entries: Iterable<Entry>): void {
     for (const entry of entries) {
       const known = this.#committed.get(entry.index);
       if (known !== undefined) {
         const same = known.term === entry.term && known.seq === entry.seq && known.origin === entry.origin;
-        demand(same, `${replica.id} applies another entry at ${entry.index} than others did`);
+        check(same, `${replica.id} applies a different entry at ${entry.index} than its peers`);
         continue;
       }
       this.#committed.set(entry.index, entry);
@@ -104,26 +104,26 @@ export class ClusterChecks {
         this.confChanged = true;
       }
       this.highestCommitted = Math.max(this.highestCommitted, entry.index);
-      if (!this.confChanged) demand(onQuorum(replicas, replica, entry), `${entry.index} is not on a quorum of disks`);
+      if (!this.confChanged) check(onQuorum(replicas, replica, entry), `${entry.index} is not on a quorum of disks`);
     }
   }
 
   applied(replica: Replica): void {
     const known = this.#digests.get(replica.applied);
-    demand(known === undefined || known === replica.digest, `${replica.id} diverges at ${replica.applied}`);
+    check(known === undefined || known === replica.digest, `${replica.id} diverges at ${replica.applied}`);
     this.#digests.set(replica.applied, replica.digest);
   }
 
-  readAsked(replica: Replica, seq: number): void {
+  readRequested(replica: Replica, seq: number): void {
     this.#reads.set(`${replica.id}/${seq}`, this.highestCommitted);
   }
 
-  /** Linearizability: a read sees everything that was committed before it was asked. */
+  /** Linearizability: a read sees everything that was committed before it was requested. */
   readReady(replica: Replica, seq: number, index: Index): void {
     const floor = this.#reads.get(`${replica.id}/${seq}`);
     if (floor === undefined) return;
     this.counts.reads += 1;
-    demand(index >= floor, `${replica.id} reads at ${index} what was committed up to ${floor}`);
+    check(index >= floor, `${replica.id} reads at ${index}, but ${floor} was already committed`);
   }
 
   restarted(replica: Replica): void {
@@ -131,11 +131,11 @@ export class ClusterChecks {
     this.#last.delete(replica.id);
   }
 
-  /** Terms and commit indexes never fall while a replica lives. */
+  /** A replica's term and commit index never decrease while it runs. */
   afterStep(replica: Replica): void {
     const { term, commit } = replica.core.status();
     const last = this.#last.get(replica.id);
-    demand(last === undefined || (term >= last.term && commit >= last.commit), `${replica.id} goes back`);
+    check(last === undefined || (term >= last.term && commit >= last.commit), `${replica.id} regressed`);
     this.#last.set(replica.id, { term, commit });
   }
 }

@@ -1,7 +1,7 @@
 /**
- * A cluster of bare cores for tests: no driver, no clock, no threads. Whoever holds it decides what happens next: which
- * message arrives, whose disk finishes a write, who crashes. Every effect is performed as `effects.ts` demands, and every
- * step is checked by core-checks.ts.
+ * A test cluster of bare cores, without a driver, clock or threads. The test decides which message arrives, which write
+ * completes and which replica crashes. Effects are performed as effects.ts specifies, and core-checks.ts checks every
+ * step.
  */
 import type { CoreConfig } from '../core/config.ts';
 import { createCore } from '../core/raft.ts';
@@ -13,8 +13,8 @@ import type { Index, ReplicaId, SnapshotMeta, Term } from '../core/types.ts';
 import { ClusterChecks } from './core-checks.ts';
 import { chain, Disk, Replica } from './core-replica.ts';
 
-/** Something under way between two replicas. */
-export interface Parcel {
+/** A message or snapshot in flight between two replicas. */
+export interface Envelope {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly content: Message | { readonly type: 'snapshot'; readonly term: Term; readonly meta: SnapshotMeta };
@@ -29,11 +29,11 @@ export interface ReplicaOptions {
 export class CoreCluster {
   readonly replicas = new Map<ReplicaId, Replica>();
   readonly checks = new ClusterChecks();
-  parcels: Parcel[] = [];
+  inFlight: Envelope[] = [];
   nowMs = 0;
-  /** Apply at once what is handed over; false leaves it to `apply`. */
+  /** Whether delivered entries are applied immediately. If false, the test must call `apply`. */
   eager = true;
-  /** Sees every step, in order: for traces. */
+  /** Called for every step, in order. Used for traces. */
   onStep: (id: ReplicaId, event: Event, effects: readonly Effect[]) => void = () => {};
   readonly #config: Partial<CoreConfig>;
 
@@ -71,7 +71,7 @@ export class CoreCluster {
     });
   }
 
-  /** Loses everything that was not on disk. Of the writes under way, `done` got there, though nobody was told. */
+  /** Crashes a replica. The first `done` of its pending writes reach the disk unacknowledged; the rest are lost. */
   crash(id: ReplicaId, done = 0): void {
     const replica = this.get(id);
     for (const effect of replica.writes.slice(0, done)) if (effect.barrier !== true) replica.disk.write(effect);
@@ -114,15 +114,15 @@ export class CoreCluster {
         return;
       case 'send':
         this.checks.sent(replica, effect.message, effect.to);
-        this.parcels.push({ from: replica.id, to: effect.to, content: effect.message });
+        this.inFlight.push({ from: replica.id, to: effect.to, content: effect.message });
         return;
       case 'send-snapshot': {
         const content = { type: 'snapshot', term: effect.term, meta: effect.meta } as const;
-        this.parcels.push({ from: replica.id, to: effect.to, content });
+        this.inFlight.push({ from: replica.id, to: effect.to, content });
         return;
       }
       case 'apply':
-        this.checks.handedOver(this.replicas, replica, effect.entries);
+        this.checks.delivered(this.replicas, replica, effect.entries);
         replica.backlog.push([...effect.entries]);
         if (this.eager) this.apply(replica.id);
         return;
@@ -142,7 +142,7 @@ export class CoreCluster {
         this.checks.readReady(replica, effect.seq, effect.index);
         return;
       case 'role':
-        this.checks.roleTold(replica, effect);
+        this.checks.roleChanged(replica, effect);
         return;
       case 'proposed':
       case 'read-failed':
@@ -162,7 +162,7 @@ export class CoreCluster {
     return true;
   }
 
-  /** Applies what was handed over to a replica first. */
+  /** Applies the oldest delivered batch or snapshot of a replica. */
   apply(id: ReplicaId): boolean {
     const replica = this.get(id);
     const next = replica.backlog.shift();
@@ -180,30 +180,30 @@ export class CoreCluster {
     return true;
   }
 
-  deliver(parcel: Parcel): void {
-    const { from, to, content } = parcel;
+  deliver(envelope: Envelope): void {
+    const { from, to, content } = envelope;
     const target = this.replicas.get(to);
     const { nowMs } = this;
-    if (target === undefined || !target.up) return this.lose(parcel);
+    if (target === undefined || !target.up) return this.lose(envelope);
     if (content.type !== 'snapshot') {
       this.step(to, { type: 'receive', nowMs, wallMs: nowMs, from, message: content });
       return;
     }
     const { term, meta } = content;
     this.step(to, { type: 'snapshot-received', nowMs, from, term, meta });
-    this.#reportSnapshot(parcel, meta.index, true);
+    this.#reportSnapshot(envelope, meta.index, true);
   }
 
-  /** Messages get lost silently; a snapshot is a stream, so its sender learns it. */
-  lose(parcel: Parcel): void {
-    if (parcel.content.type === 'snapshot') this.#reportSnapshot(parcel, parcel.content.meta.index, false);
+  /** Drops a message silently. The sender of a snapshot is notified, since a stream reports its failure. */
+  lose(envelope: Envelope): void {
+    if (envelope.content.type === 'snapshot') this.#reportSnapshot(envelope, envelope.content.meta.index, false);
   }
 
-  #reportSnapshot({ from, to }: Parcel, index: Index, ok: boolean): void {
+  #reportSnapshot({ from, to }: Envelope, index: Index, ok: boolean): void {
     if (this.get(from).up) this.step(from, { type: 'snapshot-sent', nowMs: this.nowMs, to, index, ok });
   }
 
-  /** Writes a snapshot of what a replica has applied, keeping `trailing` entries before it. */
+  /** Saves a snapshot at a replica's applied index and retains `trailing` entries before it. */
   snapshot(id: ReplicaId, trailing: number): void {
     const replica = this.get(id);
     const { applied: index, digest } = replica;
@@ -216,12 +216,12 @@ export class CoreCluster {
     this.step(id, { type: 'snapshot-saved', nowMs: this.nowMs, meta, compactTo });
   }
 
-  /** Delivers and writes until nothing is under way. Time stands still. */
-  settle(filter: (parcel: Parcel) => boolean = () => true): void {
+  /** Delivers messages and completes writes until nothing is in flight. Time does not advance. */
+  settle(filter: (envelope: Envelope) => boolean = () => true): void {
     for (let rounds = 0; rounds < 10_000; rounds += 1) {
-      const due = this.parcels.filter(filter);
-      this.parcels = this.parcels.filter((parcel) => !due.includes(parcel));
-      for (const parcel of due) this.deliver(parcel);
+      const due = this.inFlight.filter(filter);
+      this.inFlight = this.inFlight.filter((envelope) => !due.includes(envelope));
+      for (const envelope of due) this.deliver(envelope);
       let wrote = false;
       for (const [id, replica] of this.replicas) if (replica.up && this.write(id)) wrote = true;
       for (const [id, replica] of this.replicas) if (replica.up && this.apply(id)) wrote = true;
@@ -230,7 +230,7 @@ export class CoreCluster {
     throw new Error('the cluster does not settle');
   }
 
-  /** Lets time pass to `toMs`, waking each replica when it asked for it. */
+  /** Advances time to `toMs` and wakes each replica whose timer is due. */
   wake(toMs: number): void {
     this.nowMs = toMs;
     for (const [id, replica] of this.replicas) if (replica.up && replica.wakeAtMs <= toMs) this.step(id, this.time());

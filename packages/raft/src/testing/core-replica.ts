@@ -1,7 +1,4 @@
-/**
- * One replica of a test cluster: its core, what its disk holds, and what the host still has to do. Passive; the cluster
- * moves it.
- */
+/** One replica of a test cluster: its core, its disk and the host's pending work. CoreCluster drives it. */
 import type { Effect } from '../core/effects.ts';
 import type { RaftCore, RecoveredState } from '../core/port.ts';
 import type { ConfState, Entry, Index, ReplicaId, SnapshotMeta, Term } from '../core/types.ts';
@@ -12,7 +9,7 @@ interface DiskState extends RecoveredState {
   readonly entries: readonly Entry[];
 }
 
-/** What the disk of a replica holds. */
+/** The simulated disk of a replica. */
 export class Disk {
   state: DiskState;
 
@@ -43,7 +40,7 @@ export class Disk {
 
   saveSnapshot(meta: SnapshotMeta, compactTo: Index): void {
     const { entries, firstIndex, snapshot } = this.state;
-    // A newer one from the leader got here first.
+    // A newer snapshot from the leader was installed first.
     if (snapshot !== null && snapshot.index >= meta.index) return;
     const first = Math.max(firstIndex, Math.min(compactTo, meta.index + 1));
     this.state = { ...this.state, snapshot: meta, firstIndex: first, entries: entries.slice(first - firstIndex) };
@@ -53,12 +50,12 @@ export class Disk {
 export class Replica {
   readonly id: ReplicaId;
   readonly disk: Disk;
-  /** As the disk will be once all writes are done. */
+  /** The state of the disk after all pending writes complete. */
   planned: Disk;
   core: RaftCore;
   up = true;
   writes: Persist[] = [];
-  /** Handed over, not applied yet. */
+  /** Entries and snapshots that were delivered but not applied yet. */
   backlog: (readonly Entry[] | SnapshotMeta)[] = [];
   applied: Index = 0;
   digest = '0';
@@ -72,7 +69,7 @@ export class Replica {
     this.core = core;
   }
 
-  /** Membership at an index that was handed over. */
+  /** Returns the configuration at a delivered index. */
   confAt(index: Index): ConfState {
     return this.confs.findLast((known) => known.index <= index)?.conf ?? this.disk.state.conf;
   }
@@ -86,7 +83,7 @@ export function votersOnly(voters: readonly ReplicaId[]): ConfState {
   return { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 }
 
-/** Chain over everything applied: equal digests mean equal histories. */
+/** Extends a hash chain with an applied entry, so that equal digests mean equal histories. */
 export function chain(digest: string, entry: Entry): string {
   let hash = 0x811c9dc5;
   for (const char of `${digest}/${entry.index}/${entry.kind}/${entry.origin}/${entry.seq}/${entry.data.join()}`) {

@@ -1,7 +1,7 @@
-/** LevelDB as it is, but for what a test does to its writes. */
+/** Wraps a database so that a test can intercept its writes. */
 import type { Database } from '../storage/host.ts';
 
-/** `batch` stands for the database's own, which it may call, delay or refuse. */
+/** Replaces the database's `batch` method with one that can forward, delay or fail writes. */
 export function databaseWith(database: Database, batch: Database['batch']): Database {
   return {
     get status() {

@@ -1,4 +1,4 @@
-/** For tests and simulators: stores, networks and state machines in memory, and the suites that real ones pass too. */
+/** In-memory storage, transport and state machine for tests and simulators, and the conformance suites. */
 export { TestCluster } from './cluster.ts';
 export type { ClusterOptions, Member } from './cluster.ts';
 export { MemoryDisk, MemoryStorage } from './memory-storage.ts';

@@ -1,6 +1,6 @@
 /**
- * A store in memory with the promises of the real one. The disk outlives the store, so that a node can be "restarted"; it
- * can be told to be slow or to fail. It models no torn or reordered writes: the simulator has a disk for that.
+ * An in-memory store with the same guarantees as the real one. The disk outlives the store, so that a node can be
+ * restarted, and it can be made slow or faulty. Torn and reordered writes are modeled only by the simulator's disk.
  */
 import { createHash } from 'node:crypto';
 import { EMPTY_CONF } from '../core/types.ts';
@@ -13,7 +13,7 @@ interface StoredSnapshot {
   readonly bytes: Buffer;
 }
 
-/** What survives a restart. */
+/** The state that survives a restart. */
 export class MemoryDisk {
   identity: Identity | null = null;
   reserved: ReplicaId | null = null;
@@ -23,9 +23,9 @@ export class MemoryDisk {
   snapshot: StoredSnapshot | null = null;
   receiving: { readonly meta: SnapshotMeta; parts: Buffer[] } | null = null;
   freeBytes = 2 ** 40;
-  /** Called before each write: may wait or throw. */
+  /** Called before each write. Tests can use it to delay or fail the write. */
   beforeWrite: () => Promise<void> = () => Promise.resolve();
-  /** The process that had it open is gone: a later store may open it. */
+  /** The store that opened this disk last. Earlier stores can no longer write to it. */
   inUse: MemoryStorage | null = null;
 }
 
@@ -100,7 +100,7 @@ export class MemoryStorage implements Storage {
     if (disk.snapshot && disk.snapshot.meta.index >= meta.index) return disk.snapshot.meta;
     const bytes = Buffer.concat(parts);
     disk.snapshot = { meta: { ...meta, sizeBytes: bytes.length, checksum: checksum(bytes) }, bytes };
-    // The last entry stays, as in the real store.
+    // Keep the last entry, as the real store does.
     disk.entries = disk.entries.filter((entry, i) => entry.index > compactTo || i === disk.entries.length - 1);
     return disk.snapshot.meta;
   }
@@ -121,7 +121,7 @@ export class MemoryStorage implements Storage {
         const bytes = Buffer.concat(receiving.parts);
         if (bytes.length !== meta.sizeBytes || checksum(bytes) !== meta.checksum) {
           disk.receiving = null;
-          return Promise.reject(new RaftError('DAMAGED', `received snapshot ${meta.index} is not what was announced`));
+          return Promise.reject(new RaftError('DAMAGED', `received snapshot ${meta.index} failed verification`));
         }
         this.#received = { meta, bytes };
         return Promise.resolve();
@@ -133,7 +133,7 @@ export class MemoryStorage implements Storage {
     const snapshot = this.#disk.snapshot;
     await Promise.resolve();
     if (snapshot === null || snapshot.meta.index !== meta.index) {
-      throw new RaftError('TIMEOUT', `snapshot ${meta.index} is not the current one any more`);
+      throw new RaftError('TIMEOUT', `snapshot ${meta.index} is no longer current`);
     }
     const partBytes = 64 * 1024;
     for (let at = offsetBytes; at < snapshot.bytes.length; at += partBytes) {
@@ -152,7 +152,7 @@ export class MemoryStorage implements Storage {
 
   async #write(): Promise<void> {
     await this.#disk.beforeWrite();
-    // A store whose process was "killed" must not write into its successor's disk.
+    // The store of a killed node must not write to a disk that has since been reopened.
     if (this.#disk.inUse !== this) throw new RaftError('DISK', 'the store is closed');
   }
 

@@ -1,6 +1,6 @@
 /**
- * A network in memory: messages arrive one `immediate` later, in order per pair. Links can be cut in one direction or
- * both, and a node can be taken off as if its process had died. No delays or losses of its own: see the simulator.
+ * An in-memory network. Messages arrive one `immediate` later, in order for each pair of nodes. Links can be cut in
+ * either direction, and a node can be detached as if it had crashed. Random delay and loss are left to the simulator.
  */
 import type { Lane } from '../core/effects.ts';
 import type { Message } from '../core/messages.ts';
@@ -17,7 +17,7 @@ export class MemoryNetwork {
     this.clock = clock;
   }
 
-  /** Messages from one to the other are lost from now on; in one direction only. */
+  /** Drops all further messages from `from` to `to`. The other direction is unaffected. */
   cut(from: ReplicaId, to: ReplicaId): void {
     this.#cut.add(`${from}>${to}`);
   }
@@ -37,12 +37,12 @@ export class MemoryNetwork {
     for (const other of this.#nodes.values()) other.lost(node.replica);
   }
 
-  /** The node that listens for this replica, if messages from `from` reach it. */
+  /** Returns the transport of `to`, or null if it is detached or cut off from `from`. */
   route(from: ReplicaId, to: ReplicaId): MemoryTransport | null {
     return this.#cut.has(`${from}>${to}`) ? null : (this.#nodes.get(to) ?? null);
   }
 
-  /** Tells everybody about everybody that is in both address books. */
+  /** Brings up each node's links to the reachable peers in its peer list. */
   #announce(): void {
     for (const node of this.#nodes.values()) node.greet();
   }
@@ -52,7 +52,7 @@ export class MemoryTransport implements Transport {
   readonly replica: ReplicaId;
   readonly #network: MemoryNetwork;
   #handlers: TransportHandlers | null = null;
-  #book = new Set<ReplicaId>();
+  #peers = new Set<ReplicaId>();
   readonly #up = new Set<ReplicaId>();
 
   constructor(network: MemoryNetwork, replica: ReplicaId) {
@@ -67,13 +67,13 @@ export class MemoryTransport implements Transport {
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
-    this.#book = new Set(peers.map((peer) => peer.replica));
-    for (const peer of this.#up) if (!this.#book.has(peer)) this.#down(peer, false);
+    this.#peers = new Set(peers.map((peer) => peer.replica));
+    for (const peer of this.#up) if (!this.#peers.has(peer)) this.#down(peer, false);
     this.greet();
   }
 
   greet(): void {
-    for (const peer of this.#book) {
+    for (const peer of this.#peers) {
       if (!this.#handlers || this.#up.has(peer) || !this.#network.route(this.replica, peer)) continue;
       this.#up.add(peer);
       this.#later(() => this.#handlers?.onLinkUp(peer));
@@ -85,7 +85,7 @@ export class MemoryTransport implements Transport {
   }
 
   send(to: ReplicaId, message: Message, _lane: Lane): boolean {
-    const target = this.#book.has(to) ? this.#network.route(this.replica, to) : null;
+    const target = this.#peers.has(to) ? this.#network.route(this.replica, to) : null;
     if (target) this.#later(() => target.#receive(this.replica, message));
     return this.#up.has(to);
   }
@@ -116,7 +116,7 @@ export class MemoryTransport implements Transport {
   }
 
   #receive(from: ReplicaId, message: Message): void {
-    if (this.#book.has(from)) this.#handlers?.onMessage(from, message);
+    if (this.#peers.has(from)) this.#handlers?.onMessage(from, message);
   }
 
   #down(peer: ReplicaId, reset: boolean): void {

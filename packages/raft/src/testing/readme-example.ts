@@ -1,4 +1,4 @@
-/** The example of README.md as a reader runs it: saved as it stands there into a folder that has the package, then started three times. */
+/** Runs the example in README.md as a reader would: saves it in a project with the package and starts three nodes. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,9 +11,9 @@ const NAMES = ['n1', 'n2', 'n3'];
 const TIMEOUT_MS = 45_000;
 
 export interface ExampleRun {
-  /** What each node was answered. */
+  /** The result that each node printed. */
   readonly sums: readonly number[];
-  /** Exit codes after SIGTERM; null: killed by a signal. */
+  /** Exit codes after SIGTERM, or null for a process that a signal killed. */
   readonly codes: readonly (number | null)[];
 }
 
@@ -21,7 +21,7 @@ export async function readmeExample(): Promise<string> {
   return /### A node in forty lines\n+```ts\n([\s\S]*?)```/.exec(await readFile(README, 'utf8'))?.[1] ?? '';
 }
 
-/** `command`: the program that runs a file, and what stands before the file. */
+/** `command` is the program that runs the example, followed by the arguments that precede the file name. */
 export async function runReadmeExample(
   directory: string,
   command: readonly [string, ...string[]],
@@ -56,7 +56,7 @@ export async function runReadmeExample(
   }
 }
 
-/** What the process printed so far comes from `output`. */
+/** Starts one node. `output` returns what it has printed so far. */
 function start(
   directory: string,
   [program, ...before]: readonly [string, ...string[]],

@@ -1,6 +1,6 @@
 /**
- * The simplest state machine that can tell right from wrong: it remembers every command in order, with a running
- * checksum as digest, and takes no entry but the one that follows.
+ * A minimal state machine for tests. It records every command in order, uses a running checksum as its digest, and
+ * throws if entries are not contiguous.
  */
 import { crc32 } from 'node:zlib';
 import { EntryKind } from '../core/types.ts';
@@ -9,11 +9,11 @@ import type { ApplyResult, StateMachine } from '../driver/ports.ts';
 
 export class RecordingMachine implements StateMachine {
   commands: string[] = [];
-  /** Of the last entry that is in `commands`, or was none. */
+  /** Index of the last applied entry of any kind. */
   index = 0;
   #crc = 0;
 
-  /** The result of a command is its position. */
+  /** Returns each command's position in `commands`, counting from 1. */
   apply(entries: readonly Entry[]): readonly ApplyResult[] {
     return entries.map((entry) => {
       if (entry.index !== this.index + 1) throw new Error(`entry ${entry.index} does not follow ${this.index}`);

@@ -1,13 +1,13 @@
 /**
- * The vocabulary of scenario scripts. Nothing happens by itself: messages wait until delivered, writes until finished,
- * time stands still until someone's timer is called. Each command returns the trace of what it set off.
+ * The commands of scenario scripts. Messages are delivered, writes complete and timers fire only on command. Each
+ * command returns the trace that it caused.
  *
- *   replica ID voters=a,b [learners=c] [terms=1,1,2] [term=2] [vote=a] [commit=1] [novote]   a replica with that log
+ *   replica ID voters=a,b [learners=c] [terms=1,1,2] [term=2] [vote=a] [commit=1] [novote]   add a replica
  *   settings name=value …                       configuration of replicas added afterwards
- *   timeout ID                                  its timer fires: election, or a leader's heartbeat
- *   deliver [FROM->TO] [type], drop …, repeat … messages under way, all that match, once (repeat: and keep them)
+ *   timeout ID                                  fire its election or heartbeat timer
+ *   deliver [FROM->TO] [type], drop …, repeat … all matching messages in flight (repeat delivers and keeps them)
  *   write [ID] [count]                          finish the oldest write of one replica, or of all
- *   settle [without ID …]                       deliver and write until nothing is under way; what concerns ID is dropped
+ *   settle [without ID …]                       deliver and write until idle, dropping messages to and from ID
  *   propose ID count, read ID, transfer ID [TO], conf ID op ID, op ID …
  *   snapshot ID trailing, crash ID [done], restart ID, stall ID ms, disk ID [stalled] [full], pass ms
  *   link ID PEER down|reset|up, digest ID INDEX TEXT, status [ID], progress ID, log ID
@@ -18,7 +18,7 @@ import { describeConf, describeEffect, describeEntry, describeEvent } from '../c
 import type { Effect } from '../core/effects.ts';
 import type { Event } from '../core/events.ts';
 import type { ConfChange, ConfState, ConfStep, Entry, ReplicaId } from '../core/types.ts';
-import { CoreCluster, type Parcel } from './core-cluster.ts';
+import { CoreCluster, type Envelope } from './core-cluster.ts';
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -28,45 +28,45 @@ function listOf(text: string | undefined): string[] {
   return text === undefined || text === '' ? [] : text.split(',');
 }
 
-function need(text: string | undefined): string {
+function required(text: string | undefined): string {
   if (text === undefined) throw new Error('an argument is missing');
   return text;
 }
 
-/** `name=value` arguments; a bare word is a flag. */
+/** Parses `name=value` arguments. A bare word is a flag. */
 function options(args: readonly string[]): Map<string, string> {
   return new Map(args.map((arg) => [arg.split('=')[0] ?? '', arg.split('=')[1] ?? '']));
 }
 
 export class ScriptCommands {
   #config: Partial<CoreConfig> = {};
-  #made: CoreCluster | null = null;
+  #created: CoreCluster | null = null;
   #seq = 0;
   #trace: string[] = [];
   readonly #verbs: Readonly<Record<string, Verb>> = {
     settings: (args) => this.#settings(args),
     replica: (args) => this.#replica(args),
-    timeout: ([id]) => this.#timeout(need(id)),
-    deliver: (args) => this.#parcels(args, (parcel) => this.#cluster.deliver(parcel)),
-    drop: (args) => this.#parcels(args, (parcel) => this.#drop(parcel)),
+    timeout: ([id]) => this.#timeout(required(id)),
+    deliver: (args) => this.#takeMessages(args, (envelope) => this.#cluster.deliver(envelope)),
+    drop: (args) => this.#takeMessages(args, (envelope) => this.#drop(envelope)),
     repeat: (args) => this.#repeat(args),
     write: ([id, count]) => this.#write(id, Number(count ?? 1)),
     settle: ([, ...without]) => this.#settle(without),
-    propose: ([id, count]) => this.#propose(need(id), Number(count ?? 1)),
-    read: ([id]) => this.#read(need(id)),
-    conf: ([id, ...rest]) => this.#conf(need(id), rest.join(' ')),
-    transfer: ([id, to]) => this.#at(need(id), { type: 'transfer', to: to ?? null, ...this.#clocks() }),
-    snapshot: ([id, trailing]) => this.#cluster.snapshot(need(id), Number(trailing)),
-    crash: ([id, done]) => this.#cluster.crash(need(id), Number(done ?? 0)),
-    restart: ([id]) => this.#cluster.restart(need(id), { seed: this.#seed(need(id)) }),
-    stall: ([id, gap]) => this.#at(need(id), { type: 'stall', gapMs: Number(gap), nowMs: this.#clocks().nowMs }),
-    disk: ([id, ...flags]) => this.#disk(need(id), flags),
+    propose: ([id, count]) => this.#propose(required(id), Number(count ?? 1)),
+    read: ([id]) => this.#read(required(id)),
+    conf: ([id, ...rest]) => this.#conf(required(id), rest.join(' ')),
+    transfer: ([id, to]) => this.#at(required(id), { type: 'transfer', to: to ?? null, ...this.#clocks() }),
+    snapshot: ([id, trailing]) => this.#cluster.snapshot(required(id), Number(trailing)),
+    crash: ([id, done]) => this.#cluster.crash(required(id), Number(done ?? 0)),
+    restart: ([id]) => this.#cluster.restart(required(id), { seed: this.#seed(required(id)) }),
+    stall: ([id, gap]) => this.#at(required(id), { type: 'stall', gapMs: Number(gap), nowMs: this.#clocks().nowMs }),
+    disk: ([id, ...flags]) => this.#disk(required(id), flags),
     pass: ([ms]) => this.#pass(Number(ms)),
-    link: ([id, peer, what]) => this.#link(need(id), need(peer), what),
-    digest: ([id, index, digest]) => this.#digest(need(id), Number(index), need(digest)),
+    link: ([id, peer, what]) => this.#link(required(id), required(peer), what),
+    digest: ([id, index, digest]) => this.#digest(required(id), Number(index), required(digest)),
     status: ([id]) => this.#status(id),
-    progress: ([id]) => this.#progress(need(id)),
-    log: ([id]) => this.#log(need(id)),
+    progress: ([id]) => this.#progress(required(id)),
+    log: ([id]) => this.#log(required(id)),
   };
 
   run(command: string): readonly string[] {
@@ -82,13 +82,13 @@ export class ScriptCommands {
   }
 
   get #cluster(): CoreCluster {
-    if (this.#made !== null) return this.#made;
-    this.#made = new CoreCluster(this.#config);
-    this.#made.onStep = (id, event, effects) => this.#record(id, event, effects);
-    return this.#made;
+    if (this.#created !== null) return this.#created;
+    this.#created = new CoreCluster(this.#config);
+    this.#created.onStep = (id, event, effects) => this.#record(id, event, effects);
+    return this.#created;
   }
 
-  /** Wake-ups are left out: their times are random and say nothing. */
+  /** Adds a step to the trace. Wake-ups are omitted, since their times are random. */
   #record(id: ReplicaId, event: Event, effects: readonly Effect[]): void {
     const lines = effects.filter(({ type }) => type !== 'wake-at').flatMap(describeEffect);
     if (lines.length === 0 && (event.type === 'applied' || event.type === 'time')) return;
@@ -104,7 +104,7 @@ export class ScriptCommands {
     this.#cluster.step(id, event);
   }
 
-  /** By name: a script gives the same trace whatever ran before it. */
+  /** Derives the seed from the replica id, so that a script's trace does not depend on what ran before it. */
   #seed(id: ReplicaId): number {
     let seed = 7;
     for (let at = 0; at < id.length; at += 1) seed = seed * 31 + id.charCodeAt(at);
@@ -116,60 +116,60 @@ export class ScriptCommands {
   }
 
   #replica([id, ...rest]: readonly string[]): void {
-    const given = options(rest);
-    const voters = listOf(given.get('voters'));
-    const learners = listOf(given.get('learners'));
+    const values = options(rest);
+    const voters = listOf(values.get('voters'));
+    const learners = listOf(values.get('learners'));
     const conf: ConfState = { voters, learners, votersOutgoing: [], learnersNext: [], autoLeave: false };
-    const terms = listOf(given.get('terms')).map(Number);
+    const terms = listOf(values.get('terms')).map(Number);
     const entries = terms.map((term, at): Entry => {
       return { index: at + 1, term, kind: 0, stampMs: 0, origin: 'old', seq: at + 1, data: NO_BYTES };
     });
     const hard = {
-      term: Number(given.get('term') ?? terms.at(-1) ?? 0),
-      vote: given.get('vote') ?? null,
-      commit: Number(given.get('commit') ?? 0),
+      term: Number(values.get('term') ?? terms.at(-1) ?? 0),
+      vote: values.get('vote') ?? null,
+      commit: Number(values.get('commit') ?? 0),
     };
-    const name = need(id);
+    const name = required(id);
     const recovered = { hard, snapshot: null, entries, firstIndex: 1, conf };
-    this.#cluster.add(name, { recovered, seed: this.#seed(name), mayVote: !given.has('novote') });
+    this.#cluster.add(name, { recovered, seed: this.#seed(name), mayVote: !values.has('novote') });
   }
 
-  /** Lets time pass for everyone up to this replica's next deadline, but only its own timer fires. */
+  /** Advances the shared clock to this replica's next deadline and fires only its timer. */
   #timeout(id: ReplicaId): void {
     const replica = this.#cluster.get(id);
     const before = this.#trace.length;
-    // A first wake-up may come early and only set the next.
+    // The first wake-up may be early and only schedule the next one.
     for (let tries = 0; tries < 3 && this.#trace.length === before; tries += 1) {
       this.#cluster.nowMs = Math.max(this.#cluster.nowMs, replica.wakeAtMs);
       this.#cluster.step(id, this.#cluster.time());
     }
   }
 
-  #match(args: readonly string[]): (parcel: Parcel) => boolean {
-    const way = args.find((arg) => arg.includes('->'));
+  #match(args: readonly string[]): (envelope: Envelope) => boolean {
+    const route = args.find((arg) => arg.includes('->'));
     const type = args.find((arg) => !arg.includes('->'));
     return ({ from, to, content }) => {
-      const [wantedFrom, wantedTo] = way?.split('->') ?? ['', ''];
+      const [wantedFrom, wantedTo] = route?.split('->') ?? ['', ''];
       const fits = (wantedFrom === '' || wantedFrom === from) && (wantedTo === '' || wantedTo === to);
       return fits && (type === undefined || content.type === type);
     };
   }
 
-  #parcels(args: readonly string[], act: (parcel: Parcel) => void): void {
+  #takeMessages(args: readonly string[], act: (envelope: Envelope) => void): void {
     const match = this.#match(args);
-    const due = this.#cluster.parcels.filter(match);
-    this.#cluster.parcels = this.#cluster.parcels.filter((parcel) => !match(parcel));
-    for (const parcel of due) act(parcel);
+    const due = this.#cluster.inFlight.filter(match);
+    this.#cluster.inFlight = this.#cluster.inFlight.filter((envelope) => !match(envelope));
+    for (const envelope of due) act(envelope);
     if (due.length === 0) this.#trace.push('nothing to deliver');
   }
 
-  #drop(parcel: Parcel): void {
-    this.#trace.push(`lost: ${parcel.from}->${parcel.to} ${parcel.content.type}`);
-    this.#cluster.lose(parcel);
+  #drop(envelope: Envelope): void {
+    this.#trace.push(`lost: ${envelope.from}->${envelope.to} ${envelope.content.type}`);
+    this.#cluster.lose(envelope);
   }
 
   #repeat(args: readonly string[]): void {
-    for (const parcel of this.#cluster.parcels.filter(this.#match(args))) this.#cluster.deliver(parcel);
+    for (const envelope of this.#cluster.inFlight.filter(this.#match(args))) this.#cluster.deliver(envelope);
   }
 
   #write(id: ReplicaId | undefined, count: number): void {
@@ -178,9 +178,9 @@ export class ScriptCommands {
   }
 
   #settle(without: readonly ReplicaId[]): void {
-    const concerned = ({ from, to }: Parcel): boolean => without.includes(from) || without.includes(to);
-    this.#cluster.settle((parcel) => !concerned(parcel));
-    this.#cluster.parcels = [];
+    const concerned = ({ from, to }: Envelope): boolean => without.includes(from) || without.includes(to);
+    this.#cluster.settle((envelope) => !concerned(envelope));
+    this.#cluster.inFlight = [];
   }
 
   #propose(id: ReplicaId, count: number): void {
@@ -190,15 +190,15 @@ export class ScriptCommands {
 
   #read(id: ReplicaId): void {
     this.#seq += 1;
-    this.#cluster.checks.readAsked(this.#cluster.get(id), this.#seq);
+    this.#cluster.checks.readRequested(this.#cluster.get(id), this.#seq);
     this.#at(id, { type: 'read-index', seq: this.#seq, nowMs: this.#cluster.nowMs });
   }
 
   #conf(id: ReplicaId, text: string): void {
     const steps = listOf(text.replaceAll(', ', ',')).map((step): ConfStep => {
-      const [op, who] = step.split(' ');
+      const [op, replica] = step.split(' ');
       if (op !== 'add-voter' && op !== 'add-learner' && op !== 'remove') throw new Error(`no such change: ${step}`);
-      return { op, id: need(who) };
+      return { op, id: required(replica) };
     });
     const change: ConfChange = { steps, context: NO_BYTES };
     this.#at(id, { type: 'propose-conf', seq: (this.#seq += 1), change, ...this.#clocks() });
@@ -227,9 +227,9 @@ export class ScriptCommands {
     for (const [id, { core, up }] of this.#cluster.replicas) {
       if (only !== undefined && only !== id) continue;
       const { role, term, vote, leader, commit, durableIndex, firstIndex, lastIndex, conf } = core.status();
-      const office = up ? `${role} term=${term} vote=${vote ?? '-'} leader=${leader ?? '-'}` : 'down';
+      const state = up ? `${role} term=${term} vote=${vote ?? '-'} leader=${leader ?? '-'}` : 'down';
       const log = `commit=${commit} durable=${durableIndex} log=${firstIndex}..${lastIndex}`;
-      this.#trace.push(`${id}: ${office} ${log} ${describeConf(conf)}`);
+      this.#trace.push(`${id}: ${state} ${log} ${describeConf(conf)}`);
     }
   }
 
@@ -241,7 +241,7 @@ export class ScriptCommands {
     }
   }
 
-  /** As planned: what is on disk and what will be. */
+  /** Prints a replica's log, including pending writes. */
   #log(id: ReplicaId): void {
     const { snapshot, entries } = this.#cluster.get(id).planned.state;
     if (snapshot !== null) this.#trace.push(`snapshot ${snapshot.index}@${snapshot.term}`);

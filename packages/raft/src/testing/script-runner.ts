@@ -1,6 +1,7 @@
 /**
- * Scenario scripts, after etcd/raft's interaction tests. A script is prose, then blocks of one command, a line of dashes
- * and the trace that the command must give, up to a blank line. `UPDATE=1` rewrites the traces; the diff is for reading.
+ * Runs scenario scripts, modeled on etcd/raft's interaction tests. A script consists of comments and blocks. Each block
+ * is a command, a line of dashes and the expected trace, and ends at a blank line. `UPDATE=1` rewrites the traces;
+ * review the diff afterwards.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { ScriptCommands } from './script-commands.ts';
@@ -13,7 +14,9 @@ interface Block {
   readonly command: string;
 }
 
-/** The commands of a script, and what follows the last. Expected traces are read over: they are compared as text. */
+/**
+ * Parses a script into its commands and trailing comments. Expected traces are skipped, as they are compared as text.
+ */
 export function parseScript(text: string): { readonly blocks: readonly Block[]; readonly tail: readonly string[] } {
   const blocks: Block[] = [];
   let prose: string[] = [];
@@ -34,21 +37,21 @@ export function parseScript(text: string): { readonly blocks: readonly Block[]; 
   return { blocks, tail: prose };
 }
 
-/** Runs a script and gives it back with the traces that its commands gave. */
+/** Runs a script and returns its text with the actual traces. */
 function runScript(text: string): string {
   const { blocks, tail } = parseScript(text);
   const commands = new ScriptCommands();
   const out: string[] = [];
   for (const { prose, command } of blocks) {
     const trace = commands.run(command);
-    // Exactly one blank line after a trace: it is what ends it.
+    // A trace ends with exactly one blank line.
     out.push(...(out.at(-1) === '' && prose[0] === '' ? prose.slice(1) : prose), command);
     if (trace.length > 0) out.push(DASHES, ...trace, '');
   }
   return `${[...out, ...tail].join('\n').trimEnd()}\n`;
 }
 
-/** The script as it is, and as it should be by what the core does now. They are equal in a test that passes. */
+/** Returns the script as stored and with the traces that the core produces now. The test passes if they are equal. */
 export async function checkScript(path: string): Promise<{ readonly expected: string; readonly actual: string }> {
   const expected = await readFile(path, 'utf8');
   const actual = runScript(expected);

@@ -1,6 +1,6 @@
 /**
- * What every Storage must do, as named cases: run them with any test runner. `restart` answers a store that was opened
- * anew on the same disk, as after a crash or a stop.
+ * Conformance suite for Storage implementations, as named cases for any test runner. `restart` reopens the store on the
+ * same disk, as after a crash or shutdown.
  */
 import assert from 'node:assert/strict';
 import { EMPTY_CONF, EntryKind } from '../core/types.ts';
@@ -41,8 +41,8 @@ export function hard(term: Term, commit: Index = 0, vote: string | null = null):
   return { term, vote, commit };
 }
 
-export function batch(given: Partial<PersistBatch> & { readonly hard: HardState }): PersistBatch {
-  return { truncateFrom: null, append: [], installSnapshot: null, ...given };
+export function batch(overrides: Partial<PersistBatch> & { readonly hard: HardState }): PersistBatch {
+  return { truncateFrom: null, append: [], installSnapshot: null, ...overrides };
 }
 
 export async function* chunksOf(bytes: Uint8Array, size: number): AsyncGenerator<Uint8Array> {
@@ -68,7 +68,7 @@ const plain = (list: Iterable<Entry>): unknown[] =>
 
 type Scenario = (subject: StorageSubject) => Promise<void>;
 
-/** A store that belongs to a cluster and holds these entries. */
+/** Returns an initialized store that holds these entries. */
 async function prepared(subject: StorageSubject, list: readonly Entry[], term: Term): Promise<Storage> {
   const { storage } = await subject.restart();
   await storage.initialise(IDENTITY, CONF);
@@ -77,21 +77,21 @@ async function prepared(subject: StorageSubject, list: readonly Entry[], term: T
 }
 
 const SCENARIOS: Record<string, Scenario> = {
-  'an empty store belongs to nobody and has no faults': async (subject) => {
+  'opens an empty store without an identity or errors': async (subject) => {
     const { recovered } = await subject.restart();
     assert.equal(recovered.identity, null);
     assert.deepEqual(recovered.faults, []);
     assert.equal(recovered.firstIndex, 1);
     assert.deepEqual(recovered.hard, hard(0));
   },
-  'a reserved replica id survives, and the first one wins': async (subject) => {
+  'keeps the first reserved replica id across a restart': async (subject) => {
     const first = await subject.restart();
     assert.equal(await first.storage.reserveReplica('n1#a'), 'n1#a');
     const second = await subject.restart();
     assert.equal(second.recovered.reserved, 'n1#a');
     assert.equal(await second.storage.reserveReplica('n1#zzz'), 'n1#a');
   },
-  'identity and first membership are written once': async (subject) => {
+  'stores the identity and initial configuration and rejects a second initialization': async (subject) => {
     const { storage } = await subject.restart();
     await storage.initialise(IDENTITY, CONF);
     await assert.rejects(() => storage.initialise(IDENTITY, CONF));
@@ -100,7 +100,7 @@ const SCENARIOS: Record<string, Scenario> = {
     assert.deepEqual(recovered.initialConf, CONF);
     assert.deepEqual(recovered.faults, []);
   },
-  'term, vote, commit and entries come back as they were': async (subject) => {
+  'recovers the term, vote, commit index and entries after a restart': async (subject) => {
     const { storage } = await subject.restart();
     await storage.initialise(IDENTITY, CONF);
     const noop: Entry = { ...entry(1, 3), kind: EntryKind.noop, origin: '', seq: 0, data: new Uint8Array(0) };
@@ -111,14 +111,14 @@ const SCENARIOS: Record<string, Scenario> = {
     assert.deepEqual(recovered.hard, hard(4, 650, 'n2#b'));
     assert.deepEqual(plain(recovered.entries), plain([noop, ...entries(2, 700, 3), ...entries(701, 702, 4)]));
   },
-  'a write of hard state alone keeps the log': async (subject) => {
+  'keeps the log when only the hard state is written': async (subject) => {
     const storage = await prepared(subject, entries(1, 5, 1), 1);
     await storage.persist(batch({ hard: hard(9, 5, 'n1#a') }));
     const { recovered } = await subject.restart();
     assert.equal(recovered.entries.length, 5);
     assert.deepEqual(recovered.hard, hard(9, 5, 'n1#a'));
   },
-  'truncation and what replaces it are one write': async (subject) => {
+  'truncates and replaces entries in one write': async (subject) => {
     const storage = await prepared(subject, entries(1, 10, 1), 1);
     await storage.persist(batch({ hard: hard(1), append: entries(11, 20, 1) }));
     await storage.persist(batch({ hard: hard(2), truncateFrom: 7, append: entries(7, 8, 2) }));
@@ -126,24 +126,24 @@ const SCENARIOS: Record<string, Scenario> = {
     assert.deepEqual(recovered.faults, []);
     assert.deepEqual(plain(recovered.entries), plain([...entries(1, 6, 1), ...entries(7, 8, 2)]));
   },
-  'truncation at the first entry empties the log': async (subject) => {
+  'replaces the whole log when truncating at the first entry': async (subject) => {
     const storage = await prepared(subject, entries(1, 10, 1), 1);
     await storage.persist(batch({ hard: hard(2), truncateFrom: 1, append: entries(1, 1, 2) }));
     const { recovered } = await subject.restart();
     assert.deepEqual(recovered.faults, []);
     assert.deepEqual(plain(recovered.entries), plain(entries(1, 1, 2)));
   },
-  'a gap is refused': async (subject) => {
+  'rejects an append that leaves a gap': async (subject) => {
     const storage = await prepared(subject, entries(1, 5, 1), 1);
     await assert.rejects(() => storage.persist(batch({ hard: hard(1), append: entries(7, 8, 1) })));
   },
-  'two writes at once are refused': async (subject) => {
+  'rejects concurrent writes': async (subject) => {
     const storage = await prepared(subject, entries(1, 2, 1), 1);
     const first = storage.persist(batch({ hard: hard(1), append: entries(3, 3, 1) }));
     await assert.rejects(() => storage.persist(batch({ hard: hard(1), append: entries(4, 4, 1) })));
     await first;
   },
-  'a snapshot of its own becomes current and the log before it goes': async (subject) => {
+  'saves a local snapshot and compacts the log before it': async (subject) => {
     const { storage } = await subject.restart();
     await storage.initialise(IDENTITY, CONF);
     for (let at = 1; at <= 100; at += 10) {
@@ -161,7 +161,7 @@ const SCENARIOS: Record<string, Scenario> = {
     assert.ok((await collect(again.readSnapshot(saved))).equals(bytes));
     assert.ok((await collect(again.readSnapshot(saved, 600_001))).equals(bytes.subarray(600_001)));
   },
-  'a newer snapshot replaces the older one': async (subject) => {
+  'keeps only the snapshot with the highest index': async (subject) => {
     const storage = await prepared(subject, entries(1, 30, 1), 1);
     await storage.saveSnapshot(meta(10, 1), chunksOf(bytesOf(1000), 100), 0);
     const newer = await storage.saveSnapshot(meta(20, 1), chunksOf(bytesOf(2000), 100), 0);
@@ -171,8 +171,8 @@ const SCENARIOS: Record<string, Scenario> = {
     assert.deepEqual(recovered.snapshot, newer);
     assert.deepEqual(recovered.faults, []);
   },
-  'a received snapshot becomes current only when installed, and drops a log that conflicts': async (subject) => {
-    const offered = await donor(subject, 600_000);
+  'installs a received snapshot and drops a conflicting log': async (subject) => {
+    const offered = await peerSnapshot(subject, 600_000);
     const storage = await prepared(subject, entries(1, 30, 1), 1);
     const sink = await storage.receiveSnapshot(offered.meta);
     assert.equal(sink.offsetBytes, 0);
@@ -186,8 +186,8 @@ const SCENARIOS: Record<string, Scenario> = {
     assert.deepEqual(plain(recovered.entries), plain(entries(51, 52, 6)));
     assert.ok((await collect(again.readSnapshot(offered.meta))).equals(offered.bytes));
   },
-  'a received snapshot that the log already contains keeps what follows': async (subject) => {
-    const offered = await donor(subject, 1000);
+  'keeps later entries when installing a snapshot that matches the log': async (subject) => {
+    const offered = await peerSnapshot(subject, 1000);
     const storage = await prepared(subject, entries(1, 70, 5), 5);
     const sink = await storage.receiveSnapshot(offered.meta);
     await sink.write(offered.bytes);
@@ -197,8 +197,8 @@ const SCENARIOS: Record<string, Scenario> = {
     assert.deepEqual(recovered.faults, []);
     assert.equal(recovered.entries.at(-1)?.index, 70);
   },
-  'a transfer that broke off is resumed, also by another process': async (subject) => {
-    const offered = await donor(subject, 1_000_000);
+  'resumes an interrupted snapshot transfer after a restart': async (subject) => {
+    const offered = await peerSnapshot(subject, 1_000_000);
     const storage = await prepared(subject, entries(1, 3, 1), 1);
     const sink = await storage.receiveSnapshot(offered.meta);
     await sink.write(offered.bytes.subarray(0, 700_000));
@@ -210,8 +210,8 @@ const SCENARIOS: Record<string, Scenario> = {
     await again.persist(batch({ hard: hard(6, 50), installSnapshot: offered.meta }));
     assert.ok((await collect(again.readSnapshot(offered.meta))).equals(offered.bytes));
   },
-  'wrong bytes are refused and forgotten': async (subject) => {
-    const offered = await donor(subject, 300_000);
+  'rejects and discards a received snapshot with the wrong checksum': async (subject) => {
+    const offered = await peerSnapshot(subject, 300_000);
     const storage = await prepared(subject, entries(1, 3, 1), 1);
     const sink = await storage.receiveSnapshot(offered.meta);
     const wrong = Buffer.from(offered.bytes);
@@ -224,8 +224,8 @@ const SCENARIOS: Record<string, Scenario> = {
   },
 };
 
-/** A snapshot as a peer would offer it: at index 50 of term 5. */
-async function donor(subject: StorageSubject, size: number): Promise<{ meta: SnapshotMeta; bytes: Buffer }> {
+/** Creates a snapshot at index 50 of term 5, as a peer would send it. */
+async function peerSnapshot(subject: StorageSubject, size: number): Promise<{ meta: SnapshotMeta; bytes: Buffer }> {
   const bytes = bytesOf(size);
   const { createHash } = await import('node:crypto');
   const checksum = createHash('sha256').update(bytes).digest('hex');

@@ -1,6 +1,6 @@
 /**
- * What every Transport must do, as named cases. `start` answers a started transport of a replica and where it listens;
- * everything that it started is closed by `destroy`.
+ * Conformance suite for Transport implementations, as named cases. `create` returns a replica's transport and address,
+ * and `destroy` closes all transports that were created.
  */
 import assert from 'node:assert/strict';
 import { waitFor } from '@flotilla/shared/testing';
@@ -15,23 +15,23 @@ export interface TransportSubject {
   destroy(): Promise<void>;
 }
 
-/** A transport with everything that it was told. */
-export interface Station {
+/** A transport that records everything it receives. */
+export interface Endpoint {
   readonly replica: ReplicaId;
   readonly address: PeerAddress;
   readonly transport: Transport;
   readonly messages: { readonly from: ReplicaId; readonly message: Message }[];
   readonly links: string[];
   readonly snapshots: { readonly from: ReplicaId; readonly term: Term; readonly meta: SnapshotMeta; bytes: Buffer }[];
-  /** Bytes that the next inbound snapshot is said to have already. */
+  /** The offset at which to resume the next incoming snapshot. */
   resumeAt: number;
-  /** Refuse the next inbound snapshot with this. */
+  /** If set, incoming snapshots are rejected with this message. */
   refuse: string | null;
 }
 
-export async function station(subject: TransportSubject, replica: ReplicaId): Promise<Station> {
+export async function startEndpoint(subject: TransportSubject, replica: ReplicaId): Promise<Endpoint> {
   const { transport, address } = await subject.create(replica);
-  const self: Station = {
+  const self: Endpoint = {
     replica,
     address,
     transport,
@@ -57,21 +57,25 @@ export async function station(subject: TransportSubject, replica: ReplicaId): Pr
   return self;
 }
 
-/** Everyone knows everyone, and all links stand. */
-export async function introduce(...stations: readonly Station[]): Promise<void> {
-  const book = stations.map((one) => one.address);
-  for (const one of stations) one.transport.setPeers(book.filter((peer) => peer.replica !== one.replica));
+/** Connects all endpoints to each other and waits until every link is up. */
+export async function introduce(...endpoints: readonly Endpoint[]): Promise<void> {
+  const addresses = endpoints.map((endpoint) => endpoint.address);
+  for (const endpoint of endpoints)
+    endpoint.transport.setPeers(addresses.filter((peer) => peer.replica !== endpoint.replica));
   await waitFor(
     'all links',
     () =>
-      stations.every((one) =>
-        stations.every((other) => one === other || one.links.at(-1) === undefined || isUp(one, other.replica)),
-      ) && stations.every((one) => stations.every((other) => one === other || isUp(one, other.replica))),
+      endpoints.every((endpoint) =>
+        endpoints.every(
+          (other) => endpoint === other || endpoint.links.at(-1) === undefined || isUp(endpoint, other.replica),
+        ),
+      ) &&
+      endpoints.every((endpoint) => endpoints.every((other) => endpoint === other || isUp(endpoint, other.replica))),
   );
 }
 
-export function isUp(one: Station, peer: ReplicaId): boolean {
-  return one.links.findLast((line) => line.split(' ')[1] === peer)?.startsWith('up') ?? false;
+export function isUp(endpoint: Endpoint, peer: ReplicaId): boolean {
+  return endpoint.links.findLast((line) => line.split(' ')[1] === peer)?.startsWith('up') ?? false;
 }
 
 const MESSAGES: readonly Message[] = [
@@ -120,18 +124,18 @@ const MESSAGES: readonly Message[] = [
   { type: 'read-index-response', term: 7, seq: 4, index: 99, refused: 'no-quorum' },
 ];
 
-const same = (message: Message): string =>
+const serialize = (message: Message): string =>
   JSON.stringify(message, (_key, value: unknown) => {
     const bytes = value as { type?: string; data?: unknown };
     return bytes?.type === 'Buffer' ? Buffer.from(bytes.data as number[]).toString('hex') : value;
   });
 
 const SCENARIOS: Record<string, (subject: TransportSubject) => Promise<void>> = {
-  'every message arrives as it was sent, in order, on both lanes': async (subject) => {
-    const [a, b] = [await station(subject, 'n1#a'), await station(subject, 'n2#b')];
+  'delivers every message type unchanged and in order on both lanes': async (subject) => {
+    const [a, b] = [await startEndpoint(subject, 'n1#a'), await startEndpoint(subject, 'n2#b')];
     await introduce(a, b);
     for (const lane of ['control', 'bulk'] as const) {
-      // The bulk lane may stand a moment later than the link is reported.
+      // The bulk lane may connect shortly after the link is reported as up.
       await waitFor(`the ${lane} lane`, () => {
         a.transport.send('n2#b', { type: 'timeout-now', term: 1 }, lane);
         return b.messages.length > 0;
@@ -149,26 +153,26 @@ const SCENARIOS: Record<string, (subject: TransportSubject) => Promise<void>> = 
       );
       const got = b.messages.filter(({ message }) => message.term === 7);
       assert.deepEqual(
-        got.map(({ message }) => same(message)),
-        MESSAGES.map(same),
+        got.map(({ message }) => serialize(message)),
+        MESSAGES.map(serialize),
       );
       assert.ok(got.every(({ from }) => from === 'n1#a'));
       b.messages.length = 0;
     }
   },
-  'a message to nobody is dropped': async (subject) => {
-    const a = await station(subject, 'n1#a');
+  'drops a message to an unknown peer': async (subject) => {
+    const a = await startEndpoint(subject, 'n1#a');
     a.transport.send('n9#z', { type: 'timeout-now', term: 1 }, 'control');
     assert.deepEqual(a.messages, []);
   },
-  'a peer that stops is reported as gone, and as back when it returns': async (subject) => {
-    const [a, b] = [await station(subject, 'n1#a'), await station(subject, 'n2#b')];
+  'reports a reset when a peer stops': async (subject) => {
+    const [a, b] = [await startEndpoint(subject, 'n1#a'), await startEndpoint(subject, 'n2#b')];
     await introduce(a, b);
     await b.transport.close();
     await waitFor('the loss', () => a.links.includes('down n2#b reset'));
   },
-  'a replica that is taken out of the address book is not talked to any more': async (subject) => {
-    const [a, b] = [await station(subject, 'n1#a'), await station(subject, 'n2#b')];
+  'stops exchanging messages with a replica that is removed from the peer list': async (subject) => {
+    const [a, b] = [await startEndpoint(subject, 'n1#a'), await startEndpoint(subject, 'n2#b')];
     await introduce(a, b);
     a.transport.setPeers([]);
     await waitFor('the end of the link', () => a.links.includes('down n2#b'));
@@ -179,8 +183,8 @@ const SCENARIOS: Record<string, (subject: TransportSubject) => Promise<void>> = 
     assert.deepEqual(a.messages, []);
     assert.deepEqual(b.messages, []);
   },
-  'a snapshot arrives whole, from the offset that the receiver names': async (subject) => {
-    const [a, b] = [await station(subject, 'n1#a'), await station(subject, 'n2#b')];
+  'streams a snapshot from the offset that the receiver requests': async (subject) => {
+    const [a, b] = [await startEndpoint(subject, 'n1#a'), await startEndpoint(subject, 'n2#b')];
     await introduce(a, b);
     const bytes = Buffer.alloc(3_000_000, 'snapshot ');
     const meta = { index: 9, term: 2, conf: CONF, digest: 'd', sizeBytes: bytes.length, checksum: 'c' };
@@ -193,8 +197,8 @@ const SCENARIOS: Record<string, (subject: TransportSubject) => Promise<void>> = 
     assert.equal(got?.term, 3);
     assert.ok(got?.bytes.equals(bytes.subarray(1_000_000)));
   },
-  'a refused snapshot rejects at the sender': async (subject) => {
-    const [a, b] = [await station(subject, 'n1#a'), await station(subject, 'n2#b')];
+  'fails the send if the receiver rejects the snapshot': async (subject) => {
+    const [a, b] = [await startEndpoint(subject, 'n1#a'), await startEndpoint(subject, 'n2#b')];
     await introduce(a, b);
     b.refuse = 'busy';
     const meta = { index: 9, term: 2, conf: CONF, digest: 'd', sizeBytes: 10, checksum: 'c' };

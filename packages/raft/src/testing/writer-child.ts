@@ -1,4 +1,6 @@
-/** Child of `storage/kill.test.ts`: writes as fast as it can and says what was acknowledged, until it is killed. Not a test. */
+/**
+ * Child process of `storage/kill.test.ts`. Writes continuously and prints each acknowledged write until it is killed.
+ */
 import { batch, CONF, entries, hard, IDENTITY } from './storage-suite.ts';
 import { openStorage } from '../storage/level-storage.ts';
 
@@ -8,7 +10,7 @@ if (recovered.identity === null) await storage.initialise(IDENTITY, CONF);
 let index = recovered.entries.at(-1)?.index ?? 0;
 let term = recovered.hard.term;
 for (let round = 0; ; round++) {
-  // Now and then the tail is replaced by a later term, as after a change of leaders.
+  // Periodically replace the tail with entries of a later term, as after a leader change.
   const cut = round % 5 === 4 && index > 3;
   if (cut) {
     index -= 3;

@@ -1,13 +1,13 @@
-/** A network that breaks in between: a relay that goes silent or drops connections while both processes live. */
+/** Tests network failures between two live processes, using a relay that drops data or connections. */
 import { connect, createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import type { Place } from '../driver/ports.ts';
-import { isUp, station } from '../testing/transport-suite.ts';
-import type { Station } from '../testing/transport-suite.ts';
-import { CLOSE_HEARD_MAX_MS } from './limits.ts';
+import { isUp, startEndpoint } from '../testing/transport-suite.ts';
+import type { Endpoint } from '../testing/transport-suite.ts';
+import { RESET_IDLE_MAX_MS } from './limits.ts';
 import { TcpTransport } from './tcp-transport.ts';
 
 const closers: (() => Promise<void>)[] = [];
@@ -16,7 +16,7 @@ afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()));
 });
 
-async function node(replica: string, advertise?: Place): Promise<Station> {
+async function node(replica: string, advertise?: Place): Promise<Endpoint> {
   const transport = new TcpTransport({
     listen: { host: '127.0.0.1', port: 0 },
     clusterName: 'test',
@@ -28,16 +28,19 @@ async function node(replica: string, advertise?: Place): Promise<Station> {
   closers.push(() => transport.close());
   await transport.listen();
   const address = { replica, host: '127.0.0.1', port: transport.port };
-  return station({ create: () => Promise.resolve({ transport, address }), destroy: () => transport.close() }, replica);
+  return startEndpoint(
+    { create: () => Promise.resolve({ transport, address }), destroy: () => transport.close() },
+    replica,
+  );
 }
 
-/** Passes bytes on to a port until told to be silent; can cut everything that runs through it. */
+/** A TCP relay that can discard all data or close all of its connections. */
 class Relay {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
   #silent = false;
 
-  /** Where the bytes go. */
+  /** The port to forward to. */
   port = 0;
 
   constructor() {
@@ -78,8 +81,8 @@ class Relay {
   }
 }
 
-/** Two nodes; the first reaches the second through a relay. */
-async function pair(): Promise<{ a: Station; b: Station; relay: Relay }> {
+/** Starts two nodes. The first reaches the second through a relay. */
+async function pair(): Promise<{ a: Endpoint; b: Endpoint; relay: Relay }> {
   const relay = new Relay();
   const port = await relay.listen();
   const [a, b] = [await node('n1#a'), await node('n2#b', { host: '127.0.0.1', port })];
@@ -90,14 +93,14 @@ async function pair(): Promise<{ a: Station; b: Station; relay: Relay }> {
   return { a, b, relay };
 }
 
-test('a connection that breaks while the process lives is not taken for its death', async () => {
+test('does not report a reset if the connection breaks but the peer is alive', async () => {
   const { a, relay } = await pair();
   relay.cut();
   await waitFor('the link to be back', () => a.links.length >= 3 && isUp(a, 'n2#b'));
   expect(a.links).toEqual(['up n2#b', 'down n2#b', 'up n2#b']);
 });
 
-test('a connection on which nothing is heard is given up, and made again when the network is back', async () => {
+test('closes an unresponsive connection and reconnects when the network recovers', async () => {
   const { a, relay } = await pair();
   relay.setSilent(true);
   await waitFor('the loss', () => a.links.includes('down n2#b'));
@@ -106,10 +109,10 @@ test('a connection on which nothing is heard is given up, and made again when th
   expect(a.links).not.toContain('down n2#b reset');
 });
 
-test('a peer that closes because the network was silent is not taken for dead', async () => {
+test('does not report a reset if the peer closes the connection after a network outage', async () => {
   const { a, relay } = await pair();
   relay.setSilent(true);
-  await sleep(CLOSE_HEARD_MAX_MS + 50);
+  await sleep(RESET_IDLE_MAX_MS + 50);
   relay.cut();
   await waitFor('the loss', () => !isUp(a, 'n2#b'));
   expect(a.links.at(-1)).toBe('down n2#b');

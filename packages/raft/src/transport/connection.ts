@@ -1,6 +1,6 @@
 /**
- * One socket that carries frames: collects what is sent in a loop turn into one write, bounds what may wait, and tells
- * how it ended. Knows nothing of handshakes or messages.
+ * A socket that carries frames. It coalesces sends into one write, bounds the send queue and reports why it closed. It
+ * knows nothing about handshakes or messages.
  */
 import type { Socket } from 'node:net';
 import { ByteWriter } from '../codec/bytes.ts';
@@ -9,8 +9,8 @@ import { FrameReader, writeFrame } from './framing.ts';
 import { FRAME_HANDSHAKE_MAX_BYTES, LINGER_MS, WRITE_SLAB_BYTES } from './limits.ts';
 
 /**
- * Why a connection is over. `peer-closed` and `reset`: the other kernel said so; `refused`: nobody listens there;
- * `silent`: nothing was heard for too long; `protocol`: bytes that are no frames; `local`: we closed it.
+ * Why a connection closed. `peer-closed` and `reset`: the peer's kernel closed or reset it. `refused`: nothing listens
+ * at the address. `silent`: it timed out. `protocol`: the peer sent invalid data. `local`: this node closed it.
  */
 export type CloseCause = 'peer-closed' | 'reset' | 'refused' | 'unreachable' | 'silent' | 'protocol' | 'local';
 
@@ -21,12 +21,12 @@ export interface ConnectionHandlers {
 
 export class Connection {
   readonly socket: Socket;
-  /** Handlers change when the handshake is over. */
+  /** The handlers, which are replaced after the handshake. */
   handlers: ConnectionHandlers;
-  /** When something was last received, by the owner's clock. */
-  heardMs: number;
+  /** Time at which data was last received. */
+  lastReceivedMs: number;
   maxQueueBytes: number = FRAME_HANDSHAKE_MAX_BYTES;
-  /** What the peer announced in the handshake. */
+  /** The feature bits that the peer announced in the handshake. */
   features = 0;
   readonly #reader = new FrameReader(FRAME_HANDSHAKE_MAX_BYTES);
   readonly #clock: Clock;
@@ -40,7 +40,7 @@ export class Connection {
     this.socket = socket;
     this.handlers = handlers;
     this.#clock = clock;
-    this.heardMs = clock.nowMs();
+    this.lastReceivedMs = clock.nowMs();
     socket.setNoDelay(true);
     socket.on('data', (chunk: Buffer) => this.#received(chunk));
     socket.on('end', () => this.close('peer-closed'));
@@ -52,13 +52,13 @@ export class Connection {
     return this.#closed;
   }
 
-  /** The peer is known: larger frames and longer queues from here on. */
+  /** Raises the frame and queue limits once the peer is authenticated. */
   admit(maxFrameBytes: number, maxQueueBytes: number): void {
     this.#reader.maxBytes = maxFrameBytes;
     this.maxQueueBytes = maxQueueBytes;
   }
 
-  /** Queues one frame; false where it does not fit or the connection is over: then it is dropped. */
+  /** Queues a frame. Drops it and returns false if the queue is full or the connection is closed. */
   send(type: number, write: (writer: ByteWriter) => void, sizeHintBytes = 0): boolean {
     if (this.#closed) return false;
     const waiting = this.socket.writableLength + this.#writer.length - this.#flushed;
@@ -77,14 +77,14 @@ export class Connection {
     if (this.#closed || writer.length === this.#flushed) return;
     this.socket.write(writer.buffer.subarray(this.#flushed, writer.length));
     this.#flushed = writer.length;
-    // The slab belongs to the socket now; a nearly full one is left to it.
+    // The socket still references the written part of the slab, so replace a nearly full slab instead of reusing it.
     if (writer.buffer.length - writer.length < WRITE_SLAB_BYTES / 4) {
       this.#writer = new ByteWriter(WRITE_SLAB_BYTES);
       this.#flushed = 0;
     }
   }
 
-  /** Resolves when the socket takes more, at once where it does already. */
+  /** Flushes, and resolves when the socket can accept more data. */
   async drained(): Promise<void> {
     this.flush();
     if (this.#closed || !this.socket.writableNeedDrain) return;
@@ -99,7 +99,7 @@ export class Connection {
     });
   }
 
-  /** Writes what waits, then closes; for a peer that does not close its side too, not for ever. */
+  /** Flushes and closes gracefully. Destroys the socket if the peer has not closed its side within LINGER_MS. */
   end(): void {
     if (this.#closed) return;
     this.flush();
@@ -124,14 +124,14 @@ export class Connection {
 
   #received(chunk: Buffer): void {
     if (this.#closed) return;
-    this.heardMs = this.#clock.nowMs();
+    this.lastReceivedMs = this.#clock.nowMs();
     try {
       this.#reader.push(chunk, (type, payload) => {
         this.handlers.onFrame(type, payload);
         return !this.#closed;
       });
     } catch {
-      // Whatever was wrong with the bytes: a peer that sends them is not talked to.
+      // Any error while handling a frame is a protocol error and closes the connection.
       this.close('protocol');
     }
   }

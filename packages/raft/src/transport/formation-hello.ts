@@ -1,6 +1,4 @@
-/**
- * What nodes tell one another while they look for a cluster.
- */
+/** The state that nodes exchange during cluster formation, and its encoding. */
 import { ByteReader, FormatError } from '../codec/bytes.ts';
 import type { ByteWriter } from '../codec/bytes.ts';
 import { readConf, writeConf } from '../codec/meta.ts';
@@ -14,13 +12,13 @@ import { FORMATION_HELLO_TIMEOUT_MS } from './limits.ts';
 
 export interface FormationState {
   readonly replica: ReplicaId;
-  /** '' where the node belongs to no cluster yet. */
+  /** '' if the node does not belong to a cluster yet. */
   readonly clusterId: string;
-  /** First membership of the cluster; empty before. */
+  /** The initial configuration of the cluster. Empty before formation. */
   readonly initialConf: ConfState;
-  /** Members that the node knows of; empty before. */
+  /** The members that the node knows. Empty before formation. */
   readonly members: readonly ReplicaId[];
-  /** Unformed: which replica answers for each name, as this node saw it last. Itself included. */
+  /** Before formation, the replica that this node last saw for each name, including its own. */
   readonly view: ReadonlyMap<string, ReplicaId>;
 }
 
@@ -49,9 +47,9 @@ function readFormation(payload: Buffer): FormationState {
   return { ...state, view: new Map(names.map((name, i) => [name, replicas[i] ?? ''])) };
 }
 
-type ToldFormation = Omit<FormationState, 'view'> & Readonly<Record<'names' | 'replicas', readonly string[]>>;
+type WireFormation = Omit<FormationState, 'view'> & Readonly<Record<'names' | 'replicas', readonly string[]>>;
 
-function readPackedFormation(payload: Buffer): ToldFormation | null {
+function readPackedFormation(payload: Buffer): WireFormation | null {
   const fields = readPacked(payload);
   if (fields === null) return null;
   return {
@@ -64,7 +62,7 @@ function readPackedFormation(payload: Buffer): ToldFormation | null {
   };
 }
 
-function readFixedFormation(payload: Buffer): ToldFormation {
+function readFixedFormation(payload: Buffer): WireFormation {
   const reader = new ByteReader(payload);
   const replica = reader.text();
   const clusterId = reader.text();
@@ -76,8 +74,8 @@ function readFixedFormation(payload: Buffer): ToldFormation {
   return { replica, clusterId, initialConf, members, names, replicas };
 }
 
-/** Tells our state and resolves with the other side's. */
-export function askFormation(connection: Connection, own: FormationState, clock: Clock): Promise<FormationState> {
+/** Sends the local formation state and resolves with the peer's. */
+export function requestFormation(connection: Connection, own: FormationState, clock: Clock): Promise<FormationState> {
   return new Promise((resolve, reject) => {
     const timer = clock.setTimer(clock.nowMs() + FORMATION_HELLO_TIMEOUT_MS, () => connection.close('silent'));
     connection.handlers = {
@@ -88,15 +86,15 @@ export function askFormation(connection: Connection, own: FormationState, clock:
       },
       onClosed: (cause) => {
         timer.cancel();
-        reject(new Error(`connection over: ${cause}`));
+        reject(new Error(`connection closed: ${cause}`));
       },
     };
     sendFormation(connection, own);
   });
 }
 
-/** Answers whoever asks on this connection. */
-export function answerFormation(connection: Connection, state: () => FormationState | null): void {
+/** Responds to formation requests on this connection. */
+export function serveFormation(connection: Connection, state: () => FormationState | null): void {
   connection.handlers = {
     onFrame: (type, payload) => {
       if (type !== FrameType.formation) throw new FormatError(`frame ${type} while forming`);

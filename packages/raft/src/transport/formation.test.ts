@@ -1,4 +1,4 @@
-/** How clusters begin, and how they do not begin a second time. */
+/** Tests that a cluster forms exactly once, and that nodes can join it. */
 import { afterEach, expect, test } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import type { RaftLogger, Recovered } from '../driver/ports.ts';
@@ -63,7 +63,7 @@ async function addresses(...names: string[]): Promise<SeedAddress[]> {
   return names.map((name, i) => ({ name, host: '127.0.0.1', port: ports[i] ?? 0 }));
 }
 
-test('three fresh nodes form one cluster of all of them', async () => {
+test('forms one cluster from three new nodes', async () => {
   const peers = await addresses('n1', 'n2', 'n3');
   const seeds = await Promise.all(['n1', 'n2', 'n3'].map((name) => seed(name, peers)));
   const stores = await Promise.all(seeds.map(({ result }) => result));
@@ -74,23 +74,23 @@ test('three fresh nodes form one cluster of all of them', async () => {
   }
 });
 
-test('a single node forms at once', async () => {
+test('forms a single-node cluster immediately', async () => {
   const peers = await addresses('n1');
   const { result, replica } = await seed('n1', peers);
   expect((await result).initialConf.voters).toEqual([replica]);
 });
 
-test('nothing is formed while one is missing, and the log says who', async () => {
+test('waits for a missing initial member and logs its name', async () => {
   const peers = await addresses('n1', 'n2', 'n3');
-  const [one, two] = [await seed('n1', peers), await seed('n2', peers)];
-  await waitFor('the log', () => one.log.some((line) => line.startsWith('waiting for n3 at 127.0.0.1:')));
-  const three = await seed('n3', peers);
-  const stores = await Promise.all([one, two, three].map(({ result }) => result));
+  const [n1, n2] = [await seed('n1', peers), await seed('n2', peers)];
+  await waitFor('the log', () => n1.log.some((line) => line.startsWith('waiting for n3 at 127.0.0.1:')));
+  const n3 = await seed('n3', peers);
+  const stores = await Promise.all([n1, n2, n3].map(({ result }) => result));
   expect(new Set(stores.map((store) => store.identity?.clusterId)).size).toBe(1);
   for (const store of stores) expect(store.initialConf.voters).toHaveLength(3);
 });
 
-test('a node that restarts before the cluster is formed keeps its identity', async () => {
+test('keeps the replica id of a node that restarts before the cluster is formed', async () => {
   const peers = await addresses('n1', 'n2');
   const disk = new MemoryDisk();
   const first = await seed('n1', peers, { disk });
@@ -99,16 +99,16 @@ test('a node that restarts before the cluster is formed keeps its identity', asy
   await first.transport.close();
   const again = await seed('n1', peers, { disk });
   expect(again.replica).toBe(first.replica);
-  const two = await seed('n2', peers);
+  const n2 = await seed('n2', peers);
   expect((await again.result).identity).toMatchObject({ replica: first.replica });
-  await two.result;
+  await n2.result;
 });
 
-test('a node that was cut off while the others formed finds the cluster that counts on it', async () => {
+test('lets an initial member find the cluster that formed while it was down', async () => {
   const peers = await addresses('n1', 'n2', 'n3');
   const disk = new MemoryDisk();
   const seeds = [await seed('n1', peers), await seed('n2', peers), await seed('n3', peers, { disk })];
-  // The third "loses" what it wrote last: it had said yes, but its own record of the cluster never reached the disk.
+  // Simulate that n3 agreed to the formation but crashed before persisting its identity.
   const stores = await Promise.all(seeds.map(({ result }) => result));
   await seeds[2]?.transport.close();
   disk.identity = null;
@@ -119,42 +119,42 @@ test('a node that was cut off while the others formed finds the cluster that cou
   expect(found.initialConf).toEqual(stores[0]?.initialConf);
 });
 
-test('a wiped disk cannot help to form a second cluster', async () => {
+test('does not form a second cluster from nodes with wiped disks', async () => {
   const peers = await addresses('n1', 'n2', 'n3');
   const seeds = await Promise.all(['n1', 'n2', 'n3'].map((name) => seed(name, peers)));
   await Promise.all(seeds.map(({ result }) => result));
   await seeds[1]?.transport.close();
   await seeds[2]?.transport.close();
-  // Two of three lost their disks: together they would be a majority of names.
-  const [two, three] = [await seed('n2', peers), await seed('n3', peers)];
-  await expect(two.result).rejects.toMatchObject({ code: 'NOT_MEMBER' });
-  await expect(three.result).rejects.toMatchObject({ code: 'NOT_MEMBER' });
+  // Two of the three nodes lost their disks. By name alone they would be a majority.
+  const [n2, n3] = [await seed('n2', peers), await seed('n3', peers)];
+  await expect(n2.result).rejects.toMatchObject({ code: 'NOT_MEMBER' });
+  await expect(n3.result).rejects.toMatchObject({ code: 'NOT_MEMBER' });
 });
 
-test('a node that joins waits until a member lists it', async () => {
+test('makes a joining node wait until a member lists it', async () => {
   const peers = await addresses('n1');
-  const one = await seed('n1', peers);
-  const store = await one.result;
-  const four = await seed('n4', peers, { join: true });
-  await waitFor('the log', () => four.log.some((line) => line.startsWith('waiting for n1')));
-  one.transport.setPeers([{ replica: four.replica, host: '127.0.0.1', port: four.transport.port }]);
-  const joined = await four.result;
-  expect(joined.identity).toMatchObject({ clusterId: store.identity?.clusterId, replica: four.replica });
+  const n1 = await seed('n1', peers);
+  const store = await n1.result;
+  const n4 = await seed('n4', peers, { join: true });
+  await waitFor('the log', () => n4.log.some((line) => line.startsWith('waiting for n1')));
+  n1.transport.setPeers([{ replica: n4.replica, host: '127.0.0.1', port: n4.transport.port }]);
+  const joined = await n4.result;
+  expect(joined.identity).toMatchObject({ clusterId: store.identity?.clusterId, replica: n4.replica });
   expect(joined.initialConf).toEqual(store.initialConf);
 });
 
-test('one member that lists a node is enough, where another has not read yet that it was added', async () => {
+test('joins if one member lists the node, even if another does not yet', async () => {
   const peers = await addresses('n1', 'n2', 'n4');
-  const [one, two] = [await seed('n1', peers.slice(0, 2)), await seed('n2', peers.slice(0, 2))];
-  const [store] = await Promise.all([one.result, two.result]);
+  const [n1, n2] = [await seed('n1', peers.slice(0, 2)), await seed('n2', peers.slice(0, 2))];
+  const [store] = await Promise.all([n1.result, n2.result]);
   const disk = new MemoryDisk();
   disk.reserved = 'n4#added';
-  two.transport.setPeers([{ replica: disk.reserved, host: '127.0.0.1', port: peers[2]?.port ?? 0 }]);
-  const four = await seed('n4', peers, { disk });
-  expect((await four.result).identity).toMatchObject({ clusterId: store.identity?.clusterId, replica: 'n4#added' });
+  n2.transport.setPeers([{ replica: disk.reserved, host: '127.0.0.1', port: peers[2]?.port ?? 0 }]);
+  const n4 = await seed('n4', peers, { disk });
+  expect((await n4.result).identity).toMatchObject({ clusterId: store.identity?.clusterId, replica: 'n4#added' });
 });
 
-test('first members that do not include this node are refused', async () => {
+test('rejects a list of initial members that does not include this node', async () => {
   const peers = await addresses('n1');
   const { result } = await seed('n9', peers);
   await expect(result).rejects.toMatchObject({ code: 'CONF_INVALID' });

@@ -1,7 +1,7 @@
 /**
- * How a cluster begins. Nodes that were given the same first members form it only when all of them are there, none
- * belongs to a cluster yet, and all see exactly the same replicas: a node that lost its disk is another replica, so it can
- * never help to form a second cluster beside the first. Afterwards the same question finds the cluster that exists.
+ * Cluster formation. Nodes with the same list of initial members form a cluster only if all of them are reachable, none
+ * belongs to a cluster yet, and all see the same replicas. A node that lost its disk is a new replica, so it can never
+ * help to form a second cluster. The same exchange lets a node find an existing cluster.
  */
 import { createHash } from 'node:crypto';
 import { errorText } from '@flotilla/shared';
@@ -30,16 +30,16 @@ export interface FormClusterOptions {
   readonly recovered: Recovered;
   readonly transport: TcpTransport;
   readonly clusterName: string;
-  /** First members, this node included; with `join`: members to ask. */
+  /** The initial members, including this node. With `join`, the members to contact. */
   readonly peers: readonly SeedAddress[];
-  /** Never form: wait until a member lists this replica (it was added through the API). */
+  /** Never form a cluster. Wait until a member lists this replica, after it was added through the API. */
   readonly join?: boolean;
   readonly logger?: RaftLogger;
   readonly clock?: Clock;
   readonly signal?: AbortSignal;
 }
 
-/** The replica id of this data directory: its cluster's, or one that is drawn once and kept. */
+/** Returns the replica id of this data directory. A new directory gets a random one, which is then persisted. */
 export async function replicaOf(options: {
   readonly storage: Storage;
   readonly recovered: Recovered;
@@ -54,7 +54,7 @@ export async function replicaOf(options: {
   throw new RaftError('DAMAGED', `this data directory belongs to ${replicaName(replica)}, not to ${name}`);
 }
 
-/** Same members, same id: nobody has to be asked. */
+/** Derives the cluster id from the initial members, so that all of them compute the same id independently. */
 export function clusterIdOf(clusterName: string, replicas: readonly ReplicaId[]): string {
   const hash = createHash('sha256').update(clusterName);
   for (const replica of [...replicas].sort()) hash.update(`\n${replica}`);
@@ -62,8 +62,8 @@ export function clusterIdOf(clusterName: string, replicas: readonly ReplicaId[])
 }
 
 /**
- * Resolves when this node belongs to a cluster, with what its store holds then. Rejects with NOT_MEMBER where the cluster
- * exists without this replica, and with STOPPED when `signal` aborts.
+ * Resolves with the store's content once this node belongs to a cluster. Rejects with NOT_MEMBER if the cluster exists
+ * without this replica, and with STOPPED if `signal` is aborted.
  */
 export async function formCluster(options: FormClusterOptions): Promise<Recovered> {
   const { recovered, transport } = options;
@@ -84,7 +84,7 @@ export async function formCluster(options: FormClusterOptions): Promise<Recovere
   return formed;
 }
 
-/** Durable before anybody is told. */
+/** Persists the cluster identity. This must complete before peers are told about it. */
 async function initialise(options: FormClusterOptions, membership: Membership): Promise<Recovered> {
   const { recovered, storage, transport } = options;
   const createdMs = (options.clock ?? systemClock).wallMs();
@@ -104,8 +104,8 @@ class Formation {
   readonly #clock: Clock;
   readonly #logger: RaftLogger;
   readonly #others: readonly SeedAddress[];
-  /** What each peer said last; forgotten when it cannot be reached any more. */
-  readonly #heard = new Map<string, FormationState>();
+  /** The last state that each peer reported. Removed when the peer becomes unreachable. */
+  readonly #peerStates = new Map<string, FormationState>();
   readonly #loggedMs = new Map<string, number>();
   #stopped = false;
 
@@ -142,8 +142,8 @@ class Formation {
 
   async #search(): Promise<Membership> {
     while (!this.#stopped) {
-      // One question per peer at a time: answers of one peer are never taken out of order.
-      await Promise.all(this.#others.map((peer) => this.#ask(peer)));
+      // Only one request per peer is in flight, so its responses cannot be reordered.
+      await Promise.all(this.#others.map((peer) => this.#query(peer)));
       const found = this.#existing() ?? (this.#options.join ? null : this.#agreed());
       if (found) return found;
       await new Promise<void>((resolve) => {
@@ -155,30 +155,30 @@ class Formation {
 
   #own(): FormationState {
     const view = new Map([[replicaName(this.#self), this.#self]]);
-    for (const [name, state] of this.#heard) view.set(name, state.replica);
+    for (const [name, state] of this.#peerStates) view.set(name, state.replica);
     return { replica: this.#self, clusterId: '', initialConf: EMPTY_CONF, members: [], view };
   }
 
-  async #ask(peer: SeedAddress): Promise<void> {
+  async #query(peer: SeedAddress): Promise<void> {
     try {
       const state = await this.#options.transport.askFormation(peer.host, peer.port, this.#own());
       if (replicaName(state.replica) !== peer.name) {
-        this.#say(peer, `expected ${peer.name} there, found ${state.replica}`);
-        this.#heard.delete(peer.name);
+        this.#logWaiting(peer, `expected ${peer.name} there, found ${state.replica}`);
+        this.#peerStates.delete(peer.name);
         return;
       }
-      this.#heard.set(peer.name, state);
+      this.#peerStates.set(peer.name, state);
     } catch (error) {
-      this.#heard.delete(peer.name);
+      this.#peerStates.delete(peer.name);
       const refused = error instanceof DialError && error.refused !== null && error.refused !== 'BUSY';
-      this.#say(peer, refused ? errorText(error) : 'no response yet');
+      this.#logWaiting(peer, refused ? errorText(error) : 'no response yet');
     }
   }
 
-  /** A cluster that exists and counts this replica among its members. */
+  /** Returns the existing cluster that lists this replica as a member, or null if there is none. */
   #existing(): Membership | null {
-    const formed = [...this.#heard].filter(([, { clusterId }]) => clusterId !== '');
-    // One that has just started may not have read yet who joined last: whoever lists this replica is right.
+    const formed = [...this.#peerStates].filter(([, { clusterId }]) => clusterId !== '');
+    // A member that has just started may not know the latest membership, so one member that lists us is enough.
     const known = formed.find(([, { initialConf, members }]) =>
       [...initialConf.voters, ...initialConf.learners, ...members].includes(this.#self),
     );
@@ -194,17 +194,17 @@ class Formation {
           `the cluster exists (${name} belongs to ${clusterId}); this data directory is not a member of it`,
         );
       }
-      this.#say({ name, host: '', port: 0 }, 'the cluster does not list this node yet');
+      this.#logWaiting({ name, host: '', port: 0 }, 'the cluster does not list this node yet');
     }
     return null;
   }
 
-  /** All first members are here, unformed, and see the same replicas as this node does. */
+  /** Returns a new cluster if all initial members are reachable, unformed and see the same replicas; otherwise null. */
   #agreed(): Membership | null {
     const own = this.#own().view;
     if (own.size !== this.#options.peers.length) return null;
     for (const peer of this.#others) {
-      const state = this.#heard.get(peer.name);
+      const state = this.#peerStates.get(peer.name);
       if (state === undefined || state.clusterId !== '' || !sameView(own, state.view)) return null;
     }
     const voters = [...own.values()].sort();
@@ -213,7 +213,7 @@ class Formation {
     return { clusterId, conf: { ...EMPTY_CONF, voters } };
   }
 
-  #say(peer: SeedAddress, reason: string): void {
+  #logWaiting(peer: SeedAddress, reason: string): void {
     const nowMs = this.#clock.nowMs();
     const key = `${peer.name} ${reason}`;
     if (nowMs < (this.#loggedMs.get(key) ?? -Infinity) + FORMATION_LOG_EVERY_MS) return;

@@ -1,8 +1,9 @@
 /**
- * Frames: `u32 length | u8 version | u8 type | u32 crc | payload`, big-endian; length counts what follows it.
+ * Frames have the big-endian layout `u32 length | u8 version | u8 type | u32 crc | payload`. `length` counts the bytes
+ * after it.
  *
- * The CRC finds broken memory and broken middle boxes, not attackers: peers are authenticated once, at the handshake; who
- * must fear tampering on the wire uses mutual TLS.
+ * The CRC detects faulty memory and middleboxes, not attacks. Peers are authenticated only in the handshake, so use
+ * mutual TLS to protect against tampering.
  */
 import { crc32 } from 'node:zlib';
 import { FormatError } from '../codec/bytes.ts';
@@ -13,7 +14,7 @@ const PROTOCOL_VERSION = 1;
 const LENGTH_BYTES = 4;
 const HEAD_BYTES = 6;
 
-/** Frame types beyond consensus messages, whose tags are below 32. */
+/** Frame types of the transport itself. Tags below 32 are Raft messages. */
 export const FrameType = {
   hello: 33,
   challenge: 34,
@@ -32,7 +33,7 @@ export const FrameType = {
 
 export const MESSAGE_TAG_MAX = 31;
 
-/** Appends one frame. Answers its payload's size. */
+/** Appends one frame and returns the size of its payload. */
 export function writeFrame(writer: ByteWriter, type: number, write: (writer: ByteWriter) => void): number {
   const at = writer.reserve(LENGTH_BYTES + HEAD_BYTES);
   const body = at + LENGTH_BYTES + HEAD_BYTES;
@@ -44,25 +45,25 @@ export function writeFrame(writer: ByteWriter, type: number, write: (writer: Byt
   return writer.length - body;
 }
 
-/** Cuts a byte stream into frames. Payloads alias the chunks they came in, unless a frame spans several. */
+/** Splits a byte stream into frames. Payloads alias the input chunks, unless a frame spans several chunks. */
 export class FrameReader {
-  /** Largest payload that is accepted; raised once the peer is known. */
+  /** Maximum payload size. Raised once the peer is authenticated. */
   maxBytes: number;
   #chunks: Buffer[] = [];
-  #held = 0;
-  /** Bytes that the frame under way needs before another look is worth while. */
+  #bufferedBytes = 0;
+  /** Number of bytes to buffer before parsing is attempted again. */
   #needed = LENGTH_BYTES + HEAD_BYTES;
 
   constructor(maxBytes: number) {
     this.maxBytes = maxBytes;
   }
 
-  /** Calls `onFrame` for each whole frame; stops early where it answers false. Throws FormatError on anything else. */
+  /** Calls `onFrame` for each complete frame, until it returns false. Throws FormatError on an invalid frame. */
   push(chunk: Buffer, onFrame: (type: number, payload: Buffer) => boolean): void {
     this.#chunks.push(chunk);
-    this.#held += chunk.length;
-    if (this.#held < this.#needed) return;
-    const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks, this.#held);
+    this.#bufferedBytes += chunk.length;
+    if (this.#bufferedBytes < this.#needed) return;
+    const bytes = this.#chunks.length === 1 ? chunk : Buffer.concat(this.#chunks, this.#bufferedBytes);
     let at = 0;
     this.#needed = LENGTH_BYTES + HEAD_BYTES;
     while (bytes.length - at >= LENGTH_BYTES + HEAD_BYTES) {
@@ -80,12 +81,12 @@ export class FrameReader {
       at += LENGTH_BYTES + length;
       if (!onFrame(type, payload)) {
         this.#chunks = [];
-        this.#held = 0;
+        this.#bufferedBytes = 0;
         return;
       }
     }
     const rest = bytes.subarray(at);
     this.#chunks = rest.length === 0 ? [] : [rest];
-    this.#held = rest.length;
+    this.#bufferedBytes = rest.length;
   }
 }

@@ -1,4 +1,6 @@
-/** Who is let in: wrong secrets, clusters, versions and identities are refused by name; strangers cost little. */
+/**
+ * Tests that the handshake rejects wrong secrets, clusters, versions and identities, and bounds the cost of doing so.
+ */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -7,8 +9,8 @@ import { waitFor } from '@flotilla/shared/testing';
 import { ByteWriter } from '../codec/bytes.ts';
 import type { RaftLogger } from '../driver/ports.ts';
 import { silentLogger } from '../driver/system.ts';
-import { introduce, isUp, station } from '../testing/transport-suite.ts';
-import type { Station } from '../testing/transport-suite.ts';
+import { introduce, isUp, startEndpoint } from '../testing/transport-suite.ts';
+import type { Endpoint } from '../testing/transport-suite.ts';
 import { FrameReader, FrameType, writeFrame } from './framing.ts';
 import { NONCE_BYTES, prove, writeHello } from './handshake.ts';
 import type { Hello } from './handshake.ts';
@@ -21,11 +23,11 @@ afterEach(async () => {
   await Promise.all(opened.splice(0).map((transport) => transport.close()));
 });
 
-/** A station whose refusals are collected by code. */
+/** Starts an endpoint that collects the codes of logged rejections. */
 async function node(
   replica: string,
   options: Partial<TcpTransportOptions> = {},
-): Promise<Station & { codes: string[] }> {
+): Promise<Endpoint & { codes: string[] }> {
   const codes: string[] = [];
   const logger: RaftLogger = {
     ...silentLogger,
@@ -43,56 +45,56 @@ async function node(
   opened.push(transport);
   await transport.listen();
   const address = { replica, host: '127.0.0.1', port: transport.port };
-  const one = await station(
+  const endpoint = await startEndpoint(
     { create: () => Promise.resolve({ transport, address }), destroy: () => Promise.resolve() },
     replica,
   );
-  return Object.assign(one, { codes });
+  return Object.assign(endpoint, { codes });
 }
 
-/** Both know each other's address; whether they get on is the question. */
-function meet(a: Station, b: Station): void {
+/** Gives two endpoints each other's address, without waiting for a connection. */
+function exchangeAddresses(a: Endpoint, b: Endpoint): void {
   a.transport.setPeers([b.address]);
   b.transport.setPeers([a.address]);
 }
 
-/** The first frame of a peer, written by hand. */
-function helloOf(given: Partial<Hello>): Buffer {
+/** Builds a hello frame with the given overrides. */
+function helloOf(overrides: Partial<Hello>): Buffer {
   const writer = new ByteWriter();
   const plain = { versionMin: 1, versionMax: 1, channel: 'control', clusterName: 'test', clusterId: 'c1' } as const;
   const own = { from: 'n2#b', to: '', session: 's', features: 0, confIndex: 0, host: '', port: 0 };
   const hello = { ...plain, ...own, nonce: new Uint8Array(NONCE_BYTES) };
-  writeFrame(writer, FrameType.hello, (frame) => writeHello(frame, { ...hello, ...given }));
+  writeFrame(writer, FrameType.hello, (frame) => writeHello(frame, { ...hello, ...overrides }));
   return writer.done();
 }
 
-describe('refusals', () => {
+describe('rejected connections', () => {
   const cases: readonly [string, Partial<TcpTransportOptions>, string][] = [
-    ['another secret', { secret: 'the wrong secret' }, 'BAD_SECRET'],
-    ['another cluster name', { clusterName: 'other' }, 'WRONG_CLUSTER'],
-    ['another cluster id', { clusterId: 'c2' }, 'WRONG_CLUSTER'],
+    ['a wrong secret', { secret: 'the wrong secret' }, 'BAD_SECRET'],
+    ['a different cluster name', { clusterName: 'other' }, 'WRONG_CLUSTER'],
+    ['a different cluster id', { clusterId: 'c2' }, 'WRONG_CLUSTER'],
   ];
   for (const [name, options, code] of cases) {
-    test(`${name} is ${code}, on both sides, with at most three log lines`, async () => {
+    test(`rejects ${name} with ${code} on both sides and logs at most three lines`, async () => {
       const [a, b] = [await node('n1#a'), await node('n2#b', options)];
-      meet(a, b);
+      exchangeAddresses(a, b);
       await waitFor('both refusals', () => a.codes.includes(code) && b.codes.includes(code));
       expect(a.links).toEqual([]);
       expect(b.links).toEqual([]);
-      // In and out, each once, however often it is tried again.
+      // Incoming and outgoing rejections are each logged once, however often the peer retries.
       expect(a.codes.length).toBeLessThanOrEqual(3);
       expect(b.codes.length).toBeLessThanOrEqual(3);
     });
   }
 
-  test('a replica that is not in the address book is NOT_MEMBER', async () => {
+  test('rejects a replica that is not in the peer list with NOT_MEMBER', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     b.transport.setPeers([a.address]);
     await waitFor('the refusal', () => a.codes.includes('NOT_MEMBER') && b.codes.includes('NOT_MEMBER'));
     expect(b.links).toEqual([]);
   });
 
-  test('who is refused again and again is one line in the log', async () => {
+  test('logs repeated rejections of a peer only once', async () => {
     let refusedCount = 0;
     const [a, b] = [
       await node('n1#a', { metrics: { connectionRefused: () => void (refusedCount += 1) } }),
@@ -103,7 +105,7 @@ describe('refusals', () => {
     expect(a.codes).toEqual(['NOT_MEMBER']);
   });
 
-  test('a member of a later membership is taken in and answered, until that membership is known here', async () => {
+  test('accepts an unknown member of a newer configuration until that configuration is known locally', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     a.transport.setPeers([], 5);
     b.transport.setPeers([a.address], 9);
@@ -115,7 +117,7 @@ describe('refusals', () => {
     expect(isUp(a, 'n2#b')).toBe(false);
   });
 
-  test('a member that was removed knows of no later membership and stays out', async () => {
+  test('rejects a removed member, whose configuration is older', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     a.transport.setPeers([], 9);
     b.transport.setPeers([a.address], 5);
@@ -123,14 +125,14 @@ describe('refusals', () => {
     expect(b.links).toEqual([]);
   });
 
-  test('another incarnation at an address is WRONG_PEER', async () => {
+  test("rejects a different incarnation at a peer's address with WRONG_PEER", async () => {
     const [a, b] = [await node('n1#a'), await node('n2#new')];
     a.transport.setPeers([{ ...b.address, replica: 'n2#old' }]);
     await waitFor('the refusal', () => a.codes.includes('WRONG_PEER'));
     expect(a.links).toEqual([]);
   });
 
-  test('a second process with the same identity is IDENTITY_IN_USE while the first lives', async () => {
+  test('rejects a second process with the same identity with IDENTITY_IN_USE while the first is alive', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     await introduce(a, b);
     const copy = await node('n2#b');
@@ -138,33 +140,33 @@ describe('refusals', () => {
     await waitFor('the refusal', () => a.codes.includes('IDENTITY_IN_USE'));
     expect(isUp(copy, 'n1#a')).toBe(false);
     await b.transport.close();
-    await waitFor('the copy to be taken', () => isUp(copy, 'n1#a'));
+    await waitFor('the copy to be accepted', () => isUp(copy, 'n1#a'));
   });
 
-  test('no common version is VERSION', async () => {
+  test('rejects a peer without a common protocol version with VERSION', async () => {
     const a = await node('n1#a');
-    const answer = await exchange(a.address.port, helloOf({ versionMin: 98, versionMax: 99 }));
-    expect(answer.toString('latin1')).toContain('VERSION');
+    const response = await exchange(a.address.port, helloOf({ versionMin: 98, versionMax: 99 }));
+    expect(response.toString('latin1')).toContain('VERSION');
     expect(a.codes).toEqual(['VERSION']);
   });
 
-  test('who cannot prove the secret learns nothing, not even with a replayed proof', async () => {
+  test('rejects a wrong or replayed proof without sending its own proof', async () => {
     const a = await node('n1#a');
     const hello = new ByteWriter();
     hello.raw(helloOf({ channel: 'formation', clusterId: '' }));
     writeFrame(hello, FrameType.auth, (writer) => writer.raw(new Uint8Array(32)));
-    const answer = await exchange(a.address.port, hello.done());
-    expect(answer.toString('latin1')).toContain('BAD_SECRET');
+    const response = await exchange(a.address.port, hello.done());
+    expect(response.toString('latin1')).toContain('BAD_SECRET');
 
     // A proof that is valid for the first connection's challenge, sent on a second connection.
     const greeting = helloOf({ channel: 'formation', clusterId: '' });
-    const proof = prove('the right secret', 'client', framesOf(greeting)[0]!.payload, framesOf(answer)[0]!.payload);
+    const proof = prove('the right secret', 'client', framesOf(greeting)[0]!.payload, framesOf(response)[0]!.payload);
     const replay = new ByteWriter();
     replay.raw(greeting);
     writeFrame(replay, FrameType.auth, (writer) => writer.raw(proof));
     const second = await exchange(a.address.port, replay.done());
     expect(second.toString('latin1')).toContain('BAD_SECRET');
-    for (const bytes of [answer, second])
+    for (const bytes of [response, second])
       expect(framesOf(bytes).map(({ type }) => type)).toEqual([FrameType.challenge, FrameType.refuse]);
   });
 });
@@ -178,7 +180,7 @@ function framesOf(bytes: Buffer): { type: number; payload: Buffer }[] {
   return frames;
 }
 
-/** Sends bytes, answers everything that comes back until the other side closes. */
+/** Sends bytes and returns everything received until the other side closes the connection. */
 function exchange(port: number, bytes: Uint8Array): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const parts: Buffer[] = [];
@@ -189,8 +191,8 @@ function exchange(port: number, bytes: Uint8Array): Promise<Buffer> {
   });
 }
 
-describe('strangers', () => {
-  test('garbage is cut off at its first bytes, and peers notice nothing', async () => {
+describe('unauthenticated clients', () => {
+  test('closes connections that send garbage without affecting peers', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     await introduce(a, b);
     const garbage = Buffer.alloc(4_000_000, 0xa5);
@@ -203,7 +205,7 @@ describe('strangers', () => {
       });
     }
     expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(100_000_000);
-    // Once, although each came from another port.
+    // Logged once, although each connection came from a different port.
     expect(a.codes.filter((code) => code === 'PROTOCOL')).toHaveLength(1);
     b.transport.send('n1#a', { type: 'timeout-now', term: 3 }, 'control');
     await waitFor('a message', () => a.messages.length > 0);
@@ -211,7 +213,7 @@ describe('strangers', () => {
     expect(a.links.filter((line) => line.startsWith('down'))).toEqual([]);
   });
 
-  test('connections that say nothing are bounded in number', async () => {
+  test('limits the number of idle unauthenticated connections', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     const idle = Array.from({ length: 200 }, () => connect({ host: '127.0.0.1', port: a.address.port }));
     let closed = 0;
@@ -225,7 +227,7 @@ describe('strangers', () => {
     await introduce(a, b);
   });
 
-  test('who is refused and does not hang up is hung up on: its socket is not kept open for ever', async () => {
+  test('destroys a rejected connection that the client keeps open', async () => {
     const a = await node('n1#a');
     const socket = connect({ host: '127.0.0.1', port: a.address.port, allowHalfOpen: true });
     let reset = false;
@@ -240,25 +242,25 @@ describe('strangers', () => {
 });
 
 describe('links', () => {
-  test('a slow reader costs a bounded queue, and messages are dropped, not kept', async () => {
+  test('drops messages to a slow peer once the send queue is full', async () => {
     const dropped: string[] = [];
     const metrics = { messageDropped: (lane: string, reason: string) => void dropped.push(`${lane} ${reason}`) };
     const [a, b] = [await node('n1#a', { metrics }), await node('n2#b')];
     await introduce(a, b);
-    // A peer counts as linked before this lane is.
+    // The link is reported as up before the bulk lane is connected.
     await waitFor('the bulk lane', () => a.transport.send('n2#b', { type: 'timeout-now', term: 1 }, 'bulk'));
     await waitFor('its first message', () => b.messages.shift());
     dropped.length = 0;
     const big = { seq: 1, data: Buffer.alloc(900_000) };
-    // Nothing is read within one turn of the loop: to the sender the receiver does not read.
+    // The receiver cannot read during this event loop turn, so it looks slow to the sender.
     for (let i = 0; i < 40; i++) a.transport.send('n2#b', { type: 'forward', term: 1, proposals: [big] }, 'bulk');
     expect(dropped.filter((line) => line === 'bulk full').length).toBeGreaterThan(10);
-    await waitFor('what was taken', () => b.messages.length >= 40 - dropped.length);
+    await waitFor('the queued messages', () => b.messages.length >= 40 - dropped.length);
     a.transport.send('n2#b', { type: 'timeout-now', term: 2 }, 'bulk');
     await waitFor('the next one', () => b.messages.at(-1)?.message.type === 'timeout-now');
   });
 
-  test('a peer that restarts is linked again soon', async () => {
+  test('reconnects to a peer that restarts', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     await introduce(a, b);
     const port = b.address.port;
@@ -269,7 +271,7 @@ describe('links', () => {
     await waitFor('both links', () => isUp(a, 'n2#b') && isUp(again, 'n1#a'));
     await turn();
     again.transport.send('n1#a', { type: 'timeout-now', term: 9 }, 'control');
-    const heard = await waitFor('a message', () => a.messages.find(({ message }) => message.term === 9));
-    expect(heard.from).toBe('n2#b');
+    const received = await waitFor('a message', () => a.messages.find(({ message }) => message.term === 9));
+    expect(received.from).toBe('n2#b');
   });
 });

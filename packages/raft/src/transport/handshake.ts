@@ -1,13 +1,13 @@
 /**
- * Who is there: three small frames each way before anything else is believed.
+ * The authentication handshake, which must complete before any other frame is accepted.
  *
- *   client → hello      versions, channel, cluster, who I am, whom I expect, nonce, which membership I know, where I am
- *   server → challenge  version, cluster, who I am, nonce           | refuse code
+ *   client → hello      versions, channel, cluster, own id, expected id, nonce, configuration index, own address
+ *   server → challenge  version, cluster, own id, nonce             | refuse code
  *   client → auth       HMAC(secret, "client" + hello + challenge)
  *   server → ready      HMAC(secret, "server" + hello + challenge)  | refuse code
  *
- * Both sides prove that they know the secret, over the whole transcript with fresh nonces; the client first, so that a
- * stranger gets nothing to guess at. Encodings and proofs only; sockets are elsewhere.
+ * Both sides prove that they know the secret, over the whole transcript and with fresh nonces. The client goes first,
+ * so that an unauthenticated client gets no HMAC to attack offline. This file has only the encodings and proofs.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { ByteReader, FormatError } from '../codec/bytes.ts';
@@ -19,7 +19,7 @@ export const VERSION_MAX = 1;
 export const NONCE_BYTES = 32;
 export const SESSION_BYTES = 16;
 
-/** What a connection is for. */
+/** The purpose of a connection. */
 export const CHANNELS = ['control', 'bulk', 'snapshot', 'formation'] as const;
 export type Channel = (typeof CHANNELS)[number];
 
@@ -31,15 +31,15 @@ export interface Hello {
   /** '' before the cluster is formed. */
   readonly clusterId: string;
   readonly from: ReplicaId;
-  /** '' where any replica at this address will do. */
+  /** The replica that the sender expects to reach, or '' to accept any. */
   readonly to: ReplicaId | '';
-  /** Drawn by the process: tells a reconnect from a second process with the same identity. */
+  /** A random value per process. Distinguishes a reconnect from a second process with the same identity. */
   readonly session: string;
   readonly features: number;
   readonly nonce: Uint8Array;
-  /** Log index of the newest membership that the sender has in force. */
+  /** Log index of the sender's current configuration. */
   readonly confIndex: number;
-  /** Where the sender can be reached: one that we do not know yet could not be answered otherwise. Port 0: nowhere. */
+  /** The sender's address, so that a receiver that does not know it yet can dial back. Port 0 means none. */
   readonly host: string;
   readonly port: number;
 }
@@ -69,7 +69,7 @@ export function writeHello(writer: ByteWriter, hello: Hello): void {
   writer.u32(hello.port);
 }
 
-/** Later versions may append fields; what is here stays in place, so that versions can be compared at all. */
+/** Decodes a hello. Later versions may only append fields, so that version negotiation keeps working. */
 export function readHello(payload: Buffer): Hello {
   const reader = new ByteReader(payload);
   const versionMin = reader.u8();
@@ -106,7 +106,7 @@ export function readChallenge(payload: Buffer): Challenge {
   return { version, clusterName, clusterId, replica, features, nonce: reader.raw(NONCE_BYTES) };
 }
 
-/** The highest version that both speak, or null. */
+/** Returns the highest protocol version that both sides support, or null if there is none. */
 export function commonVersion(hello: Hello): number | null {
   const version = Math.min(hello.versionMax, VERSION_MAX);
   return version >= Math.max(hello.versionMin, VERSION_MIN) ? version : null;

@@ -1,6 +1,4 @@
-/**
- * Who this process is towards its peers; shared by everything that dials or accepts.
- */
+/** The local node's identity and credentials, shared by all code that dials or accepts connections. */
 import type { Index, ReplicaId } from '../core/types.ts';
 import type { Clock, Random } from '../driver/ports.ts';
 import type { TransportTls } from './options.ts';
@@ -11,22 +9,22 @@ export interface LocalIdentity {
   /** '' until the cluster is formed. */
   clusterId: string;
   readonly replica: ReplicaId;
-  /** Where peers reach this process; port 0 until it listens. */
-  reach: { readonly host: string; readonly port: number };
-  /** Log index of the newest membership in force here. */
+  /** The address at which peers reach this process. An ephemeral port is 0 until it is listening. */
+  address: { readonly host: string; readonly port: number };
+  /** Log index of the current local configuration. */
   confIndex: Index;
   readonly secret: string;
   readonly session: string;
-  /** For connections that are made from now on; whether there is any does not change. */
+  /** Credentials for new connections. They can be renewed, but TLS cannot be turned on or off. */
   tls: TransportTls | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly refusals: Refusals;
 }
 
-/** Bits of optional behaviour; either side may use what the other one announces. */
+/** Feature bits in the handshake. Each side may use the features that the other announces. */
 export const Feature = {
-  /** Reads frames that are MessagePack, see codec/packed.ts. */
+  /** Supports MessagePack frames; see codec/packed.ts. */
   packed: 1,
 } as const;
 export const FEATURES: number = Feature.packed;

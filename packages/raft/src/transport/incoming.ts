@@ -1,6 +1,6 @@
 /**
- * Accepts connections on the raft port and finds out who is there. Strangers cost little: few at a time, small frames,
- * a deadline, and nothing of theirs is decoded beyond the fixed fields of the handshake.
+ * Accepts connections on the Raft port and authenticates them. Unauthenticated connections are limited in number, frame
+ * size and duration, and only the fixed handshake fields are decoded.
  */
 import type { Server, Socket } from 'node:net';
 import { ByteWriter, FormatError } from '../codec/bytes.ts';
@@ -17,9 +17,9 @@ import type { RefusalCode, TransportTls } from './options.ts';
 import { certificateNames, listener, renewListener } from './tls.ts';
 
 export interface IncomingHandlers {
-  /** The peer has proved who it is: null to take the connection, or why not. */
+  /** Called after authentication. Returns null to accept the connection, or a code to reject it. */
   admit(hello: Hello): RefusalCode | null;
-  /** Takes over; frames follow from here on. */
+  /** Takes ownership of an accepted connection and handles all further frames. */
   accepted(connection: Connection, hello: Hello): void;
 }
 
@@ -27,8 +27,8 @@ export class Incoming {
   readonly #local: LocalIdentity;
   readonly #handlers: IncomingHandlers;
   readonly #server: Server;
-  /** Oldest first. */
-  readonly #strangers = new Set<Stranger>();
+  /** Handshakes in progress, oldest first. */
+  readonly #handshakes = new Set<PendingHandshake>();
 
   constructor(local: LocalIdentity, handlers: IncomingHandlers) {
     this.#local = local;
@@ -39,14 +39,14 @@ export class Incoming {
     });
   }
 
-  /** Resolves with the port that is listened on. */
+  /** Starts listening and resolves with the bound port. */
   listen(host: string, port: number): Promise<number> {
     return new Promise((resolve, reject) => {
-      // Those of an attempt that failed.
+      // Remove the listeners left by a failed attempt.
       this.#server.removeAllListeners('listening').once('error', reject);
       this.#server.listen({ host, port }, () => {
         this.#server.off('error', reject);
-        // Errors of a listening server (too many open files) must not end the process; the next accept may work.
+        // An accept error, such as too many open files, must not crash the process. The next accept may succeed.
         this.#server.on('error', () => undefined);
         const address = this.#server.address();
         resolve(typeof address === 'object' && address !== null ? address.port : port);
@@ -58,9 +58,9 @@ export class Incoming {
     renewListener(this.#server, tls);
   }
 
-  /** Stops listening. Connections are their owners' business. */
+  /** Stops listening and aborts pending handshakes. Accepted connections are closed by their owners. */
   close(): Promise<void> {
-    for (const stranger of [...this.#strangers]) stranger.drop();
+    for (const handshake of [...this.#handshakes]) handshake.drop();
     return new Promise((resolve) => {
       if (!this.#server.listening) return resolve();
       this.#server.close(() => resolve());
@@ -68,29 +68,31 @@ export class Incoming {
   }
 
   #connected(socket: Socket): void {
-    // The oldest gives way: an honest peer is done in milliseconds, whoever lingers is not one.
-    if (this.#strangers.size >= HANDSHAKES_MAX_COUNT) this.#strangers.values().next().value?.drop();
-    const stranger = new Stranger(this.#local, this.#handlers, socket, () => this.#strangers.delete(stranger));
-    this.#strangers.add(stranger);
+    // Evict the oldest handshake. A legitimate peer completes it within milliseconds.
+    if (this.#handshakes.size >= HANDSHAKES_MAX_COUNT) this.#handshakes.values().next().value?.drop();
+    const handshake = new PendingHandshake(this.#local, this.#handlers, socket, () =>
+      this.#handshakes.delete(handshake),
+    );
+    this.#handshakes.add(handshake);
   }
 }
 
-class Stranger {
+class PendingHandshake {
   readonly #local: LocalIdentity;
   readonly #handlers: IncomingHandlers;
   readonly #connection: Connection;
   readonly #remote: string;
   readonly #timer: { cancel(): void };
-  #over: (() => void) | null;
+  #onFinished: (() => void) | null;
   #hello: Hello | null = null;
   #helloBytes: Buffer = Buffer.alloc(0);
   #challengeBytes: Buffer = Buffer.alloc(0);
 
   // oxlint-disable-next-line max-params -- one caller, above
-  constructor(local: LocalIdentity, handlers: IncomingHandlers, socket: Socket, onOver: () => void) {
+  constructor(local: LocalIdentity, handlers: IncomingHandlers, socket: Socket, onFinished: () => void) {
     this.#local = local;
     this.#handlers = handlers;
-    this.#over = onOver;
+    this.#onFinished = onFinished;
     this.#remote = `${socket.remoteAddress}:${socket.remotePort}`;
     this.#timer = local.clock.setTimer(local.clock.nowMs() + HANDSHAKE_TIMEOUT_MS, () =>
       this.#connection.close('silent'),
@@ -99,7 +101,7 @@ class Stranger {
       onFrame: (type, payload) => this.#onFrame(type, payload),
       onClosed: (cause) => {
         this.#finish();
-        if (cause === 'protocol') local.refusals.note('PROTOCOL', 'in', { peer: socket.remoteAddress ?? 'a stranger' });
+        if (cause === 'protocol') local.refusals.note('PROTOCOL', 'in', { peer: socket.remoteAddress ?? 'unknown' });
       },
     });
   }
@@ -110,8 +112,8 @@ class Stranger {
 
   #finish(): void {
     this.#timer.cancel();
-    this.#over?.();
-    this.#over = null;
+    this.#onFinished?.();
+    this.#onFinished = null;
   }
 
   #refuse(code: RefusalCode, peer: ReplicaId, detail: string): void {

@@ -1,7 +1,7 @@
 /**
- * Keeps one outgoing connection to one peer: dials, redials with jittered backoff, and tells when it stands and why it
- * fell. When a peer closes the connection it dials again at once, because only that tells a process that is gone from a
- * connection that broke.
+ * Maintains one outgoing connection to a peer. Reconnects with jittered backoff and reports when the link goes up or
+ * down. If the peer closes the connection, it redials immediately to distinguish a dead process from a broken
+ * connection.
  */
 import type { ReplicaId } from '../core/types.ts';
 import type { Place, TimerHandle } from '../driver/ports.ts';
@@ -10,26 +10,26 @@ import type { CloseCause, Connection } from './connection.ts';
 import { FrameType } from './framing.ts';
 import type { LocalIdentity } from './identity.ts';
 import {
-  CLOSE_HEARD_MAX_MS,
+  RESET_IDLE_MAX_MS,
   DIAL_STALE_MS,
   PING_EVERY_MS,
   RECONNECT_MAX_MS,
   RECONNECT_MIN_MS,
-  RESET_VERDICT_MS,
-  SILENCE_MAX_MS,
+  RESET_CHECK_TIMEOUT_MS,
+  IDLE_TIMEOUT_MS,
 } from './limits.ts';
 import { DialError, dialPeer } from './outgoing.ts';
-import type { Places } from './places.ts';
+import type { PeerAddresses } from './peer-addresses.ts';
 
 export interface LaneDialerOptions {
   readonly local: LocalIdentity;
   readonly replica: ReplicaId;
-  readonly places: Places;
+  readonly addresses: PeerAddresses;
   readonly channel: 'control' | 'bulk';
   readonly maxFrameBytes: number;
   readonly maxQueueBytes: number;
   readonly onUp: () => void;
-  /** `reset`: the peer's process is gone. */
+  /** `reset` is true if the peer's process is gone. */
   readonly onDown: (reset: boolean) => void;
 }
 
@@ -38,7 +38,7 @@ export class LaneDialer {
   #connection: Connection | null = null;
   #cancelDial: (() => void) | null = null;
   #retry: TimerHandle | null = null;
-  #verdict: TimerHandle | null = null;
+  #resetCheck: TimerHandle | null = null;
   #delayMs = RECONNECT_MIN_MS;
   #pingedMs = 0;
   #dialledMs = 0;
@@ -50,7 +50,7 @@ export class LaneDialer {
     this.#options = options;
   }
 
-  /** The standing connection, or null. */
+  /** The established connection, or null. */
   get connection(): Connection | null {
     return this.#connection;
   }
@@ -59,8 +59,8 @@ export class LaneDialer {
     this.#dial();
   }
 
-  /** The peer has just been heard of: no reason to wait. */
-  poke(): void {
+  /** Skips the backoff and redials, because the peer has just connected to this node. */
+  redialNow(): void {
     if (this.#closed || this.#connection !== null) return;
     this.#delayMs = RECONNECT_MIN_MS;
     if (this.#retry !== null) {
@@ -69,17 +69,17 @@ export class LaneDialer {
       this.#dial();
     } else if (
       this.#options.local.clock.nowMs() - this.#dialledMs > DIAL_STALE_MS ||
-      this.#dialled !== this.#options.places.current
+      this.#dialled !== this.#options.addresses.current
     ) {
       this.#cancelDial?.();
     }
   }
 
-  /** Called by the transport's watch: pings, and gives up a peer that does not answer. */
+  /** Called periodically by the transport. Sends pings, and closes the connection if the peer has timed out. */
   watch(nowMs: number, isPeerBusy: boolean): void {
     const connection = this.#connection;
     if (connection === null) return;
-    if (!isPeerBusy && nowMs - connection.heardMs > SILENCE_MAX_MS) {
+    if (!isPeerBusy && nowMs - connection.lastReceivedMs > IDLE_TIMEOUT_MS) {
       connection.close('silent');
     } else if (nowMs - this.#pingedMs >= PING_EVERY_MS) {
       this.#pingedMs = nowMs;
@@ -90,7 +90,7 @@ export class LaneDialer {
   close(): void {
     this.#closed = true;
     this.#retry?.cancel();
-    this.#verdict?.cancel();
+    this.#resetCheck?.cancel();
     this.#cancelDial?.();
     const connection = this.#connection;
     this.#connection = null;
@@ -98,27 +98,27 @@ export class LaneDialer {
   }
 
   #dial(): void {
-    const { local, replica, places, channel } = this.#options;
-    const place = places.current;
-    const { result, cancel } = dialPeer(local, { ...place, channel, expected: replica });
+    const { local, replica, addresses, channel } = this.#options;
+    const address = addresses.current;
+    const { result, cancel } = dialPeer(local, { ...address, channel, expected: replica });
     this.#dialledMs = local.clock.nowMs();
-    this.#dialled = place;
+    this.#dialled = address;
     this.#cancelDial = cancel;
     result.then(
-      ({ connection }) => this.#connected(connection, place),
-      (error: unknown) => this.#failed(error, place),
+      ({ connection }) => this.#connected(connection, address),
+      (error: unknown) => this.#failed(error, address),
     );
   }
 
-  #connected(connection: Connection, place: Place): void {
-    const { local, places, maxFrameBytes, maxQueueBytes, onUp, onDown } = this.#options;
+  #connected(connection: Connection, address: Place): void {
+    const { local, addresses, maxFrameBytes, maxQueueBytes, onUp, onDown } = this.#options;
     this.#cancelDial = null;
     if (this.#closed || connection.closed) {
       connection.close('local');
-      if (!this.#closed) this.#failed(new DialError(null, 'reset'), place);
+      if (!this.#closed) this.#failed(new DialError(null, 'reset'), address);
       return;
     }
-    places.answered(place);
+    addresses.connected(address);
     this.#delayMs = RECONNECT_MIN_MS;
     connection.admit(maxFrameBytes, maxQueueBytes);
     connection.handlers = {
@@ -127,10 +127,10 @@ export class LaneDialer {
     };
     this.#connection = connection;
     this.#pingedMs = local.clock.nowMs();
-    // It closed and answers again at once: the process lives, only the connection was lost.
-    if (this.#verdict !== null) {
-      this.#verdict.cancel();
-      this.#verdict = null;
+    // The immediate redial succeeded, so the peer is alive and only the connection was lost.
+    if (this.#resetCheck !== null) {
+      this.#resetCheck.cancel();
+      this.#resetCheck = null;
       this.#up = false;
       onDown(false);
     }
@@ -141,10 +141,10 @@ export class LaneDialer {
   #lost(cause: CloseCause): void {
     if (this.#closed || this.#connection === null) return;
     const { clock } = this.#options.local;
-    const silentMs = clock.nowMs() - this.#connection.heardMs;
+    const silentMs = clock.nowMs() - this.#connection.lastReceivedMs;
     this.#connection = null;
-    if ((cause === 'peer-closed' || cause === 'reset') && silentMs < CLOSE_HEARD_MAX_MS) {
-      this.#verdict = clock.setTimer(clock.nowMs() + RESET_VERDICT_MS, () => this.#judge(true));
+    if ((cause === 'peer-closed' || cause === 'reset') && silentMs < RESET_IDLE_MAX_MS) {
+      this.#resetCheck = clock.setTimer(clock.nowMs() + RESET_CHECK_TIMEOUT_MS, () => this.#finishResetCheck(true));
       this.#dial();
     } else {
       this.#down(false);
@@ -152,33 +152,33 @@ export class LaneDialer {
     }
   }
 
-  #failed(error: unknown, place: Place): void {
+  #failed(error: unknown, address: Place): void {
     if (this.#closed) return;
     this.#cancelDial = null;
-    const { local, replica, places, channel } = this.#options;
+    const { local, replica, addresses, channel } = this.#options;
     const { refused, how } = error instanceof DialError ? error : new DialError(null, 'unreachable');
     if (refused !== null) {
-      const detail = `${errorText(error)} (${place.host}:${place.port})`;
+      const detail = `${errorText(error)} (${address.host}:${address.port})`;
       if (channel === 'control') local.refusals.note(refused, 'out', { peer: replica, detail });
-      // Another replica, or one that is not ready for peers: the process that we talked to is gone.
-      this.#judge(refused === 'WRONG_PEER' || refused === 'BUSY');
+      // A different replica, or one that is still starting, means that the previous process is gone.
+      this.#finishResetCheck(refused === 'WRONG_PEER' || refused === 'BUSY');
     } else {
-      this.#judge(true);
+      this.#finishResetCheck(true);
     }
-    // One that we gave up ourselves says nothing of the place; one that is not ready yet is the right one.
-    const given = refused === null && how === 'local';
-    const stays = given || refused === 'BUSY';
-    const triedAll = stays || places.failed(place, refused ?? how);
-    if (!triedAll) return this.#again(RECONNECT_MIN_MS);
+    // Stay on this address if the dial was canceled locally, or if the peer is there but still starting.
+    const canceled = refused === null && how === 'local';
+    const stays = canceled || refused === 'BUSY';
+    const triedAll = stays || addresses.failed(address, refused ?? how);
+    if (!triedAll) return this.#scheduleDial(RECONNECT_MIN_MS);
     if (refused !== null && refused !== 'BUSY') this.#delayMs = RECONNECT_MAX_MS;
     this.#backOff();
   }
 
-  /** The question whether the peer's process is gone has an answer. */
-  #judge(reset: boolean): void {
-    if (this.#verdict === null) return;
-    this.#verdict.cancel();
-    this.#verdict = null;
+  /** Ends a pending reset check and reports the link as down. `reset` is true if the peer's process is gone. */
+  #finishResetCheck(reset: boolean): void {
+    if (this.#resetCheck === null) return;
+    this.#resetCheck.cancel();
+    this.#resetCheck = null;
     this.#down(reset);
   }
 
@@ -191,10 +191,10 @@ export class LaneDialer {
   #backOff(): void {
     const delayMs = this.#delayMs;
     this.#delayMs = Math.min(delayMs * 2, RECONNECT_MAX_MS);
-    this.#again(delayMs);
+    this.#scheduleDial(delayMs);
   }
 
-  #again(delayMs: number): void {
+  #scheduleDial(delayMs: number): void {
     if (this.#closed || this.#retry !== null) return;
     const { clock, random } = this.#options.local;
     const jitteredMs = delayMs / 2 + random.integer(Math.ceil(delayMs));

@@ -1,4 +1,4 @@
-/** Peers of two versions on real sockets: each sends what the other one's handshake says that it reads. */
+/** Tests old and new peers over real sockets. Each must use only the encodings that the other has announced. */
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
@@ -11,7 +11,7 @@ import type { SnapshotMeta } from '../core/types.ts';
 import type { InboundSnapshot } from '../driver/ports.ts';
 import { systemClock } from '../driver/system.ts';
 import { Connection } from './connection.ts';
-import { answerFormation, askFormation } from './formation-hello.ts';
+import { serveFormation, requestFormation } from './formation-hello.ts';
 import type { FormationState } from './formation-hello.ts';
 import { FEATURES } from './identity.ts';
 import { acceptSnapshot, streamSnapshot } from './snapshot-stream.ts';
@@ -27,7 +27,7 @@ afterEach(() => {
   server = null;
 });
 
-/** Both ends of a connection after the handshake; each knows what the other one announced. */
+/** Returns both ends of a connection as after a handshake, each with the features that the other announced. */
 async function pair(dialler: number, listener: number): Promise<readonly [Connection, Connection]> {
   const listening = createServer();
   server = listening;
@@ -44,7 +44,7 @@ async function pair(dialler: number, listener: number): Promise<readonly [Connec
   return [own, other];
 }
 
-/** Whether what arrives here from now on is packed, frame by frame. */
+/** Records for each further incoming frame whether it is MessagePack. */
 function formsAt(connection: Connection): boolean[] {
   const forms: boolean[] = [];
   const { onFrame, onClosed } = connection.handlers;
@@ -59,12 +59,12 @@ function formsAt(connection: Connection): boolean[] {
 }
 
 describe.each([
-  ['both old', 0, 0],
-  ['an old one dials', 0, FEATURES],
-  ['an old one listens', FEATURES, 0],
-  ['both new', FEATURES, FEATURES],
+  ['both peers are old', 0, 0],
+  ['an old peer dials a new one', 0, FEATURES],
+  ['a new peer dials an old one', FEATURES, 0],
+  ['both peers are new', FEATURES, FEATURES],
 ])('%s', (_name, dialler, listener) => {
-  test('they tell one another what they know of the cluster', async () => {
+  test('exchanges formation state in an encoding that the peer supports', async () => {
     const [own, other] = await pair(dialler, listener);
     const state = (replica: string): FormationState => ({
       replica,
@@ -73,13 +73,13 @@ describe.each([
       members: CONF.voters,
       view: new Map([['n1', 'n1#a']]),
     });
-    answerFormation(other, () => state('n2#b'));
+    serveFormation(other, () => state('n2#b'));
     const forms = formsAt(other);
-    expect(await askFormation(own, state('n1#a'), systemClock)).toEqual(state('n2#b'));
+    expect(await requestFormation(own, state('n1#a'), systemClock)).toEqual(state('n2#b'));
     expect(forms).toEqual([listener === FEATURES]);
   });
 
-  test.each([{}, { checksum: 'abc' }])('a snapshot is announced as it is: %j', async (more) => {
+  test.each([{}, { checksum: 'abc' }])('transfers snapshot metadata unchanged: %j', async (more) => {
     const [own, other] = await pair(dialler, listener);
     const meta: SnapshotMeta = { index: 2 ** 40, term: 7, conf: CONF, digest: 'd', sizeBytes: 3, ...more };
     const received: Pick<InboundSnapshot, 'term' | 'meta' | 'from'>[] = [];
@@ -105,8 +105,8 @@ describe.each([
   });
 });
 
-test('any bytes are fields of the right types, or a FormatError', () => {
-  const asked = (payload: Buffer): unknown => {
+test('throws only FormatError for malformed MessagePack frames and wrong field types', () => {
+  const readFields = (payload: Buffer): unknown => {
     const fields = readPacked(payload);
     return fields === null ? null : [fields.text('replica'), fields.integer('term'), fields.snapshot('meta')];
   };
@@ -119,7 +119,7 @@ test('any bytes are fields of the right types, or a FormatError', () => {
   };
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
-      expect(outcome(() => asked(Buffer.from([0x81, ...bytes])))).toBeNull();
+      expect(outcome(() => readFields(Buffer.from([0x81, ...bytes])))).toBeNull();
     }),
     { numRuns: 2_000 },
   );

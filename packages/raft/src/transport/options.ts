@@ -1,11 +1,9 @@
-/**
- * What a transport is given. Types only.
- */
+/** Options and status types of the TCP transport. */
 import type { ReplicaId } from '../core/types.ts';
 import type { Clock, Place, Random, RaftLogger, RaftMetrics } from '../driver/ports.ts';
 import type { CloseCause } from './connection.ts';
 
-/** Mutual TLS between nodes. A certificate must carry its node's name (the part before `#`) as a DNS SAN or as its CN. */
+/** Mutual TLS credentials. A certificate must have its node's name (the part before `#`) as a DNS SAN or as its CN. */
 export interface TransportTls {
   readonly ca: string | Buffer;
   readonly cert: string | Buffer;
@@ -14,14 +12,14 @@ export interface TransportTls {
 
 export interface TcpTransportOptions {
   readonly listen: { readonly host: string; readonly port: number };
-  /** Where peers reach this node, if that is not where it listens. */
+  /** The address at which peers reach this node, if it differs from `listen`. */
   readonly advertise?: { readonly host: string; readonly port: number };
   readonly clusterName: string;
-  /** This node on this disk. */
+  /** The replica id of this node. */
   readonly replica: ReplicaId;
-  /** Known after formation, see {@link TcpTransport.joined}; '' before. */
+  /** The cluster id, or '' before formation; see {@link TcpTransport.joined}. */
   readonly clusterId: string;
-  /** Shared secret of the cluster. '' authenticates nobody: only for loopback and tests. */
+  /** The shared secret of the cluster. '' provides no authentication and is only for loopback and tests. */
   readonly secret: string;
   readonly tls?: TransportTls;
   readonly logger?: RaftLogger;
@@ -44,10 +42,10 @@ export type RefusalCode =
 
 export interface PeerContact {
   readonly replica: ReplicaId;
-  /** A connection to it stands. */
+  /** Whether an outgoing connection to the peer is established. */
   readonly reached: boolean;
-  /** A connection from it stands. */
+  /** Whether an incoming connection from the peer is established. */
   readonly heard: boolean;
-  /** Where it was looked for in vain, and what came of that; empty once it answered. */
+  /** The addresses that could not be reached, with the reasons. Cleared when a connection succeeds. */
   readonly faults: readonly { readonly place: Place; readonly why: RefusalCode | CloseCause }[];
 }

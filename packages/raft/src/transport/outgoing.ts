@@ -1,6 +1,4 @@
-/**
- * Dials a peer and proves both identities. Resolves with a connection on which the channel's own frames may follow.
- */
+/** Dials a peer and performs the client side of the handshake. The result is a mutually authenticated connection. */
 import { ByteReader, ByteWriter, FormatError } from '../codec/bytes.ts';
 import { replicaName } from '../core/conf-change.ts';
 import type { ReplicaId } from '../core/types.ts';
@@ -14,17 +12,17 @@ import type { LocalIdentity } from './identity.ts';
 import { DIAL_TIMEOUT_MS } from './limits.ts';
 import type { RefusalCode } from './options.ts';
 import { isRefusalCode } from './refusals.ts';
-import { certificateNames, dial, isCertificateFault } from './tls.ts';
+import { certificateNames, dial, isCertificateError } from './tls.ts';
 
 export interface DialTarget {
   readonly host: string;
   readonly port: number;
   readonly channel: Channel;
-  /** '' where any replica at this address will do. */
+  /** The replica that is expected at this address, or '' to accept any. */
   readonly expected: ReplicaId | '';
 }
 
-/** Why there is no connection: the peer (or we) refused, or the network did. */
+/** A failed dial. `refused` is set if either side rejected the handshake. Otherwise `how` has the network error. */
 export class DialError extends Error {
   readonly refused: RefusalCode | null;
   readonly how: CloseCause;
@@ -42,7 +40,7 @@ export interface Dialled {
   readonly peer: ReplicaId;
 }
 
-/** Starts to dial; `cancel` gives up. */
+/** Starts dialing a peer. `cancel` aborts the attempt. */
 export function dialPeer(
   local: LocalIdentity,
   target: DialTarget,
@@ -85,16 +83,16 @@ class Attempt {
       features: FEATURES,
       nonce: random.bytes(NONCE_BYTES),
       confIndex: local.confIndex,
-      ...local.reach,
+      ...local.address,
     });
     this.#hello = writer.done();
     const socket = dial(target, local.tls, () => {
       this.#connection.send(FrameType.hello, (frame) => frame.raw(this.#hello));
     });
-    // Before the connection's own handler, which knows of sockets only.
+    // Registered before the connection's own error handler, which does not recognize certificate errors.
     socket.on('error', (error: NodeJS.ErrnoException) => {
       const code = error.code ?? '';
-      if (local.tls && isCertificateFault(code)) this.fail('BAD_CERTIFICATE', 'local', code);
+      if (local.tls && isCertificateError(code)) this.fail('BAD_CERTIFICATE', 'local', code);
     });
     this.#connection = new Connection(socket, clock, {
       onFrame: (type, payload) => this.#onFrame(type, payload),
@@ -121,7 +119,7 @@ class Attempt {
       const code = reader.text();
       this.fail(isRefusalCode(code) ? code : 'PROTOCOL', 'local', 'reported by the peer');
     } else if (type === FrameType.challenge && this.#challenge === null) {
-      this.#answer(payload);
+      this.#respondToChallenge(payload);
     } else if (type === FrameType.ready && this.#challenge !== null && this.#challengeBytes !== null) {
       this.#finish(payload, this.#challenge, this.#challengeBytes);
     } else {
@@ -129,7 +127,7 @@ class Attempt {
     }
   }
 
-  #answer(payload: Buffer): void {
+  #respondToChallenge(payload: Buffer): void {
     const challenge = readChallenge(payload);
     const { clusterName, clusterId, secret, tls } = this.#local;
     const { expected } = this.#target;
@@ -155,7 +153,7 @@ class Attempt {
     this.#settled = true;
     this.#timer.cancel();
     this.#connection.features = challenge.features;
-    // Until the owner takes over, a close must not be lost.
+    // Ignore events until the owner installs its handlers. It can detect an early close with `connection.closed`.
     this.#connection.handlers = { onFrame: () => undefined, onClosed: () => undefined };
     this.#resolve({ connection: this.#connection, peer: challenge.replica });
   }

@@ -1,6 +1,6 @@
 /**
- * One clear line in the log for each kind of refused connection, once in a while: a peer with the wrong secret tries
- * again every second for days.
+ * Logs rejected connections with a hint for the operator. Logging is rate-limited, since a misconfigured peer retries
+ * every second indefinitely.
  */
 import type { RaftLogger, RaftMetrics } from '../driver/ports.ts';
 import { LOG_REPEAT_MS } from './limits.ts';
@@ -20,7 +20,7 @@ const HINTS: Record<RefusalCode, string> = {
 };
 
 const REMEMBERED_MAX_COUNT = 1_000;
-/** Strangers choose their names: together they get no more lines than this in the time of one. */
+/** Maximum log lines per LOG_REPEAT_MS for all peers together, since unauthenticated clients can claim any name. */
 const LINES_MAX_COUNT = 50;
 
 export class Refusals {
@@ -37,7 +37,7 @@ export class Refusals {
     this.#nowMs = nowMs;
   }
 
-  /** `direction`: who was refused by whom. */
+  /** Counts and logs a rejection. `direction` is 'in' for an incoming connection and 'out' for a dial. */
   note(code: RefusalCode, direction: 'in' | 'out', fields: { readonly peer: string; readonly detail?: string }): void {
     this.#metrics.connectionRefused?.(code);
     if (code === 'BUSY') return;

@@ -1,4 +1,4 @@
-/** The sending end of a snapshot stream, with a receiver that stops half way: it must be given up, or its slot is lost. */
+/** Tests that a snapshot sender times out on a stuck receiver. Otherwise the transfer would hold its slot forever. */
 import { connect, createServer } from 'node:net';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
@@ -19,7 +19,7 @@ afterEach(() => {
   server?.close();
 });
 
-/** A clock that stands still; what waits for it is rung by hand. */
+/** A clock that does not advance. The test fires its timers manually. */
 class StoppedClock implements Clock {
   readonly pending = new Set<() => void>();
   readonly nowMs = (): number => 0;
@@ -31,7 +31,7 @@ class StoppedClock implements Clock {
   };
 }
 
-/** A stream to a receiver that answers where to resume, and then only what `receive` does. */
+/** Streams a snapshot to a receiver that sends the resume offset and then hands its socket to `receive`. */
 async function streaming(receive: (socket: Socket) => void, bytes: number) {
   const listener = createServer({ noDelay: true }, (socket) => {
     sockets.push(socket);
@@ -59,17 +59,17 @@ async function streaming(receive: (socket: Socket) => void, bytes: number) {
   return { failure, clock, socket };
 }
 
-test('a receiver that took everything and never says that it has it is given up', async () => {
+test('times out if the receiver reads the whole snapshot but never confirms it', async () => {
   let received = 0;
   const { failure, clock } = await streaming((socket) => socket.on('data', (part) => (received += part.length)), 1_000);
   await waitFor('the last chunk', () => received > 1_000 && clock.pending.size === 1);
-  for (const ring of clock.pending) ring();
+  for (const fire of clock.pending) fire();
   expect(await failure).toContain('silent');
 });
 
-test('a receiver that takes no more is given up', async () => {
+test('times out if the receiver stops reading the snapshot', async () => {
   const { failure, clock, socket } = await streaming((other) => other.pause(), 64 * SNAPSHOT_FRAME_BYTES);
   await waitFor('a full socket', () => socket.writableNeedDrain && clock.pending.size === 1);
-  for (const ring of clock.pending) ring();
+  for (const fire of clock.pending) fire();
   expect(await failure).toContain('silent');
 });

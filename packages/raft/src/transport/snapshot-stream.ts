@@ -1,6 +1,6 @@
 /**
- * A snapshot on a connection of its own: announced, resumed where the last attempt broke off, sent with backpressure, and
- * confirmed only when the receiver has stored and verified it.
+ * Streams a snapshot over a dedicated connection, with backpressure. An interrupted transfer resumes at the receiver's
+ * offset. The receiver confirms only after it has stored and verified the snapshot.
  *
  *   sender → begin (term, meta)   receiver → resume (offset)
  *   sender → chunk … end          receiver → done (ok, reason)
@@ -13,7 +13,7 @@ import type { Clock, TransportHandlers } from '../driver/ports.ts';
 import type { Connection } from './connection.ts';
 import { FrameType } from './framing.ts';
 import { Feature } from './identity.ts';
-import { SNAPSHOT_ANSWER_TIMEOUT_MS, SNAPSHOT_FRAME_BYTES, SNAPSHOT_WAITING_MAX_COUNT } from './limits.ts';
+import { SNAPSHOT_RESPONSE_TIMEOUT_MS, SNAPSHOT_FRAME_BYTES, SNAPSHOT_WAITING_MAX_COUNT } from './limits.ts';
 
 export interface OutboundSnapshot {
   readonly term: Term;
@@ -21,39 +21,39 @@ export interface OutboundSnapshot {
   readonly read: (offsetBytes: number) => AsyncIterable<Uint8Array>;
 }
 
-/** Resolves when the receiver confirmed; rejects with its reason or with how the connection ended. */
+/** Sends a snapshot. Resolves when the receiver confirms it, and rejects if it refuses or the connection closes. */
 export async function streamSnapshot(connection: Connection, snapshot: OutboundSnapshot, clock: Clock): Promise<void> {
-  const answers = new Answers(connection);
+  const responses = new Responses(connection);
   const { term, meta } = snapshot;
   connection.send(FrameType.snapshotBegin, (writer) => {
     if ((connection.features & Feature.packed) !== 0) return writePacked(writer, { term, meta });
     writer.u53(term);
     writeSnapshotMeta(writer, meta);
   });
-  const inTime = <T>(wait: Promise<T>): Promise<T> => {
-    const timer = clock.setTimer(clock.nowMs() + SNAPSHOT_ANSWER_TIMEOUT_MS, () => connection.close('silent'));
+  const withTimeout = <T>(wait: Promise<T>): Promise<T> => {
+    const timer = clock.setTimer(clock.nowMs() + SNAPSHOT_RESPONSE_TIMEOUT_MS, () => connection.close('silent'));
     return wait.finally(() => timer.cancel());
   };
   try {
-    const resumeAt = new ByteReader(await inTime(answers.next(FrameType.snapshotResume))).u53();
+    const resumeAt = new ByteReader(await withTimeout(responses.next(FrameType.snapshotResume))).u53();
     for await (const chunk of snapshot.read(resumeAt)) {
       for (let at = 0; at < chunk.length; at += SNAPSHOT_FRAME_BYTES) {
         const part = chunk.subarray(at, at + SNAPSHOT_FRAME_BYTES);
         connection.send(FrameType.snapshotChunk, (writer) => writer.raw(part));
-        await inTime(connection.drained());
-        if (connection.closed) throw await answers.failure();
+        await withTimeout(connection.drained());
+        if (connection.closed) throw await responses.failure();
       }
     }
     connection.send(FrameType.snapshotEnd, () => undefined);
-    const done = new ByteReader(await inTime(answers.next(FrameType.snapshotDone)));
-    if (!done.bool()) throw new Error(`the receiver refused it: ${done.text()}`);
+    const done = new ByteReader(await withTimeout(responses.next(FrameType.snapshotDone)));
+    if (!done.bool()) throw new Error(`the receiver rejected the snapshot: ${done.text()}`);
   } finally {
     connection.end();
   }
 }
 
 /** The receiver's frames, awaited one at a time. */
-class Answers {
+class Responses {
   #waiting: { type: number; resolve: (payload: Buffer) => void; reject: (error: Error) => void } | null = null;
   #held: { type: number; payload: Buffer } | null = null;
   #failure: Error | null = null;
@@ -62,11 +62,11 @@ class Answers {
     connection.handlers = {
       onFrame: (type, payload) => {
         if (type === FrameType.pong) return;
-        // A refusal may come at any time; it ends the transfer.
+        // The receiver may reject the snapshot at any time, which ends the transfer.
         if (type === FrameType.snapshotDone && this.#waiting?.type !== type) {
           const reader = new ByteReader(payload);
           if (!reader.bool()) {
-            this.#fail(new Error(`the receiver refused it: ${reader.text()}`));
+            this.#fail(new Error(`the receiver rejected the snapshot: ${reader.text()}`));
             connection.close('local');
             return;
           }
@@ -74,7 +74,7 @@ class Answers {
         this.#held = { type, payload };
         this.#match();
       },
-      onClosed: (cause) => this.#fail(new Error(`connection over: ${cause}`)),
+      onClosed: (cause) => this.#fail(new Error(`connection closed: ${cause}`)),
     };
   }
 
@@ -87,7 +87,7 @@ class Answers {
   }
 
   failure(): Promise<Error> {
-    return Promise.resolve(this.#failure ?? new Error('connection over'));
+    return Promise.resolve(this.#failure ?? new Error('connection closed'));
   }
 
   #match(): void {
@@ -139,7 +139,7 @@ export function acceptSnapshot(connection: Connection, from: ReplicaId, handlers
         throw new FormatError(`frame ${type} in a snapshot stream`);
       }
     },
-    onClosed: (cause) => chunks.fail(new Error(`connection over: ${cause}`)),
+    onClosed: (cause) => chunks.fail(new Error(`connection closed: ${cause}`)),
   };
 }
 
@@ -153,7 +153,7 @@ function readBegin(payload: Buffer): Pick<OutboundSnapshot, 'term' | 'meta'> {
   return { term, meta };
 }
 
-/** Chunks between the socket and the disk; pauses the socket while the disk is behind. */
+/** Buffers chunks between the socket and the disk, and pauses the socket if the disk falls behind. */
 class ChunkQueue implements AsyncIterable<Uint8Array> {
   readonly #connection: Connection;
   readonly #chunks: Buffer[] = [];

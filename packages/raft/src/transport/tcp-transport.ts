@@ -1,7 +1,7 @@
 /**
- * Authenticated message passing over TCP. Each node dials two connections to every peer and sends on those, one for
- * control and one for log data, so that bulk never delays a heartbeat; what peers send arrives on connections that they
- * dialled. Sending never blocks: what does not fit, or has no connection, is dropped and counted; raft sends it again.
+ * Authenticated messaging over TCP. Each node dials two connections to every peer, for control messages and log data,
+ * so that bulk traffic never delays a heartbeat. It sends on these and receives on the connections that peers dialed.
+ * Sends never block: without a connection or queue space, a message is dropped and counted, and Raft retries.
  */
 import { messageTag, readMessage, writeMessage } from '../codec/messages.ts';
 import type { Lane } from '../core/effects.ts';
@@ -12,33 +12,27 @@ import { FormatError } from '../codec/bytes.ts';
 import type { PeerAddress, RaftMetrics, TimerHandle, Transport, TransportHandlers } from '../driver/ports.ts';
 import { silentLogger, systemClock, systemRandom } from '../driver/system.ts';
 import type { Connection } from './connection.ts';
-import { answerFormation, askFormation } from './formation-hello.ts';
+import { serveFormation, requestFormation } from './formation-hello.ts';
 import type { FormationState } from './formation-hello.ts';
 import { FrameType, MESSAGE_TAG_MAX } from './framing.ts';
 import { SESSION_BYTES } from './handshake.ts';
 import type { Hello } from './handshake.ts';
 import type { LocalIdentity } from './identity.ts';
 import { Incoming } from './incoming.ts';
-import { LaneDialer } from './lane-dialer.ts';
 import * as limits from './limits.ts';
 import type { PeerContact, RefusalCode, TcpTransportOptions, TransportTls } from './options.ts';
 import { dialPeer } from './outgoing.ts';
 import type { DialTarget } from './outgoing.ts';
-import { Places } from './places.ts';
+import { createPeer, type Peer } from './peer.ts';
+import { PeerAddresses } from './peer-addresses.ts';
 import { Refusals } from './refusals.ts';
 import { acceptSnapshot, streamSnapshot } from './snapshot-stream.ts';
 import { trustedBy } from './tls.ts';
 
-interface Peer {
-  readonly places: Places;
-  readonly control: LaneDialer;
-  readonly bulk: LaneDialer;
-}
-
 interface Accepted {
   readonly connection: Connection;
   readonly hello: Hello;
-  readonly silenceMaxMs: number;
+  readonly idleTimeoutMs: number;
 }
 
 export class TcpTransport implements Transport {
@@ -48,14 +42,14 @@ export class TcpTransport implements Transport {
   readonly #incoming: Incoming;
   readonly #peers = new Map<ReplicaId, Peer>();
   readonly #accepted = new Set<Accepted>();
-  /** How to end each connection that was dialled for one purpose only. */
-  readonly #errands = new Set<() => void>();
-  #book: readonly PeerAddress[] = [];
-  /** Members of a later membership than ours, and the index of that: see {@link TcpTransport.setPeers}. */
-  readonly #guests = new Map<ReplicaId, { readonly address: PeerAddress; readonly confIndex: Index }>();
+  /** Functions that abort the one-off connections for snapshots and formation. */
+  readonly #oneOffConnections = new Set<() => void>();
+  #addresses: readonly PeerAddress[] = [];
+  /** Provisionally accepted members of a newer configuration, with its index. See {@link TcpTransport.setPeers}. */
+  readonly #provisional = new Map<ReplicaId, { readonly address: PeerAddress; readonly confIndex: Index }>();
   #handlers: TransportHandlers | null = null;
   #formation: (() => FormationState) | null = null;
-  /** Peers that have announced long work. Their connections stay open although they are silent. */
+  /** Peers that have announced that they are busy. Their connections do not time out meanwhile. */
   readonly #busyUntilMs = new Map<ReplicaId, number>();
   #port = 0;
   #listening: Promise<void> | null = null;
@@ -71,7 +65,7 @@ export class TcpTransport implements Transport {
       clusterName: options.clusterName,
       clusterId: options.clusterId,
       replica: options.replica,
-      reach: options.advertise ?? options.listen,
+      address: options.advertise ?? options.listen,
       confIndex: 0,
       secret: options.secret,
       session: Buffer.from(random.bytes(SESSION_BYTES)).toString('hex'),
@@ -82,11 +76,11 @@ export class TcpTransport implements Transport {
     };
     this.#incoming = new Incoming(this.#local, {
       admit: (hello) => this.#admit(hello),
-      accepted: (connection, hello) => this.#take(connection, hello),
+      accepted: (connection, hello) => this.#accept(connection, hello),
     });
   }
 
-  /** Port that is listened on; known after `listen`. */
+  /** The bound port. Available after `listen`. */
   get port(): number {
     return this.#port;
   }
@@ -95,41 +89,41 @@ export class TcpTransport implements Transport {
     return this.#local.replica;
   }
 
-  /** Everyone this node knows of, itself included. */
+  /** All replicas that this node knows, including itself. */
   get members(): readonly ReplicaId[] {
-    return [this.#local.replica, ...this.#book.map((peer) => peer.replica)];
+    return [this.#local.replica, ...this.#addresses.map((peer) => peer.replica)];
   }
 
-  /** What is known of the way to each peer and back. */
+  /** The connectivity to and from each peer. */
   get contacts(): readonly PeerContact[] {
-    return [...this.#peers].map(([replica, { places, control }]) => ({
+    return [...this.#peers].map(([replica, { addresses, control }]) => ({
       replica,
       reached: control.connection !== null,
       heard: [...this.#accepted].some(({ hello }) => hello.from === replica && hello.channel === 'control'),
-      faults: places.faults,
+      faults: addresses.failures,
     }));
   }
 
-  /** Listens, so that formation can be answered; `start` does it too. */
+  /** Starts listening, so that formation requests can be served. `start` also calls this. */
   listen(): Promise<void> {
     this.#listening ??= this.#incoming.listen(this.#options.listen.host, this.#options.listen.port).then((port) => {
       this.#port = port;
-      if (this.#local.reach.port === 0) this.#local.reach = { ...this.#local.reach, port };
+      if (this.#local.address.port === 0) this.#local.address = { ...this.#local.address, port };
       this.#watchLater();
     });
-    // A failed attempt can be repeated.
+    // Allow a retry after a failure.
     this.#listening.catch(() => (this.#listening = null));
     return this.#listening;
   }
 
-  /** The cluster that this node belongs to is known now. */
+  /** Sets the cluster id after formation. */
   joined(clusterId: string): void {
     this.#local.clusterId = clusterId;
   }
 
   /**
-   * New certificates, for connections that are made from now on; those that stand go on unless the authority of their peer is
-   * trusted no more. Throws where they cannot be used; nothing changes then.
+   * Uses new certificates for future connections. Existing connections stay open unless the peer's CA is no longer
+   * trusted. Throws and changes nothing if the certificates are invalid.
    */
   renewTls(tls: TransportTls): void {
     const isTrusted = trustedBy(tls);
@@ -142,7 +136,7 @@ export class TcpTransport implements Transport {
     }
   }
 
-  /** What peers that look for a cluster are told. */
+  /** Sets the source of the state that is returned to formation requests. */
   answerFormation(state: () => FormationState): void {
     this.#formation = state;
   }
@@ -150,30 +144,30 @@ export class TcpTransport implements Transport {
   async start(handlers: TransportHandlers): Promise<void> {
     await this.listen();
     this.#handlers = handlers;
-    this.setPeers(this.#book);
+    this.setPeers(this.#addresses);
   }
 
   setPeers(peers: readonly PeerAddress[], confIndex: Index = this.#local.confIndex): void {
     this.#local.confIndex = confIndex;
-    for (const [replica, guest] of this.#guests) if (guest.confIndex <= confIndex) this.#guests.delete(replica);
+    for (const [replica, peer] of this.#provisional) if (peer.confIndex <= confIndex) this.#provisional.delete(replica);
     const known = new Set(peers.map((peer) => peer.replica));
-    const guests = [...this.#guests.values()]
+    const provisional = [...this.#provisional.values()]
       .map(({ address }) => address)
       .filter(({ replica }) => !known.has(replica));
-    this.#book = [...peers, ...guests].filter((peer) => peer.replica !== this.#local.replica);
+    this.#addresses = [...peers, ...provisional].filter((peer) => peer.replica !== this.#local.replica);
     if (this.#handlers === null || this.#closed) return;
-    const wanted = new Map(this.#book.map((peer) => [peer.replica, peer]));
-    for (const [replica, { places }] of this.#peers) {
+    const wanted = new Map(this.#addresses.map((peer) => [peer.replica, peer]));
+    for (const [replica, { addresses }] of this.#peers) {
       const next = wanted.get(replica);
       if (next === undefined) {
         this.#drop(replica, true);
-      } else if (!places.give([next, ...(next.others ?? [])])) {
+      } else if (!addresses.setConfigured([next, ...(next.others ?? [])])) {
         this.#drop(replica, false);
-        this.#add(replica, places, this.#handlers);
+        this.#add(replica, addresses, this.#handlers);
       }
     }
-    for (const { replica, others = [], ...place } of this.#book)
-      if (!this.#peers.has(replica)) this.#add(replica, new Places([place, ...others]), this.#handlers);
+    for (const { replica, others = [], ...address } of this.#addresses)
+      if (!this.#peers.has(replica)) this.#add(replica, new PeerAddresses([address, ...others]), this.#handlers);
   }
 
   send(to: ReplicaId, message: Message, lane: Lane): boolean {
@@ -196,19 +190,19 @@ export class TcpTransport implements Transport {
     meta: SnapshotMeta,
     read: (offsetBytes: number) => AsyncIterable<Uint8Array>,
   ): Promise<void> {
-    const place = this.#peers.get(to)?.places.current;
-    if (!place) throw new Error(`no address of ${to}`);
-    await this.#with({ ...place, channel: 'snapshot', expected: to }, (connection) => {
+    const address = this.#peers.get(to)?.addresses.current;
+    if (!address) throw new Error(`no address is known for ${to}`);
+    await this.#withConnection({ ...address, channel: 'snapshot', expected: to }, (connection) => {
       connection.admit(limits.FRAME_CONTROL_MAX_BYTES, limits.QUEUE_BULK_MAX_BYTES);
       return streamSnapshot(connection, { term, meta, read }, this.#local.clock);
     });
   }
 
-  /** Asks whoever listens there about its cluster, and tells about ours. */
+  /** Exchanges formation state with the node at this address. */
   askFormation(host: string, port: number, own: FormationState): Promise<FormationState> {
-    return this.#with({ host, port, channel: 'formation', expected: '' }, (connection) => {
+    return this.#withConnection({ host, port, channel: 'formation', expected: '' }, (connection) => {
       connection.admit(limits.FRAME_CONTROL_MAX_BYTES, limits.FRAME_CONTROL_MAX_BYTES);
-      return askFormation(connection, own, this.#local.clock);
+      return requestFormation(connection, own, this.#local.clock);
     });
   }
 
@@ -217,19 +211,19 @@ export class TcpTransport implements Transport {
     this.#closed = true;
     this.#watch?.cancel();
     for (const replica of [...this.#peers.keys()]) this.#drop(replica, false);
-    for (const cancel of [...this.#errands]) cancel();
+    for (const cancel of [...this.#oneOffConnections]) cancel();
     const closing = this.#incoming.close();
     for (const { connection } of [...this.#accepted]) connection.end();
     for (const { connection } of [...this.#accepted]) connection.socket.destroy();
     await closing;
   }
 
-  /** Dials for one errand and closes afterwards, or when the transport closes. */
-  async #with<T>(target: DialTarget, run: (connection: Connection) => Promise<T>): Promise<T> {
+  /** Runs `run` on a one-off connection, which is closed afterwards or when the transport closes. */
+  async #withConnection<T>(target: DialTarget, run: (connection: Connection) => Promise<T>): Promise<T> {
     const { result, cancel } = dialPeer(this.#local, target);
     let end = cancel;
-    const errand = (): void => end();
-    this.#errands.add(errand);
+    const abort = (): void => end();
+    this.#oneOffConnections.add(abort);
     try {
       const { connection } = await result;
       end = () => connection.close('local');
@@ -239,35 +233,15 @@ export class TcpTransport implements Transport {
         connection.end();
       }
     } finally {
-      this.#errands.delete(errand);
+      this.#oneOffConnections.delete(abort);
     }
   }
 
-  #add(replica: ReplicaId, places: Places, handlers: TransportHandlers): void {
-    const local = this.#local;
-    const control = new LaneDialer({
-      local,
-      replica,
-      places,
-      channel: 'control',
-      maxFrameBytes: limits.FRAME_CONTROL_MAX_BYTES,
-      maxQueueBytes: limits.QUEUE_CONTROL_MAX_BYTES,
-      onUp: () => handlers.onLinkUp(replica),
-      onDown: (reset) => handlers.onLinkDown(replica, reset),
-    });
-    const bulk = new LaneDialer({
-      local,
-      replica,
-      places,
-      channel: 'bulk',
-      maxFrameBytes: limits.FRAME_BULK_MAX_BYTES,
-      maxQueueBytes: limits.QUEUE_BULK_MAX_BYTES,
-      onUp: () => undefined,
-      onDown: () => undefined,
-    });
-    this.#peers.set(replica, { places, control, bulk });
-    control.start();
-    bulk.start();
+  #add(replica: ReplicaId, addresses: PeerAddresses, handlers: TransportHandlers): void {
+    const peer = createPeer(this.#local, replica, addresses, handlers);
+    this.#peers.set(replica, peer);
+    peer.control.start();
+    peer.bulk.start();
   }
 
   #drop(replica: ReplicaId, withAccepted: boolean): void {
@@ -287,46 +261,48 @@ export class TcpTransport implements Transport {
     if (hello.channel === 'formation') return this.#formation === null ? 'BUSY' : null;
     if (this.#handlers === null || this.#local.clusterId === '') return 'BUSY';
     if (hello.clusterId !== this.#local.clusterId) return 'WRONG_CLUSTER';
-    if (!this.#book.some((peer) => peer.replica === hello.from) && !this.#takeIn(hello)) return 'NOT_MEMBER';
-    return this.#ownIdentity(hello) ? null : 'IDENTITY_IN_USE';
+    if (!this.#addresses.some((peer) => peer.replica === hello.from) && !this.#admitProvisionally(hello))
+      return 'NOT_MEMBER';
+    return this.#claimIdentity(hello) ? null : 'IDENTITY_IN_USE';
   }
 
   /**
-   * A replica that we do not know, but that has proved to be of this cluster and knows of a later membership than we do: it
-   * may be the leader by that membership, and the only one who can tell us of it. One that was removed knows of no later
-   * one. (Raft's messages may come from anyone: §4.2.2 of the thesis.)
+   * Provisionally accepts an unknown, authenticated replica whose configuration is newer than the local one. It may be
+   * the leader, and the only source of that configuration. A removed replica never has a newer one. (Raft accepts
+   * messages from servers outside the configuration: §4.2.2 of the thesis.)
    */
-  #takeIn({ from, confIndex, host, port }: Hello): boolean {
-    if (confIndex <= this.#local.confIndex || this.#guests.size >= limits.GUESTS_MAX_COUNT) return false;
+  #admitProvisionally({ from, confIndex, host, port }: Hello): boolean {
+    if (confIndex <= this.#local.confIndex || this.#provisional.size >= limits.PROVISIONAL_PEERS_MAX_COUNT)
+      return false;
     if (host === '' || port === 0 || port > limits.PORT_MAX) return false;
-    this.#guests.set(from, { address: { replica: from, host, port }, confIndex });
-    this.setPeers(this.#book);
+    this.#provisional.set(from, { address: { replica: from, host, port }, confIndex });
+    this.setPeers(this.#addresses);
     return true;
   }
 
-  /** False while another process with this identity is surely alive; connections of one that is not are closed. */
-  #ownIdentity(hello: Hello): boolean {
+  /** Returns false if another live process has this identity. Otherwise closes any stale connections that use it. */
+  #claimIdentity(hello: Hello): boolean {
     const nowMs = this.#local.clock.nowMs();
     const others = [...this.#accepted].filter(
       (accepted) => accepted.hello.from === hello.from && accepted.hello.session !== hello.session,
     );
-    if (others.some(({ connection }) => nowMs - connection.heardMs < limits.IDENTITY_HELD_MS)) return false;
+    if (others.some(({ connection }) => nowMs - connection.lastReceivedMs < limits.IDENTITY_HELD_MS)) return false;
     for (const { connection } of others) connection.close('local');
     return true;
   }
 
-  #take(connection: Connection, hello: Hello): void {
+  #accept(connection: Connection, hello: Hello): void {
     const { from, channel } = hello;
     const snapshot = channel === 'snapshot';
-    const silenceMaxMs = snapshot ? limits.SILENCE_SNAPSHOT_MAX_MS : limits.SILENCE_MAX_MS;
-    const accepted = { connection, hello, silenceMaxMs };
+    const idleTimeoutMs = snapshot ? limits.SNAPSHOT_IDLE_TIMEOUT_MS : limits.IDLE_TIMEOUT_MS;
+    const accepted = { connection, hello, idleTimeoutMs };
     this.#accepted.add(accepted);
     const control = channel === 'control' || channel === 'formation';
     connection.admit(
       control ? limits.FRAME_CONTROL_MAX_BYTES : limits.FRAME_BULK_MAX_BYTES,
       limits.FRAME_CONTROL_MAX_BYTES,
     );
-    if (channel === 'formation') answerFormation(connection, () => this.#formation?.() ?? null);
+    if (channel === 'formation') serveFormation(connection, () => this.#formation?.() ?? null);
     else if (snapshot) acceptSnapshot(connection, from, this.#handlers as TransportHandlers);
     else this.#receive(connection, from);
     const { onFrame, onClosed } = connection.handlers;
@@ -341,9 +317,9 @@ export class TcpTransport implements Transport {
     const peer = this.#peers.get(from);
     if (peer === undefined) return;
     const isConnected = peer.control.connection !== null;
-    peer.places.tell({ host: hello.host, port: hello.port }, connection.socket.remoteAddress, isConnected);
-    peer.control.poke();
-    peer.bulk.poke();
+    peer.addresses.setAdvertised({ host: hello.host, port: hello.port }, connection.socket.remoteAddress, isConnected);
+    peer.control.redialNow();
+    peer.bulk.redialNow();
   }
 
   #receive(connection: Connection, from: ReplicaId): void {
@@ -358,9 +334,9 @@ export class TcpTransport implements Transport {
   }
 
   #deliver(from: ReplicaId, message: Message): void {
-    // Also after its end: the peer needs a moment to respond on its other connections.
+    // Keep a grace period even when the busy period ends, so that the peer can respond on its other connections.
     if (message.type === 'busy')
-      this.#busyUntilMs.set(from, this.#local.clock.nowMs() + Math.max(message.forMs, limits.SILENCE_MAX_MS));
+      this.#busyUntilMs.set(from, this.#local.clock.nowMs() + Math.max(message.forMs, limits.IDLE_TIMEOUT_MS));
     this.#handlers?.onMessage(from, message);
   }
 
@@ -368,23 +344,23 @@ export class TcpTransport implements Transport {
     const { clock } = this.#local;
     const dueMs = clock.nowMs() + limits.WATCH_EVERY_MS;
     this.#watch = clock.setTimer(dueMs, () => {
-      // After a stall of our own, what peers said meanwhile is read before they are called silent.
+      // After a local stall, read the pending data before checking for timeouts.
       clock.immediate(() => {
         if (this.#closed) return;
-        this.#look(clock.nowMs());
+        this.#checkConnections(clock.nowMs());
         this.#watchLater();
       });
     });
   }
 
-  #look(nowMs: number): void {
+  #checkConnections(nowMs: number): void {
     for (const [peer, untilMs] of this.#busyUntilMs) if (untilMs <= nowMs) this.#busyUntilMs.delete(peer);
     for (const [peer, { control, bulk }] of this.#peers) {
       control.watch(nowMs, this.#busyUntilMs.has(peer));
       bulk.watch(nowMs, this.#busyUntilMs.has(peer));
     }
-    for (const { connection, silenceMaxMs } of [...this.#accepted]) {
-      if (nowMs - connection.heardMs > silenceMaxMs && this.#busyUntilMs.size === 0) connection.close('silent');
+    for (const { connection, idleTimeoutMs } of [...this.#accepted]) {
+      if (nowMs - connection.lastReceivedMs > idleTimeoutMs && this.#busyUntilMs.size === 0) connection.close('silent');
     }
   }
 }

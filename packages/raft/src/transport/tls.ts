@@ -1,6 +1,6 @@
 /**
- * Plain or mutually authenticated TLS sockets. With TLS a node's certificate must name the node; host names do not
- * matter, since addresses change and identities do not.
+ * Creates plain or mutual TLS sockets. With TLS, a certificate must contain the node's name. Host names are not
+ * checked, since addresses can change while identities do not.
  */
 import { X509Certificate } from 'node:crypto';
 import { connect as connectPlain, createServer as createPlainServer } from 'node:net';
@@ -11,13 +11,13 @@ import type { TransportTls } from './options.ts';
 
 export interface ListenerEvents {
   onSocket(socket: Socket): void;
-  /** A peer whose certificate is not of our CA, or that did not like ours. */
+  /** Called if the peer's certificate is not from a trusted CA, or if the peer rejected the local certificate. */
   onRefused(remote: string, reason: string): void;
 }
 
 const MIN_VERSION = 'TLSv1.3';
 const PEM = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
-/** From a node's certificate up to the authority. */
+/** Maximum length of the chain from a node's certificate to the CA. */
 const CHAIN_MAX_COUNT = 8;
 
 export function listener(tls: TransportTls | undefined, { onSocket, onRefused }: ListenerEvents): Server {
@@ -30,18 +30,18 @@ export function listener(tls: TransportTls | undefined, { onSocket, onRefused }:
     handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
   });
   server.on('secureConnection', onSocket);
-  // A failed TLS handshake concerns one stranger. Node closes its socket, but not where the handshake took too long.
+  // A failed TLS handshake affects only one client. Node closes the socket, except after a handshake timeout.
   server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
-    // Where the certificate did not pass, node just closes the socket: the error tells of that, the socket of the reason.
+    // If verification failed, the error only says that the socket closed, and `authorizationError` has the reason.
     const { authorizationError } = socket as { readonly authorizationError?: string | Error | null };
     const reason = String(authorizationError ?? error.code ?? error.message);
-    if (isCertificateFault(reason)) onRefused(socket.remoteAddress ?? 'a stranger', reason);
+    if (isCertificateError(reason)) onRefused(socket.remoteAddress ?? 'unknown', reason);
     socket.destroy();
   });
   return server;
 }
 
-/** Connections that are accepted from now on; those that stand are not touched. */
+/** Replaces the certificates for future connections. Existing connections are unaffected. */
 export function renewListener(server: Server, tls: TransportTls): void {
   if (!(server instanceof TlsServer)) throw new Error('a listener without TLS cannot be given certificates');
   server.setSecureContext({ ...tls, minVersion: MIN_VERSION });
@@ -57,7 +57,7 @@ export function dial(
   return connectTls({ ...address, ...tls, ...identity }, onConnected);
 }
 
-/** Whether a peer that proved itself before would be let in by these authorities, too. Throws where they cannot be read. */
+/** Returns a predicate for whether these CAs trust an already connected peer. Throws if they cannot be parsed. */
 export function trustedBy({ ca }: TransportTls): (socket: Socket) => boolean {
   const authorities = (String(ca).match(PEM) ?? []).map((pem) => new X509Certificate(pem));
   return (socket) => {
@@ -73,12 +73,12 @@ export function trustedBy({ ca }: TransportTls): (socket: Socket) => boolean {
   };
 }
 
-/** Faults of certificates, ours or theirs, as OpenSSL names them; others are broken connections and strangers' junk. */
-export function isCertificateFault(code: string): boolean {
+/** Whether an OpenSSL error code concerns either side's certificate, as opposed to a network or protocol error. */
+export function isCertificateError(code: string): boolean {
   return /CERT|SELF_SIGNED|(?:UNKNOWN|INVALID)_CA|ISSUER|LEAF_SIGNATURE|INVALID_PURPOSE/.test(code);
 }
 
-/** True without TLS, or where the peer's certificate names this node as a DNS SAN or as its CN. */
+/** Returns true if the peer's certificate has `name` as a DNS SAN or as its CN, or if TLS is not used. */
 export function certificateNames(socket: Socket, name: string): boolean {
   if (!(socket instanceof TLSSocket)) return true;
   const certificate = socket.getPeerCertificate();

@@ -1,4 +1,4 @@
-/** The acceptance suite of transports, on the network in memory and on TCP with and without TLS. */
+/** Runs the transport conformance suite on the TCP and in-memory transports. */
 import { describe, expect, test } from 'vitest';
 import { MemoryNetwork, MemoryTransport } from '../testing/memory-transport.ts';
 import { transportCases } from '../testing/transport-suite.ts';

@@ -1,13 +1,13 @@
-/** Peers whose address changes: they are found again by what they prove, never by where they are. */
+/** Tests that a peer is found again after its address changes, and that it is identified only by authentication. */
 import dns from 'node:dns';
 import { afterEach, describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { silentLogger } from '../driver/system.ts';
 import { TestAuthority } from '../testing/certificates.ts';
-import { introduce, isUp, station } from '../testing/transport-suite.ts';
-import type { Station } from '../testing/transport-suite.ts';
+import { introduce, isUp, startEndpoint } from '../testing/transport-suite.ts';
+import type { Endpoint } from '../testing/transport-suite.ts';
 import type { TcpTransportOptions } from './options.ts';
-import { Places } from './places.ts';
+import { PeerAddresses } from './peer-addresses.ts';
 import { TcpTransport } from './tcp-transport.ts';
 
 const opened: TcpTransport[] = [];
@@ -18,7 +18,7 @@ afterEach(async () => {
   await Promise.all(opened.splice(0).map((transport) => transport.close()));
 });
 
-type Node = Station & { readonly transport: TcpTransport; readonly codes: string[] };
+type Node = Endpoint & { readonly transport: TcpTransport; readonly codes: string[] };
 
 async function node(replica: string, options: Partial<TcpTransportOptions> = {}): Promise<Node> {
   const codes: string[] = [];
@@ -35,11 +35,11 @@ async function node(replica: string, options: Partial<TcpTransportOptions> = {})
   await transport.listen();
   const address = { replica, host: options.listen?.host ?? '127.0.0.1', port: transport.port };
   const subject = { create: () => Promise.resolve({ transport, address }), destroy: () => Promise.resolve() };
-  return Object.assign(await station(subject, replica), { transport, codes });
+  return Object.assign(await startEndpoint(subject, replica), { transport, codes });
 }
 
 describe('a peer that moved', () => {
-  test.each(['127.0.0.1', '::1'])('is answered where it says that it is: %s', async (host) => {
+  test.each(['127.0.0.1', '::1'])('dials a moved peer at the address that it advertises: %s', async (host) => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     await introduce(a, b);
     await b.transport.close();
@@ -47,12 +47,12 @@ describe('a peer that moved', () => {
     const moved = await node('n2#b', { listen: { host, port: 0 } });
     moved.transport.setPeers([a.address]);
     await waitFor('links both ways', () => isUp(a, 'n2#b') && isUp(moved, 'n1#a'));
-    // The membership still has the old address, and another change of it must not undo what the peer said.
+    // The peer list still has the old address. Setting it again must not override the advertised one.
     a.transport.setPeers([b.address]);
     expect(a.transport.contacts).toEqual([{ replica: 'n2#b', reached: true, heard: true, faults: [] }]);
   });
 
-  test('is answered where it calls from, if it goes on naming its old address', async () => {
+  test('dials a moved peer at its source address if it still advertises the old one', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b', { listen: { host: '127.0.0.2', port: 0 } })];
     await introduce(a, b);
     await b.transport.close();
@@ -65,7 +65,7 @@ describe('a peer that moved', () => {
     await waitFor('links both ways', () => isUp(a, 'n2#b') && isUp(moved, 'n1#a'));
   });
 
-  test('is found at another place that the settings name', async () => {
+  test('reaches a peer at an alternative configured address', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     const { port } = (await node('n9#x')).address;
     b.transport.setPeers([{ ...a.address, port }]);
@@ -74,10 +74,10 @@ describe('a peer that moved', () => {
     expect(a.codes).toEqual(['WRONG_PEER']);
   });
 
-  test('by a name that gets another address is looked up again', async () => {
+  test("resolves a peer's host name again after its address changes", async () => {
     let address = '127.0.0.2';
     const named = { replica: 'n2#b', host: 'n2.flotilla.test', port: 0 };
-    // The system's resolver, as it answers before and after the name moves.
+    // Replace the system resolver, so that the test can change the address of the name.
     dns.lookup = ((host: string, options: dns.LookupOptions, done: (...given: unknown[]) => void) =>
       host !== named.host
         ? lookup(host, options, done as never)
@@ -86,21 +86,21 @@ describe('a peer that moved', () => {
           )) as typeof dns.lookup;
     const a = await node('n1#a');
     const b = await node('n2#b', { listen: { host: '127.0.0.2', port: 0 } });
-    // Neither tells the other where it is: only the name does.
-    const silent = { ...a.address, port: 1 };
-    b.transport.setPeers([silent]);
+    // The peer cannot dial back to advertise its address, so only the name leads to it.
+    const unreachable = { ...a.address, port: 1 };
+    b.transport.setPeers([unreachable]);
     a.transport.setPeers([{ ...named, port: b.address.port }]);
     await waitFor('the link', () => isUp(a, 'n2#b'));
     await b.transport.close();
     address = '127.0.0.1';
     const moved = await node('n2#b', { listen: { host: address, port: b.address.port } });
-    moved.transport.setPeers([silent]);
+    moved.transport.setPeers([unreachable]);
     await waitFor('the link to the new address', () => a.links.filter((line) => line === 'up n2#b').length === 2);
   });
 });
 
-describe('nobody else moves a peer', () => {
-  test('a copy of its disk, while it lives', async () => {
+describe('impostors', () => {
+  test('does not switch to a copy of a peer while the original is alive', async () => {
     const [a, b] = [await node('n1#a'), await node('n2#b')];
     await introduce(a, b);
     const copy = await node('n2#b');
@@ -110,7 +110,7 @@ describe('nobody else moves a peer', () => {
     expect([isUp(a, 'n2#b'), isUp(b, 'n1#a')]).toEqual([true, true]);
   });
 
-  test('an older disk of the same name, a stranger without the secret, another node of the cluster', async () => {
+  test('ignores addresses from an old incarnation, or with a wrong secret or certificate', async () => {
     const authority = await TestAuthority.create();
     const [a, b] = [
       await node('n1#a', { tls: await authority.issue('n1') }),
@@ -123,7 +123,7 @@ describe('nobody else moves a peer', () => {
       await node('n2#b', { tls: await authority.issue('n2'), secret: 'guessed' }),
       await node('n2#b', { tls: await authority.issue('n3') }),
     ];
-    for (const one of impostors) one.transport.setPeers([a.address]);
+    for (const impostor of impostors) impostor.transport.setPeers([a.address]);
     await waitFor('all refusals', () =>
       ['NOT_MEMBER', 'BAD_SECRET', 'BAD_CERTIFICATE'].every((code) => a.codes.includes(code)),
     );
@@ -133,37 +133,37 @@ describe('nobody else moves a peer', () => {
   });
 });
 
-describe('places', () => {
+describe('peer addresses', () => {
   const [old, next, far] = [1, 2, 3].map((port) => ({ host: 'h', port })) as [Place, Place, Place];
   type Place = { readonly host: string; readonly port: number };
 
-  test('are tried in turn; only after the last there is a reason to wait', () => {
-    const places = new Places([old, next]);
-    expect(places.failed(old, 'refused')).toBe(false);
-    expect(places.failed(old, 'refused')).toBe(false);
-    expect(places.current).toEqual(next);
-    expect(places.failed(next, 'WRONG_PEER')).toBe(true);
-    expect(places.current).toEqual(old);
-    expect(places.faults).toEqual([
+  test('tries addresses in turn and backs off only after the last one', () => {
+    const addresses = new PeerAddresses([old, next]);
+    expect(addresses.failed(old, 'refused')).toBe(false);
+    expect(addresses.failed(old, 'refused')).toBe(false);
+    expect(addresses.current).toEqual(next);
+    expect(addresses.failed(next, 'WRONG_PEER')).toBe(true);
+    expect(addresses.current).toEqual(old);
+    expect(addresses.failures).toEqual([
       { place: old, why: 'refused' },
       { place: next, why: 'WRONG_PEER' },
     ]);
   });
 
-  test('an address that cannot be dialled is not taken from a peer', () => {
-    const places = new Places([old]);
-    for (const port of [0, 70_000]) places.tell({ host: 'h', port }, '127.0.0.1', false);
-    expect(places.current).toEqual(old);
+  test('ignores an advertised address with an invalid port', () => {
+    const addresses = new PeerAddresses([old]);
+    for (const port of [0, 70_000]) addresses.setAdvertised({ host: 'h', port }, '127.0.0.1', false);
+    expect(addresses.current).toEqual(old);
   });
 
-  test('an announcement moves a peer, but not away from where it said itself that it is', () => {
-    const places = new Places([old]);
-    places.answered(old);
-    expect(places.give([next])).toBe(false);
-    expect(places.current).toEqual(next);
-    places.tell(far, undefined, false);
-    places.answered(far);
-    expect(places.give([old])).toBe(true);
-    expect(places.current).toEqual(far);
+  test('switches to a new configured address, unless the peer itself advertised the current one', () => {
+    const addresses = new PeerAddresses([old]);
+    addresses.connected(old);
+    expect(addresses.setConfigured([next])).toBe(false);
+    expect(addresses.current).toEqual(next);
+    addresses.setAdvertised(far, undefined, false);
+    addresses.connected(far);
+    expect(addresses.setConfigured([old])).toBe(true);
+    expect(addresses.current).toEqual(far);
   });
 });

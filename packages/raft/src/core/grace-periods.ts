@@ -1,15 +1,16 @@
 /**
- * Patience with heavy entries. Whoever applies megabytes in one go says nothing meanwhile, and everyone knows it beforehand:
- * the entry is in everyone's log. Followers wait longer for the leader, and a leader for its followers, in proportion to what
- * was appended. Only silence is forgiven: a leader whose connection is reset is followed as fast as ever, and no safety
- * rule asks the time. A peer can also announce long work of another kind: see `driver/busy.ts`.
+ * Grace periods for heavy entries. A replica is unresponsive while it applies an entry of several megabytes, and its
+ * peers can predict this because they have the same entry. Followers therefore wait longer for the leader, and the
+ * leader for its followers, in proportion to the size. Only timeouts are extended: a connection reset still triggers a
+ * fast failover, and safety does not depend on timing. A peer can also announce other blocking work, see
+ * `driver/busy.ts`.
  */
 import { entryBytes } from './log.ts';
 import { resetElectionDeadline } from './roles.ts';
 import type { Leadership, RaftState } from './state.ts';
 import type { Entry, ReplicaId } from './types.ts';
 
-/** An entry that takes long enough to apply to be waited for. */
+/** Whether applying this entry takes long enough to extend timeouts. */
 export function isHeavy(s: RaftState, entry: Entry): boolean {
   return entryBytes(entry) >= s.config.heavyEntryBytes;
 }
@@ -20,16 +21,16 @@ function neededMs(s: RaftState, entries: readonly Entry[]): number {
   return Math.min((bytes / s.config.heavyEntryBytes) * s.config.heavyEntryMs, s.config.heavyMaxMs);
 }
 
-/** Follower: the leader may be silent for longer. */
-export function waitForLeader(s: RaftState, entries: readonly Entry[]): void {
+/** Extends a follower's election deadline by the time needed to apply `entries`. */
+export function extendElectionDeadline(s: RaftState, entries: readonly Entry[]): void {
   const neededUntilMs = s.nowMs + neededMs(s, entries);
   if (neededUntilMs === s.nowMs) return;
-  s.patientUntilMs = Math.max(s.patientUntilMs, neededUntilMs);
-  s.electionDeadlineMs = Math.max(s.electionDeadlineMs, s.patientUntilMs);
+  s.leaderGraceUntilMs = Math.max(s.leaderGraceUntilMs, neededUntilMs);
+  s.electionDeadlineMs = Math.max(s.electionDeadlineMs, s.leaderGraceUntilMs);
 }
 
-/** Leader: a quorum may be silent for longer. */
-export function waitForQuorum(s: RaftState, leading: Leadership, entries: readonly Entry[]): void {
+/** Extends the leader's CheckQuorum deadline by the time needed to apply `entries`. */
+export function extendQuorumDeadline(s: RaftState, leading: Leadership, entries: readonly Entry[]): void {
   const neededUntilMs = s.nowMs + neededMs(s, entries);
   if (neededUntilMs > s.nowMs) leading.quorumGraceMs = Math.max(leading.quorumGraceMs, neededUntilMs);
 }

@@ -1,6 +1,6 @@
 /**
- * One core under a microscope: a test plays its disk, its clock and all its peers, and looks at every effect. For tests
- * that check a single sentence; whole stories are told with scenario scripts.
+ * A harness for a single core. The test acts as its disk, clock and peers, and inspects every effect. Use it to check
+ * individual rules, and scenario scripts for interactions between replicas.
  */
 import type { CoreConfig } from '../core/config.ts';
 import { createCore } from '../core/raft.ts';
@@ -9,7 +9,7 @@ import type { Message } from '../core/messages.ts';
 import type { RaftCore } from '../core/port.ts';
 import { EMPTY_CONF, EntryKind, type ConfState, type Entry, type HardState, type Term } from '../core/types.ts';
 
-export interface LoneOptions {
+export interface CoreHarnessOptions {
   readonly voters?: readonly string[];
   readonly learners?: readonly string[];
   /** Terms of the entries in the log, from index 1. */
@@ -27,7 +27,7 @@ export function entryOf(index: number, term: Term, data: Uint8Array = new Uint8A
 }
 
 export function appendOf(term: Term, prev: readonly [number, Term], terms: readonly Term[], commit = 0): Message {
-  const entries = terms.map((each, at) => entryOf(prev[0] + 1 + at, each));
+  const entries = terms.map((entryTerm, at) => entryOf(prev[0] + 1 + at, entryTerm));
   return { type: 'append', term, prevIndex: prev[0], prevTerm: prev[1], entries, commit };
 }
 
@@ -45,16 +45,16 @@ export function voteOf(
   return { type: 'vote', term, pre, lastIndex: last[0], lastTerm: last[1], transfer };
 }
 
-/** The replica is always `a`. */
-export class LoneCore {
+/** Drives a single core whose replica id is `a`. */
+export class CoreHarness {
   readonly core: RaftCore;
   nowMs = 0;
-  /** Effects since the last look, those of finished writes included. */
+  /** Effects since the last `clearSeen`, including those released by completed writes. */
   seen: Effect[] = [];
   #wakeAtMs = 0;
   #writes: Typed<Effect, 'persist'>[] = [];
 
-  constructor({ voters = ['a', 'b', 'c'], learners = [], terms = [], ...rest }: LoneOptions = {}) {
+  constructor({ voters = ['a', 'b', 'c'], learners = [], terms = [], ...rest }: CoreHarnessOptions = {}) {
     const conf: ConfState = { ...EMPTY_CONF, voters, learners };
     const hard = { term: terms.at(-1) ?? 0, vote: null, commit: 0, ...rest.hard };
     const entries = terms.map((term, at) => entryOf(at + 1, term));
@@ -90,7 +90,7 @@ export class LoneCore {
     return this.step({ type: 'time', nowMs: this.nowMs, wallMs: this.nowMs });
   }
 
-  /** Waits for its own timer, as often as it takes to make it do something. */
+  /** Fires the core's timer until its role or term changes, at most three times. */
   timeout(): this {
     this.nowMs = Math.max(this.nowMs, this.#wakeAtMs);
     const { role, term } = this.core.status();
@@ -111,7 +111,7 @@ export class LoneCore {
     return this.step({ type: 'propose', nowMs: this.nowMs, wallMs: this.nowMs, proposals });
   }
 
-  /** All writes under way become durable. */
+  /** Completes all pending writes. */
   write(): this {
     for (const effect of this.#writes.splice(0)) {
       this.#take(effect.release);
@@ -120,7 +120,7 @@ export class LoneCore {
     return this;
   }
 
-  /** Elected by b, with its no-op appended and written. */
+  /** Wins an election with the vote of b, and persists the no-op. */
   elect(): this {
     this.timeout();
     const term = this.core.status().term + 1;
@@ -128,8 +128,8 @@ export class LoneCore {
     return this.receive('b', { type: 'vote-response', term, pre: false, granted: true }).write();
   }
 
-  /** Forgets what was seen so far. */
-  look(): this {
+  /** Clears the recorded effects. */
+  clearSeen(): this {
     this.seen = [];
     return this;
   }
@@ -138,7 +138,7 @@ export class LoneCore {
     return this.seen.filter((effect): effect is Typed<Effect, T> => effect.type === type);
   }
 
-  /** Messages that have left, of one type. */
+  /** Returns the sent messages of one type. */
   sent<T extends Message['type']>(type: T): { readonly to: string; readonly message: Typed<Message, T> }[] {
     return this.effects('send').flatMap(({ to, message }) =>
       message.type === type ? [{ to, message: message as Typed<Message, T> }] : [],
