@@ -1,6 +1,6 @@
 /**
- * One process per fault: loads the product with the fault in it, runs seeds until a checker speaks, and prints what it found
- * as one line of JSON.
+ * Child process for one mutation. Loads the mutated product, runs seeds until a checker reports a violation, and prints
+ * the outcome as one line of JSON.
  */
 import { loadMutated } from './load-mutated.ts';
 import { MUTATIONS } from './table.ts';
@@ -13,18 +13,18 @@ export interface MutationOutcome {
 }
 
 const [, , name = '', firstSeed = '1'] = process.argv;
-const mutation = MUTATIONS.find((each) => each.name === name);
-if (mutation === undefined) throw new Error(`no fault is called ${name}`);
+const mutation = MUTATIONS.find((candidate) => candidate.name === name);
+if (mutation === undefined) throw new Error(`unknown mutation: ${name}`);
 
 const wasApplied = loadMutated(mutation);
 
-function tell(outcome: Omit<MutationOutcome, 'name'>): void {
+function report(outcome: Omit<MutationOutcome, 'name'>): void {
   process.stdout.write(`${JSON.stringify({ name, ...outcome })}\n`);
 }
 
 let seeds = 1;
 process.on('unhandledRejection', (error) => {
-  tell({ caughtBy: 'no uncaught error', seeds, text: String(error) });
+  report({ caughtBy: 'no uncaught error', seeds, text: String(error) });
   process.exit(0);
 });
 
@@ -36,8 +36,8 @@ const result = await runSimulation({
     seeds = seedsDone + 1;
   },
 });
-if (!wasApplied()) throw new Error(`${name}: a file of it was never loaded`);
-tell({
+if (!wasApplied()) throw new Error(`${name}: a mutated file was never loaded`);
+report({
   caughtBy: result.failure?.violation.checker ?? null,
   seeds: result.seedsDone,
   text: (result.failure?.violation.text ?? '').slice(0, 200),

@@ -1,20 +1,23 @@
 /**
- * Replaces a piece of the product's source while it is loaded into this process. Must be called before anything of the
- * product is imported; the files themselves stay as they are.
+ * Applies a mutation to the product's source as it is loaded, without changing the files. Must be called before any
+ * product module is imported.
  */
 import { registerHooks } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { dirname, join } from 'node:path';
 import type { Change, Mutation } from './table.ts';
 
-/** Where a file of the product is; found without loading it. */
+/** Resolves the path of a mutated file without loading it. */
 export function sourceOf({ file }: Change): string {
   const entry = file.startsWith('state/') ? '@flotilla/controlplane/state' : '@flotilla/raft';
   const directory = dirname(fileURLToPath(import.meta.resolve(entry)));
   return file.startsWith('state/') ? join(directory, '..', file) : join(directory, file);
 }
 
-/** Answers whether the replacement took place, once the file was loaded. Throws while loading where it does not fit exactly once. */
+/**
+ * Installs a load hook for the mutation. Returns a function that reports whether all of its files have been loaded.
+ * Loading throws if a `find` string does not occur exactly once.
+ */
 export function loadMutated(mutation: Mutation): () => boolean {
   const targets = Map.groupBy(mutation.changes, sourceOf);
   const applied = new Set<string>();
@@ -30,13 +33,13 @@ export function loadMutated(mutation: Mutation): () => boolean {
   return () => applied.size === targets.size;
 }
 
-/** The source with the changes in it. */
+/** Returns the source with the changes applied. */
 export function mutate(source: string, changes: readonly Change[]): string {
   let mutated = source;
   for (const { file, find, replace } of changes) {
-    const places = mutated.split(find).length - 1;
-    if (places !== 1) throw new Error(`what is to be replaced stands ${places} times in ${file}: ${find}`);
-    // A function, since a text would give `$` a meaning.
+    const matches = mutated.split(find).length - 1;
+    if (matches !== 1) throw new Error(`expected 1 match in ${file}, found ${matches}: ${find}`);
+    // Pass a function, because `$` is special in a replacement string.
     mutated = mutated.replace(find, () => replace);
   }
   return mutated;

@@ -1,4 +1,4 @@
-/** The table of faults and their finders, as a page. */
+/** Renders the mutation results as a Markdown page. */
 import type { MutationOutcome } from './child.ts';
 import type { Mutation } from './table.ts';
 
@@ -8,7 +8,7 @@ export interface MutationRow {
   readonly seconds: number;
 }
 
-/** Faults are caught, harmless changes are not. */
+/** Whether a fault was detected, or a harmless change was not reported. */
 export function isAsExpected({ mutation, outcome }: MutationRow): boolean {
   return (outcome.caughtBy === null) === (mutation.isHarmless === true);
 }

@@ -1,6 +1,6 @@
 /**
- * Rows of the table that are there already. The whole table takes long; a run that was cut short goes on where it was, as
- * long as not one source file has changed: rows are kept under the digest of all of them.
+ * Caches mutation results, so that an interrupted run of the slow table can resume. The cache is keyed by a digest of
+ * all source files, so any change invalidates it.
  */
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -13,35 +13,35 @@ const SOURCES = ['raft/src', 'controlplane/src/state', 'simulator/src'].map((pat
   fileURLToPath(new URL(`../../../${path}`, import.meta.url)),
 );
 
-export interface KeptRow {
+export interface CachedResult {
   readonly outcome: MutationOutcome;
   readonly seconds: number;
 }
 
-export class KeptRows {
+export class ResultCache {
   readonly #file: string;
-  readonly #rows: Record<string, KeptRow>;
+  readonly #rows: Record<string, CachedResult>;
 
   constructor() {
     this.#file = join(tmpdir(), `flotilla-mutations-${digestOfSources()}.json`);
     this.#rows = read(this.#file);
   }
 
-  get(name: string): KeptRow | undefined {
+  get(name: string): CachedResult | undefined {
     return this.#rows[name];
   }
 
-  set(name: string, row: KeptRow): void {
+  set(name: string, row: CachedResult): void {
     this.#rows[name] = row;
     writeFileSync(this.#file, JSON.stringify(this.#rows));
   }
 }
 
-function read(file: string): Record<string, KeptRow> {
+function read(file: string): Record<string, CachedResult> {
   try {
-    return JSON.parse(readFileSync(file, 'utf8')) as Record<string, KeptRow>;
+    return JSON.parse(readFileSync(file, 'utf8')) as Record<string, CachedResult>;
   } catch {
-    // None yet, or cut off in the middle: begun anew.
+    // The cache file is missing or truncated, so start with an empty cache.
     return {};
   }
 }
