@@ -1,4 +1,7 @@
-/** Deterministic simulation of a cluster on virtual time, network and disk; and the judge of histories, of simulated and of real clusters. */
+/**
+ * Deterministic cluster simulation on virtual time, network and disk,
+ * and a linearizability checker for simulated and real histories.
+ */
 export { checkHistory } from './linearizability/checker.ts';
 export type { CheckResult, KeyResult, Verdict } from './linearizability/checker.ts';
 export { counterModel, registerModel } from './linearizability/history.ts';

@@ -1,12 +1,12 @@
 /**
- * What the cluster has committed, as far as any replica ever applied it: index by index, for ever. Also the memberships that
- * were committed, since a quorum is always one of a membership.
+ * Records every entry that any replica has applied, by index. It also records the committed memberships, which define
+ * the quorum for each entry.
  */
 import { decodeConfEntry, EMPTY_CONF, EntryKind } from '@flotilla/raft';
 import type { ConfState, Entry } from '@flotilla/raft';
 
 export interface CommittedConf {
-  /** In force from this entry on. */
+  /** The index of the entry at which the membership takes effect. */
   readonly index: number;
   readonly conf: ConfState;
 }
@@ -16,7 +16,7 @@ export class Committed {
   highest = 0;
   readonly #terms = new Map<number, number>();
   readonly #chains = new Map<number, string>();
-  readonly #knownIn = new Map<number, number>();
+  readonly #committedByTerm = new Map<number, number>();
   readonly #confs: CommittedConf[];
 
   constructor(initial: ConfState) {
@@ -31,14 +31,14 @@ export class Committed {
     return this.#chains.get(index);
   }
 
-  /** The entry was committed in this term or an earlier one. */
+  /** Returns an upper bound for the term in which an entry was committed. */
   committedBy(index: number): number {
-    return this.#knownIn.get(index) ?? Infinity;
+    return this.#committedByTerm.get(index) ?? Infinity;
   }
 
-  /** The first replica applied this entry, in this term of its own. */
-  add(entry: Entry, chain: string, knownIn: number): void {
-    this.#knownIn.set(entry.index, knownIn);
+  /** Records an entry when it is first applied. `replicaTerm` is the term of the replica that applied it. */
+  add(entry: Entry, chain: string, replicaTerm: number): void {
+    this.#committedByTerm.set(entry.index, replicaTerm);
     this.#terms.set(entry.index, entry.term);
     this.#chains.set(entry.index, chain);
     this.highest = Math.max(this.highest, entry.index);
@@ -60,8 +60,8 @@ export class Committed {
   }
 
   /**
-   * Memberships by which this entry may have been committed: a change is in force once applied, so a leader may commit a
-   * few entries behind it by the membership before.
+   * Returns the memberships under which an entry may have been committed. A change takes effect when it is applied, so
+   * a leader may commit the next few entries under the previous membership.
    */
   confsFor(index: number): ConfState[] {
     const at = this.#confs.findLastIndex((known) => known.index < index);
@@ -77,12 +77,14 @@ export function hasQuorum(conf: ConfState, holds: (id: string) => boolean): bool
   return hasMajority(conf.voters, holds) && hasMajority(conf.votersOutgoing, holds);
 }
 
-/** Two memberships in a row may differ by one voter, or one is the joint form of the other. */
+/**
+ * Whether a membership change is safe: it adds or removes at most one voter, or enters or leaves a joint configuration.
+ */
 export function followsSafely(before: ConfState, after: ConfState): boolean {
   const same = (a: readonly string[], b: readonly string[]): boolean => a.join() === b.join();
   if (before.votersOutgoing.length > 0) return after.votersOutgoing.length === 0 && same(before.voters, after.voters);
   if (after.votersOutgoing.length > 0) return same(after.votersOutgoing, before.voters);
-  const gone = before.voters.filter((id) => !after.voters.includes(id)).length;
-  const come = after.voters.filter((id) => !before.voters.includes(id)).length;
-  return gone + come <= 1;
+  const removed = before.voters.filter((id) => !after.voters.includes(id)).length;
+  const added = after.voters.filter((id) => !before.voters.includes(id)).length;
+  return removed + added <= 1;
 }

@@ -1,6 +1,6 @@
 /**
- * What is durable on one disk, as the checkers understand it: read from the bytes that were synced, by a reader of their own
- * and not by the product's. An entry is known here only once it can no longer be lost.
+ * The checkers' view of the durable state of one disk. It is decoded from the synced bytes by a parser that is
+ * independent of the production code. An entry appears here only once it can no longer be lost.
  */
 import { crc32 } from 'node:zlib';
 import { EMPTY_CONF } from '@flotilla/raft';
@@ -13,7 +13,7 @@ export interface DurableEntry {
   readonly kind: number;
   /** Checksum of the whole record. */
   readonly sum: number;
-  /** Term of the entry before it. */
+  /** Term of the preceding entry. */
   readonly prevTerm: number;
 }
 
@@ -21,7 +21,7 @@ export interface DurableHard {
   readonly term: number;
   readonly vote: string;
   readonly commit: number;
-  /** Number of the batch that wrote it. */
+  /** Sequence number of the batch that wrote this hard state. */
   readonly batch: number;
   readonly lastIndex: number;
 }
@@ -34,31 +34,34 @@ export class DiskImage {
   hard: DurableHard = { term: 0, vote: '', commit: 0, batch: 0, lastIndex: 0 };
   snapshotIndex = 0;
   snapshotTerm = 0;
-  /** Membership that the snapshot carries; before the first, none. */
+  /** The membership in the snapshot. Empty until there is a snapshot. */
   snapshotConf: ConfState = EMPTY_CONF;
   /** Blocks by their first index. */
   readonly #blocks = new Map<number, readonly DurableEntry[]>();
   readonly #entries = new Map<number, DurableEntry>();
-  /** What a crash or an operator did made it unreliable: it proves nothing any more. */
+  /** Whether the disk was corrupted, wiped or rolled back, so that its content can no longer be relied on. */
   lost = false;
 
-  /** A batch became durable. Answers the entries that are new by it. */
-  take(operations: readonly Operation[]): DurableEntry[] {
-    const fresh: DurableEntry[] = [];
+  /** Applies a batch that has become durable. Returns the log entries that it wrote. */
+  applyBatch(operations: readonly Operation[]): DurableEntry[] {
+    const added: DurableEntry[] = [];
     for (const operation of operations) {
-      const letter = operation.key[0];
-      if (letter === LOG) this.#takeBlock(operation, fresh);
-      else if (operation.type === 'put' && letter === HARD) this.hard = readHard(operation.value);
-      else if (operation.type === 'put' && letter === SNAPSHOT) this.#takeSnapshot(operation.value);
+      const prefix = operation.key[0];
+      if (prefix === LOG) this.#takeBlock(operation, added);
+      else if (operation.type === 'put' && prefix === HARD) this.hard = readHard(operation.value);
+      else if (operation.type === 'put' && prefix === SNAPSHOT) this.#takeSnapshot(operation.value);
     }
-    return fresh;
+    return added;
   }
 
   entry(index: number): DurableEntry | undefined {
     return index <= this.hard.lastIndex ? this.#entries.get(index) : undefined;
   }
 
-  /** Holds this very entry, or a snapshot that does; or held it when it was lost, which is what its acknowledgement said. */
+  /**
+   * Whether the disk has this entry or a snapshot that covers it. A lost disk still counts, since it had the entry when
+   * it acknowledged it.
+   */
   holds(index: number, term: number): boolean {
     return index <= this.snapshotIndex || this.entry(index)?.term === term;
   }
@@ -71,7 +74,7 @@ export class DiskImage {
     return this.#entries.size;
   }
 
-  #takeBlock(operation: Operation, fresh: DurableEntry[]): void {
+  #takeBlock(operation: Operation, added: DurableEntry[]): void {
     const first = Number(operation.key.readBigUInt64BE(1));
     for (const entry of this.#blocks.get(first) ?? []) this.#entries.delete(entry.index);
     this.#blocks.delete(first);
@@ -80,12 +83,12 @@ export class DiskImage {
     this.#blocks.set(first, entries);
     for (const entry of entries) {
       this.#entries.set(entry.index, entry);
-      fresh.push(entry);
+      added.push(entry);
     }
   }
 
   #takeSnapshot(value: Buffer): void {
-    // crc u32, generation u32, chunks u32, then index and term of 64 bits each, then the membership.
+    // Layout: crc u32, generation u32, chunks u32, index u64, term u64, membership.
     this.snapshotIndex = readU53(value, 12);
     this.snapshotTerm = readU53(value, 20);
     this.snapshotConf = readConf(value, 28);
@@ -96,7 +99,10 @@ function readU53(bytes: Buffer, at: number): number {
   return bytes.readUInt32BE(at) * 2 ** 32 + bytes.readUInt32BE(at + 4);
 }
 
-/** Voters, outgoing voters, learners, learners-to-be: each a count u32 and ids (u16 length, bytes). Then autoLeave u8. */
+/**
+ * Parses a membership: voters, outgoing voters, learners and next learners, each as a u32 count followed by IDs (u16
+ * length, bytes). Then autoLeave u8.
+ */
 function readConf(value: Buffer, start: number): ConfState {
   let at = start;
   const ids = (): string[] => {
@@ -114,7 +120,7 @@ function readConf(value: Buffer, start: number): ConfState {
   return { voters, votersOutgoing, learners, learnersNext, autoLeave: value.readUInt8(at) === 1 };
 }
 
-/** crc u32, term u64, vote (u16 length, bytes), commit u64, batch u64, last index u64. */
+/** Parses the hard state: crc u32, term u64, vote (u16 length, bytes), commit u64, batch u64, last index u64. */
 function readHard(value: Buffer): DurableHard {
   const voteLength = value.readUInt16BE(12);
   const at = 14 + voteLength;
@@ -127,7 +133,10 @@ function readHard(value: Buffer): DurableHard {
   };
 }
 
-/** crc u32, term before u64, count u32; each: crc u32, kind u8, origin (u8 length), index, term, stamp, seq u64, data (u32 length). */
+/**
+ * Parses a log block: crc u32, previous term u64, count u32. Each entry has crc u32, kind u8, origin (u8 length), then
+ * index, term, stamp and seq as u64, and data (u32 length).
+ */
 function readBlock(value: Buffer): DurableEntry[] {
   let prevTerm = readU53(value, 4);
   const count = value.readUInt32BE(12);

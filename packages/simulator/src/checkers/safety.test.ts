@@ -1,4 +1,4 @@
-/** Every checker, proven on a trace that breaks its property and on one that does not. */
+/** Tests each safety checker with traces that violate its property and traces that do not. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { EMPTY_CONF } from '@flotilla/raft';
 import type { ConfState, Entry } from '@flotilla/raft';
@@ -21,7 +21,7 @@ beforeEach(() => {
   checks = new SafetyChecks(violations, CONF, limits);
 });
 
-const broken = (): string | undefined => violations.first?.checker;
+const violated = (): string | undefined => violations.first?.checker;
 
 function u64(value: number): Buffer {
   const bytes = Buffer.alloc(8);
@@ -35,7 +35,7 @@ function u32(value: number): Buffer {
   return bytes;
 }
 
-/** Bytes as the store writes them; checksums are the store's business and left out. */
+/** Encodes a hard state as the store does, but without a checksum, which the checkers ignore. */
 function hard(term: number, vote: string, lastIndex: number, commit = 0): Operation {
   const text = Buffer.from(vote);
   const value = Buffer.concat([
@@ -74,7 +74,7 @@ const entry = (index: number, term: number): Entry => ({
   data: new Uint8Array(0),
 });
 
-/** Entry 1 of term 1 on the disks of these. */
+/** Makes entry 1 of term 1 durable on these replicas. */
 function store(...replicas: string[]): void {
   for (const replica of replicas) checks.durable(replica, [block(1, 1), hard(1, '', 1)]);
 }
@@ -82,77 +82,78 @@ function store(...replicas: string[]): void {
 const send = (from: string, to: string, message: object): void => checks.sent(from, to, message as Message);
 
 describe('election safety', () => {
-  it('two leaders in a term', () => {
+  it('detects two leaders in the same term', () => {
     checks.role('a', { role: 'leader', term: 3 });
     checks.role('b', { role: 'leader', term: 4 });
     checks.role('b', { role: 'follower', term: 3 });
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.role('b', { role: 'leader', term: 3 });
-    expect(broken()).toBe('election safety');
+    expect(violated()).toBe('election safety');
   });
 
-  it('a leader without a committed entry', () => {
+  it('detects a leader that lacks a committed entry', () => {
     store('a', 'b');
     checks.applied('a', entry(1, 1), 'chain');
     checks.role('b', { role: 'leader', term: 2 });
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.role('c', { role: 'leader', term: 3 });
-    expect(broken()).toBe('leader completeness');
+    expect(violated()).toBe('leader completeness');
   });
 
-  it('a leader of an old term need not have what a later one committed', () => {
+  it('allows a leader of an old term to lack entries committed in later terms', () => {
     store('a', 'b');
     for (const replica of ['a', 'b']) checks.durable(replica, [hard(5, '', 1)]);
     checks.applied('a', entry(1, 1), 'chain');
     checks.role('c', { role: 'leader', term: 4 });
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
   });
 });
 
 describe('disks', () => {
-  it('an entry that differs from the one of the same place and term', () => {
+  it('detects different entries with the same index and term', () => {
     checks.durable('a', [block(1, 1), hard(1, '', 1)]);
     checks.durable('b', [block(1, 1), hard(1, '', 1)]);
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.durable('c', [block(1, 1, { data: 'other' }), hard(1, '', 1)]);
-    expect(broken()).toBe('log matching');
+    expect(violated()).toBe('log matching');
   });
 
-  it('an entry with another predecessor', () => {
+  it('detects copies of an entry with different preceding terms', () => {
     checks.durable('a', [block(2, 2, { prevTerm: 1 }), hard(2, '', 2)]);
     checks.durable('b', [block(2, 2, { prevTerm: 2 }), hard(2, '', 2)]);
-    expect(broken()).toBe('log matching');
+    expect(violated()).toBe('log matching');
   });
 
-  it('a committed entry that is replaced', () => {
+  it('detects that a committed entry is overwritten', () => {
     store('a', 'b');
     checks.applied('a', entry(1, 1), 'chain');
     checks.durable('b', [block(1, 2), hard(2, '', 1, 1)]);
-    expect(broken()).toBe('committed entries stay');
+    expect(violated()).toBe('committed entries stay');
   });
 
-  it('a term that falls', () => {
+  it('detects a durable term that decreases', () => {
     checks.durable('a', [hard(5, '', 0)]);
     checks.durable('a', [hard(4, '', 0)]);
-    expect(broken()).toBe('durable term');
+    expect(violated()).toBe('durable term');
   });
 
-  it('a second vote in a term', () => {
+  it('detects a second vote in the same term', () => {
     checks.durable('a', [hard(5, 'b', 0)]);
     checks.durable('a', [hard(6, 'c', 0)]);
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.durable('a', [hard(6, 'b', 0)]);
-    expect(broken()).toBe('one vote per term');
+    expect(violated()).toBe('one vote per term');
   });
 
-  it('a snapshot of what nobody applied', () => {
+  it('detects a snapshot of entries that no replica has applied', () => {
     checks.durable('a', [snapshot(9, CONF)]);
-    expect(broken()).toBe('snapshots hold only what is committed');
+    expect(violated()).toBe('snapshots hold only what is committed');
   });
 
-  it('a snapshot with a membership that came into force after it', () => {
+  it('detects a snapshot whose membership is newer than its index', () => {
     const after = { ...CONF, learners: ['d'] };
-    // Version, no steps; voters, none outgoing, one learner, none to be; not to be left by itself.
+    // A membership entry: version, no steps, three voters, no outgoing voters, one learner, no next learners,
+    // no autoLeave.
     const voters = [0, 3, 0, 1, 97, 0, 1, 98, 0, 1, 99];
     const data = Uint8Array.from([1, 0, 0, ...voters, 0, 0, 0, 1, 0, 1, 100, 0, 0, 0]);
     store('a', 'b');
@@ -161,12 +162,12 @@ describe('disks', () => {
     checks.applied('a', { ...entry(2, 1), kind: 1, data }, 'chain 2');
     checks.durable('a', [snapshot(1, CONF)]);
     checks.durable('b', [snapshot(2, after)]);
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.durable('c', [snapshot(1, after)]);
-    expect(broken()).toBe('membership of a snapshot');
+    expect(violated()).toBe('membership of a snapshot');
   });
 
-  it('a tail that was cut off is told from one that stands', () => {
+  it('reports a log truncation only if the last entry was replaced', () => {
     store('a');
     expect(checks.durable('a', [hard(2, '', 1)])).toBe(false);
     expect(checks.durable('a', [block(1, 2), hard(2, '', 1)])).toBe(true);
@@ -174,74 +175,74 @@ describe('disks', () => {
 });
 
 describe('applying', () => {
-  it('what only one of three disks holds', () => {
+  it('detects an applied entry that is durable on only one of three disks', () => {
     store('a');
     checks.applied('a', entry(1, 1), 'chain');
-    expect(broken()).toBe('committed is durable on a quorum');
+    expect(violated()).toBe('committed is durable on a quorum');
   });
 
-  it('another history than the others', () => {
+  it('detects a replica that applies a different history', () => {
     store('a', 'b');
     checks.applied('a', entry(1, 1), 'chain');
     checks.applied('b', entry(1, 1), 'chain');
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.applied('c', entry(1, 1), 'another');
-    expect(broken()).toBe('state machine safety');
+    expect(violated()).toBe('state machine safety');
   });
 
-  it('out of order', () => {
+  it('detects entries that are applied out of order', () => {
     store('a', 'b');
     checks.applied('a', entry(2, 1), 'chain');
-    expect(broken()).toBe('applied in order');
+    expect(violated()).toBe('applied in order');
   });
 
-  it('a restored state that nobody had', () => {
+  it('detects a restored snapshot that matches no applied state', () => {
     store('a', 'b');
     checks.applied('a', entry(1, 1), 'chain');
     checks.restored('c', 1, 'another');
-    expect(broken()).toBe('state machine safety');
+    expect(violated()).toBe('state machine safety');
   });
 
-  it('a command of a session that takes effect twice', () => {
+  it('detects a session command that takes effect twice', () => {
     const command = { client: 1, seq: 1, op: 'add', key: 'c', value: 1 } as const;
     checks.command('a', entry(1, 1), command, true);
     checks.command('b', entry(1, 1), command, true);
     checks.command('a', entry(2, 1), command, false);
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.command('a', entry(3, 1), command, true);
-    expect(broken()).toBe('exactly once');
+    expect(violated()).toBe('exactly once');
   });
 });
 
 describe('messages', () => {
   const grant = { type: 'vote-response', term: 2, pre: false, granted: true };
 
-  it('a vote that is not on disk', () => {
+  it('detects a vote that is granted before it is durable', () => {
     checks.durable('a', [hard(2, 'b', 0)]);
     send('a', 'b', grant);
     send('c', 'b', { ...grant, pre: true });
     send('c', 'b', { ...grant, granted: false });
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     send('a', 'c', grant);
-    expect(broken()).toBe('durable before visible');
+    expect(violated()).toBe('durable before visible');
   });
 
-  it('a candidacy that is not on disk', () => {
+  it('detects a vote request that is sent before the candidacy is durable', () => {
     send('a', 'b', { type: 'vote', term: 2, pre: false });
-    expect(broken()).toBe('durable before visible');
+    expect(violated()).toBe('durable before visible');
   });
 
-  it('an acknowledgement of what is not on disk', () => {
+  it('detects an acknowledgment of entries that are not durable', () => {
     store('a');
     send('a', 'b', { type: 'append-response', term: 1, rejected: false, index: 1 });
     send('a', 'b', { type: 'append-response', term: 1, rejected: true, index: 9 });
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     send('a', 'b', { type: 'append-response', term: 1, rejected: false, index: 2 });
-    expect(broken()).toBe('durable before visible');
+    expect(violated()).toBe('durable before visible');
   });
 });
 
-describe('what a process says of itself', () => {
+describe('reported status', () => {
   const status = {
     term: 2,
     commit: 5,
@@ -252,52 +253,67 @@ describe('what a process says of itself', () => {
     uncommittedBytes: 0,
   };
 
-  it('going back', () => {
+  it('detects a commit index that decreases without a restart', () => {
     checks.status('a', status);
     checks.started('a');
     checks.status('a', { ...status, commit: 4, applied: 4 });
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.status('a', { ...status, commit: 3, applied: 3 });
-    expect(broken()).toBe('term, commit and applied rise');
+    expect(violated()).toBe('term, commit and applied rise');
   });
 
-  it('applied beyond commit', () => {
+  it('detects an applied index above the commit index', () => {
     checks.status('a', { ...status, applied: 6 });
-    expect(broken()).toBe('applied ≤ commit ≤ last');
+    expect(violated()).toBe('applied ≤ commit ≤ last');
   });
 
-  it('more memory than promised', () => {
+  it('detects pending reads above the limit', () => {
     checks.status('a', { ...status, pendingReads: 11 });
-    expect(broken()).toBe('bounded memory');
+    expect(violated()).toBe('bounded memory');
   });
 
-  it('a read position before what was committed', () => {
+  it('detects a read index below the commit index', () => {
     checks.read('a', 5, 5);
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.read('a', 5, 4);
-    expect(broken()).toBe('read index');
+    expect(violated()).toBe('read index');
   });
 
-  it('another membership than the committed one', () => {
+  it('detects a reported membership that differs from the committed one', () => {
     store('a', 'b');
     checks.applied('a', entry(1, 1), 'chain');
     checks.conf('a', 1, CONF);
-    expect(broken()).toBeUndefined();
+    expect(violated()).toBeUndefined();
     checks.conf('b', 1, { ...CONF, voters: ['a', 'b'] });
-    expect(broken()).toBe('membership in force');
+    expect(violated()).toBe('membership in force');
   });
 });
 
-describe('memberships in a row', () => {
+describe('consecutive memberships', () => {
   const joint: ConfState = { ...EMPTY_CONF, voters: ['c', 'd', 'e'], votersOutgoing: CONF.voters };
 
   it.each([
-    { name: 'one voter more', before: CONF, after: { ...CONF, voters: ['a', 'b', 'c', 'd'] }, safe: true },
-    { name: 'one exchanged at once', before: CONF, after: { ...CONF, voters: ['a', 'b', 'd'] }, safe: false },
-    { name: 'into joint', before: CONF, after: joint, safe: true },
-    { name: 'out of joint', before: joint, after: { ...EMPTY_CONF, voters: joint.voters }, safe: true },
-    { name: 'out of joint, elsewhere', before: joint, after: CONF, safe: false },
-    { name: 'joint with another outgoing half', before: { ...CONF, voters: ['x'] }, after: joint, safe: false },
+    { name: 'accepts adding one voter', before: CONF, after: { ...CONF, voters: ['a', 'b', 'c', 'd'] }, safe: true },
+    {
+      name: 'rejects swapping a voter in one step',
+      before: CONF,
+      after: { ...CONF, voters: ['a', 'b', 'd'] },
+      safe: false,
+    },
+    { name: 'accepts entering a joint configuration', before: CONF, after: joint, safe: true },
+    {
+      name: 'accepts leaving a joint configuration',
+      before: joint,
+      after: { ...EMPTY_CONF, voters: joint.voters },
+      safe: true,
+    },
+    { name: 'rejects leaving a joint configuration for other voters', before: joint, after: CONF, safe: false },
+    {
+      name: 'rejects a joint configuration with the wrong outgoing voters',
+      before: { ...CONF, voters: ['x'] },
+      after: joint,
+      safe: false,
+    },
   ])('$name', ({ before, after, safe }) => {
     expect(followsSafely(before, after)).toBe(safe);
   });

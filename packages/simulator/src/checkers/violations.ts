@@ -1,6 +1,6 @@
 /**
- * Where checkers report. The first violation ends the run; it is remembered, not thrown, since the code under test may be
- * what called the checker, and would catch it.
+ * Collects the checkers' findings. The first violation ends the run. It is recorded instead of thrown, because the code
+ * under test may be the checker's caller, and would catch it.
  */
 export interface Violation {
   /** Name of the property. */
@@ -19,7 +19,7 @@ export class Violations {
     this.#onFirst = onFirst;
   }
 
-  demand(condition: boolean, checker: string, text: () => string): void {
+  assert(condition: boolean, checker: string, text: () => string): void {
     if (condition || this.first !== null) return;
     this.first = { checker, text: text(), atMs: this.#nowMs() };
     this.#onFirst();

@@ -1,6 +1,6 @@
 /**
- * The simulated cluster: machines, network, clients and checkers wired together, with the verbs that faults and operators
- * use. Decides nothing by itself.
+ * The simulated cluster. It connects machines, network, clients and checkers, and provides the operations that faults
+ * and simulated operators use.
  */
 import { featureLevel } from '@flotilla/controlplane/state';
 import { EMPTY_CONF } from '@flotilla/raft';
@@ -13,21 +13,21 @@ import { Trace } from '../engine/trace.ts';
 import { World } from '../engine/world.ts';
 import { SimDisk } from '../environment/disk.ts';
 import { SimNetwork } from '../environment/network.ts';
-import { SnapshotStreams } from '../environment/snapshot-path.ts';
-import type { Plan } from '../faults/plan.ts';
-import { Coverage } from '../run/coverage.ts';
+import { SnapshotStreams } from '../environment/snapshot-streams.ts';
+import type { Plan } from '../plan/plan.ts';
+import { Coverage } from '../plan/coverage.ts';
 import { Clients } from '../workload/clients.ts';
-import { SimNode } from './sim-node.ts';
-import type { NodeListener } from './sim-node.ts';
+import { SimNode } from '../node/sim-node.ts';
+import type { NodeListener } from '../node/sim-node.ts';
 
-/** What the product itself promises to hold to. */
+/** The memory limits that the Raft implementation guarantees. */
 const LIMITS = { maxPendingReads: 10_000, maxPendingProposals: 65_536, maxUncommittedBytes: 33 * 1024 * 1024 };
 const STATUS_EVERY_MS = 50;
-/** What an older release speaks. */
+/** The feature level of a simulated older release. */
 const OLD_LEVEL = 1;
 
-/** What can be seen from outside, as it happens; a message before it is carried. */
-export type Sighting =
+/** An observable event in the cluster. A `sent` event is emitted before the message is transmitted. */
+export type ClusterEvent =
   | { readonly type: 'sent'; readonly from: string; readonly to: string; readonly message: Message }
   | { readonly type: 'role'; readonly replica: string; readonly role: string; readonly term: number };
 
@@ -43,16 +43,16 @@ export class Cluster {
   readonly streams = new SnapshotStreams();
   readonly clients: Clients;
   readonly initialConf: ConfState;
-  /** Every machine that ever was, by replica id. */
+  /** All machines, including retired ones, by replica ID. */
   readonly nodes = new Map<string, SimNode>();
-  /** The liveness phase has begun: no more faults, also no belated ones. */
+  /** Whether the liveness phase has begun. No more faults are injected, not even delayed ones. */
   healing = false;
-  /** When a disk was last made to forget. */
+  /** When a fault last destroyed data on a disk. */
   lastLossMs = -Infinity;
-  /** Machines whose database is an old copy. */
+  /** The replicas whose database was replaced by an old backup. */
   readonly #restored = new Set<string>();
-  readonly #watchers = new Set<(sighting: Sighting) => void>();
-  #numbers = 0;
+  readonly #watchers = new Set<(event: ClusterEvent) => void>();
+  #replicaCount = 0;
 
   constructor(plan: Plan, keepLines: number) {
     this.plan = plan;
@@ -69,7 +69,7 @@ export class Cluster {
       random: this.random.fork('network'),
       trace: this.trace,
       listener: {
-        onDoubled: () => this.coverage.add('message doubled'),
+        onDuplicated: () => this.coverage.add('message duplicated'),
         onLost: () => this.coverage.add('message lost'),
       },
     });
@@ -80,9 +80,9 @@ export class Cluster {
       plan: plan.workload,
       nodes: () => this.clientNodes(),
       committed: () => this.checks.committed.highest,
-      onRead: (replica, asked, index) => this.checks.read(replica, asked, index),
+      onRead: (replica, committedAtRequest, index) => this.checks.read(replica, committedAtRequest, index),
       count: (kind) => this.coverage.add(kind),
-      onBug: (error) => this.bug('a client', error),
+      onBug: (error) => this.reportBug('a client', error),
     });
     this.streams.onResumed = () => this.coverage.add('snapshot resumed');
     for (const replica of voters) this.#addMachine(replica);
@@ -94,41 +94,41 @@ export class Cluster {
     this.world.after(STATUS_EVERY_MS, () => this.#readStatus());
   }
 
-  /** Calls `watcher` with all that is seen; answers how to stop that. */
-  watch(watcher: (sighting: Sighting) => void): () => void {
+  /** Subscribes to all cluster events. Returns a function that unsubscribes. */
+  watch(watcher: (event: ClusterEvent) => void): () => void {
     this.#watchers.add(watcher);
     return () => void this.#watchers.delete(watcher);
   }
 
-  /** Some fault waits for its moment. */
+  /** Whether a targeted fault is waiting for an event. */
   get watched(): boolean {
     return this.#watchers.size > 0;
   }
 
-  #saw(sighting: Sighting): void {
-    for (const watcher of [...this.#watchers]) watcher(sighting);
+  #emit(event: ClusterEvent): void {
+    for (const watcher of [...this.#watchers]) watcher(event);
   }
 
   get replicas(): string[] {
     return [...this.nodes.values()].filter((node) => node.state !== 'retired').map((node) => node.replica);
   }
 
-  /** Machines that are not given up. */
+  /** All machines that are not retired. */
   get machines(): SimNode[] {
     return [...this.nodes.values()].filter((node) => node.state !== 'retired');
   }
 
-  /** Whoever can be asked, be it while it opens. */
+  /** The machines that accept requests, including those whose Raft node is still opening. */
   running(): SimNode[] {
     return this.machines.filter((node) => node.raft !== null);
   }
 
-  /** Processes, also those that still read their disks: what can be killed or paused. */
+  /** The machines with a process that can be killed or paused, including those still reading their disks. */
   alive(): SimNode[] {
     return this.machines.filter((node) => node.process !== null);
   }
 
-  /** Where clients go: whatever exists, be it down. */
+  /** The machines that clients send requests to, including those that are down. */
   clientNodes(): SimNode[] {
     return this.machines;
   }
@@ -143,15 +143,15 @@ export class Cluster {
     return best;
   }
 
-  /** A new machine with an empty disk, under an id that was never used. Who joins is told the cluster's first membership. */
+  /** Starts a new machine with an empty disk and an unused ID. It is given the cluster's initial membership. */
   addMachine(): SimNode {
     const node = this.#addMachine(this.#newReplica());
-    this.tellPeers();
+    this.updatePeers();
     node.start(this.replicas);
     return node;
   }
 
-  tellPeers(): void {
+  updatePeers(): void {
     const peers = this.replicas;
     for (const node of this.machines) node.setPeers(peers);
   }
@@ -171,18 +171,20 @@ export class Cluster {
   restart(node: SimNode): void {
     if (node.state !== 'down') return;
     this.coverage.add('restart');
-    this.trace.line('start', node.replica, `life ${node.life + 1}`);
+    this.trace.line('start', node.replica, `life ${node.startCount + 1}`);
     this.checks.started(node.replica);
     node.start(this.replicas);
   }
 
-  /** Its disk forgets, by whatever fault follows. */
+  /** Records that a fault is destroying data on the node's disk. */
   loseDisk(node: SimNode): void {
     this.lastLossMs = this.world.nowMs;
     this.checks.diskLost(node.replica, true);
   }
 
-  /** Puts an old copy in place of the database. Its owner must notice: it forgot what it promised. */
+  /**
+   * Replaces the database with an old backup. The node must detect this, because it has lost data that it acknowledged.
+   */
   restoreBackup(node: SimNode, backup: ReadonlyMap<string, Buffer>): void {
     node.kill();
     node.disk.restore(backup);
@@ -196,17 +198,17 @@ export class Cluster {
   retire(node: SimNode): void {
     this.trace.line('stop', node.replica, 'retired');
     node.retire();
-    this.tellPeers();
+    this.updatePeers();
   }
 
-  bug(who: string, error: unknown): void {
+  reportBug(source: string, error: unknown): void {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    this.violations.demand(false, 'no uncaught error', () => `${who}: ${text}`);
+    this.violations.assert(false, 'no uncaught error', () => `${source}: ${text}`);
   }
 
   #newReplica(): string {
-    this.#numbers += 1;
-    return `n${this.#numbers}#${this.random.fork(`replica ${this.#numbers}`).uint32().toString(16)}`;
+    this.#replicaCount += 1;
+    return `n${this.#replicaCount}#${this.random.fork(`replica ${this.#replicaCount}`).uint32().toString(16)}`;
   }
 
   #addMachine(replica: string): SimNode {
@@ -242,31 +244,31 @@ export class Cluster {
     return {
       onSend: (to, message) => {
         checks.sent(replica, to, message);
-        this.#saw({ type: 'sent', from: replica, to, message });
+        this.#emit({ type: 'sent', from: replica, to, message });
       },
       onRole: (change) => {
         trace.line('role', replica, `${change.role} ${change.term} ${change.leader}`);
         if (checks.role(replica, change)) coverage.add('election');
-        this.#saw({ type: 'role', replica, role: change.role, term: change.term });
+        this.#emit({ type: 'role', replica, role: change.role, term: change.term });
       },
       onConf: (index, conf) => {
         trace.line('conf', replica, `${index} ${JSON.stringify(conf)}`);
         checks.conf(replica, index, conf);
       },
-      onDiverged: (text) => this.violations.demand(false, 'state machine safety', () => `digests differ: ${text}`),
+      onDiverged: (text) => this.violations.assert(false, 'state machine safety', () => `digests differ: ${text}`),
       onHalt: (error) => this.#halted(node, error),
-      onUncaught: (error) => this.bug(replica, error),
+      onUncaught: (error) => this.reportBug(replica, error),
       onRecovered: (recovered) => {
         const { entries, faults, hard, snapshot } = recovered;
         const held = `${hard.term} ${entries.length} ${snapshot?.index ?? 0}`;
         trace.line('open', replica, faults.length > 0 ? faults.join('; ') : held);
         const noticed = faults.length > 0 || !this.#restored.has(replica);
-        this.violations.demand(noticed, 'old backup is refused', () => `${replica} goes on with an old copy`);
+        this.violations.assert(noticed, 'old backup is refused', () => `${replica} continues with an old backup`);
         checks.diskLost(replica, faults.length > 0);
       },
       onSnapshotSaved: () => coverage.add('snapshot saved'),
       onCommand: (entry, command, effective) => {
-        if (!effective) coverage.add('retry answered from the session');
+        if (!effective) coverage.add('retry deduplicated');
         checks.command(replica, entry, command, effective);
       },
       onApplied: (entry, chain) => {
@@ -287,19 +289,19 @@ export class Cluster {
     };
   }
 
-  /** A process may end itself over its disk. Any other reason is a bug. */
+  /** Handles a process that halted. Only disk errors and a damaged store are valid reasons; anything else is a bug. */
   #halted(node: SimNode, error: RaftError): void {
     this.trace.line('halt', node.replica, `${error.code} ${error.message}`);
     if (error.code === 'DAMAGED') {
       this.coverage.add('store refused');
       this.checks.diskLost(node.replica, true);
     } else if (error.code === 'DISK') {
-      this.coverage.add('node ended by its disk');
+      this.coverage.add('halted by a disk error');
       this.restartLater(node, 500);
     } else if (error.cause === undefined) {
-      // Without a cause it was the core's own assertion.
-      this.violations.demand(false, 'core invariant', () => `${node.replica}: ${error.message}`);
-    } else this.bug(node.replica, error);
+      // An error without a cause comes from an assertion in the Raft core.
+      this.violations.assert(false, 'core invariant', () => `${node.replica}: ${error.message}`);
+    } else this.reportBug(node.replica, error);
   }
 
   #readStatus(): void {

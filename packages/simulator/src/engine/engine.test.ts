@@ -1,4 +1,4 @@
-/** Virtual time, the phases of a simulated event loop, and the generator. */
+/** Tests virtual time, the phases of the simulated event loop, and the random number generator. */
 import { describe, expect, it } from 'vitest';
 import { NodeLoop } from './node-loop.ts';
 import { SimRandom } from './random.ts';
@@ -17,7 +17,7 @@ function loopOf(world: World, rate = 1): NodeLoop {
 }
 
 describe('world', () => {
-  it('takes events by time, and at equal times in the order of their making', async () => {
+  it('runs events in time order, and in creation order at equal times', async () => {
     const world = new World();
     const seen: string[] = [];
     world.at(5, () => void seen.push('b'));
@@ -29,7 +29,7 @@ describe('world', () => {
     expect(world.nowMs).toBe(10);
   });
 
-  it('waits for promises before the next event', async () => {
+  it('settles pending promises before running the next event', async () => {
     const world = new World();
     const loop = loopOf(world);
     const seen: string[] = [];
@@ -44,7 +44,7 @@ describe('world', () => {
     expect(seen).toEqual(['promise', 'event']);
   });
 
-  it('stops where something goes round in circles', async () => {
+  it('stops an endless event loop at the step limit', async () => {
     const world = new World();
     world.maxSteps = 100;
     const again = (): void => void world.after(0, again);
@@ -55,7 +55,7 @@ describe('world', () => {
 });
 
 describe('node loop', () => {
-  it('a process that goes on after a pause fires its timers before it reads what arrived', async () => {
+  it('fires overdue timers before handling I/O when a paused process resumes', async () => {
     const world = new World();
     const loop = loopOf(world);
     const seen: string[] = [];
@@ -72,7 +72,7 @@ describe('node loop', () => {
     expect(seen).toEqual(['timer', 'message', 'immediate']);
   });
 
-  it('time passes for a paused process, but not for a frozen one', async () => {
+  it('advances the clock of a paused process, but not of a frozen one', async () => {
     const world = new World();
     const [paused, frozen] = [loopOf(world), loopOf(world)];
     const before = paused.nowMs();
@@ -85,7 +85,7 @@ describe('node loop', () => {
     expect(frozen.nowMs() - before).toBe(0);
   });
 
-  it('a clock that runs fast fires early, never before its own time', async () => {
+  it('fires timers early on a fast clock, but not before their local due time', async () => {
     const world = new World();
     const loop = loopOf(world, 2);
     const dueMs = loop.nowMs() + 10;
@@ -97,7 +97,7 @@ describe('node loop', () => {
     expect(firedAtMs).toBeGreaterThanOrEqual(dueMs);
   });
 
-  it('nothing of an ended process ever runs', async () => {
+  it('runs no timers or I/O callbacks after a process has ended', async () => {
     const world = new World();
     const loop = loopOf(world);
     let ran = false;
@@ -114,14 +114,14 @@ describe('node loop', () => {
 });
 
 describe('random', () => {
-  it('forks depend on their label only, not on what was drawn before', () => {
+  it('derives a forked random stream from its label, regardless of earlier draws', () => {
     const [a, b] = [new SimRandom('seed'), new SimRandom('seed')];
     a.uint32();
     expect(a.fork('x').uint32()).toBe(b.fork('x').uint32());
     expect(a.fork('x').uint32()).not.toBe(a.fork('y').uint32());
   });
 
-  it('stays within its bounds', () => {
+  it('generates integers and fractions within their bounds', () => {
     const random = new SimRandom('bounds');
     for (let draw = 0; draw < 2000; draw += 1) {
       expect(random.integer(7)).toBeLessThan(7);

@@ -1,10 +1,10 @@
 /**
- * The event loop of one simulated process, with the phases of the real one: timers that are due, then I/O that is ready,
- * then immediates. A paused process (SIGSTOP) takes none of them; when it goes on, its overdue timers fire before it reads
- * what arrived meanwhile, which is the order that makes naive election timers wrong.
+ * The event loop of one simulated process, with the same phases as in Node.js: due timers, then ready I/O, then
+ * immediates. A paused process (SIGSTOP) runs none of them. When it resumes, its overdue timers fire before it reads
+ * the messages that arrived meanwhile. That order breaks naive election timers.
  *
- * Also the process's clocks: monotonic time runs at a rate of its own and may freeze (a suspended virtual machine); wall
- * time may be off and may jump.
+ * It also provides the process's clocks. Monotonic time runs at its own rate and can freeze, as in a suspended virtual
+ * machine. Wall time can be offset and can jump.
  */
 import type { Clock, TimerHandle } from '@flotilla/raft';
 import { drained } from './world.ts';
@@ -18,24 +18,24 @@ interface Timer {
 
 export interface LoopOptions {
   readonly world: World;
-  /** Seconds of this process per second of the world. */
+  /** The clock rate: process seconds per second of virtual time. */
   readonly rate: number;
   /** Offset of the wall clock. */
   readonly wallOffsetMs: number;
-  /** How long the process takes to get to what is ready. */
+  /** Returns the scheduling delay before the process handles ready work. */
   readonly latencyMs: () => number;
-  /** A callback threw: the real process would end. */
+  /** Called when a callback throws, which would end a real process. */
   readonly onUncaught: (error: unknown) => void;
 }
 
-/** An arbitrary day; only differences matter. */
+/** An arbitrary start date. Only time differences matter. */
 const WALL_EPOCH_MS = 1_800_000_000_000;
 
 export class NodeLoop implements Clock {
   wallOffsetMs: number;
   readonly #options: LoopOptions;
   readonly #world: World;
-  /** Local time was this much at that time of the world. */
+  /** A local time and the virtual time that corresponds to it, from which the local clock is computed. */
   #anchorLocalMs: number;
   #anchorWorldMs: number;
   #timers: Timer[] = [];
@@ -43,7 +43,7 @@ export class NodeLoop implements Clock {
   #immediates: (() => void)[] = [];
   #order = 0;
   #turning = false;
-  #turnPlanned = false;
+  #turnScheduled = false;
   #paused = false;
   #frozen = false;
   #ended = false;
@@ -53,7 +53,7 @@ export class NodeLoop implements Clock {
     this.#world = options.world;
     this.wallOffsetMs = options.wallOffsetMs;
     this.#anchorWorldMs = options.world.nowMs;
-    // Processes do not start their monotonic clocks together.
+    // Monotonic clocks have an arbitrary origin.
     this.#anchorLocalMs = 1000 + options.world.nowMs * options.rate;
   }
 
@@ -89,17 +89,17 @@ export class NodeLoop implements Clock {
   immediate(run: () => void): void {
     if (this.#ended) return;
     this.#immediates.push(run);
-    if (!this.#turning) this.#plan();
+    if (!this.#turning) this.#scheduleTurn();
   }
 
-  /** Something arrived from outside: a message, an answer of the disk, a request of a client. */
+  /** Queues an I/O callback, such as for a message, a disk completion or a client request. */
   io(run: () => void): void {
     if (this.#ended) return;
     this.#io.push(run);
-    if (!this.#turning) this.#plan();
+    if (!this.#turning) this.#scheduleTurn();
   }
 
-  /** `frozen`: its monotonic clock stands still too. */
+  /** Pauses the process. If `frozen`, its monotonic clock stops too. */
   pause(frozen: boolean): void {
     if (this.#paused || this.#ended) return;
     this.#anchorLocalMs = this.nowMs();
@@ -114,10 +114,10 @@ export class NodeLoop implements Clock {
     this.#paused = false;
     this.#frozen = false;
     for (const timer of this.#timers) this.#wakeFor(timer);
-    this.#plan();
+    this.#scheduleTurn();
   }
 
-  /** The process is gone: nothing of it ever runs again. */
+  /** Ends the process and discards all of its pending callbacks. */
   end(): void {
     this.#ended = true;
     this.#timers = [];
@@ -127,18 +127,18 @@ export class NodeLoop implements Clock {
 
   #wakeFor(timer: Timer): void {
     const inMs = Math.max(0, (timer.atMs - this.nowMs()) / this.#options.rate);
-    // Never early by a rounding error: a timer that fires before its time would be set again for the same instant, for ever.
+    // Round up: a timer that woke early because of rounding would be rescheduled for the same instant forever.
     const atMs = (Math.ceil((this.#world.nowMs + inMs) * 1000) + 1) / 1000;
     this.#world.at(atMs, () => {
-      if (timer.run !== null && !this.#ended && !this.#paused) this.#plan();
+      if (timer.run !== null && !this.#ended && !this.#paused) this.#scheduleTurn();
     });
   }
 
-  #plan(): void {
-    if (this.#turnPlanned || this.#paused || this.#ended) return;
-    this.#turnPlanned = true;
+  #scheduleTurn(): void {
+    if (this.#turnScheduled || this.#paused || this.#ended) return;
+    this.#turnScheduled = true;
     this.#world.after(this.#options.latencyMs(), async () => {
-      this.#turnPlanned = false;
+      this.#turnScheduled = false;
       if (!this.#paused && !this.#ended) await this.#turn();
     });
   }
@@ -153,7 +153,7 @@ export class NodeLoop implements Clock {
     for (const run of this.#io.splice(0)) await this.#call(run);
     for (const run of this.#immediates.splice(0)) await this.#call(run);
     this.#turning = false;
-    if (this.#io.length > 0 || this.#immediates.length > 0) this.#plan();
+    if (this.#io.length > 0 || this.#immediates.length > 0) this.#scheduleTurn();
   }
 
   async #call(run: () => void): Promise<void> {

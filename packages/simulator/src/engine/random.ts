@@ -1,6 +1,6 @@
 /**
- * The only randomness of a simulation: xoshiro128** seeded from a number and a label. Each subsystem forks its own stream,
- * so that one more draw in one of them does not change what all the others do.
+ * The only source of randomness in a simulation: xoshiro128** seeded from a number and a label. Each subsystem forks
+ * its own stream, so that an additional draw in one does not affect the others.
  */
 import type { Random } from '@flotilla/raft';
 
@@ -15,7 +15,7 @@ export class SimRandom implements Random {
     this.#state = expand(seed);
   }
 
-  /** An independent stream. The same label gives the same stream, whatever was drawn here before. */
+  /** Returns an independent stream that depends only on the seed and the label, not on earlier draws. */
   fork(label: string): SimRandom {
     return new SimRandom(`${this.#seed}/${label}`);
   }
@@ -52,9 +52,9 @@ export class SimRandom implements Random {
     return this.fraction() < probability;
   }
 
-  /** Exponentially distributed, by the ratio of whole numbers: no transcendental function whose last bit may differ. */
+  /** Returns an approximately exponential sample. It avoids `Math.log`, whose last bit may differ between platforms. */
   exponential(mean: number): number {
-    // Sum of halvings: a geometric number of halves plus a uniform rest follows the curve closely and exactly repeatably.
+    // A geometric number of half-lives plus a uniform remainder is close to the distribution, and exactly reproducible.
     let halves = 0;
     while (halves < 30 && this.chance(0.5)) halves += 1;
     return mean * 0.693147 * (halves + this.fraction());
@@ -79,7 +79,7 @@ export class SimRandom implements Random {
   }
 }
 
-/** Four words from a text: FNV-1a, then splitmix32. */
+/** Expands a seed string to four state words, with FNV-1a followed by splitmix32. */
 function expand(seed: string): Uint32Array {
   let x = 0x811c9dc5;
   for (let at = 0; at < seed.length; at += 1) x = Math.imul(x ^ seed.charCodeAt(at), 0x01000193);
@@ -92,7 +92,7 @@ function expand(seed: string): Uint32Array {
     z = Math.imul(z, 0x735a2d97);
     state[at] = z ^ (z >>> 15);
   }
-  // The all-zero state is the one from which the generator never leaves.
+  // Avoid the all-zero state, which the generator would never leave.
   state[3] = (state[3] ?? 0) | 1;
   return state;
 }

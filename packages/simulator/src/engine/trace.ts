@@ -1,11 +1,11 @@
 /**
- * What happened, one line per event, and a hash over all lines: two runs are the same run exactly if their hashes are equal.
+ * Records one line per event, and a hash over all lines. Two runs are identical if their hashes are equal.
  *
- *   <time in µs> <kind> <who> <details…>
+ *   <time in µs> <kind> <source> <details…>
  *
- * Kinds: start, stop, pause, resume (processes); role, conf, apply, restore, halt (what a node tells); send, deliver, lose
- * (messages, by type, with term); disk (a batch that became durable, by keys); fault (what the schedule did); call, return
- * (clients); phase (chaos, then heal). The docs show an example.
+ * The kinds are: start, stop, pause, resume (processes); open, role, conf, commit, restore, halt (Raft nodes); send,
+ * lose (messages); disk (the keys of a durable batch); fault (injected faults); call, return (clients); and phase.
+ * `docs/simulator.md` shows an example.
  */
 import { createHash } from 'node:crypto';
 import type { Hash } from 'node:crypto';
@@ -18,14 +18,14 @@ export class Trace {
   #lines: string[] = [];
   count = 0;
 
-  /** `keep`: how many of the last lines stay in memory. */
+  /** `keep` is the number of most recent lines to retain in memory. */
   constructor(world: World, keep: number) {
     this.#world = world;
     this.#keep = keep;
   }
 
-  line(kind: string, who: string, details: string): void {
-    const text = `${Math.round(this.#world.nowMs * 1000)} ${kind} ${who} ${details}`;
+  line(kind: string, source: string, details: string): void {
+    const text = `${Math.round(this.#world.nowMs * 1000)} ${kind} ${source} ${details}`;
     this.count += 1;
     this.#hash.update(text);
     if (this.#keep === 0) return;
@@ -37,7 +37,7 @@ export class Trace {
     return this.#lines.slice(-this.#keep);
   }
 
-  /** Hash of everything so far. */
+  /** Returns the hash of all lines so far. */
   digest(): string {
     return this.#hash.copy().digest('hex').slice(0, 16);
   }

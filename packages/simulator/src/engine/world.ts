@@ -1,9 +1,9 @@
 /**
- * Virtual time: a heap of events, taken in order of time and, at equal times, of their making. Time jumps from event to
- * event; nothing waits. The world knows no nodes.
+ * Virtual time: a heap of events that run in time order, and in creation order at equal times. The clock jumps from one
+ * event to the next without waiting.
  */
 
-/** What an event does. A promise is awaited before the next event is taken. */
+/** The callback of an event. If it returns a promise, the next event waits for it. */
 export type Action = () => void | Promise<void>;
 
 interface Scheduled {
@@ -16,18 +16,18 @@ export interface Cancellable {
   cancel(): void;
 }
 
-/** Lets every promise that can go on go on: only microtasks are waited for, since nothing in a simulation does real I/O. */
+/** Resolves once all pending microtasks have run. That is sufficient, because a simulation does no real I/O. */
 export function drained(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
 export class World {
   nowMs = 0;
-  /** Events taken so far. */
+  /** The number of events run so far. */
   steps = 0;
-  /** The run stops after so many: something goes round in circles. */
+  /** The run stops after this many events, which catches endless loops. */
   maxSteps = Infinity;
-  /** Why the run is over before its time; null while it goes on. */
+  /** The reason why the run was stopped early, or null if it was not. */
   stopped: string | null = null;
   readonly #heap: Scheduled[] = [];
   #order = 0;
@@ -50,7 +50,7 @@ export class World {
     this.stopped ??= reason;
   }
 
-  /** Takes events up to this time, or until `isDone` says so or the run is stopped. */
+  /** Runs events until `untilMs`, until `isDone` returns true, or until the run is stopped. */
   async runUntil(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
     while (this.stopped === null) {
       const next = this.#heap[0];
@@ -85,7 +85,7 @@ function push(heap: Scheduled[], event: Scheduled): void {
   heap[at] = event;
 }
 
-/** Takes off the first. */
+/** Removes the earliest event from the heap. */
 function pop(heap: Scheduled[]): void {
   const last = heap.pop();
   if (last === undefined || heap.length === 0) return;

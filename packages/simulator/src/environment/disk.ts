@@ -1,11 +1,11 @@
 /**
- * One data directory: what is on the platter, what only the cache holds, and the small file beside the database. Survives
- * crashes of the process that uses it, minus what was not synced. Knows keys and bytes, not what they mean.
+ * A simulated data directory: the durable data, the page cache, and the marker file (`witness`) next to the database.
+ * It survives a crash of its process, except for unsynced writes. Keys and values are opaque bytes.
  */
 import type { Operation, Witness } from '@flotilla/raft/internals';
 import type { SimRandom } from '../engine/random.ts';
 
-/** Keys as text of bytes, so that a Map holds them and they sort like LevelDB's. */
+/** A key as a Latin-1 string, so that it can index a Map and sorts as in LevelDB. */
 export type Key = string;
 
 export const keyOf = (key: Buffer): Key => key.toString('latin1');
@@ -14,11 +14,11 @@ export const keyBytes = (key: Key): Buffer => Buffer.from(key, 'latin1');
 export interface DiskTiming {
   readonly syncMeanMs: number;
   readonly syncMinMs: number;
-  /** Any read: a value, a page of an iterator, a small file. */
+  /** Mean duration of any read: a value, an iterator page or a small file. */
   readonly readMeanMs: number;
 }
 
-/** Told of every batch at the moment when it can no longer be lost. */
+/** Called for every batch at the moment when it becomes durable. */
 export type DurableListener = (operations: readonly Operation[]) => void;
 
 const PLENTY_BYTES = 2 ** 40;
@@ -30,14 +30,14 @@ export class SimDisk {
   readonly durable = new Map<Key, Buffer>();
   witness: Witness | null = null;
   freeBytes = PLENTY_BYTES;
-  /** What ends before this time, reads and writes alike, waits for it. */
+  /** Reads and writes do not complete before this time. */
   stalledUntilMs = 0;
-  /** The next write fails with this text. */
+  /** If set, the next write fails with this message. */
   nextError: string | null = null;
   onDurable: DurableListener = () => undefined;
-  /** Acknowledged without sync: lost with the process, but for a prefix. */
+  /** Batches acknowledged without a sync. Only a random prefix of them survives a crash. */
   #unsynced: (readonly Operation[])[] = [];
-  /** Under way right now. */
+  /** The batch that is being written. */
   #inFlight: readonly Operation[] | null = null;
 
   constructor(timing: DiskTiming, random: SimRandom) {
@@ -58,20 +58,20 @@ export class SimDisk {
     this.#inFlight = operations;
   }
 
-  /** The batch reached the platter, and with it all before it. */
+  /** Makes a batch durable, along with all unsynced batches before it. */
   commit(operations: readonly Operation[]): void {
     this.#inFlight = null;
-    for (const earlier of this.#unsynced.splice(0)) this.#harden(earlier);
-    this.#harden(operations);
+    for (const earlier of this.#unsynced.splice(0)) this.#persist(earlier);
+    this.#persist(operations);
   }
 
-  /** The batch reached the operating system's cache only. */
+  /** Writes a batch to the page cache only. */
   cache(operations: readonly Operation[]): void {
     this.#inFlight = null;
     this.#unsynced.push(operations);
   }
 
-  /** An error was answered: what was under way may have reached the platter all the same. */
+  /** Fails the batch in flight. It may have become durable anyway. */
   fail(): void {
     const operations = this.#inFlight;
     this.#inFlight = null;
@@ -79,22 +79,22 @@ export class SimDisk {
   }
 
   /**
-   * The process is gone. Of what was cached a prefix survives; what was under way survives as a whole or not at all, since
-   * LevelDB's log records carry checksums and a torn one is dropped. True where something was lost.
+   * Simulates a crash. A prefix of the cached batches survives. The batch in flight survives completely or not at all,
+   * because LevelDB drops torn log records by their checksum. Returns true if a write was lost.
    */
   crash(): boolean {
     const torn = this.#inFlight;
     this.#inFlight = null;
     const kept = this.random.integer(this.#unsynced.length + 1);
     const lost = this.#unsynced.splice(kept).length > 0;
-    for (const operations of this.#unsynced.splice(0)) this.#harden(operations);
+    for (const operations of this.#unsynced.splice(0)) this.#persist(operations);
     if (torn === null || lost) return lost || torn !== null;
     if (this.random.chance(0.5)) return true;
-    this.#harden(torn);
+    this.#persist(torn);
     return false;
   }
 
-  /** What a reader sees: the platter and the cache. */
+  /** Returns the value that a reader sees, including unsynced writes. */
   visible(key: Key): Buffer | undefined {
     for (let at = this.#unsynced.length - 1; at >= 0; at -= 1) {
       const operation = this.#unsynced[at]?.findLast((candidate) => keyOf(candidate.key) === key);
@@ -103,37 +103,37 @@ export class SimDisk {
     return this.durable.get(key);
   }
 
-  /** Keys in order, from `gte` up to but without `lt`. */
+  /** Returns the sorted keys from `gte` (inclusive) to `lt` (exclusive). */
   keys(gte: Key, lt: Key): Key[] {
     const all = new Set(this.durable.keys());
     for (const batch of this.#unsynced) for (const operation of batch) all.add(keyOf(operation.key));
     return [...all].filter((key) => key >= gte && key < lt && this.visible(key) !== undefined).sort(byBytes);
   }
 
-  /** Flips one bit of a value on the platter, of a key that begins with `letter`. True where there was one. */
-  rot(letter: string, dice: SimRandom): boolean {
-    const keys = [...this.durable.keys()].filter((key) => key.startsWith(letter)).sort(byBytes);
+  /** Flips one bit in the durable value of a random key with this prefix. Returns false if there is no such key. */
+  corrupt(prefix: string, random: SimRandom): boolean {
+    const keys = [...this.durable.keys()].filter((key) => key.startsWith(prefix)).sort(byBytes);
     if (keys.length === 0) return false;
-    const key = dice.pick(keys);
+    const key = random.pick(keys);
     const value = Buffer.from(this.durable.get(key) as Buffer);
-    const at = dice.integer(value.length);
-    value[at] = (value[at] ?? 0) ^ (1 << dice.integer(8));
+    const at = random.integer(value.length);
+    value[at] = (value[at] ?? 0) ^ (1 << random.integer(8));
     this.durable.set(key, value);
     return true;
   }
 
-  /** A copy of what is on the platter. */
+  /** Returns a copy of the durable data. */
   backup(): ReadonlyMap<Key, Buffer> {
     return new Map(this.durable);
   }
 
-  /** Puts a backup in place of the database; the file beside it stays. */
+  /** Replaces the database with a backup, leaving the marker file unchanged. */
   restore(backup: ReadonlyMap<Key, Buffer>): void {
     this.durable.clear();
     for (const [key, value] of backup) this.durable.set(key, value);
   }
 
-  #harden(operations: readonly Operation[]): void {
+  #persist(operations: readonly Operation[]): void {
     for (const operation of operations) {
       const key = keyOf(operation.key);
       if (operation.type === 'put') this.durable.set(key, operation.value);

@@ -1,7 +1,7 @@
 /**
- * The network between processes: who reaches whom, how long it takes, what gets lost. Two characters, chosen by the seed:
- * `stream` (TCP: in order per lane, nothing lost but with the connection) and `datagram` (lost, doubled, out of order:
- * nothing that TCP does, everything that Raft must survive).
+ * The simulated network between processes: connectivity, latency and loss. The seed chooses one of two modes. `stream`
+ * behaves like TCP: messages are ordered per lane, and lost only with their connection. `datagram` loses, duplicates
+ * and reorders messages, which TCP never does but Raft must tolerate.
  */
 import type { Lane, Message } from '@flotilla/raft/internals';
 import type { TransportHandlers } from '@flotilla/raft';
@@ -14,12 +14,12 @@ export interface NetworkOptions {
   readonly character: 'stream' | 'datagram';
   readonly delayMinMs: number;
   readonly delayMeanMs: number;
-  /** datagram only. */
+  /** The probabilities that a message is lost or duplicated. They apply in `datagram` mode only. */
   readonly lossRatio: number;
   readonly doubleRatio: number;
-  /** What one path carries. */
+  /** The bandwidth of one path. */
   readonly bytesPerMs: number;
-  /** Silence after which a connection counts as broken. */
+  /** The timeout after which a blocked connection is considered broken. */
   readonly silenceMs: number;
   readonly reconnectMs: number;
 }
@@ -28,9 +28,9 @@ export interface NetworkOptions {
 export interface Endpoint {
   readonly replica: string;
   readonly loop: NodeLoop;
-  /** Null where nobody listens. */
+  /** Null while the process is not listening. */
   readonly handlers: TransportHandlers | null;
-  /** Is this peer in its address book? */
+  /** Whether the peer is in this endpoint's address book. */
   knows(peer: string): boolean;
   receive(from: string, bytes: Buffer): void;
   linkUp(peer: string): void;
@@ -38,16 +38,16 @@ export interface Endpoint {
 }
 
 export interface NetworkListener {
-  onDoubled(): void;
+  onDuplicated(): void;
   onLost(): void;
 }
 
-/** What a connection holds back before its sender drops messages. */
+/** The size of a connection's send queue. The sender drops messages beyond it. */
 const QUEUE_MAX_BYTES = 4 * 1024 * 1024;
 
 interface Link {
   up: boolean;
-  /** Rises with every connection: what was sent on an earlier one is lost. */
+  /** Incremented on every connect and disconnect. In `stream` mode, messages from an earlier epoch are lost. */
   epoch: number;
 }
 
@@ -61,11 +61,11 @@ export class SimNetwork {
   readonly #blocked = new Set<string>();
   readonly #clogged = new Map<string, number>();
   readonly #links = new Map<string, Link>();
-  /** When a path and lane has carried all that was put on it. */
+  /** When each path and lane will have transmitted everything queued on it. */
   readonly #busyUntilMs = new Map<string, number>();
-  /** Where order is kept: when the last message of a path and lane arrives. */
+  /** When the last message on each ordered path and lane arrives. */
   readonly #lastArrivalMs = new Map<string, number>();
-  #calm = false;
+  #isReliable = false;
 
   constructor(
     options: NetworkOptions,
@@ -84,7 +84,7 @@ export class SimNetwork {
     for (const peer of this.#transports.keys()) this.#reconnect(transport.replica, peer);
   }
 
-  /** The process is gone; whoever can hear it is told by its kernel. */
+  /** Removes the endpoint of an ended process. Reachable peers get a connection reset, as from its kernel. */
   detach(transport: Endpoint): void {
     if (this.#transports.get(transport.replica) !== transport) return;
     this.#transports.delete(transport.replica);
@@ -115,12 +115,12 @@ export class SimNetwork {
     });
   }
 
-  /** From now on nothing gets lost or doubled by chance. */
-  calm(): void {
-    this.#calm = true;
+  /** Turns off random loss and duplication. */
+  makeReliable(): void {
+    this.#isReliable = true;
   }
 
-  /** Everything flows again. */
+  /** Removes all partitions and clogs, and reconnects all peers. */
   heal(): void {
     this.#blocked.clear();
     this.#clogged.clear();
@@ -128,12 +128,12 @@ export class SimNetwork {
     for (const a of all) for (const b of all) if (a < b) this.#reconnect(a, b);
   }
 
-  /** What is sent on this path arrives after `untilMs` only. */
+  /** Delays the messages on this path until `untilMs`. */
   clog(from: string, to: string, untilMs: number): void {
     this.#clogged.set(`${from}>${to}`, untilMs);
   }
 
-  /** The connection is reset, and made again a little later. */
+  /** Resets a connection, which reconnects shortly afterwards. Returns false if it was not up. */
   reset(a: string, b: string): boolean {
     if (!this.#link(a, b).up) return false;
     this.#break(a, b, true);
@@ -152,27 +152,27 @@ export class SimNetwork {
     return this.#link(from, to).epoch;
   }
 
-  /** False where too much waits on this path already. */
+  /** Whether the send queue of this path and lane has room for another message. */
   hasRoom(from: string, to: string, lane: Lane): boolean {
     const backlogMs = (this.#busyUntilMs.get(`${from}>${to}/${lane}`) ?? 0) - this.#world.nowMs;
     return backlogMs * this.options.bytesPerMs < QUEUE_MAX_BYTES;
   }
 
-  /** Carries one encoded message. */
-  carry(from: string, to: string, lane: Lane, frame: { readonly bytes: Buffer; readonly message: Message }): void {
+  /** Transmits one encoded message, subject to delay, loss and duplication. */
+  transmit(from: string, to: string, lane: Lane, frame: { readonly bytes: Buffer; readonly message: Message }): void {
     const { message, bytes } = frame;
     const { character, lossRatio, doubleRatio } = this.options;
-    const wild = character === 'datagram' && !this.#calm;
-    const lost = this.isBlocked(from, to) || (wild && this.#random.chance(lossRatio));
+    const isUnreliable = character === 'datagram' && !this.#isReliable;
+    const lost = this.isBlocked(from, to) || (isUnreliable && this.#random.chance(lossRatio));
     this.#trace.line(lost ? 'lose' : 'send', `${from}>${to}`, `${message.type} ${message.term} ${bytes.length}`);
     if (lost) {
       this.#listener.onLost();
       return;
     }
-    // A transport may lose, but never doubles a request of a client: the proposal it holds is not idempotent.
-    const mayDouble = message.type !== 'forward' && message.type !== 'forward-conf';
-    const copies = wild && mayDouble && this.#random.chance(doubleRatio) ? 2 : 1;
-    if (copies === 2) this.#listener.onDoubled();
+    // Forwarded client requests may be lost but are never duplicated, because their proposals are not idempotent.
+    const mayDuplicate = message.type !== 'forward' && message.type !== 'forward-conf';
+    const copies = isUnreliable && mayDuplicate && this.#random.chance(doubleRatio) ? 2 : 1;
+    if (copies === 2) this.#listener.onDuplicated();
     const { epoch } = this.#link(from, to);
     for (let copy = 0; copy < copies; copy += 1) {
       const delayMs = this.delayMs(from, to, lane, bytes.length) * (copy === 0 ? 1 : this.#random.between(1, 20));
@@ -183,7 +183,7 @@ export class SimNetwork {
     }
   }
 
-  /** Latency, clogging, the path's capacity, and in `stream` the order of its lane. */
+  /** Returns a message's delay, from latency, clogging, bandwidth and, on ordered lanes, the messages ahead of it. */
   delayMs(from: string, to: string, lane: string, bytes: number): number {
     const { character, delayMinMs, delayMeanMs, bytesPerMs } = this.options;
     const nowMs = this.#world.nowMs;
@@ -191,9 +191,9 @@ export class SimNetwork {
     arrivesMs = Math.max(arrivesMs, (this.#clogged.get(`${from}>${to}`) ?? 0) + this.#random.between(0, 1));
     const path = `${from}>${to}/${lane}`;
     const freeMs = Math.max(nowMs, this.#busyUntilMs.get(path) ?? 0);
-    const carriedMs = freeMs + bytes / bytesPerMs;
-    this.#busyUntilMs.set(path, carriedMs);
-    arrivesMs = Math.max(arrivesMs, carriedMs + delayMinMs);
+    const sentMs = freeMs + bytes / bytesPerMs;
+    this.#busyUntilMs.set(path, sentMs);
+    arrivesMs = Math.max(arrivesMs, sentMs + delayMinMs);
     if (character === 'stream' || lane === 'snapshot') {
       arrivesMs = Math.max(arrivesMs, this.#lastArrivalMs.get(path) ?? 0);
       this.#lastArrivalMs.set(path, arrivesMs);
@@ -201,7 +201,7 @@ export class SimNetwork {
     return arrivesMs - nowMs;
   }
 
-  /** A transport's address book changed. */
+  /** Connects to any new peers after an endpoint's address book has changed. */
   refresh(transport: Endpoint): void {
     for (const peer of this.#transports.keys()) this.#reconnect(transport.replica, peer);
   }
@@ -224,13 +224,13 @@ export class SimNetwork {
     const link = this.#link(a, b);
     link.up = false;
     link.epoch += 1;
-    // A reset only reaches whom the path still carries it to; the others find out by silence.
-    this.#tellDown(a, b, reset && !this.isBlocked(b, a));
-    this.#tellDown(b, a, reset && !this.isBlocked(a, b));
+    // A reset only arrives over a path that is not blocked. Otherwise the peer finds out by timeout.
+    this.#notifyDown(a, b, reset && !this.isBlocked(b, a));
+    this.#notifyDown(b, a, reset && !this.isBlocked(a, b));
     this.#reconnect(a, b);
   }
 
-  #tellDown(at: string, peer: string, reset: boolean): void {
+  #notifyDown(at: string, peer: string, reset: boolean): void {
     const { delayMinMs, silenceMs } = this.options;
     this.#world.after(reset ? delayMinMs : silenceMs * this.#random.fraction(), () =>
       this.#transports.get(at)?.linkDown(peer, reset),

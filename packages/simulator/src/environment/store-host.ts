@@ -1,6 +1,6 @@
 /**
- * What the production store stands on in a simulation: LevelDB's calls over a simulated disk. One per process; when the
- * process dies, its unanswered calls stay unanswered.
+ * Implements the LevelDB and file calls of the production store on a simulated disk. There is one host per process. If
+ * the process dies, its pending calls never complete.
  */
 import type { Database, KeyRange, Operation, StoreHost, Witness } from '@flotilla/raft/internals';
 import type { NodeLoop } from '../engine/node-loop.ts';
@@ -14,30 +14,30 @@ interface Process {
   readonly disk: SimDisk;
 }
 
-/** Room that LevelDB needs for anything at all. */
+/** Writes fail with less free space than this. */
 const BATCH_ROOM_BYTES = 64 * 1024;
 
 export function simHost(process: Process): StoreHost {
   const { disk } = process;
   return {
     database: new SimDatabase(process),
-    prepare: () => answered(process, () => undefined),
-    settle: () => answered(process, () => undefined),
-    readWitness: () => answered(process, () => disk.witness),
+    prepare: () => afterReadDelay(process, () => undefined),
+    settle: () => afterReadDelay(process, () => undefined),
+    readWitness: () => afterReadDelay(process, () => disk.witness),
     writeWitness: (witness) => writeWitness(process, witness),
     freeBytes: () => Promise.resolve(disk.freeBytes),
   };
 }
 
-/** The answer comes when the disk has had its time: meanwhile the process is asked for other things. */
-function answered<T>({ world, loop, disk }: Process, read: () => T): Promise<T> {
+/** Resolves with the result of `read` after the disk's read latency. The process can handle other events meanwhile. */
+function afterReadDelay<T>({ world, loop, disk }: Process, read: () => T): Promise<T> {
   return new Promise((resolve) => {
     const atMs = Math.max(world.nowMs + disk.readMs(), disk.stalledUntilMs);
     world.at(atMs, () => loop.io(() => resolve(read())));
   });
 }
 
-/** Written aside, synced and renamed: afterwards the old or the new one is there, never half of one. */
+/** Replaces the marker file atomically, like the real write, sync and rename. */
 function writeWitness({ world, loop, disk }: Process, witness: Witness): Promise<void> {
   return new Promise((resolve) => {
     world.at(Math.max(world.nowMs + disk.syncMs(), disk.stalledUntilMs), () => {
@@ -58,7 +58,7 @@ class SimDatabase implements Database {
   }
 
   open(): Promise<void> {
-    return answered(this.#process, () => {
+    return afterReadDelay(this.#process, () => {
       this.status = 'open';
     });
   }
@@ -69,9 +69,9 @@ class SimDatabase implements Database {
   }
 
   get(key: Buffer): Promise<Buffer | undefined> {
-    // As LevelDB: what was there when it was asked for.
+    // As in LevelDB, a read returns the value at the time of the call.
     const value = this.#process.disk.visible(keyOf(key));
-    return answered(this.#process, () => value);
+    return afterReadDelay(this.#process, () => value);
   }
 
   batch(operations: Operation[], options: { readonly sync: boolean }): Promise<void> {
@@ -109,7 +109,7 @@ class SimDatabase implements Database {
     return {
       nextv: (count) => {
         const page = rows.splice(0, count);
-        return answered(this.#process, () => page);
+        return afterReadDelay(this.#process, () => page);
       },
       close: () => Promise.resolve(),
     };
@@ -121,11 +121,11 @@ class SimDatabase implements Database {
     return {
       next: () => {
         const key = keys.shift();
-        return answered(this.#process, () => (key === undefined ? undefined : keyBytes(key)));
+        return afterReadDelay(this.#process, () => (key === undefined ? undefined : keyBytes(key)));
       },
       all: () => {
         const rest = keys.splice(0);
-        return answered(this.#process, () => rest.map(keyBytes));
+        return afterReadDelay(this.#process, () => rest.map(keyBytes));
       },
       seek: (target) => {
         const from = keyOf(target);

@@ -1,13 +1,11 @@
-/**
- * One process's end of the simulated network, behind raft's own port: production frames and codec, simulated carriage.
- */
+/** Implements the Raft `Transport` interface on the simulated network, using the production framing and codec. */
 import type { Message, Lane } from '@flotilla/raft/internals';
 import { ByteWriter, FrameReader, messageTag, readMessage, writeFrame, writeMessage } from '@flotilla/raft/internals';
 import type { PeerAddress, SnapshotMeta, Transport, TransportHandlers } from '@flotilla/raft';
 import type { NodeLoop } from '../engine/node-loop.ts';
 import type { Endpoint, SimNetwork } from './network.ts';
-import { streamSnapshot } from './snapshot-path.ts';
-import type { SnapshotStreams } from './snapshot-path.ts';
+import { streamSnapshot } from './snapshot-streams.ts';
+import type { SnapshotStreams } from './snapshot-streams.ts';
 
 const FRAME_MAX_BYTES = 64 * 1024 * 1024;
 
@@ -16,7 +14,7 @@ export interface TransportOptions {
   readonly network: SimNetwork;
   readonly loop: NodeLoop;
   readonly streams: SnapshotStreams;
-  /** Every message that leaves, before it does. */
+  /** Called for every outgoing message before it is sent. */
   readonly onSend: (to: string, message: Message) => void;
   readonly onBadFrame: (error: unknown) => void;
 }
@@ -26,7 +24,7 @@ export class SimTransport implements Transport, Endpoint {
   readonly loop: NodeLoop;
   handlers: TransportHandlers | null = null;
   readonly #options: TransportOptions;
-  #book = new Set<string>();
+  #peers = new Set<string>();
   readonly #up = new Set<string>();
 
   constructor(options: TransportOptions) {
@@ -42,12 +40,12 @@ export class SimTransport implements Transport, Endpoint {
   }
 
   setPeers(peers: readonly PeerAddress[]): void {
-    this.#book = new Set(peers.map((peer) => peer.replica));
+    this.#peers = new Set(peers.map((peer) => peer.replica));
     if (this.handlers !== null) this.#options.network.refresh(this);
   }
 
   knows(peer: string): boolean {
-    return this.#book.has(peer);
+    return this.#peers.has(peer);
   }
 
   send(to: string, message: Message, lane: Lane): boolean {
@@ -56,7 +54,7 @@ export class SimTransport implements Transport, Endpoint {
     if (!this.#up.has(to) || !network.hasRoom(this.replica, to, lane)) return false;
     const writer = new ByteWriter(256);
     writeFrame(writer, messageTag(message), (body) => writeMessage(body, message));
-    network.carry(this.replica, to, lane, { bytes: Buffer.from(writer.done()), message });
+    network.transmit(this.replica, to, lane, { bytes: Buffer.from(writer.done()), message });
     return true;
   }
 
@@ -71,12 +69,12 @@ export class SimTransport implements Transport, Endpoint {
   }
 
   close(): Promise<void> {
-    this.gone();
+    this.shutDown();
     return Promise.resolve();
   }
 
-  /** The process ends, in whatever way. */
-  gone(): void {
+  /** Disconnects from the network when the process ends, whether cleanly or not. */
+  shutDown(): void {
     this.handlers = null;
     this.#options.streams.endOf(this.replica);
     this.#options.network.detach(this);
@@ -85,7 +83,7 @@ export class SimTransport implements Transport, Endpoint {
   receive(from: string, bytes: Buffer): void {
     this.loop.io(() => {
       const { handlers } = this;
-      if (handlers === null || !this.#book.has(from)) return;
+      if (handlers === null || !this.#peers.has(from)) return;
       try {
         new FrameReader(FRAME_MAX_BYTES).push(bytes, (type, payload) => {
           handlers.onMessage(from, readMessage(type, payload));
@@ -103,7 +101,7 @@ export class SimTransport implements Transport, Endpoint {
   }
 
   linkDown(peer: string, reset: boolean): void {
-    // It may be up again by now, on a newer connection.
+    // The link may be up again by now, on a newer connection.
     if (!this.#up.has(peer) || this.#options.network.isUp(this.replica, peer)) return;
     this.#up.delete(peer);
     this.loop.io(() => this.handlers?.onLinkDown(peer, reset));

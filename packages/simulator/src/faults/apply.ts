@@ -1,19 +1,17 @@
-/**
- * What each fault does to the cluster. A fault that finds nobody to meet does nothing and is not counted.
- */
+/** Injects faults into the cluster. A fault that finds no target does nothing, and does not count towards coverage. */
 import { featureLevel } from '@flotilla/controlplane/state';
 import { SimRandom } from '../engine/random.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { SimNode } from '../cluster/sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import { pickAlive } from './context.ts';
 import type { Effect, FaultContext } from './context.ts';
-import type { Fault, FaultKind } from './kinds.ts';
-import { ambushes } from './ambush.ts';
+import type { Fault, FaultKind } from '../plan/fault-kinds.ts';
+import { targetedFaults } from './targeted.ts';
 import { diskFaults } from './disks.ts';
 import { networkFaults } from './networks.ts';
 import { operatorActions } from './operators.ts';
 
-/** How long a node is away for its upgrade. */
+/** Maximum downtime of a node during its upgrade. */
 const UPGRADE_MAX_MS = 1500;
 
 function pause(context: FaultContext, frozen: boolean): boolean {
@@ -30,7 +28,7 @@ function pause(context: FaultContext, frozen: boolean): boolean {
   return true;
 }
 
-/** `onStopped`: before it is started again. */
+/** Stops a node cleanly and restarts it later. `onStopped` runs before the restart. */
 function stopCleanly({ cluster, durationMs }: FaultContext, node: SimNode, onStopped: () => void): boolean {
   const { process, raft } = node;
   if (process === null || raft === null) return false;
@@ -41,23 +39,23 @@ function stopCleanly({ cluster, durationMs }: FaultContext, node: SimNode, onSto
         onStopped();
         cluster.crash(node, durationMs);
       },
-      (error: unknown) => cluster.bug(node.replica, error),
+      (error: unknown) => cluster.reportBug(node.replica, error),
     );
   });
   return true;
 }
 
-/** A rolling upgrade: the next one when the one before has been back for a while, in whatever state the cluster is. */
+/** Runs a rolling upgrade. Each node follows some time after the previous one, regardless of the cluster's health. */
 function upgradeInTurn(context: FaultContext, node: SimNode): void {
-  const { cluster, dice } = context;
+  const { cluster, random } = context;
   const durationMs = Math.min(context.durationMs, UPGRADE_MAX_MS);
   stopCleanly({ ...context, durationMs }, node, () => {
     node.featureLevel = featureLevel;
     cluster.coverage.add('node upgraded');
   });
-  cluster.world.after(2 * durationMs + dice.between(0, 500), () => {
+  cluster.world.after(2 * durationMs + random.between(0, 500), () => {
     const old = cluster.running().filter((other) => other.featureLevel < featureLevel);
-    if (old.length > 0 && !cluster.healing) upgradeInTurn(context, dice.pick(old));
+    if (old.length > 0 && !cluster.healing) upgradeInTurn(context, random.pick(old));
   });
 }
 
@@ -67,9 +65,9 @@ const processFaults = {
     if (node !== null) context.cluster.crash(node, context.durationMs);
     return node !== null;
   },
-  'crash-all'({ cluster, dice, durationMs }) {
+  'crash-all'({ cluster, random, durationMs }) {
     const nodes = cluster.alive();
-    for (const node of nodes) cluster.crash(node, durationMs * dice.fraction());
+    for (const node of nodes) cluster.crash(node, durationMs * random.fraction());
     return nodes.length > 0;
   },
   pause: (context) => pause(context, false),
@@ -77,13 +75,13 @@ const processFaults = {
   'stop-cleanly'(context) {
     const node = pickAlive(context);
     if (node === null) return false;
-    // Now and then its disk fails while it stops.
-    if (context.dice.chance(0.2)) node.disk.nextError = 'input/output error';
+    // Sometimes the disk also fails during the shutdown.
+    if (context.random.chance(0.2)) node.disk.nextError = 'input/output error';
     return stopCleanly(context, node, () => undefined);
   },
   upgrade(context) {
     const old = context.cluster.running().filter((node) => node.featureLevel < featureLevel);
-    const node = old.length === 0 ? null : context.dice.pick(old);
+    const node = old.length === 0 ? null : context.random.pick(old);
     if (node === null) return false;
     upgradeInTurn(context, node);
     return true;
@@ -91,13 +89,13 @@ const processFaults = {
   'wall-clock-step'(context) {
     const process = pickAlive(context)?.process ?? null;
     if (process === null) return false;
-    process.loop.wallOffsetMs += Math.round(context.dice.between(-5000, 5000));
+    process.loop.wallOffsetMs += Math.round(context.random.between(-5000, 5000));
     return true;
   },
   burst(context) {
     const node = pickAlive(context);
     if (node === null) return false;
-    context.cluster.clients.burst(node, 20 + context.dice.integer(200), context.dice.pick([10, 100, 2000]));
+    context.cluster.clients.burst(node, 20 + context.random.integer(200), context.random.pick([10, 100, 2000]));
     return true;
   },
 } satisfies Partial<Record<FaultKind, Effect>>;
@@ -107,12 +105,12 @@ const EFFECTS: Record<FaultKind, Effect> = {
   ...networkFaults,
   ...diskFaults,
   ...operatorActions,
-  ...ambushes,
+  ...targetedFaults,
 };
 
 export function applyFault(cluster: Cluster, fault: Fault): void {
-  const dice = new SimRandom(`fault ${fault.dice}`);
-  const done = EFFECTS[fault.kind]({ cluster, dice, durationMs: fault.durationMs });
+  const random = new SimRandom(`fault ${fault.dice}`);
+  const done = EFFECTS[fault.kind]({ cluster, random, durationMs: fault.durationMs });
   cluster.trace.line('fault', fault.kind, done ? `${fault.durationMs}` : 'met nobody');
   if (done) cluster.coverage.add(`fault: ${fault.kind}`);
 }

@@ -1,25 +1,25 @@
-/** What a fault is given, what it answers, and how it speaks to a node. */
+/** The types and helpers that all fault implementations share. */
 import { RaftError } from '@flotilla/raft';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { SimNode } from '../cluster/sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import type { SimRandom } from '../engine/random.ts';
 
 export interface FaultContext {
   readonly cluster: Cluster;
-  readonly dice: SimRandom;
+  readonly random: SimRandom;
   readonly durationMs: number;
 }
 
-/** Answers whether it did anything. */
+/** Injects a fault. Returns false if it had no effect. */
 export type Effect = (context: FaultContext) => boolean;
 
-/** Any process: faults do not wait until it is ready. */
-export function pickAlive({ cluster, dice }: FaultContext): SimNode | null {
+/** Picks a random node with a process, even one that is still starting. */
+export function pickAlive({ cluster, random }: FaultContext): SimNode | null {
   const nodes = cluster.alive();
-  return nodes.length === 0 ? null : dice.pick(nodes);
+  return nodes.length === 0 ? null : random.pick(nodes);
 }
 
-/** In the node's own process; what raft refuses is no matter, anything else is a bug. */
+/** Calls the Raft node in its own event loop. A `RaftError` is ignored, and any other error is reported as a bug. */
 export function callRaft(
   cluster: Cluster,
   node: SimNode,
@@ -29,7 +29,7 @@ export function callRaft(
   if (process === null || raft === null) return;
   process.loop.io(() => {
     run(raft).catch((error: unknown) => {
-      if (!(error instanceof RaftError)) cluster.bug(node.replica, error);
+      if (!(error instanceof RaftError)) cluster.reportBug(node.replica, error);
     });
   });
 }

@@ -1,16 +1,16 @@
 /**
- * Faults of disks. What makes a disk forget is dosed: the cluster is never made to lose more than its memberships can bear,
- * for then anything may happen and nothing would be proven.
+ * Disk faults. Faults that destroy data are limited to what the membership can tolerate. Beyond that, Raft guarantees
+ * nothing, and the run would prove nothing.
  */
 import type { Cluster } from '../cluster/cluster.ts';
-import type { SimNode } from '../cluster/sim-node.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import { pickAlive } from './context.ts';
 import type { Effect, FaultContext } from './context.ts';
 
 const SETTLE_MS = 5000;
 
-/** A machine whose disk may be lost: what was committed stays on a quorum of the others. */
-function pickExpendable({ cluster, dice }: FaultContext): SimNode | null {
+/** Picks a machine whose disk can be lost without losing committed entries. Returns null if there is none. */
+function pickExpendable({ cluster, random }: FaultContext): SimNode | null {
   const { newestConf, confs } = cluster.checks.committed;
   const recent = [newestConf, confs.at(-2)?.conf ?? newestConf];
   const safe = recent.every((conf) => {
@@ -18,16 +18,16 @@ function pickExpendable({ cluster, dice }: FaultContext): SimNode | null {
     const lost = members.filter((id) => cluster.checks.image(id).lost || cluster.nodes.get(id)?.state === 'retired');
     return conf.votersOutgoing.length === 0 && conf.voters.length >= 3 && lost.length === 0;
   });
-  // A change under way may still make a voter of the one that was lost last.
+  // A pending membership change could still promote the node whose disk was lost last.
   const settled = cluster.world.nowMs - cluster.lastLossMs > SETTLE_MS;
   const nodes = cluster.running();
-  return safe && settled && nodes.length > 0 ? dice.pick(nodes) : null;
+  return safe && settled && nodes.length > 0 ? random.pick(nodes) : null;
 }
 
-function rot(context: FaultContext, letter: string): boolean {
+function corrupt(context: FaultContext, prefix: string): boolean {
   const node = pickExpendable(context);
-  if (node === null || !node.disk.rot(letter, context.dice)) return false;
-  // It is found at the latest when the store is read again.
+  if (node === null || !node.disk.corrupt(prefix, context.random)) return false;
+  // Restart the node, so that it reads the store again and finds the corruption.
   context.cluster.loseDisk(node);
   context.cluster.crash(node, 50);
   return true;
@@ -55,18 +55,18 @@ export const diskFaults = {
   'disk-full'(context) {
     const node = pickAlive(context);
     if (node === null) return false;
-    // Below the watermark, or so full that writes fail.
-    node.disk.freeBytes = context.dice.chance(0.8) ? 1_000_000 : 1000;
+    // Free space drops either below the low watermark, or so far that writes fail.
+    node.disk.freeBytes = context.random.chance(0.8) ? 1_000_000 : 1000;
     recoverLater(context.cluster, node, context.durationMs);
     return true;
   },
-  'rot-log': (context) => rot(context, 'L'),
-  'rot-hard-state': (context) => rot(context, 'H'),
-  'rot-snapshot': (context) => rot(context, 'C'),
+  'rot-log': (context) => corrupt(context, 'L'),
+  'rot-hard-state': (context) => corrupt(context, 'H'),
+  'rot-snapshot': (context) => corrupt(context, 'C'),
   'wipe-disk'(context) {
     const node = pickExpendable(context);
     if (node === null) return false;
-    // Under its former identity it would promise what it no longer knows; the operator brings a new one in its place.
+    // Retire the node: under its old identity it would have forgotten its votes and entries. An operator replaces it.
     context.cluster.loseDisk(node);
     context.cluster.retire(node);
     return true;
@@ -79,7 +79,7 @@ export const diskFaults = {
     const { batch } = cluster.checks.image(node.replica).hard;
     cluster.world.after(context.durationMs, () => {
       const now = node.disk.witness;
-      // The file beside the store is what tells: only a backup from before it was last written can be told by it.
+      // The marker file reveals a rollback, but only if it was written after the backup was taken.
       if (
         cluster.healing ||
         node.process === null ||

@@ -1,20 +1,21 @@
 /**
- * What operators do: membership changes of every kind, transfers, snapshots, and the replacement of machines that were lost.
+ * Simulated operator actions: membership changes, leadership transfers, snapshots,
+ * and the replacement of lost machines.
  */
 import type { ConfStep } from '@flotilla/raft';
 import type { Cluster } from '../cluster/cluster.ts';
-import { admit } from '../workload/releases.ts';
+import { admit } from './releases.ts';
 import { callRaft } from './context.ts';
 import type { Effect, FaultContext } from './context.ts';
 
 const VOTERS_MAX_COUNT = 5;
 const NO_CONTEXT = new Uint8Array(0);
 
-/** Asks any node that runs. Its outcome is seen by what gets committed, if anything. */
-function change({ cluster, dice }: FaultContext, steps: readonly ConfStep[]): boolean {
+/** Requests a membership change through a random running node, without waiting for the result. */
+function change({ cluster, random }: FaultContext, steps: readonly ConfStep[]): boolean {
   const nodes = cluster.running();
   if (nodes.length === 0 || steps.length === 0) return false;
-  const node = dice.pick(nodes);
+  const node = random.pick(nodes);
   callRaft(cluster, node, async (raft) => {
     for (const { op, id } of steps) if (op !== 'remove' && !(await admit(cluster, raft, id))) return;
     await raft.changeMembership({ steps, context: NO_CONTEXT }, { timeoutMs: 2000 });
@@ -22,7 +23,7 @@ function change({ cluster, dice }: FaultContext, steps: readonly ConfStep[]): bo
   return true;
 }
 
-/** Members that will never come back: lost disks, machines given up. */
+/** Returns the members that will never come back, because they are retired or their store is damaged. */
 export function deadMembers(cluster: Cluster): string[] {
   const { voters, learners } = cluster.checks.committed.newestConf;
   return [...voters, ...learners].filter((id) => {
@@ -31,8 +32,8 @@ export function deadMembers(cluster: Cluster): string[] {
   });
 }
 
-/** Machines that run and belong to no membership. */
-function strangers(cluster: Cluster): string[] {
+/** Returns the running machines that are not members. */
+function nonMembers(cluster: Cluster): string[] {
   const { voters, learners, votersOutgoing } = cluster.checks.committed.newestConf;
   const members = new Set([...voters, ...learners, ...votersOutgoing]);
   return cluster
@@ -41,17 +42,17 @@ function strangers(cluster: Cluster): string[] {
     .filter((id) => !members.has(id));
 }
 
-function pickOrAdd({ cluster, dice }: FaultContext): string {
-  const known = strangers(cluster);
-  return known.length > 0 && dice.chance(0.7) ? dice.pick(known) : cluster.addMachine().replica;
+function pickOrAdd({ cluster, random }: FaultContext): string {
+  const known = nonMembers(cluster);
+  return known.length > 0 && random.chance(0.7) ? random.pick(known) : cluster.addMachine().replica;
 }
 
 export const operatorActions = {
   transfer(context) {
-    const { cluster, dice } = context;
+    const { cluster, random } = context;
     const leader = cluster.leader();
     if (leader === null) return false;
-    const to = dice.chance(0.5) ? null : dice.pick(cluster.checks.committed.newestConf.voters);
+    const to = random.chance(0.5) ? null : random.pick(cluster.checks.committed.newestConf.voters);
     const { term } = leader.raft.status();
     callRaft(cluster, leader.node, async (raft) => {
       const successor = await raft.transferLeadership(to);
@@ -70,43 +71,43 @@ export const operatorActions = {
     const dead = deadMembers(context.cluster);
     const alive = learners.filter((id) => !dead.includes(id));
     if (alive.length === 0 || voters.length >= VOTERS_MAX_COUNT) return false;
-    return change(context, [{ op: 'add-voter', id: context.dice.pick(alive) }]);
+    return change(context, [{ op: 'add-voter', id: context.random.pick(alive) }]);
   },
   remove(context) {
     const { learners, voters } = context.cluster.checks.committed.newestConf;
     const dead = deadMembers(context.cluster);
     const candidates = dead.length > 0 ? dead : [...learners, ...(voters.length > 3 ? voters : [])];
     if (candidates.length === 0) return false;
-    return change(context, [{ op: 'remove', id: context.dice.pick(candidates) }]);
+    return change(context, [{ op: 'remove', id: context.random.pick(candidates) }]);
   },
   replace(context) {
     const { voters } = context.cluster.checks.committed.newestConf;
     const dead = deadMembers(context.cluster);
-    const old = context.dice.pick(dead.length > 0 ? dead : voters);
+    const old = context.random.pick(dead.length > 0 ? dead : voters);
     return change(context, [
       { op: 'remove', id: old },
       { op: 'add-voter', id: pickOrAdd(context) },
     ]);
   },
   'change-jointly'(context) {
-    const { dice, cluster } = context;
+    const { random, cluster } = context;
     const { voters, learners } = cluster.checks.committed.newestConf;
-    // Who reorganises a cluster with a dead member may leave it without a majority: the dead are replaced first.
+    // A joint change with a dead member could lose the majority, so dead members must be replaced first.
     if (deadMembers(cluster).length > 0) return false;
     const steps: ConfStep[] = [];
-    for (const id of learners) if (dice.chance(0.7)) steps.push({ op: 'add-voter', id });
+    for (const id of learners) if (random.chance(0.7)) steps.push({ op: 'add-voter', id });
     if (voters.length + steps.length < VOTERS_MAX_COUNT) steps.push({ op: 'add-voter', id: pickOrAdd(context) });
-    // Demote some, remove others; three voters stay, so that one of them may be lost meanwhile.
+    // Demote or remove up to two voters. Three remain, so that the cluster tolerates losing one meanwhile.
     const spare = Math.min(2, voters.length + steps.length - 3);
-    for (const id of dice.shuffle(voters).slice(0, Math.max(0, spare))) {
-      steps.push({ op: dice.chance(0.5) ? 'add-learner' : 'remove', id });
+    for (const id of random.shuffle(voters).slice(0, Math.max(0, spare))) {
+      steps.push({ op: random.chance(0.5) ? 'add-learner' : 'remove', id });
     }
     return change(context, steps);
   },
-  'take-snapshot'({ cluster, dice }) {
+  'take-snapshot'({ cluster, random }) {
     const nodes = cluster.running();
     if (nodes.length === 0) return false;
-    callRaft(cluster, dice.pick(nodes), (raft) => raft.saveSnapshot());
+    callRaft(cluster, random.pick(nodes), (raft) => raft.saveSnapshot());
     return true;
   },
 } satisfies Record<string, Effect>;

@@ -1,4 +1,4 @@
-/** The checker judged by histories whose verdict is known, and by brute force over all orders. */
+/** Tests the linearizability checker against histories with known verdicts, and against a brute-force search. */
 import fc from 'fast-check';
 import { describe, expect, it, test as property } from 'vitest';
 import { checkHistory } from './checker.ts';
@@ -51,28 +51,28 @@ const bad: Record<string, RegisterOperation[]> = {
     op(1, [0, 1], write(7), { version: 5 }),
     op(2, [2, 3], read, { value: 0, version: 1 }),
   ],
-  'a value is seen, then unseen': [
+  'a read returns the old value after the new one': [
     op(1, [0, 10], write(7), { version: 5 }),
     op(2, [1, 2], read, { value: 7, version: 5 }),
     op(2, [3, 4], read, { value: 0, version: 1 }),
   ],
-  'a value comes from nowhere': [op(1, [0, 1], read, { value: 9, version: 1 })],
+  'a read returns a value that was never written': [op(1, [0, 1], read, { value: 9, version: 1 })],
   'two compare-and-sets win on one version': [
     op(1, [0, 10], cas(1, 5), { version: 2 }),
     op(2, [0, 10], cas(1, 6), { version: 3 }),
   ],
   'a refused compare-and-set should have won': [op(1, [0, 1], cas(1, 5), { mismatch: true })],
-  'a version goes back': [op(1, [0, 1], write(7), { version: 5 }), op(1, [2, 3], write(8), { version: 4 })],
+  'a version decreases': [op(1, [0, 1], write(7), { version: 5 }), op(1, [2, 3], write(8), { version: 4 })],
 };
 
 describe('register', () => {
-  it.each(Object.entries(good))('linearizable: %s', (_name, history) => {
+  it.each(Object.entries(good))('accepts a history in which %s', (_name, history) => {
     expect(checkHistory(register, history).verdict).toBe('linearizable');
   });
-  it.each(Object.entries(bad))('not linearizable: %s', (_name, history) => {
+  it.each(Object.entries(bad))('rejects a history in which %s', (_name, history) => {
     expect(checkHistory(register, history).verdict).toBe('not-linearizable');
   });
-  it('keys are judged apart', () => {
+  it('checks the linearizability of each key separately', () => {
     const lost = bad['an acknowledged write is lost'] ?? [];
     const other = good['a read during a write sees the old value']?.map((item) => ({
       ...item,
@@ -84,13 +84,13 @@ describe('register', () => {
       ['y', 'linearizable'],
     ]);
   });
-  it('gives up after its limit instead of for ever', () => {
+  it('returns "undecided" when the search reaches its step limit', () => {
     const history = Array.from({ length: 12 }, (_, client) =>
       op(client, [0, 100], write(client), { version: 20 - client }),
     );
     expect(checkHistory(register, history, { maxSteps: 50 }).verdict).toBe('undecided');
   });
-  it('draws what cannot be ordered', () => {
+  it('marks the operations that cannot be ordered in the timeline', () => {
     const key = checkHistory(register, bad['an acknowledged write is lost'] ?? []).keys[0];
     const page = key === undefined ? '' : drawTimeline(register, key);
     expect(page).toContain('class="stuck"');
@@ -98,32 +98,32 @@ describe('register', () => {
   });
 });
 
-/** Every order that respects time, tried one by one. */
+/** Checks linearizability by trying every order that is consistent with real time. */
 function bruteForce<TState, TInput, TOutput>(
   model: Model<TState, TInput, TOutput>,
   history: readonly Operation<TInput, TOutput>[],
 ): boolean {
-  const place = (state: TState, left: readonly Operation<TInput, TOutput>[]): boolean =>
-    left.length === 0 ||
-    left.some((next) => {
-      if (left.some((other) => other.returnedAt < next.calledAt)) return false;
+  const canOrder = (state: TState, remaining: readonly Operation<TInput, TOutput>[]): boolean =>
+    remaining.length === 0 ||
+    remaining.some((next) => {
+      if (remaining.some((other) => other.returnedAt < next.calledAt)) return false;
       const after = model.step(state, next.input, next.output);
       return (
         after !== undefined &&
-        place(
+        canOrder(
           after,
-          left.filter((other) => other !== next),
+          remaining.filter((other) => other !== next),
         )
       );
     });
-  return place(model.initial('c'), history);
+  return canOrder(model.initial('c'), history);
 }
 
 property('agrees with brute force on random counter histories', () => {
   const operation = fc.record({
     client: fc.nat(2),
     calledAt: fc.nat(12),
-    lasts: fc.integer({ min: 1, max: 6 }),
+    duration: fc.integer({ min: 1, max: 6 }),
     amount: fc.nat(2),
     value: fc.option(fc.nat(5)),
   });
@@ -131,10 +131,10 @@ property('agrees with brute force on random counter histories', () => {
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 6 }), (items) => {
       const history = items.map(
-        ({ client, calledAt, lasts, amount, value }): Operation<CounterInput, CounterOutput> => ({
+        ({ client, calledAt, duration, amount, value }): Operation<CounterInput, CounterOutput> => ({
           client,
           calledAt,
-          returnedAt: value === null ? Infinity : calledAt + lasts + 0.5,
+          returnedAt: value === null ? Infinity : calledAt + duration + 0.5,
           input: amount === 0 ? { op: 'read', key: 'c' } : { op: 'add', key: 'c', amount },
           output: value === null ? null : { value },
         }),

@@ -1,10 +1,11 @@
 /**
- * Is a history linearizable? Wing and Gong's search ("Testing and verifying concurrent objects", 1993) with Lowe's
- * memory of (operations done, state) pairs and Porcupine's partition by key and doubly linked list of calls and returns.
+ * Checks whether a history is linearizable. It uses Wing and Gong's search ("Testing and verifying concurrent objects",
+ * 1993), Lowe's memoization of (completed operations, state) pairs, and Porcupine's partitioning by key and doubly
+ * linked list of calls and returns.
  *
- * The search walks the list of calls and returns in time order. A call may be the next to take effect while no return
- * was passed; taking it lifts its two ends from the list and starts again at the front. A return that is reached means
- * that its operation had to take effect before: go back, and try another order.
+ * The search walks the calls and returns in time order. Any call before the first return may take effect next. Choosing
+ * one removes its call and return from the list, and restarts at the front. Reaching a return means that its operation
+ * should have taken effect already, so the search backtracks.
  */
 import type { Model, Operation } from './history.ts';
 
@@ -14,24 +15,24 @@ export interface KeyResult<TInput, TOutput> {
   readonly key: string;
   readonly verdict: Verdict;
   readonly operations: readonly Operation<TInput, TOutput>[];
-  /** The longest order found that a correct object could have taken: positions in `operations`. */
+  /** The longest valid order that the search found, as indexes into `operations`. */
   readonly longestOrder: readonly number[];
 }
 
 export interface CheckResult<TInput, TOutput> {
-  /** The worst of the keys'. */
+  /** The worst verdict of any key. */
   readonly verdict: Verdict;
   readonly keys: readonly KeyResult<TInput, TOutput>[];
 }
 
 export interface CheckLimits {
-  /** Steps of the search for one key; then the verdict is `undecided`. */
+  /** Maximum search steps per key. If it is reached, the verdict is `undecided`. */
   readonly maxSteps: number;
 }
 
 const DEFAULT_LIMITS: CheckLimits = { maxSteps: 20_000_000 };
 
-/** Judges each key apart. Never throws for a history, however odd. */
+/** Checks each key of a history separately. A malformed history does not make it throw. */
 export function checkHistory<TState, TInput, TOutput>(
   model: Model<TState, TInput, TOutput>,
   history: readonly Operation<TInput, TOutput>[],
@@ -50,7 +51,7 @@ export function checkHistory<TState, TInput, TOutput>(
   return { verdict, keys };
 }
 
-/** One end of an operation in the list: its call, or its return (whose `match` is null). */
+/** A list node for a call or a return. A call's `match` is its return, and a return's is null. */
 interface Node {
   readonly id: number;
   match: Node | null;
@@ -95,7 +96,7 @@ function checkKey<TState, TInput, TOutput>(
       }
       continue;
     }
-    // A return: its operation had to come earlier. Undo the latest choice and go on behind it.
+    // This is a return whose operation has not taken effect. Undo the last choice and continue after it.
     const last = order.pop();
     if (last === undefined) return result('not-linearizable');
     state = last.before;
@@ -106,7 +107,7 @@ function checkKey<TState, TInput, TOutput>(
   return result('linearizable');
 }
 
-/** False where these very operations were taken before and led to the same state: nothing new can follow. */
+/** Memoizes a set of completed operations with its resulting state. Returns false if that pair was already explored. */
 function remember(seen: Set<string>, done: Uint8Array, id: number, state: string): boolean {
   done[id] = 1;
   const fingerprint = `${packBits(done)}|${state}`;
@@ -126,7 +127,9 @@ function packBits(bits: Uint8Array): string {
   return text;
 }
 
-/** Calls and returns in time order behind a sentinel. At equal times calls come first: the operations overlap. */
+/**
+ * Links calls and returns in time order after a sentinel. At equal times calls come first, so the operations overlap.
+ */
 function listOf(operations: readonly Operation<unknown, unknown>[]): Node {
   const ends: { readonly at: number; readonly isReturn: boolean; readonly node: Node }[] = [];
   for (const [id, operation] of operations.entries()) {

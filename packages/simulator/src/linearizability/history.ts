@@ -1,38 +1,47 @@
 /**
- * Histories of concurrent operations, and the sequential models they are judged by. A history is what clients saw: when
- * each operation was called, when it returned, and with what. Knows nothing of who served it.
+ * Histories of concurrent operations, and the sequential models that they are checked against. A history records what
+ * clients observed: when each operation was called, when it returned, and its result.
  */
 
-/** One operation of one client. Times are of one monotonic clock for all clients, in any unit. */
+/** One operation of one client. All clients' times must come from the same monotonic clock, in any unit. */
 export interface Operation<TInput, TOutput> {
   readonly client: number;
   readonly input: TInput;
-  /** null: the outcome is unknown (a timeout, a broken connection). It may have taken effect at any time since the call, or never. */
+  /**
+   * Null if the outcome is unknown, as after a timeout. The operation may have taken effect at any later time,
+   * or never.
+   */
   readonly output: TOutput | null;
   readonly calledAt: number;
-  /** Infinity where the outcome is unknown. */
+  /** Infinity if the outcome is unknown. */
   readonly returnedAt: number;
 }
 
-/** What a correct object would do, one operation after the other. */
+/** The sequential specification of an object. */
 export interface Model<TState, TInput, TOutput> {
-  /** Operations on different keys do not touch each other and are checked apart (locality: Herlihy and Wing, theorem 1). */
+  /**
+   * Returns the key of an operation. Keys are independent and checked separately (locality: Herlihy and Wing,
+   * theorem 1).
+   */
   keyOf(input: TInput): string;
   initial(key: string): TState;
-  /** The state after `input` answered `output`, or undefined where a correct object could not have answered so. `output` null: any answer. */
+  /**
+   * Returns the next state, or undefined if a correct object could not return `output`.
+   * A null `output` matches any result.
+   */
   step(state: TState, input: TInput, output: TOutput | null): TState | undefined;
-  /** Equal states have equal text. */
+  /** Serializes a state. Equal states must give equal strings. */
   fingerprint(state: TState): string;
   describe(input: TInput, output: TOutput | null): string;
 }
 
-/** A register with versions: what a resource behind If-Match is. Versions rise with every write, not necessarily by one. */
+/** An operation on a versioned register, which models a resource with If-Match. Every write increases the version. */
 export type RegisterInput =
   | { readonly op: 'read'; readonly key: string }
   | { readonly op: 'write'; readonly key: string; readonly value: number }
   | { readonly op: 'compare-and-set'; readonly key: string; readonly expected: number; readonly value: number };
 
-/** `mismatch`: a compare-and-set was refused because the version was another. */
+/** The result of a register operation. `mismatch`: a compare-and-set failed because the version differed. */
 export type RegisterOutput =
   | { readonly value: number; readonly version: number }
   | { readonly version: number }
@@ -40,7 +49,7 @@ export type RegisterOutput =
 
 export interface RegisterState {
   readonly value: number;
-  /** null: a write of unknown outcome took effect; the next answer tells the version. */
+  /** Null after a write with an unknown outcome took effect, until a later result reveals the version. */
   readonly version: number | null;
   /** Lower bound of the version. */
   readonly floor: number;
@@ -56,7 +65,7 @@ function written(state: RegisterState, value: number, output: RegisterOutput | n
   return { value, version: output.version, floor: output.version };
 }
 
-/** Registers start with `value` at `version`. */
+/** Returns the model of registers that start with the given value and version. */
 export function registerModel(start: {
   readonly value: number;
   readonly version: number;
@@ -89,7 +98,7 @@ export function registerModel(start: {
   };
 }
 
-/** A counter: not idempotent, so an addition that is taken twice is seen. */
+/** An operation on a counter. Additions are not idempotent, so one that is applied twice is detected. */
 export type CounterInput =
   | { readonly op: 'read'; readonly key: string }
   | { readonly op: 'add'; readonly key: string; readonly amount: number };

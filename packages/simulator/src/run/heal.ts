@@ -1,35 +1,35 @@
 /**
- * The liveness phase: no more faults, everybody up, what is lost replaced. Within a time the cluster must elect, serve a
- * write and a read through every member, and be of one mind.
+ * The liveness phase: faults stop, all nodes restart, and dead members are removed. Within a deadline, the cluster must
+ * elect a leader, converge, and serve a write and a read through every member.
  */
 import { RaftError } from '@flotilla/raft';
 import type { ConfStep, RaftNode } from '@flotilla/raft';
 import type { Cluster } from '../cluster/cluster.ts';
-import { encodeLedger } from '../cluster/ledger.ts';
-import type { SimNode } from '../cluster/sim-node.ts';
+import { encodeLedger } from '../node/ledger.ts';
+import type { SimNode } from '../node/sim-node.ts';
 import { deadMembers } from '../faults/operators.ts';
 
-/** More than any stall, pause and backoff that may still be under way, several times over. */
+/** Time allowed without progress. It is several times longer than any remaining stall, pause or backoff. */
 const CONVERGE_WITHIN_MS = 60_000;
-/** However much progress is made. */
+/** The overall deadline for convergence, even if the cluster is still making progress. */
 export const HEAL_MAX_MS = 600_000;
 const CLIENTS_END_WITHIN_MS = 60_000;
-const LOOK_EVERY_MS = 200;
+const POLL_EVERY_MS = 200;
 const SERVE_TRIES_COUNT = 10;
 
 export async function healAndConverge(cluster: Cluster): Promise<void> {
   const { world, violations, clients } = cluster;
   clients.stop();
   cluster.healing = true;
-  cluster.network.calm();
+  cluster.network.makeReliable();
   keepHealing(cluster);
   await world.runUntil(world.nowMs + CLIENTS_END_WITHIN_MS, () => clients.pending === 0);
   if (world.stopped !== null) return;
-  violations.demand(clients.pending === 0, 'liveness', () => 'a client never got an answer');
+  violations.assert(clients.pending === 0, 'liveness', () => 'a client never got a response');
   await converge(cluster, 1);
 }
 
-/** One mind, and service through every member. `round`: how often that was demanded, this time included. */
+/** Checks that the cluster converges and serves through every member. `round` numbers the calls, starting at 1. */
 export async function converge(cluster: Cluster, round: number): Promise<void> {
   const { world, violations } = cluster;
   const latestMs = world.nowMs + HEAL_MAX_MS;
@@ -37,15 +37,15 @@ export async function converge(cluster: Cluster, round: number): Promise<void> {
   let reached = 0;
   let state: Progress = { ok: false, text: 'nothing' };
   while (world.stopped === null && world.nowMs < untilMs && !state.ok) {
-    await world.runUntil(world.nowMs + LOOK_EVERY_MS);
-    state = lookAt(cluster);
-    // A long backlog over a narrow window takes its time: only standing still is a failure.
+    await world.runUntil(world.nowMs + POLL_EVERY_MS);
+    state = checkConvergence(cluster);
+    // A long backlog over a small window is slow to replicate, so progress extends the deadline.
     const { highest } = cluster.checks.committed;
     if (highest > reached) untilMs = Math.min(world.nowMs + CONVERGE_WITHIN_MS, latestMs);
     reached = highest;
   }
   if (world.stopped !== null) return;
-  violations.demand(state.ok, 'liveness', () => `not of one mind after ${CONVERGE_WITHIN_MS} ms: ${state.text}`);
+  violations.assert(state.ok, 'liveness', () => `not converged after ${CONVERGE_WITHIN_MS} ms: ${state.text}`);
   if (world.stopped === null) await serve(cluster, round);
 }
 
@@ -59,7 +59,7 @@ function endFaults(cluster: Cluster): void {
   }
 }
 
-/** Restarts who is down and has the dead replaced, until the run ends. */
+/** Once a second until the run ends, clears all faults, restarts stopped nodes and removes a dead member. */
 function keepHealing(cluster: Cluster): void {
   const { world } = cluster;
   endFaults(cluster);
@@ -89,8 +89,8 @@ function members(cluster: Cluster): SimNode[] {
   return [...voters, ...learners].flatMap((id) => cluster.nodes.get(id) ?? []);
 }
 
-/** Everybody who counts runs, follows one leader and has applied all of its log. */
-function lookAt(cluster: Cluster): Progress {
+/** Checks whether every member is up, is in the leader's term, and has applied the leader's whole log. */
+function checkConvergence(cluster: Cluster): Progress {
   const leader = cluster.leader();
   if (leader === null) return { ok: false, text: 'no leader' };
   const { votersOutgoing } = cluster.checks.committed.newestConf;
@@ -99,7 +99,7 @@ function lookAt(cluster: Cluster): Progress {
   for (const node of members(cluster)) {
     const status = node.raft?.status();
     if (status === undefined || node.state !== 'up') return { ok: false, text: `${node.replica} is ${node.state}` };
-    if (status.disk.full) return { ok: false, text: `${node.replica} still takes its disk for full` };
+    if (status.disk.full) return { ok: false, text: `${node.replica} still considers its disk full` };
     if (status.term !== term) return { ok: false, text: `${node.replica} is in term ${status.term}, not ${term}` };
     if (status.applied !== lastIndex) {
       return { ok: false, text: `${node.replica} applied ${status.applied} of ${lastIndex}` };
@@ -108,7 +108,10 @@ function lookAt(cluster: Cluster): Progress {
   return { ok: true, text: '' };
 }
 
-/** An entry that reached this member inside a snapshot has an unknown outcome even in good times; the session makes a retry safe. */
+/**
+ * Writes and then reads. Even without faults, the outcome is unknown if the entry arrives in a snapshot; the session
+ * makes retries safe.
+ */
 async function writeAndRead(raft: RaftNode, command: Uint8Array): Promise<void> {
   for (let tries = 1; ; tries += 1) {
     try {
@@ -121,7 +124,7 @@ async function writeAndRead(raft: RaftNode, command: Uint8Array): Promise<void> 
   await raft.readIndex({ timeoutMs: 8000 });
 }
 
-/** A write and a read through every member, and digests that are equal. */
+/** Checks that a write and a read succeed through every member, and that all digests are equal afterwards. */
 async function serve(cluster: Cluster, round: number): Promise<void> {
   const { world, violations } = cluster;
   const all = members(cluster);
@@ -140,17 +143,17 @@ async function serve(cluster: Cluster, round: number): Promise<void> {
   });
   await world.runUntil(world.nowMs + 10_000, () => done.size + failures.length === all.length);
   if (world.stopped !== null) return;
-  violations.demand(done.size === all.length, 'liveness', () => `a healed cluster does not serve: ${failures.join()}`);
+  violations.assert(done.size === all.length, 'liveness', () => `a healed cluster does not serve: ${failures.join()}`);
   const settled = (): boolean => new Set(all.map(({ process }) => process?.ledger.index)).size === 1;
   for (let rounds = 0; rounds < 50 && world.stopped === null && !settled(); rounds += 1) {
-    await world.runUntil(world.nowMs + LOOK_EVERY_MS);
+    await world.runUntil(world.nowMs + POLL_EVERY_MS);
   }
   if (world.stopped !== null) return;
-  violations.demand(settled(), 'liveness', () => 'members stop at different indexes');
+  violations.assert(settled(), 'liveness', () => 'members stop at different indexes');
   const digests = new Set(all.map(({ process }) => process?.machine.digest() ?? 'none'));
-  violations.demand(digests.size === 1, 'state machine safety', () => `digests at the end: ${[...digests].join(' ')}`);
+  violations.assert(digests.size === 1, 'state machine safety', () => `digests at the end: ${[...digests].join(' ')}`);
   for (const { process } of all) {
-    const faults = process?.machine.faults() ?? [];
-    violations.demand(faults.length === 0, 'control plane state', () => faults.join('; '));
+    const faults = process?.machine.invariantErrors() ?? [];
+    violations.assert(faults.length === 0, 'control plane state', () => faults.join('; '));
   }
 }

@@ -1,36 +1,36 @@
 /**
- * The end of every run: a healthy cluster loses all of its processes at once, and each is asked for something while it still
- * reads its disk. Chance alone leaves too many runs in which nobody asks at that moment.
+ * The last phase of every run: all processes of the healthy cluster are killed at once, and each gets a request while
+ * it is still reading its disk. Random faults would rarely send a request at that moment.
  */
 import type { Cluster } from '../cluster/cluster.ts';
-import type { Process } from '../cluster/sim-node.ts';
+import type { Process } from '../node/sim-node.ts';
 
 const DOWN_MS = 5;
-/** Reading from memory takes a few tenths of a millisecond in all. */
-const LOOK_EVERY_MS = 0.1;
-/** More than the slowest disk takes to open a store. */
+/** Polling must be this frequent, because a restart from the page cache takes only a few tenths of a millisecond. */
+const POLL_EVERY_MS = 0.1;
+/** The deadline for restarting. It is longer than the slowest disk needs to open a store. */
 const OPEN_WITHIN_MS = 60_000;
 
-/** Returns when all are open again. */
+/** Kills and restarts all processes. Resolves when they have all opened again. */
 export async function cutPower(cluster: Cluster): Promise<void> {
   const { world, trace, violations } = cluster;
   const nodes = cluster.alive();
   trace.line('phase', 'power cut', `${nodes.length}`);
   for (const node of nodes) cluster.crash(node, DOWN_MS);
-  const asked = new Set<Process>();
+  const requested = new Set<Process>();
   let isDone = false;
-  const look = (): void => {
+  const poll = (): void => {
     for (const node of nodes) {
       const { process, raft } = node;
-      if (process === null || raft === null || asked.has(process)) continue;
-      asked.add(process);
+      if (process === null || raft === null || requested.has(process)) continue;
+      requested.add(process);
       cluster.clients.burst(node, 1, 0);
     }
     isDone = nodes.every(({ state }) => state !== 'starting' && state !== 'down');
-    if (!isDone) world.after(LOOK_EVERY_MS, look);
+    if (!isDone) world.after(POLL_EVERY_MS, poll);
   };
-  look();
+  poll();
   await world.runUntil(world.nowMs + OPEN_WITHIN_MS, () => isDone);
   if (world.stopped !== null) return;
-  violations.demand(isDone, 'liveness', () => `not open again: ${nodes.map((node) => node.state).join()}`);
+  violations.assert(isDone, 'liveness', () => `nodes did not restart: ${nodes.map((node) => node.state).join()}`);
 }

@@ -1,5 +1,5 @@
-/** What a run says, as text. */
-import type { Coverage } from './coverage.ts';
+/** Formats the progress, coverage and failures of a run for the terminal. */
+import type { Coverage } from '../plan/coverage.ts';
 import type { RunProgress, RunResult } from './run.ts';
 
 const HOUR_MS = 3_600_000;
@@ -8,7 +8,8 @@ export function progressText(progress: RunProgress): string {
   const { seedsDone, seeds, simulatedMs, elapsedMs, last } = progress;
   const hours = simulatedMs / HOUR_MS;
   const speed = hours / (elapsedMs / 1000);
-  return `${seedsDone}/${seeds} seeds, last ${last.seed} (trace ${last.traceHash}), ${hours.toFixed(2)} simulated hours, ${speed.toFixed(4)} h/s`;
+  const position = `${seedsDone}/${seeds} seeds, last ${last.seed} (trace ${last.traceHash})`;
+  return `${position}, ${hours.toFixed(2)} simulated hours, ${speed.toFixed(4)} h/s`;
 }
 
 export function coverageText(coverage: Coverage): string {

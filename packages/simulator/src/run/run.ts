@@ -1,16 +1,14 @@
-/**
- * Many seeds, one after the other: stops at the first violation, and judges at the end whether enough happened.
- */
-import { DEFAULT_TIME_MS, planOf } from '../faults/plan.ts';
+/** Runs many seeds in sequence. It stops at the first violation, and checks the coverage at the end. */
+import { DEFAULT_TIME_MS, planOf } from '../plan/plan.ts';
 import type { Violation } from '../checkers/violations.ts';
-import { Coverage } from './coverage.ts';
+import { Coverage } from '../plan/coverage.ts';
 import { simulate } from './simulate.ts';
 import type { SimulationResult } from './simulate.ts';
 
 export interface RunOptions {
   readonly seeds: number;
   readonly firstSeed: number;
-  /** Chaos per seed, in virtual time. */
+  /** Duration of fault injection per seed, in virtual time. */
   readonly timeMs?: number;
   readonly onProgress?: (progress: RunProgress) => void;
 }
@@ -29,12 +27,12 @@ export interface RunResult {
   readonly simulatedMs: number;
   readonly elapsedMs: number;
   readonly coverage: Coverage;
-  /** What never happened though there were seeds enough for it. */
+  /** The events that never occurred. Empty if there were too few seeds to require full coverage. */
   readonly missing: readonly string[];
   readonly failure: { readonly seed: number; readonly timeMs: number; readonly violation: Violation } | null;
 }
 
-/** From so many seeds on, everything must have happened at least once. */
+/** With at least this many seeds, every kind of event must occur. */
 const COVERAGE_FROM_SEEDS = 150;
 
 export async function runSimulation(options: RunOptions): Promise<RunResult> {

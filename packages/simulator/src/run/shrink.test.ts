@@ -1,7 +1,7 @@
-/** The shrinker, on a judge that knows which faults matter. */
+/** Tests the shrinker with a stub evaluation that fails only for known faults. */
 import { expect, it } from 'vitest';
-import { planOf } from '../faults/plan.ts';
-import type { Plan } from '../faults/plan.ts';
+import { planOf } from '../plan/plan.ts';
+import type { Plan } from '../plan/plan.ts';
 import { shrink } from './shrink.ts';
 
 function planWithFaults(): Plan {
@@ -11,21 +11,21 @@ function planWithFaults(): Plan {
   }
 }
 
-it('leaves the faults that matter, and nothing else', async () => {
+it('shrinks a plan to the faults that cause the failure', async () => {
   const plan = planWithFaults();
   const needed = [plan.faults[3], plan.faults[11]];
-  const judge = (candidate: Plan): Promise<string | null> =>
+  const evaluate = (candidate: Plan): Promise<string | null> =>
     Promise.resolve(needed.every((fault) => candidate.faults.includes(fault!)) ? 'election safety' : null);
-  const { plan: small, runs } = await shrink(plan, 'election safety', judge, 500);
+  const { plan: small, runs } = await shrink(plan, 'election safety', evaluate, 500);
   expect(small.faults).toEqual(needed);
   expect(small.workload.clients).toBe(1);
   expect(runs).toBeLessThan(200);
 });
 
-it('does not take another failure for the same one', async () => {
+it('rejects smaller plans that violate a different property', async () => {
   const plan = planWithFaults();
-  const judge = (candidate: Plan): Promise<string | null> =>
+  const evaluate = (candidate: Plan): Promise<string | null> =>
     Promise.resolve(candidate.faults.length === plan.faults.length ? 'election safety' : 'liveness');
-  const { plan: small } = await shrink(plan, 'election safety', judge, 100);
+  const { plan: small } = await shrink(plan, 'election safety', evaluate, 100);
   expect(small.faults).toHaveLength(plan.faults.length);
 });

@@ -1,31 +1,31 @@
 /**
- * Makes a failing plan smaller: fewer faults, less time, fewer clients, as long as the same property breaks. The smaller plan
- * is still run from its seed, so it replays like any other.
+ * Shrinks a failing plan to fewer faults, less time and fewer clients, as long as it violates the same property. The
+ * smaller plan keeps its seed, so it is just as reproducible.
  */
-import type { Plan } from '../faults/plan.ts';
+import type { Plan } from '../plan/plan.ts';
 
-/** The property that a plan breaks, or null. */
-export type Judge = (plan: Plan) => Promise<string | null>;
+/** Runs a plan. Resolves with the name of the violated property, or null. */
+export type Evaluate = (plan: Plan) => Promise<string | null>;
 
-export interface Shrunk {
+export interface ShrinkResult {
   readonly plan: Plan;
-  /** Runs that it took. */
+  /** The number of simulations that shrinking needed. */
   readonly runs: number;
 }
 
-export async function shrink(plan: Plan, checker: string, judge: Judge, maxRuns: number): Promise<Shrunk> {
+export async function shrink(plan: Plan, checker: string, evaluate: Evaluate, maxRuns: number): Promise<ShrinkResult> {
   let best = plan;
   let runs = 0;
   const keepIf = async (candidate: Plan): Promise<boolean> => {
     if (runs >= maxRuns) return false;
     runs += 1;
-    if ((await judge(candidate)) !== checker) return false;
+    if ((await evaluate(candidate)) !== checker) return false;
     best = candidate;
     return true;
   };
   const lastMs = best.faults.at(-1)?.atMs ?? 0;
   if (lastMs + 1000 < best.timeMs) await keepIf({ ...best, timeMs: lastMs + 1000 });
-  // Halves first, then smaller pieces (delta debugging); single faults until none can go any more.
+  // Delta debugging: try removing half of the faults, then ever smaller groups, down to single faults.
   for (let size = Math.ceil(best.faults.length / 2); size >= 1 && runs < maxRuns; size = Math.floor(size / 2)) {
     for (let from = 0; from < best.faults.length; ) {
       const faults = [...best.faults.slice(0, from), ...best.faults.slice(from + size)];

@@ -1,20 +1,20 @@
-/** Whole simulations: the seeds that once found something, some more, and the promise that a seed decides everything. */
+/** Runs whole simulations: the seeds that found bugs in the past, a range of short seeds, and a determinism check. */
 import { rounds } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
-import { planOf } from '../faults/plan.ts';
-import { Coverage } from './coverage.ts';
+import { planOf } from '../plan/plan.ts';
+import { Coverage } from '../plan/coverage.ts';
 import regressions from './regressions.json' with { type: 'json' };
 import { runSimulation } from './run.ts';
 import { simulate } from './simulate.ts';
 
-/** A bound for machines that do other things too; alone each takes a few seconds. */
+/** A generous timeout for busy machines. On an idle one, each test takes a few seconds. */
 const TIMEOUT_MS = 400_000;
 const SHORT_MS = 5000;
 const SEEDS = rounds(12, 150);
 
 describe('regressions', () => {
   it.each(regressions)(
-    'seed $seed: $found',
+    'passes seed $seed, which found that $found',
     async ({ seed }) => {
       const { violation } = await simulate(planOf(seed));
       expect(violation).toBeNull();
@@ -24,7 +24,7 @@ describe('regressions', () => {
 });
 
 it(
-  'the same seed gives the same run, line by line',
+  'produces an identical trace for the same seed',
   async () => {
     const [once, again] = [
       await simulate(planOf(7, SHORT_MS), { keepLines: 100_000 }),
@@ -40,19 +40,26 @@ it(
 );
 
 it(
-  'short seeds break nothing, and do exercise the cluster',
+  'finds no violations in short runs that cover elections, restarts, snapshots and reads',
   async () => {
     const result = await runSimulation({ seeds: SEEDS, firstSeed: 1000, timeMs: SHORT_MS });
     expect(result.failure).toBeNull();
     expect(result.seedsDone).toBe(SEEDS);
-    for (const kind of ['election', 'restart', 'truncation', 'snapshot saved', 'membership changed', 'read answered']) {
+    for (const kind of [
+      'election',
+      'restart',
+      'truncation',
+      'snapshot saved',
+      'membership changed',
+      'read completed',
+    ]) {
       expect(result.coverage.get(kind), kind).toBeGreaterThan(0);
     }
   },
   TIMEOUT_MS,
 );
 
-it('what never happened is named', () => {
+it('lists the events that never occurred as missing coverage', () => {
   const coverage = new Coverage();
   coverage.add('election');
   expect(coverage.missing()).toContain('truncation');

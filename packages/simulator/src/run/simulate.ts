@@ -1,6 +1,7 @@
 /**
- * One simulation: chaos as the plan says, then the liveness phase: everything heals, and the cluster must come together,
- * serve, and agree; and again after its power was cut. Then the histories are judged.
+ * Runs one simulation. It injects the faults of the plan, then heals everything and checks that the cluster converges
+ * and serves requests. It repeats that check after a power cut,
+ * and finally checks the clients' histories for linearizability.
  */
 import { checkHistory } from '../linearizability/checker.ts';
 import { counterModel, registerModel } from '../linearizability/history.ts';
@@ -14,16 +15,16 @@ import type {
 import type { Violation } from '../checkers/violations.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { applyFault } from '../faults/apply.ts';
-import type { Plan } from '../faults/plan.ts';
-import { keepAnnouncing } from '../workload/releases.ts';
-import type { Coverage } from './coverage.ts';
+import type { Plan } from '../plan/plan.ts';
+import { keepAnnouncing } from '../faults/releases.ts';
+import type { Coverage } from '../plan/coverage.ts';
 import { HEAL_MAX_MS, converge, healAndConverge } from './heal.ts';
 import { cutPower } from './power-cut.ts';
 
 export interface SimulationResult {
   readonly seed: number;
   readonly violation: Violation | null;
-  /** Virtual time that passed. */
+  /** Elapsed virtual time. */
   readonly simulatedMs: number;
   readonly steps: number;
   readonly traceHash: string;
@@ -33,10 +34,10 @@ export interface SimulationResult {
   readonly coverage: Coverage;
 }
 
-/** A healthy run takes about one event per millisecond and node. */
+/** The event budget per virtual millisecond. A healthy run needs about one event per millisecond and node. */
 const STEPS_PER_MS = 40;
 
-/** Steps of the search for one key; beyond, the key is left undecided. */
+/** Limits the linearizability search per key. A key that exceeds it is left undecided. */
 const HISTORY_LIMITS = { maxSteps: 200_000 };
 
 export async function simulate(plan: Plan, options: { readonly keepLines?: number } = {}): Promise<SimulationResult> {
@@ -51,8 +52,8 @@ export async function simulate(plan: Plan, options: { readonly keepLines?: numbe
   if (world.stopped === null) await healAndConverge(cluster);
   if (world.stopped === null) await cutPower(cluster);
   if (world.stopped === null) await converge(cluster, 2);
-  if (world.stopped === null) judge(cluster);
-  cluster.violations.demand(world.stopped !== 'exhausted', 'bounded work', () => `${world.steps} events`);
+  if (world.stopped === null) checkHistories(cluster);
+  cluster.violations.assert(world.stopped !== 'exhausted', 'bounded work', () => `${world.steps} events`);
   return {
     seed: plan.seed,
     violation: cluster.violations.first,
@@ -65,7 +66,7 @@ export async function simulate(plan: Plan, options: { readonly keepLines?: numbe
   };
 }
 
-function judge(cluster: Cluster): void {
+function checkHistories(cluster: Cluster): void {
   const { registers, counters } = cluster.clients.histories;
   const results = [
     checkHistory(
@@ -79,7 +80,7 @@ function judge(cluster: Cluster): void {
     for (const { key, verdict, operations } of result.keys) {
       if (verdict === 'linearizable') cluster.coverage.add('history checked');
       const text = (): string => `${key}: ${JSON.stringify(operations)}`;
-      cluster.violations.demand(verdict !== 'not-linearizable', 'linearizability', text);
+      cluster.violations.assert(verdict !== 'not-linearizable', 'linearizability', text);
     }
   }
 }

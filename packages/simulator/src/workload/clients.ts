@@ -1,6 +1,7 @@
 /**
- * Clients: each does one thing at a time through any node, and writes down what it saw. Those with a session repeat a
- * command under its number until they know its outcome; those without one never repeat what may have been done.
+ * Simulated clients. Each runs one operation at a time through a random node, and records the result in a history.
+ * Clients with a session retry a command under the same sequence number until they know its outcome.
+ * The others never retry.
  */
 import { commandLevel, encodeCommand } from '@flotilla/controlplane/state';
 import type { CommandResult } from '@flotilla/controlplane/state';
@@ -8,12 +9,12 @@ import { RaftError } from '@flotilla/raft';
 import type { SimRandom } from '../engine/random.ts';
 import type { Trace } from '../engine/trace.ts';
 import type { World } from '../engine/world.ts';
-import { encodeLedger } from '../cluster/ledger.ts';
-import { encodeControl } from '../cluster/twin-machine.ts';
+import { encodeLedger } from '../node/ledger.ts';
+import { encodeControl } from '../node/twin-machine.ts';
 import { drawControlCommand } from './control.ts';
-import type { LedgerCommand, LedgerResult } from '../cluster/ledger.ts';
-import type { SimNode } from '../cluster/sim-node.ts';
-import type { WorkloadPlan } from '../faults/plan.ts';
+import type { LedgerCommand, LedgerResult } from '../node/ledger.ts';
+import type { SimNode } from '../node/sim-node.ts';
+import type { WorkloadPlan } from '../plan/plan.ts';
 import type {
   CounterInput,
   CounterOutput,
@@ -27,8 +28,8 @@ type Output = RegisterOutput | CounterOutput;
 
 export type AnyOperation = Operation<Input, Output>;
 
-/** How one request ended. `refused`: nothing happened. `unknown`: it may have. */
-type Ending =
+/** The outcome of a request. `refused`: it had no effect. `unknown`: it may have taken effect. */
+type Outcome =
   | { readonly kind: 'done'; readonly output: Output | 'stale' }
   | { readonly kind: 'refused'; readonly code: string }
   | { readonly kind: 'unknown' };
@@ -41,16 +42,16 @@ export interface ClientsOptions {
   readonly nodes: () => readonly SimNode[];
   /** Highest index committed so far. */
   readonly committed: () => number;
-  readonly onRead: (replica: string, asked: number, index: number) => void;
+  readonly onRead: (replica: string, committedAtRequest: number, index: number) => void;
   readonly count: (kind: string) => void;
-  /** A request ended in an error that is none of raft's. */
+  /** Called if a request fails with anything other than a `RaftError`. */
   readonly onBug: (error: unknown) => void;
 }
 
-/** Operations on one key before the next key is taken: keeps the search for an order small. */
+/** Clients move to a new key after about this many operations, which keeps the linearizability search small. */
 const OPERATIONS_PER_KEY = 60;
 const KEYS_AT_ONCE = 2;
-const HOPS_MS = 0.3;
+const CLIENT_LATENCY_MS = 0.3;
 const SESSION_TRIES = 12;
 
 export class Clients {
@@ -60,10 +61,10 @@ export class Clients {
   };
   readonly #options: ClientsOptions;
   #stopped = false;
-  #under = 0;
+  #pending = 0;
   #keyUses = 0;
   #value = 0;
-  /** Last version seen by anybody, per register: what compare-and-set expects. */
+  /** The last version of each register that any client has seen. Compare-and-set uses it as the expected version. */
   readonly #seen = new Map<string, number>();
 
   constructor(options: ClientsOptions) {
@@ -72,7 +73,7 @@ export class Clients {
 
   start(): void {
     for (let client = 1; client <= this.#options.plan.clients; client += 1) {
-      // A third of them without sessions.
+      // Every third client has no session.
       const own = new Client(client, client % 3 !== 0);
       this.#options.world.after(this.#options.random.between(0, 100), () => this.#next(own));
     }
@@ -84,7 +85,7 @@ export class Clients {
     this.#stopped = true;
   }
 
-  /** A command for the control plane through any node; what becomes of it is seen in the digests. */
+  /** Keeps proposing control plane commands through random nodes. Their effects are checked by comparing digests. */
   #control(everyMs: number): void {
     if (this.#stopped) return;
     const { world, random, nodes, count, onBug } = this.#options;
@@ -96,7 +97,7 @@ export class Clients {
           ({ result }) => {
             count('control plane command');
             if (commandLevel(command.type) === 1) return;
-            count((result as CommandResult).ok ? 'newer command taken' : 'newer command held back');
+            count((result as CommandResult).ok ? 'newer command accepted' : 'newer command rejected');
           },
           (error: unknown) => {
             if (!(error instanceof RaftError)) onBug(error);
@@ -107,12 +108,12 @@ export class Clients {
     world.after(random.exponential(everyMs), () => this.#control(everyMs));
   }
 
-  /** Operations that have not ended. */
+  /** The number of operations in flight. */
   get pending(): number {
-    return this.#under;
+    return this.#pending;
   }
 
-  /** Many proposals at one node at once, whose outcome nobody waits for. */
+  /** Sends many proposals to one node at once, without waiting for their results. */
   burst(node: SimNode, count: number, padBytes: number): void {
     const { process, raft } = node;
     if (process === null || raft === null) return;
@@ -135,7 +136,7 @@ export class Clients {
 
   #next(client: Client): void {
     if (this.#stopped) return;
-    this.#under += 1;
+    this.#pending += 1;
     const { world } = this.#options;
     const input = this.#draw(client);
     this.#try({ client, seq: client.seq, input, calledAt: world.nowMs, tries: 0, wasUnknown: false });
@@ -167,25 +168,25 @@ export class Clients {
     const node = random.pick(nodes());
     const { client, seq, input } = request;
     trace.line('call', `client ${client.id}`, `${seq} ${node.replica} ${input.op} ${input.key}`);
-    const once = single((ending: Ending) => {
-      world.after(HOPS_MS, () => this.#ended(request, ending));
+    const once = callOnce((outcome: Outcome) => {
+      world.after(CLIENT_LATENCY_MS, () => this.#ended(request, outcome));
     });
     const { process, raft } = node;
     if (process === null || raft === null) return once({ kind: 'refused', code: 'DOWN' });
     const unsubscribe = node.onEnd(() => once({ kind: 'unknown' }));
-    const finish = (ending: Ending): void => {
+    const finish = (outcome: Outcome): void => {
       unsubscribe();
-      once(ending);
+      once(outcome);
     };
-    // A process that hangs does not answer: the client has a clock of its own.
+    // The client needs its own timeout, because a paused process never responds.
     world.after(2 * plan.timeoutMs, () => finish({ kind: 'unknown' }));
-    world.after(HOPS_MS, () =>
+    world.after(CLIENT_LATENCY_MS, () =>
       process.loop.io(() => {
         const work = input.op === 'read' ? this.#read(node, input.key) : this.#write(node, request, input);
         work.then(
           (output) => finish({ kind: 'done', output }),
           (error: unknown) => {
-            if (error instanceof RaftError) finish(endingOf(error));
+            if (error instanceof RaftError) finish(outcomeOf(error));
             else onBug(error);
           },
         );
@@ -197,9 +198,9 @@ export class Clients {
     const { plan, committed, onRead } = this.#options;
     const { process, raft } = node;
     if (process === null || raft === null) throw new RaftError('STOPPED', 'down');
-    const asked = committed();
+    const committedAtRequest = committed();
     const index = await raft.readIndex({ timeoutMs: plan.timeoutMs });
-    onRead(node.replica, asked, index);
+    onRead(node.replica, committedAtRequest, index);
     if (key.startsWith('c')) return { value: process.ledger.counter(key) };
     const { value, version } = process.ledger.register(key);
     return { value, version };
@@ -220,32 +221,32 @@ export class Clients {
       ...(plan.padBytes > 0 ? { pad: 'x'.repeat(plan.padBytes) } : {}),
     };
     const { result } = await raft.propose(encodeLedger(command), { timeoutMs: plan.timeoutMs });
-    const answer = result as LedgerResult;
-    return 'stale' in answer ? 'stale' : answer;
+    const response = result as LedgerResult;
+    return 'stale' in response ? 'stale' : response;
   }
 
-  #ended(request: Request, ending: Ending): void {
+  #ended(request: Request, outcome: Outcome): void {
     const { trace, count, world, random } = this.#options;
     const { client, seq, input } = request;
-    trace.line('return', `client ${client.id}`, `${seq} ${ending.kind}`);
-    if (ending.kind === 'unknown') count('outcome unknown');
-    if (ending.kind === 'refused') count('request refused');
+    trace.line('return', `client ${client.id}`, `${seq} ${outcome.kind}`);
+    if (outcome.kind === 'unknown') count('outcome unknown');
+    if (outcome.kind === 'refused') count('request refused');
     const isRead = input.op === 'read';
-    if (ending.kind !== 'done' && !isRead && client.hasSession && request.tries < SESSION_TRIES && !this.#stopped) {
-      const wasUnknown = request.wasUnknown || ending.kind === 'unknown';
+    if (outcome.kind !== 'done' && !isRead && client.hasSession && request.tries < SESSION_TRIES && !this.#stopped) {
+      const wasUnknown = request.wasUnknown || outcome.kind === 'unknown';
       world.after(random.between(5, 100), () => this.#try({ ...request, tries: request.tries + 1, wasUnknown }));
       return;
     }
-    const wasUnknown = request.wasUnknown || ending.kind === 'unknown';
-    if (ending.kind === 'done' && ending.output !== 'stale') {
-      count(isRead ? 'read answered' : 'write answered');
-      this.#note(request, ending.output);
-    } else if (wasUnknown && !isRead) this.#note(request, null);
-    this.#under -= 1;
+    const wasUnknown = request.wasUnknown || outcome.kind === 'unknown';
+    if (outcome.kind === 'done' && outcome.output !== 'stale') {
+      count(isRead ? 'read completed' : 'write completed');
+      this.#record(request, outcome.output);
+    } else if (wasUnknown && !isRead) this.#record(request, null);
+    this.#pending -= 1;
     world.after(random.exponential(this.#options.plan.thinkMs), () => this.#next(client));
   }
 
-  #note(request: Request, output: Output | null): void {
+  #record(request: Request, output: Output | null): void {
     const { world } = this.#options;
     const { client, input, calledAt } = request;
     if (output !== null && 'version' in output) this.#seen.set(input.key, output.version);
@@ -273,7 +274,7 @@ class Client {
 
 interface Request {
   readonly client: Client;
-  /** Number of the command in its session, the same for every try. */
+  /** The command's sequence number in its session, which stays the same across retries. */
   readonly seq: number;
   readonly input: Input;
   readonly calledAt: number;
@@ -281,8 +282,8 @@ interface Request {
   readonly wasUnknown: boolean;
 }
 
-/** Only the first call counts. */
-function single<T>(run: (value: T) => void): (value: T) => void {
+/** Wraps a function so that only its first call has an effect. */
+function callOnce<T>(run: (value: T) => void): (value: T) => void {
   let called = false;
   return (value) => {
     if (called) return;
@@ -291,6 +292,6 @@ function single<T>(run: (value: T) => void): (value: T) => void {
   };
 }
 
-function endingOf(error: RaftError): Ending {
+function outcomeOf(error: RaftError): Outcome {
   return error.code === 'UNKNOWN_OUTCOME' ? { kind: 'unknown' } : { kind: 'refused', code: error.code };
 }

@@ -1,13 +1,13 @@
 /**
- * Commands for the control plane's state, drawn at random: a small world of nodes, backends and configurations, with
- * repeated keys and refused requests among them. Nobody waits for their answers.
+ * Generates random control plane commands over a small set of nodes, backends and configurations. They include repeated
+ * idempotency keys and invalid requests.
  */
 import { featureLevel, PIN_PARTITIONS_COUNT } from '@flotilla/controlplane/state';
 import type { Command } from '@flotilla/controlplane/state';
 import { encodeKey, newPinKey } from '@flotilla/shared';
 import type { SimRandom } from '../engine/random.ts';
 
-/** Nodes that are only talked about. */
+/** Node names that appear in commands only. They are not simulated machines. */
 const NODES = ['m1', 'm2', 'm3'];
 const BACKENDS = ['b1', 'b2', 'b3', 'b4'];
 const KEYS_COUNT = 40;
@@ -25,7 +25,7 @@ function documentOf(random: SimRandom): unknown {
   };
 }
 
-/** Pins a few sessions of the pool to any slots. */
+/** Generates a few sticky session pins with random backend slots. */
 function pinsOf(random: SimRandom): Int32Array {
   const key = newPinKey();
   const words = Array.from({ length: 1 + random.integer(4) }, () => {

@@ -1,36 +1,37 @@
 /**
- * Everything that a seed decides, as plain data: sizes, timing, network, disks, workload and the schedule of faults. Any
- * class of faults may be off, so that some runs are all crashes and others all membership (swarm testing).
+ * The plan of a run: everything that a seed decides up front, as plain data. It covers cluster size, timing, network,
+ * disks, workload and the fault schedule. Each kind of fault may be disabled, so that some runs have only crashes and
+ * others only membership changes (swarm testing).
  */
 import type { CoreConfig, SnapshotPolicy } from '@flotilla/raft';
 import { SimRandom } from '../engine/random.ts';
 import type { DiskTiming } from '../environment/disk.ts';
 import type { NetworkOptions } from '../environment/network.ts';
-import { FAULT_KINDS } from './kinds.ts';
-import type { Fault, FaultKind } from './kinds.ts';
+import { FAULT_KINDS } from './fault-kinds.ts';
+import type { Fault, FaultKind } from './fault-kinds.ts';
 
 export interface WorkloadPlan {
   readonly clients: number;
   readonly thinkMs: number;
   readonly timeoutMs: number;
   readonly padBytes: number;
-  /** Of a hundred operations. */
+  /** The percentages of operations that are reads, and that use a counter. */
   readonly reads: number;
   readonly counters: number;
-  /** Commands for the control plane's state, one at a time; null: none. */
+  /** Mean interval between control plane commands, or null to send none. */
   readonly controlEveryMs: number | null;
 }
 
 export interface Plan {
   readonly seed: number;
-  /** Chaos for this long; then everything heals. */
+  /** Duration of the fault injection phase. Afterwards everything heals. */
   readonly timeMs: number;
   readonly nodeCount: number;
   readonly network: NetworkOptions;
   readonly disk: DiskTiming;
-  /** Clocks run at 1 ± this. */
+  /** Clock rates vary between 1 minus and 1 plus this ratio. */
   readonly clockSkewRatio: number;
-  /** So many of the machines come with an older release. */
+  /** The share of machines that start with an older release. */
   readonly oldReleaseRatio: number;
   readonly loopLatencyMs: number;
   readonly core: Partial<CoreConfig>;
@@ -40,12 +41,12 @@ export interface Plan {
   readonly faults: readonly Fault[];
 }
 
-/** From a file that is still in memory to a disk that many share. */
+/** Mean read latencies, ranging from the page cache to a busy shared disk. */
 const READ_MEANS_MS = [0.02, 0.5, 5, 40];
 
 export const DEFAULT_TIME_MS = 30_000;
 
-/** How often each kind is drawn, relative to the others. */
+/** Relative frequency of each kind of fault. The default is 1. */
 const WEIGHTS: Partial<Record<FaultKind, number>> = {
   crash: 6,
   'reset-link': 3,
@@ -103,7 +104,7 @@ function networkOf(random: SimRandom): NetworkOptions {
   };
 }
 
-/** Small appends and windows, so that a log takes many messages to bring over. */
+/** Chooses append sizes and windows. Small ones make a follower need many messages to catch up. */
 function windowOf(random: SimRandom): Partial<CoreConfig> {
   return {
     maxAppendBytes: random.pick([300, 2000, 256 * 1024]),
@@ -111,13 +112,13 @@ function windowOf(random: SimRandom): Partial<CoreConfig> {
   };
 }
 
-/** `leastEntries`: large states are not written for every few entries. */
-function sizesOf(random: SimRandom, leastEntries: number): Pick<Plan, 'snapshots' | 'digestEvery'> {
-  const everyEntries = Math.max(leastEntries, random.pick([5, 20, 60, 100_000]));
+/** Chooses snapshot and digest intervals. `minEntries` keeps large states from being saved every few entries. */
+function sizesOf(random: SimRandom, minEntries: number): Pick<Plan, 'snapshots' | 'digestEvery'> {
+  const everyEntries = Math.max(minEntries, random.pick([5, 20, 60, 100_000]));
   return {
     snapshots: {
       everyEntries,
-      everyLogBytes: random.pick([leastEntries * 4000, 1_000_000, 64_000_000]),
+      everyLogBytes: random.pick([minEntries * 4000, 1_000_000, 64_000_000]),
       trailingEntries: random.pick([0, 1, 5, 30]),
       trailingBytes: 1_000_000,
     },

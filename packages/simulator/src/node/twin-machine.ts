@@ -1,6 +1,7 @@
 /**
- * Two state machines under one log: the ledger, whose answers are judged, and the production state of the control plane,
- * whose determinism is: equal digests at equal indexes, through snapshots and restarts, whatever the commands.
+ * Runs two state machines on one log. The ledger's results are checked for linearizability. The control plane's
+ * production state machine is checked for determinism: equal digests at equal indexes, across snapshots and restarts,
+ * for arbitrary commands.
  */
 import { EntryKind } from '@flotilla/raft';
 import type { Entry, SnapshotMeta, StateMachine } from '@flotilla/raft';
@@ -16,7 +17,7 @@ import { CONTROL_TAG, isControlCommand } from './ledger.ts';
 import type { Ledger } from './ledger.ts';
 
 const HEADER_BYTES = 4;
-/** Few, so that the table is full now and then. */
+/** A small limit, so that the pin table sometimes fills up. */
 const PINS_MAX_COUNT = 64;
 
 export function encodeControl(command: Uint8Array): Uint8Array {
@@ -28,7 +29,7 @@ export class TwinMachine implements StateMachine {
   readonly #control: ClusterStateMachine;
   readonly #level: number;
 
-  /** `level`: what the installed release speaks. `pause`: gives the event loop a turn, as in production. */
+  /** `level` is the feature level of the installed release. `pause` yields to the event loop, as in production. */
   constructor(ledger: Ledger, level: number, pause: () => Promise<void>) {
     this.ledger = ledger;
     this.#level = level;
@@ -69,25 +70,27 @@ export class TwinMachine implements StateMachine {
     this.ledger.restore(bytes.subarray(HEADER_BYTES, end));
   }
 
-  /** Broken invariants of the control plane's state. */
-  faults(): readonly string[] {
+  /** Returns the violated invariants of the control plane's state. */
+  invariantErrors(): readonly string[] {
     return checkState(this.#control.state);
   }
 }
 
-/** What a release makes of a command that came after it. */
+/** Replaces commands that are newer than the simulated release, which could not decode them. */
 const UNKNOWN = Buffer.from('{"v":1,"type":"unknown"}');
 
-/** The control plane sees every entry, for index and time, but only its own commands; an older release, only those that it knows. */
+/**
+ * Adapts an entry for the control plane: ledger commands become no-ops, and commands above `level` become unknown ones.
+ */
 function forControl(entry: Entry, level: number): Entry {
   if (isControlCommand(entry)) {
     const data = entry.data.subarray(1);
-    return { ...entry, data: level < featureLevel && isLater(data, level) ? UNKNOWN : data };
+    return { ...entry, data: level < featureLevel && needsNewerLevel(data, level) ? UNKNOWN : data };
   }
   return entry.kind === EntryKind.normal ? { ...entry, kind: EntryKind.noop } : entry;
 }
 
-function isLater(data: Uint8Array, level: number): boolean {
+function needsNewerLevel(data: Uint8Array, level: number): boolean {
   const decoded = decodeCommand(data);
   return decoded.ok && commandLevel(decoded.command.type) > level;
 }

@@ -1,6 +1,6 @@
 /**
- * One simulated machine: a disk that lasts, and processes on it that come and go. Each process is production code from
- * `RaftNode` down to the store, on simulated clock, disk and network.
+ * One simulated machine: a persistent disk, and the processes that start and stop on it. Each process runs production
+ * code from `RaftNode` down to the store, on a simulated clock, disk and network.
  */
 import { LevelStorage, RaftError, RaftNode } from '@flotilla/raft';
 import type { ConfState, RaftNodeOptions, Recovered } from '@flotilla/raft';
@@ -10,14 +10,16 @@ import type { SimRandom } from '../engine/random.ts';
 import type { World } from '../engine/world.ts';
 import type { SimDisk } from '../environment/disk.ts';
 import type { SimNetwork } from '../environment/network.ts';
-import type { SnapshotStreams } from '../environment/snapshot-path.ts';
+import type { SnapshotStreams } from '../environment/snapshot-streams.ts';
 import { simHost } from '../environment/store-host.ts';
 import { SimTransport } from '../environment/transport.ts';
 import { Ledger } from './ledger.ts';
 import type { LedgerListener } from './ledger.ts';
 import { TwinMachine } from './twin-machine.ts';
 
-/** `down`: no process. `damaged`: its store was refused; only a new disk under a new identity helps. */
+/**
+ * `down`: no process is running. `damaged`: the store failed validation, and the node needs a new disk and identity.
+ */
 export type NodeState = 'down' | 'starting' | 'up' | 'damaged' | 'retired';
 
 export interface NodeListener extends LedgerListener {
@@ -25,9 +27,9 @@ export interface NodeListener extends LedgerListener {
   onRole(change: { readonly role: string; readonly term: number; readonly leader: string | null }): void;
   onConf(index: number, conf: ConfState): void;
   onDiverged(text: string): void;
-  /** The process ended itself. */
+  /** Called when the process halts itself. */
   onHalt(error: RaftError): void;
-  /** A bug, whatever the circumstances. */
+  /** Called for an uncaught error, which is always a bug. */
   onUncaught(error: unknown): void;
   onRecovered(recovered: Recovered): void;
   onSnapshotSaved(): void;
@@ -44,9 +46,9 @@ export interface NodeOptions {
   readonly rate: number;
   readonly latencyMs: () => number;
   readonly raft: Pick<RaftNodeOptions, 'core' | 'snapshots' | 'digestEvery'>;
-  /** Membership with which the cluster began; written when its store is made. */
+  /** The cluster's initial membership, which is written when the store is created. */
   readonly initialConf: ConfState;
-  /** What the release on it speaks. */
+  /** The feature level of the installed release. */
   readonly featureLevel: number;
   readonly listener: (node: SimNode) => NodeListener;
 }
@@ -59,7 +61,7 @@ export interface Process {
   readonly storage: LevelStorage;
   /** Null until the store is open. */
   raft: RaftNode | null;
-  /** It was asked to stop, perhaps before it was open. */
+  /** Whether the process was told to stop, possibly before it finished opening. */
   isStopping: boolean;
 }
 
@@ -70,9 +72,9 @@ export class SimNode {
   readonly disk: SimDisk;
   state: NodeState = 'down';
   process: Process | null = null;
-  /** Processes started so far. */
-  life = 0;
-  /** What the installed release speaks; a process that runs keeps what it was started with. */
+  /** The number of processes started so far. */
+  startCount = 0;
+  /** The feature level of the installed release. A running process keeps the level that it started with. */
   featureLevel: number;
   readonly #options: NodeOptions;
   readonly #listener: NodeListener;
@@ -86,20 +88,22 @@ export class SimNode {
     this.#listener = options.listener(this);
   }
 
-  /** From the moment its store is open, as a real one is: who asks does not wait until the state is read. */
+  /**
+   * The Raft node. As in production, it accepts requests once the store is open, before the state has been restored.
+   */
   get raft(): RaftNode | null {
     return this.process?.raft ?? null;
   }
 
-  /** Begins a process. `peers`: everyone that exists. */
+  /** Starts a process, unless the node is not down. `peers` lists all replicas that are not retired. */
   start(peers: readonly string[]): void {
     if (this.state !== 'down') return;
     const { world, network, streams, random, rate, latencyMs } = this.#options;
-    this.life += 1;
+    this.startCount += 1;
     this.state = 'starting';
-    const own = random.fork(`life ${this.life}`);
+    const processRandom = random.fork(`life ${this.startCount}`);
     const onUncaught = (error: unknown): void => this.#listener.onUncaught(error);
-    const wallOffsetMs = Math.round(own.between(-50, 50));
+    const wallOffsetMs = Math.round(processRandom.between(-50, 50));
     const loop = new NodeLoop({ world, rate, wallOffsetMs, latencyMs, onUncaught });
     const transport = new SimTransport({
       replica: this.replica,
@@ -116,7 +120,7 @@ export class SimNode {
     this.process = process;
     this.setPeers(peers);
     loop.io(() => {
-      this.#open(process, own).catch((error: unknown) => {
+      this.#open(process, processRandom).catch((error: unknown) => {
         if (loop.ended) return;
         if (error instanceof RaftError && error.code === 'STOPPED' && process.isStopping) return;
         if (error instanceof RaftError && (error.code === 'DAMAGED' || error.code === 'DISK')) {
@@ -133,19 +137,19 @@ export class SimNode {
     );
   }
 
-  /** SIGKILL, or the power is gone. True where the disk lost something. */
+  /** Simulates SIGKILL or a power failure. Returns true if the disk lost a write. */
   kill(): boolean {
     this.#ended('down');
     return this.disk.crash();
   }
 
-  /** It never comes back. */
+  /** Shuts the machine down permanently. */
   retire(): void {
     if (this.process !== null) this.kill();
     this.state = 'retired';
   }
 
-  /** SIGTERM, also while it opens. Resolves when nothing is left to be done but the end of the process. */
+  /** Simulates SIGTERM, even during startup. Resolves when the Raft node has closed and the process can exit. */
   async stop(options: { readonly transfer?: boolean } = {}): Promise<void> {
     const { process } = this;
     if (process === null) return;
@@ -153,7 +157,7 @@ export class SimNode {
     await process.raft?.close(options);
   }
 
-  /** Called when the process ends. Answers how to unsubscribe. */
+  /** Subscribes to the end of the process. Returns a function that unsubscribes. */
   onEnd(run: () => void): () => void {
     this.#endListeners.add(run);
     return () => void this.#endListeners.delete(run);
@@ -189,7 +193,7 @@ export class SimNode {
     if (this.state === 'starting') this.state = 'up';
   }
 
-  /** The owner of a node that halts ends its process; after a failed write, it may first close what can be closed. */
+  /** Ends the process of a halted Raft node. After a disk error, it sometimes attempts a clean shutdown first. */
   #halted(process: Process, error: RaftError, random: SimRandom): void {
     const end = (): void => {
       if (this.process !== process) return;
@@ -210,7 +214,7 @@ export class SimNode {
     if (process === null) return;
     this.process = null;
     process.loop.end();
-    process.transport.gone();
+    process.transport.shutDown();
     for (const run of [...this.#endListeners]) run();
   }
 }

@@ -1,14 +1,14 @@
 /**
- * What nodes and operators do about releases: every node announces what it speaks, the leader raises the cluster's feature
- * level once all do, and who joins is announced before it is taken in. The same order as in production.
+ * Simulates the feature level protocol in the same order as in production. Every node announces its feature level, the
+ * leader raises the cluster's level once all nodes support it, and a new node is announced before it is added.
  */
 import { clusterLevel, encodeCommand, featureLevel, raisableLevel } from '@flotilla/controlplane/state';
 import type { Command, CommandResult } from '@flotilla/controlplane/state';
 import type { ConfState, RaftNode } from '@flotilla/raft';
 import type { Cluster } from '../cluster/cluster.ts';
-import type { SimNode } from '../cluster/sim-node.ts';
-import { encodeControl } from '../cluster/twin-machine.ts';
-import { callRaft } from '../faults/context.ts';
+import type { SimNode } from '../node/sim-node.ts';
+import { encodeControl } from '../node/twin-machine.ts';
+import { callRaft } from './context.ts';
 
 const ANNOUNCE_EVERY_MS = 250;
 const TIMEOUT_MS = 1000;
@@ -28,12 +28,12 @@ async function propose(raft: RaftNode, command: Command): Promise<CommandResult>
   return result as CommandResult;
 }
 
-/** Asks for a newcomer. False where the cluster will not have its release. */
+/** Announces a node that wants to join. Returns false if the cluster rejects its release. */
 export async function admit(cluster: Cluster, raft: RaftNode, replica: string): Promise<boolean> {
   const node = cluster.nodes.get(replica);
   if (node === undefined) return false;
   const { ok } = await propose(raft, announcement(node));
-  if (!ok) cluster.coverage.add('older release not taken in');
+  if (!ok) cluster.coverage.add('older release rejected');
   return ok;
 }
 
@@ -47,7 +47,7 @@ export function keepAnnouncing(cluster: Cluster): void {
   cluster.world.after(ANNOUNCE_EVERY_MS, () => keepAnnouncing(cluster));
 }
 
-/** Every member that is not known as what it is says so itself. */
+/** Makes each member announce itself if the replicated state lacks it or has an outdated feature level. */
 function announce(cluster: Cluster): void {
   for (const node of cluster.running()) {
     const { process, raft, replica } = node;
@@ -58,7 +58,7 @@ function announce(cluster: Cluster): void {
   }
 }
 
-/** The leader's duty. Machines that are gone for good do not hold the others back. */
+/** Makes the leader raise the feature level. It first removes dead members, so that they do not hold the level back. */
 function raise(cluster: Cluster): void {
   const leader = cluster.leader();
   const state = leader?.node.process?.machine.state;
@@ -70,7 +70,7 @@ function raise(cluster: Cluster): void {
   }
   const members = membersOf(leader.raft.status().conf);
   const isKnown = members.every((replica) => state.members.get(nameOf(replica))?.replica === replica);
-  // Now and then a leader that cannot wait: the state itself must refuse what comes before its time.
+  // Sometimes raise the level too early, to check that the state machine itself rejects that.
   const early = isKnown && cluster.random.chance(EARLY_RATIO) ? featureLevel : null;
   const level = raisableLevel(state, members) ?? early;
   if (level === null || level <= clusterLevel(state)) return;

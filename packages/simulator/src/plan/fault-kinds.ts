@@ -1,4 +1,4 @@
-/** Every kind of fault and of operator's action that a schedule may hold. */
+/** All kinds of faults and operator actions that a schedule can contain. */
 export const FAULT_KINDS = [
   // Processes.
   'crash',
@@ -36,14 +36,14 @@ export const FAULT_KINDS = [
   'upgrade',
   // Clients.
   'burst',
-  // Those that wait for their moment.
+  // Targeted faults, which wait for a specific event.
   'figure-8',
   'lost-candidacy',
 ] as const;
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** One line of a schedule. `dice` decides whom it meets, so that a fault means the same when others are left out. */
+/** One scheduled fault. `dice` seeds its random choices, so that they do not change when other faults are removed. */
 export interface Fault {
   readonly atMs: number;
   readonly kind: FaultKind;

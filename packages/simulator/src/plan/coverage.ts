@@ -1,8 +1,8 @@
 /**
- * What happened how often. A simulation that did not elect, cut off, install, change and lose proves nothing, so a run over
- * many seeds in which something never happened is invalid.
+ * Counts events and injected faults. A simulation without elections, truncations, snapshots or lost writes proves
+ * little, so a run over many seeds is invalid if any kind of event never occurred.
  */
-import { FAULT_KINDS } from '../faults/kinds.ts';
+import { FAULT_KINDS } from './fault-kinds.ts';
 
 const EVENT_KINDS = [
   'election',
@@ -16,24 +16,24 @@ const EVENT_KINDS = [
   'joint membership',
   'leadership transferred',
   'message lost',
-  'message doubled',
+  'message duplicated',
   'unsynced write lost',
   'store refused',
   'old backup restored',
-  'node ended by its disk',
-  'write answered',
-  'read answered',
+  'halted by a disk error',
+  'write completed',
+  'read completed',
   'outcome unknown',
   'request refused',
-  'retry answered from the session',
+  'retry deduplicated',
   'history checked',
   'control plane command',
   'node upgraded',
   'feature level raised',
-  'newer command held back',
-  'newer command taken',
-  'older release not taken in',
-  'figure 8 played',
+  'newer command rejected',
+  'newer command accepted',
+  'older release rejected',
+  'figure 8 reproduced',
   'candidacy lost',
 ] as const;
 
@@ -52,13 +52,13 @@ export class Coverage {
     for (const [kind, count] of other.#counts) this.add(kind, count);
   }
 
-  /** Every event and fault, with how often it happened. */
+  /** Returns every kind of event and fault with its count. */
   table(): readonly (readonly [string, number])[] {
     const kinds = [...EVENT_KINDS, ...FAULT_KINDS.map((kind) => `fault: ${kind}`)];
     return kinds.map((kind) => [kind, this.get(kind)] as const);
   }
 
-  /** What never happened. */
+  /** Returns the kinds of events and faults that never occurred. */
   missing(): string[] {
     return this.table()
       .filter(([, count]) => count === 0)

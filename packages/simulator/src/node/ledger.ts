@@ -1,12 +1,13 @@
 /**
- * The state that clients are judged by: registers with versions, counters, and sessions that make retries harmless. Its digest
- * covers the whole history too: replicas agree only if they applied the same entries, stamps included, in the same order.
+ * The state machine that simulated clients use: versioned registers, counters, and sessions that make retries safe. Its
+ * digest also covers the history, so replicas agree only if they applied the same entries, with the same timestamps, in
+ * the same order.
  */
 import { crc32 } from 'node:zlib';
 import { EntryKind } from '@flotilla/raft';
 import type { Entry } from '@flotilla/raft';
 
-/** `client` and `seq` name the command for exactly-once; client 0 has no session and must not repeat itself. */
+/** A client command. `client` and `seq` identify it for deduplication. Client 0 has no session and must not retry. */
 export interface LedgerCommand {
   readonly client: number;
   readonly seq: number;
@@ -14,7 +15,7 @@ export interface LedgerCommand {
   readonly key: string;
   readonly value: number;
   readonly expected?: number;
-  /** Ballast, so that logs and snapshots get large. */
+  /** Padding that makes logs and snapshots large. */
   readonly pad?: string;
 }
 
@@ -22,7 +23,7 @@ export type LedgerResult =
   | { readonly version: number }
   | { readonly mismatch: true }
   | { readonly value: number }
-  /** The session has moved on: this is a late copy of an earlier command. */
+  /** The command is a late duplicate, and the session has since applied a newer one. */
   | { readonly stale: true };
 
 export interface RegisterRow {
@@ -38,14 +39,14 @@ interface LedgerState {
   registers: Map<string, RegisterRow>;
   counters: Map<string, number>;
   sessions: Map<number, { readonly seq: number; readonly result: LedgerResult }>;
-  /** The last few pads: what makes a snapshot large. */
+  /** The padding of the last few commands, kept to make snapshots large. */
   ballast: Map<number, string>;
 }
 
 export interface LedgerListener {
-  /** `effective`: false for copies that the session answered from memory. */
+  /** Called for each command. `effective` is false for a duplicate that the session deduplicated. */
   onCommand(entry: Entry, command: LedgerCommand, effective: boolean): void;
-  /** After each entry. */
+  /** Called after each applied entry. */
   onApplied(entry: Entry, chain: string): void;
   onRestored(index: number, chain: string): void;
 }
@@ -54,7 +55,7 @@ const UNWRITTEN: RegisterRow = { value: 0, version: 0 };
 
 const BALLAST_COUNT = 20;
 
-/** First byte of commands that are for the control plane's state; those of the ledger are JSON. */
+/** The first byte of commands for the control plane's state machine. Ledger commands are JSON. */
 export const CONTROL_TAG = 1;
 
 export function isControlCommand(entry: Entry): boolean {
@@ -101,7 +102,7 @@ export class Ledger {
     return this.#state.index;
   }
 
-  /** Tells histories apart. */
+  /** Returns a checksum of all entries applied so far. */
   chain(): string {
     return this.#state.chain.map((part) => (part >>> 0).toString(16)).join('-');
   }

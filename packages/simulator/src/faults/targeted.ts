@@ -1,33 +1,36 @@
 /**
- * Faults that wait for their moment: they watch what replicas say and become, and cut paths just when it hurts. Chance alone
- * would need very many seeds for the few schedules on which some rules of Raft rest.
+ * Targeted faults, which watch messages and role changes and cut network paths at the worst moment. Random faults would
+ * need very many seeds to hit the few schedules that some Raft rules exist for.
  */
-import type { Cluster, Sighting } from '../cluster/cluster.ts';
+import type { Cluster, ClusterEvent } from '../cluster/cluster.ts';
 import { callRaft } from './context.ts';
 import type { Effect, FaultContext } from './context.ts';
 
-/** A stage that has not come to its end by then never will. */
+/** A scenario is abandoned if one of its stages takes longer than this. */
 const STAGE_MAX_MS = 3000;
 const TRANSFER_MAX_MS = 1500;
 
-function silence(cluster: Cluster, from: string): void {
+function blockOutbound(cluster: Cluster, from: string): void {
   for (const to of cluster.replicas) if (to !== from) cluster.network.block(from, to);
 }
 
-/** Everything heals but the paths of this one. */
-function isolateOnly(cluster: Cluster, alone: string): void {
+/** Heals all paths, then isolates one replica in both directions. */
+function isolateOnly(cluster: Cluster, isolated: string): void {
   cluster.network.heal();
-  silence(cluster, alone);
-  for (const from of cluster.replicas) if (from !== alone) cluster.network.block(from, alone);
+  blockOutbound(cluster, isolated);
+  for (const from of cluster.replicas) if (from !== isolated) cluster.network.block(from, isolated);
 }
 
 type Stage = 'succession' | 'cut off' | 'return' | 'spread' | 'overtaking' | 'over';
 
 /**
- * Figure 8 of the paper, whose moral is that a leader commits nothing of former terms by counting copies (§5.4.2):
- * the first leader goes on alone with a tail of its own; its successor is elected and cut off before anybody gets its first
- * entry; the first one is elected again and cut off as soon as a majority has some of its old tail, and nothing of its new
- * term; then the successor, whose entry is of a later term than that tail, takes office again and overwrites it.
+ * Reproduces figure 8 of the Raft paper, which shows why a leader must not commit entries from previous terms by
+ * counting replicas (§5.4.2):
+ * 1. The first leader is isolated, and appends entries that no other replica has.
+ * 2. A successor is elected, and is isolated before it replicates its first entry.
+ * 3. The first leader is reelected. It is isolated again once a majority has some of its old entries,
+ * but none from its new term.
+ * 4. The successor, whose entry has a later term than those, is reelected and overwrites them.
  */
 class FigureEight {
   readonly #cluster: Cluster;
@@ -45,7 +48,7 @@ class FigureEight {
     this.#first = first;
     this.#pauseMs = pauseMs;
     this.#tailFrom = cluster.checks.image(first).lastIndex + 1;
-    this.#unwatch = cluster.watch((sighting) => this.#see(sighting));
+    this.#unwatch = cluster.watch((event) => this.#onEvent(event));
     isolateOnly(cluster, first);
     this.#enter('succession');
   }
@@ -67,55 +70,55 @@ class FigureEight {
     this.#enter('over');
   }
 
-  #see(sighting: Sighting): void {
+  #onEvent(event: ClusterEvent): void {
     if (this.#cluster.healing) this.#end();
-    else if (sighting.type === 'role') this.#seeRole(sighting.replica, sighting.role, sighting.term);
-    else this.#seeMessage(sighting);
+    else if (event.type === 'role') this.#onRole(event.replica, event.role, event.term);
+    else this.#onMessage(event);
   }
 
-  #seeMessage({ from, message }: Extract<Sighting, { type: 'sent' }>): void {
+  #onMessage({ from, message }: Extract<ClusterEvent, { type: 'sent' }>): void {
     const { world } = this.#cluster;
     if (this.#stage === 'succession' && message.type === 'vote' && !message.pre && from !== this.#first) {
       this.#successor = from;
       this.#enter('cut off');
-      // Its questions are on their way; what it will say as leader is not.
-      world.after(0, () => silence(this.#cluster, from));
+      // The vote requests are already in flight, but nothing that the successor sends as leader will arrive.
+      world.after(0, () => blockOutbound(this.#cluster, from));
     }
     if (this.#stage !== 'spread' || message.type !== 'append-response') return;
     if (message.rejected || message.term !== this.#returnTerm || message.index < this.#tailFrom) return;
     this.#holders.add(from);
     const { voters } = this.#cluster.checks.committed.newestConf;
     if (this.#holders.size < Math.floor(voters.length / 2)) return;
-    // It still hears the acknowledgements, and nobody hears it.
-    silence(this.#cluster, this.#first);
+    // The first leader still receives the acknowledgments, but its own messages are blocked.
+    blockOutbound(this.#cluster, this.#first);
     this.#enter('overtaking');
     world.after(this.#pauseMs, () => {
       if (this.#stage === 'overtaking') isolateOnly(this.#cluster, this.#first);
     });
   }
 
-  #seeRole(replica: string, role: string, term: number): void {
+  #onRole(replica: string, role: string, term: number): void {
     if (role !== 'leader') return;
     if (this.#stage === 'cut off') {
-      if (replica === this.#successor) this.#leaveAlone(replica, term);
+      if (replica === this.#successor) this.#isolateSuccessor(replica, term);
       else this.#end();
     } else if (this.#stage === 'return') {
       if (replica !== this.#first) return this.#end();
       this.#returnTerm = term;
       this.#enter('spread');
     } else if (this.#stage === 'overtaking' && replica === this.#successor) {
-      this.#cluster.coverage.add('figure 8 played');
+      this.#cluster.coverage.add('figure 8 reproduced');
       this.#end();
     }
   }
 
-  /** Once the successor's first entry is on its disk, the first leader gets its majority back without it. */
-  #leaveAlone(successor: string, term: number): void {
+  /** Waits until the successor's first entry is durable, then isolates it and reconnects the first leader. */
+  #isolateSuccessor(successor: string, term: number): void {
     const { checks, world } = this.#cluster;
     if (this.#stage !== 'cut off') return;
     const image = checks.image(successor);
     if (image.entry(image.lastIndex)?.term !== term) {
-      world.after(1, () => this.#leaveAlone(successor, term));
+      world.after(1, () => this.#isolateSuccessor(successor, term));
       return;
     }
     isolateOnly(this.#cluster, successor);
@@ -123,20 +126,23 @@ class FigureEight {
   }
 }
 
-/** A candidate's term is on its disk, and for a while nobody hears of it: it comes back ahead of a leader in good health. */
-function lostCandidacy({ cluster, dice, durationMs }: FaultContext): boolean {
+/**
+ * Blocks a candidate's messages after its new term is durable,
+ * so that it returns with a higher term than a healthy leader.
+ */
+function lostCandidacy({ cluster, random, durationMs }: FaultContext): boolean {
   const leader = cluster.leader();
   const { voters } = cluster.checks.committed.newestConf;
   const others = cluster
     .running()
     .filter(({ replica }) => voters.includes(replica) && replica !== leader?.node.replica);
   if (leader === null || others.length === 0) return false;
-  const { replica } = dice.pick(others);
-  const unwatch = cluster.watch((sighting) => {
-    if (sighting.type !== 'sent' || sighting.from !== replica || sighting.message.type !== 'vote') return;
-    if (sighting.message.pre) return;
+  const { replica } = random.pick(others);
+  const unwatch = cluster.watch((event) => {
+    if (event.type !== 'sent' || event.from !== replica || event.message.type !== 'vote') return;
+    if (event.message.pre) return;
     unwatch();
-    silence(cluster, replica);
+    blockOutbound(cluster, replica);
     cluster.coverage.add('candidacy lost');
     cluster.world.after(Math.min(durationMs, 500), () => cluster.network.heal());
   });
@@ -145,13 +151,13 @@ function lostCandidacy({ cluster, dice, durationMs }: FaultContext): boolean {
   return true;
 }
 
-export const ambushes = {
-  'figure-8'({ cluster, dice }) {
+export const targetedFaults = {
+  'figure-8'({ cluster, random }) {
     const leader = cluster.leader()?.node ?? null;
     if (leader === null || cluster.watched || cluster.checks.committed.newestConf.voters.length < 3) return false;
-    new FigureEight(cluster, leader.replica, dice.between(50, 300));
-    // More than one append holds, where appends are small.
-    cluster.clients.burst(leader, 4 + dice.integer(12), dice.pick([300, 3000]));
+    new FigureEight(cluster, leader.replica, random.between(50, 300));
+    // Propose more than fits into one append message if the plan makes those small.
+    cluster.clients.burst(leader, 4 + random.integer(12), random.pick([300, 3000]));
     return true;
   },
   'lost-candidacy': (context) => !context.cluster.watched && lostCandidacy(context),

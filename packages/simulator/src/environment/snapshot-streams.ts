@@ -1,21 +1,21 @@
 /**
- * Snapshot streams on the simulated network: announced, resumed, carried piece by piece, confirmed; broken off by cuts,
- * resets and the death of either end, in the middle of any piece.
+ * Snapshot streams on the simulated network. A stream is offered, resumed at an offset, sent in pieces, and confirmed.
+ * A partition, a reset or the death of either end can interrupt it at any point.
  */
 import type { SnapshotMeta } from '@flotilla/raft';
 import type { Endpoint, SimNetwork } from './network.ts';
 
 const PIECE_BYTES = 4096;
-/** Of the messages beside the pieces, about as large as the real ones: they decide how long each takes. */
+/** Approximate sizes of the real control messages, which determine their transmission time. */
 const OFFER_BYTES = 256;
-const ANSWER_BYTES = 64;
+const RESPONSE_BYTES = 64;
 const END_BYTES = 16;
 
-/** Streams under way, so that the end of a process ends them at the other side too. */
+/** Tracks the open streams, so that the end of a process also fails them at the other end. */
 export class SnapshotStreams {
-  /** Called when a stream goes on where an earlier one broke off. */
+  /** Called when a stream resumes from the offset at which an earlier one was interrupted. */
   onResumed: () => void = () => undefined;
-  /** Pieces after which the next stream breaks; null: it does not. */
+  /** The number of pieces after which the next stream fails, or null if it does not. */
   #breakAfter: number | null = null;
   readonly #open = new Set<{ readonly ends: readonly string[]; readonly fail: () => void }>();
 
@@ -29,12 +29,12 @@ export class SnapshotStreams {
     for (const stream of [...this.#open]) if (stream.ends.includes(replica)) stream.fail();
   }
 
-  /** Breaks the next stream off after so many pieces, as a reset of its connection would. */
+  /** Makes the next stream fail after this many pieces, as a connection reset would. */
   breakNext(pieces: number): void {
     this.#breakAfter = pieces;
   }
 
-  /** A stream sent this many pieces. True where it breaks now. */
+  /** Returns true if a stream that has sent this many pieces must fail now. */
   breaksAt(pieces: number): boolean {
     if (this.#breakAfter === null || pieces < this.#breakAfter) return false;
     this.#breakAfter = null;
@@ -92,13 +92,15 @@ function connected(network: SimNetwork, from: string, to: string): Endpoint {
   return target;
 }
 
-/** One stream under way. Each step is raced by its breaking, of which both ends learn in their own loops. */
+/**
+ * One snapshot transfer. Each step races against a failure of the stream, which each end sees in its own event loop.
+ */
 class Transfer {
   readonly #stream: OutboundStream;
   readonly #target: Endpoint;
   readonly #pieces = new Pieces();
   readonly #broken = Promise.withResolvers<never>();
-  #unlist: () => void = () => undefined;
+  #unregister: () => void = () => undefined;
   #isOver = false;
 
   constructor(stream: OutboundStream, target: Endpoint) {
@@ -106,57 +108,60 @@ class Transfer {
     this.#target = target;
   }
 
-  /** The receiver's answer: null where it has everything, else why it refused. Rejects where the stream breaks. */
+  /**
+   * Resolves with null if the receiver accepted the snapshot, or with its reason for refusing.
+   * Rejects if the stream fails.
+   */
   run(): Promise<string | null> {
     const { streams, from, to } = this.#stream;
-    // Awaited by whichever step is under way; where none is, nobody misses it.
+    // Avoid an unhandled rejection if the stream fails while no step is waiting.
     this.#broken.promise.catch(() => undefined);
-    this.#unlist = streams.add([from.replica, to], () => this.#fail());
-    const answered = new Promise<string | null>((answer) => {
+    this.#unregister = streams.add([from.replica, to], () => this.#fail());
+    const responded = new Promise<string | null>((respond) => {
       const resumed = new Promise<number>((resume) => {
-        void this.#hop(from, this.#target, OFFER_BYTES, () => this.#offer(resume, answer));
+        void this.#hop(from, this.#target, OFFER_BYTES, () => this.#offer(resume, respond));
       });
       this.#send(resumed).catch(() => this.#fail());
     });
-    return this.#step(answered);
+    return this.#step(responded);
   }
 
   end(): void {
     this.#isOver = true;
-    this.#unlist();
+    this.#unregister();
     this.#target.loop.io(() => this.#pieces.end(new Error('the stream is over')));
   }
 
   #fail(): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#unlist();
+    this.#unregister();
     const error = new Error('the stream broke');
     this.#stream.from.loop.io(() => this.#broken.reject(error));
     this.#target.loop.io(() => this.#pieces.end(error));
   }
 
-  /** In the receiver's loop. */
-  #offer(resume: (offsetBytes: number) => void, answer: (refusal: string | null) => void): void {
+  /** Offers the snapshot to the receiver. Runs in the receiver's event loop. */
+  #offer(resume: (offsetBytes: number) => void, respond: (refusal: string | null) => void): void {
     const { from, term, meta } = this.#stream;
     const { handlers } = this.#target;
     if (handlers === null) return this.#fail();
-    const say = (then: () => void): void => void this.#hop(this.#target, from, ANSWER_BYTES, then);
+    const reply = (then: () => void): void => void this.#hop(this.#target, from, RESPONSE_BYTES, then);
     handlers
       .onSnapshot({
         from: from.replica,
         term,
         meta,
         chunks: this.#pieces.read(),
-        resumeAt: (offsetBytes) => say(() => resume(offsetBytes)),
+        resumeAt: (offsetBytes) => reply(() => resume(offsetBytes)),
       })
       .then(
-        () => say(() => answer(null)),
-        (error: unknown) => say(() => answer(String(error))),
+        () => reply(() => respond(null)),
+        (error: unknown) => reply(() => respond(String(error))),
       );
   }
 
-  /** In the sender's loop. */
+  /** Sends the pieces from the resume offset. Runs in the sender's event loop. */
   async #send(resumed: Promise<number>): Promise<void> {
     const { streams, from, read } = this.#stream;
     const offsetBytes = await this.#step(resumed);
@@ -177,7 +182,7 @@ class Transfer {
     return Promise.race([work, this.#broken.promise]);
   }
 
-  /** One way across the network; its effect happens in the receiver's loop. */
+  /** Sends one message across the network, and runs `arrive` in the receiver's event loop. */
   #hop(sender: Endpoint, receiver: Endpoint, bytes: number, arrive: () => void): Promise<void> {
     const { network, from } = this.#stream;
     return new Promise((resolve) => {
@@ -192,7 +197,7 @@ class Transfer {
   }
 }
 
-/** Resolves when the receiver confirmed; rejects when either refused or the stream broke. */
+/** Sends a snapshot. Resolves when the receiver confirms it, and rejects if it refuses or the stream fails. */
 export async function streamSnapshot(stream: OutboundStream): Promise<void> {
   const transfer = new Transfer(stream, connected(stream.network, stream.from.replica, stream.to));
   try {
