@@ -1,6 +1,7 @@
 /**
- * The steering process of a node. It passes the node's messages to its parts (addresses, BGP, DNS, the kernel engine, the hook),
- * runs a reconciliation pass after each message, after each change in the kernel and once a second, and reports their status.
+ * The steering agent of a node. It dispatches the node's messages to its components (addresses, BGP, DNS, the kernel
+ * engine, the hook) and reports their status. It reconciles after each message, after each change in the kernel, and
+ * once a second.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,12 +11,12 @@ import { Anycast } from './bgp/anycast.ts';
 import { DnsServer } from './dns/server.ts';
 import { HookRunner } from './hooks/hook-runner.ts';
 import { KernelEngine } from './kernel/engine.ts';
-import { ASK_MAX_MS } from './kernel/limits.ts';
+import { SYNC_TIMEOUT_MS } from './kernel/limits.ts';
 import { notifyLeave } from './leave.ts';
 import { RenewalReader } from './renewal-reader.ts';
 import type { Address } from './system/machine.ts';
 
-/** A deletion that the kernel refused is repeated at this interval, until the address has expired. */
+/** Interval for retrying an address deletion that the kernel rejected, until the address expires. */
 const REMOVAL_RETRY_MS = 100;
 
 export interface AgentOptions {
@@ -25,7 +26,7 @@ export interface AgentOptions {
   readonly send: (message: FromSteering) => void;
 }
 
-/** They need the name of the node, which comes with the first view. */
+/** The components that need the node's name, and are therefore created when the first view arrives. */
 interface Parts {
   readonly addresses: AddressLayer;
   readonly anycast: Anycast;
@@ -35,15 +36,15 @@ interface Parts {
 
 export class SteeringAgent {
   readonly #options: AgentOptions;
-  /** Proves to other nodes that this process may speak for its dead node. */
+  /** Authenticates the leave notification that this process sends if its node dies. */
   readonly #secret = randomBytes(32).toString('hex');
   readonly #renewals = new RenewalReader((message) => (message.type === 'renewed' ? this.receive(message) : undefined));
   #parts: Parts | null = null;
   #dns: DnsServer | null = null;
-  /** The view in effect, and the latest one, which may still wait for the rules of the kernel engine. */
+  /** `#view` is in effect. `#latest` may be newer, and still be waiting for the kernel engine to load its rules. */
   #view: SteeringView | null = null;
   #latest: SteeringView | null = null;
-  /** DNS listens on each of them. */
+  /** The machine's addresses at the last pass. The DNS server is reconciled when they change. */
   #machineAddresses: readonly Address[] = [];
   #dnsListening: Promise<void> | undefined;
   #reported = '';
@@ -68,10 +69,10 @@ export class SteeringAgent {
         return parts?.addresses.renewed(message.tokens, message.untilMs);
       case 'stand-in':
         if (parts?.kernel.status().some(({ fault }) => fault === '') === true)
-          parts.addresses.standIn(message.addresses, message.untilMs);
+          parts.addresses.takeOverEarly(message.addresses, message.untilMs);
         return;
       case 'recall':
-        return void this.#recall(message.id, message.service);
+        return void this.#sendFlowTable(message.id, message.service);
       case 'answer':
         return this.#pendingRequests.get(message.id)?.(message.memory);
       case 'closing':
@@ -79,7 +80,10 @@ export class SteeringAgent {
     }
   }
 
-  /** Removes this node's addresses, routes and rules. If the node is dead, notifies its peers, so that they need not wait for its leases. */
+  /**
+   * Removes this node's addresses, routes and rules. If the node is dead, notifies its peers, so that they need not
+   * wait for its leases.
+   */
   async stop(isNodeDead: boolean): Promise<void> {
     this.#isStopping = true;
     const parts = this.#parts;
@@ -113,7 +117,7 @@ export class SteeringAgent {
       node,
       nowMs,
       machine: () => addresses.machine(),
-      ask: (peer, service) => this.#request(peer, service),
+      request: (peer, service) => this.#request(peer, service),
       onLoad: () => addresses.schedule(),
       onStatus,
     });
@@ -121,19 +125,19 @@ export class SteeringAgent {
     return { addresses, anycast, kernel, hook: command === null ? null : new HookRunner({ command, node, onStatus }) };
   }
 
-  /** Packets for an address must find the rules of the kernel engine in place. */
+  /** Applies a view. The kernel engine loads its rules first, so that they are in place before an address is added. */
   async #prepare(view: SteeringView): Promise<void> {
     this.#latest = view;
-    this.#renewals.follow(view.renewalSocket);
+    this.#renewals.connect(view.renewalSocket);
     const { kernel, anycast, addresses } = (this.#parts ??= this.#createParts(view.node));
     const peerIds = view.peers.map(({ id }) => id);
-    const named = view.addresses.flatMap((one) => one.interface ?? []);
-    await kernel.follow(view.services, peerIds, named);
+    const named = view.addresses.flatMap((address) => address.interface ?? []);
+    await kernel.update(view.services, peerIds, named);
     if (view !== this.#latest || this.#isStopping) return;
     const previous = this.#view;
     this.#view = view;
-    if (previous?.hasQuorum === false && view.hasQuorum) kernel.catchUp();
-    anycast.follow(view);
+    if (previous?.hasQuorum === false && view.hasQuorum) kernel.resync();
+    anycast.update(view);
     // After a partition, the ARP caches of neighbors may point to another node.
     if (view.peers.length > (previous?.peers.length ?? 0)) addresses.announceAll();
     this.#applyAddresses();
@@ -141,16 +145,16 @@ export class SteeringAgent {
 
   #applyAddresses(): void {
     if (this.#view === null || this.#parts === null || this.#isStopping) return;
-    this.#parts.addresses.follow({ ...this.#view, addresses: this.#parts.anycast.addresses() });
+    this.#parts.addresses.update({ ...this.#view, addresses: this.#parts.anycast.addresses() });
   }
 
   async #afterPass(): Promise<void> {
     if (this.#parts === null || this.#isStopping) return;
     const { addresses, anycast, hook } = this.#parts;
-    anycast.noteHeld(addresses.status());
+    anycast.setHeld(addresses.status());
     hook?.update(addresses.held());
     const current = addresses.machine().addresses;
-    if (current !== this.#machineAddresses) this.#dnsListening = this.#dns?.look();
+    if (current !== this.#machineAddresses) this.#dnsListening = this.#dns?.reconcile();
     this.#machineAddresses = current;
     this.#report();
     await this.#dnsListening;
@@ -159,11 +163,11 @@ export class SteeringAgent {
   #report(): void {
     if (this.#isStopping) return;
     const parts = this.#parts;
-    const faults = [parts?.addresses.faults(), parts?.kernel.faults(), this.#dns?.faults, parts?.hook?.faults];
+    const errors = [parts?.addresses.errors(), parts?.kernel.errors(), this.#dns?.errors, parts?.hook?.errors];
     const report: FromSteering = {
       type: 'status',
       addresses: parts?.addresses.status() ?? [],
-      faults: faults.flatMap((some) => some ?? []),
+      faults: errors.flatMap((list) => list ?? []),
       secretHash: createHash('sha256').update(this.#secret).digest('hex'),
       neighbors: parts?.anycast.neighbors ?? [],
       services: parts?.kernel.status() ?? [],
@@ -183,9 +187,9 @@ export class SteeringAgent {
       this.#dns = null;
     } else if (this.#dns === null) {
       this.#dns = new DnsServer(view, () => this.#report());
-      void this.#dns.look();
+      void this.#dns.reconcile();
     } else {
-      this.#dns.follow(view);
+      this.#dns.update(view);
     }
   }
 
@@ -194,12 +198,12 @@ export class SteeringAgent {
     const id = ++this.#requestsCount;
     return new Promise<KernelRecall>((resolve) => {
       this.#pendingRequests.set(id, resolve);
-      setTimeout(resolve, ASK_MAX_MS, 'silent').unref();
+      setTimeout(resolve, SYNC_TIMEOUT_MS, 'silent').unref();
       this.#options.send({ type: 'ask', id, node, service });
     }).finally(() => this.#pendingRequests.delete(id));
   }
 
-  async #recall(id: number, service: string): Promise<void> {
-    this.#options.send({ type: 'recalled', id, memory: (await this.#parts?.kernel.recall(service)) ?? 'none' });
+  async #sendFlowTable(id: number, service: string): Promise<void> {
+    this.#options.send({ type: 'recalled', id, memory: (await this.#parts?.kernel.exportFlows(service)) ?? 'none' });
   }
 }

@@ -1,4 +1,7 @@
-/** Two steering processes and a client: connections survive a planned move, new ones always work, and the handover ends. */
+/**
+ * Tests planned address moves between two steering agents: open connections survive, new ones work,
+ * and the handover ends.
+ */
 import type { SteeredAddress } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
@@ -8,19 +11,19 @@ import { held, SteeringProcess } from './testing/steering-process.ts';
 const BOTH = [held('10.0.0.100/24'), held('fd00::101/64')];
 const IPS = "['10.0.0.100', 'fd00::101']";
 
-interface Situation {
-  /** A script for the machines of both nodes. */
+interface Scenario {
+  /** A shell script to run on the machines of both nodes. */
   readonly setup?: string;
   readonly more?: Partial<SteeredAddress>;
-  /** The second node held the addresses moments ago, and has sockets in TIME_WAIT for the ports that the client uses again. */
+  /** Whether the second node held the addresses earlier, and has TIME_WAIT sockets for ports that the client reuses. */
   readonly reusesPorts?: boolean;
 }
 
-/** The client's connections `old` were made to the first node. Then the second one has taken over. */
-async function move({ setup = ':', more = {}, reusesPorts = false }: Situation = {}) {
+/** Opens the client's connections `old` to the first node, and then moves the addresses to the second. */
+async function move({ setup = ':', more = {}, reusesPorts = false }: Scenario = {}) {
   const lan = new TestLan();
   const [first, second, neighbor] = [lan.add(), lan.add(), lan.add()];
-  const addresses = BOTH.map((one) => ({ ...one, ...more }));
+  const addresses = BOTH.map((address) => ({ ...address, ...more }));
   for (const machine of [first, second]) machine.sh(setup);
   const [previous, next] = [new SteeringProcess(first), new SteeringProcess(second, { node: 'n2' })];
   const [client, onFirst] = [neighbor.python(), first.python()];
@@ -30,16 +33,16 @@ async function move({ setup = ':', more = {}, reusesPorts = false }: Situation =
     await next.hold(...addresses);
     await client(`list(map(quit, ${dialBoth}))`);
     await waitFor('the closed sockets', () => second.sh('ss -Ht state time-wait').trim().split('\n').length === 2);
-    next.want(...addresses.map((one) => ({ ...one, task: 'none' as const, token: 0 })));
-    await waitFor('the addresses to go', () => next.status?.addresses.every((one) => !one.held));
+    next.want(...addresses.map((address) => ({ ...address, task: 'none' as const, token: 0 })));
+    await waitFor('the addresses to go', () => next.status?.addresses.every((address) => !address.held));
     neighbor.sh('ip neighbor flush all');
   }
   await previous.hold(...addresses);
   expect(await client(`list(map(ask, old := ${dialBoth}))`)).toBe("['n1', 'n1']");
-  previous.want(...addresses.map((one) => ({ ...one, task: 'yield' as const })));
+  previous.want(...addresses.map((address) => ({ ...address, task: 'yield' as const })));
   await waitFor('the releases', () => previous.released.size === addresses.length);
-  previous.want(...addresses.map((one) => ({ ...one, task: 'yield' as const, token: 0 })));
-  await next.hold(...addresses.map((one) => ({ ...one, formerLink: first.mac() })));
+  previous.want(...addresses.map((address) => ({ ...address, task: 'yield' as const, token: 0 })));
+  await next.hold(...addresses.map((address) => ({ ...address, formerLink: first.mac() })));
   const isMoved = () =>
     neighbor.sh('ip neighbor show 10.0.0.100; ip neighbor show fd00::101').split(second.mac()).length === 3;
   await waitFor('the client to send to the new holder', isMoved);
@@ -50,7 +53,7 @@ const ASK_OLD = 'list(map(ask, old))';
 const OPEN_NEW = `list(map(ask, new := [dial(ip) for ip in ${IPS}]))`;
 
 describe.skipIf(!isPossible)('a handover', () => {
-  it('keeps old and new connections through a firewall reload, and ends with the last old connection', async () => {
+  it('keeps old and new connections through a firewall reload, and ends the handover once drained', async () => {
     const { first, second, previous, next, client, addresses, isMoved } = await move({ reusesPorts: true });
     expect([await client(ASK_OLD), await client(OPEN_NEW)]).toEqual(["['n1', 'n1']", "['n2', 'n2']"]);
     const before = [first, second].map((machine) => machine.leftovers().sort());
@@ -71,7 +74,7 @@ describe.skipIf(!isPossible)('a handover', () => {
     expect(await client('list(map(ask, new))')).toBe("['n2', 'n2']");
   });
 
-  it('works on interfaces without addresses, and resets the clients of a dead previous holder', async () => {
+  it('hands over on interfaces without addresses, and resets the clients of a dead previous holder', async () => {
     const { lan, next, client, addresses } = await move({
       setup: 'ip addr flush dev eth0',
       more: { interface: 'eth0' },
@@ -85,25 +88,25 @@ describe.skipIf(!isPossible)('a handover', () => {
     ]);
   });
 
-  it('accepts new connections with SYN cookies, also when its set of handshakes is full', async () => {
+  it('accepts connections with SYN cookies during a handover, even if the handshake set is full', async () => {
     const { second, client } = await move({ setup: 'echo 2 > /proc/sys/net/ipv4/tcp_syncookies' });
     expect([await client(OPEN_NEW), await client(ASK_OLD)]).toEqual(["['n2', 'n2']", "['n1', 'n1']"]);
-    // The same rules with a set of one element. They keep their marker, so the process leaves them alone.
+    // Reload the same rules with a set size of 1. They keep their marker, so the agent does not replace them.
     const smaller = `nft list table ip flotilla_n2 | sed -z 's/size [0-9]*/size 1/; s/elements = {[^}]*}//g'`;
     second.sh(`{ echo delete table ip flotilla_n2; ${smaller}; } | nft -f -`);
     expect(await client("{ask(dial('10.0.0.100', timeout=10)) for _ in range(20)}")).toBe("{'n2'}");
     expect(second.sh('nft list set ip flotilla_n2 handshakes')).toContain('size 1\n');
   });
 
-  it('lets a client retry that still reaches the previous holder when its listeners close', async () => {
+  it('drops SYNs at the previous holder instead of refusing them when its listeners close', async () => {
     const { previous, onFirst } = await move();
-    const knock = async () => [
+    const connect = async () => [
       await onFirst("dial('10.0.0.100', 81, 0.5)"),
       await onFirst("dial('fd00::101', 81, 0.5)"),
     ];
-    expect(await knock()).toEqual(['ConnectionRefusedError', 'ConnectionRefusedError']);
+    expect(await connect()).toEqual(['ConnectionRefusedError', 'ConnectionRefusedError']);
     previous.send({ type: 'closing' });
     await waitFor('the confirmation', () => previous.received.some(({ type }) => type === 'closed'));
-    expect(await knock()).toEqual(['TimeoutError', 'TimeoutError']);
+    expect(await connect()).toEqual(['TimeoutError', 'TimeoutError']);
   });
 });

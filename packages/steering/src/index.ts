@@ -1,4 +1,4 @@
-/** Starts the steering process, and starts it again if it ends. */
+/** Starts the steering agent as a child process, and restarts it if it exits. */
 import { type ChildProcess, fork } from 'node:child_process';
 import type { FromSteering, SteeringPort, ToSteering } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
@@ -6,11 +6,14 @@ import type { Logger } from '@flotilla/shared/runtime';
 export { kernelChoice } from './kernel/choice.ts';
 
 const ENTRY = new URL('process.ts', import.meta.url);
-/** The delay doubles while the process keeps ending before it has run for the longer time. */
+/** Bounds of the exponential restart backoff. It resets once the process has run for `RESTART_MAX_MS`. */
 const RESTART_MIN_MS = 100;
 const RESTART_MAX_MS = 10_000;
-/** It removes the addresses and ends within milliseconds. If it does not, the kernel removes them. */
-const END_MAX_MS = 3_000;
+/**
+ * The agent normally stops within milliseconds. After this timeout it is killed,
+ * and its addresses expire in the kernel.
+ */
+const STOP_TIMEOUT_MS = 3_000;
 
 export interface SteeringProcessOptions {
   /** The node's `addressHook`. */
@@ -23,14 +26,14 @@ export function startSteering(
   onMessage: (message: FromSteering) => void,
 ): SteeringPort {
   let child: ChildProcess | null = null;
-  /** The last of each kind that says how things are. */
+  /** The latest `view` and `dns` messages, which are replayed after a restart. */
   const last = new Map<ToSteering['type'], ToSteering>();
   let restart: NodeJS.Timeout | undefined;
   let restartMs = RESTART_MIN_MS;
   let isClosed = false;
 
   const start = (): void => {
-    // In a session of its own: Ctrl-C and signals to the node's group do not reach it.
+    // The child runs detached, so that Ctrl-C and signals to the node's process group do not reach it.
     const env = { ...process.env, FLOTILLA_ADDRESS_HOOK: hook ?? '' };
     const started = (child = fork(ENTRY, [], { detached: true, env, execArgv: ['--max-old-space-size=128'] }));
     const startedMs = performance.now();
@@ -44,7 +47,7 @@ export function startSteering(
       restart = setTimeout(start, restartMs);
       restartMs = Math.min(2 * restartMs, RESTART_MAX_MS);
     };
-    // A process that could not be started never exits.
+    // A process that fails to spawn emits no 'exit' event.
     started.on('error', (error) => (started.pid === undefined ? onEnd(error.message) : undefined));
     started.on('exit', (code, signal) => onEnd(signal ?? `exit code ${code}`));
     for (const message of last.values()) started.send(message);
@@ -59,12 +62,12 @@ export function startSteering(
     async close() {
       isClosed = true;
       clearTimeout(restart);
-      const ending = child;
-      if (ending?.connected !== true) return false;
-      const ended = new Promise<boolean>((resolve) => ending.once('exit', (code) => resolve(code === 0)));
-      ending.send({ type: 'stop' } satisfies ToSteering);
-      const late = setTimeout(() => ending.kill('SIGKILL'), END_MAX_MS);
-      return ended.finally(() => clearTimeout(late));
+      const stopping = child;
+      if (stopping?.connected !== true) return false;
+      const ended = new Promise<boolean>((resolve) => stopping.once('exit', (code) => resolve(code === 0)));
+      stopping.send({ type: 'stop' } satisfies ToSteering);
+      const killTimer = setTimeout(() => stopping.kill('SIGKILL'), STOP_TIMEOUT_MS);
+      return ended.finally(() => clearTimeout(killTimer));
     },
   };
 }

@@ -1,9 +1,9 @@
-/** The kernel engine in the steering process: its rules are in place whenever packets can arrive, and errors reach the backends. */
+/** Tests the kernel engine in the steering agent: its rules must be in place whenever packets can arrive. */
 import type { KernelRecall, KernelService } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { bucketsOf } from './kernel/buckets.ts';
-import { flowKey, packMemory, readMemory } from './kernel/memory.ts';
+import { flowKey, encodeFlowTable, decodeFlowTable } from './kernel/flow-table.ts';
 import { isPossible, TestLan } from './testing/machine.ts';
 import { testService } from './testing/service.ts';
 import { held, monotonicMs, SteeringProcess } from './testing/steering-process.ts';
@@ -33,12 +33,12 @@ function start(services: readonly KernelService[] = [SERVICE], prefix: readonly 
 }
 
 describe.skipIf(!isPossible)('the kernel engine of the steering process', () => {
-  it('has its rules before an address comes, and until it is gone', async () => {
+  it('loads the kernel rules before adding an address, and keeps them until it is removed', async () => {
     const { machine, steering, hasRules } = start();
     steering.want(WEB);
     await waitFor('the address', () => machine.has('10.0.0.100'));
     expect(hasRules()).toBe(true);
-    // As when the node dies.
+    // Simulate the death of the node.
     steering.child.disconnect();
     const state = () => machine.sh('nft list tables; ip -o addr');
     const withoutAddress = await waitFor('the address to go', () =>
@@ -48,7 +48,7 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
     await waitFor('the rules to go', () => machine.leftovers().length === 0);
   });
 
-  it('takes over early without taking the address or resetting connections, unless it is told too late', async () => {
+  it('takes over early without adding the address or resetting connections, and ignores expired requests', async () => {
     const { machine, backend, steering } = start();
     const [late, timely] = [{ ...WEB, task: 'none' as const, token: 0 }, held('10.0.0.101/24')];
     steering.want(late, timely);
@@ -58,39 +58,42 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
     await python("(open := dial('10.0.0.101'))");
     steering.want(late, { ...timely, task: 'yield' });
     await waitFor('the release', () => steering.released.has(101));
-    const knock = () => python("dial('10.0.0.101', 81, 0.5)");
-    expect(await knock()).toBe('ConnectionRefusedError');
-    const [ofLate, ofTimely] = [backend.countAnnouncements('10.0.0.100'), backend.countAnnouncements('10.0.0.101')];
+    const connect = () => python("dial('10.0.0.101', 81, 0.5)");
+    expect(await connect()).toBe('ConnectionRefusedError');
+    const [lateAnnouncements, timelyAnnouncements] = [
+      backend.countAnnouncements('10.0.0.100'),
+      backend.countAnnouncements('10.0.0.101'),
+    ];
     steering.send({ type: 'stand-in', addresses: [late.address], untilMs: monotonicMs() });
     await waitFor('an announcement, and no reset', async () => {
       steering.send({ type: 'stand-in', addresses: [timely.address], untilMs: monotonicMs() + 60_000 });
-      return ofTimely() > 0 && (await knock()) === 'TimeoutError';
+      return timelyAnnouncements() > 0 && (await connect()) === 'TimeoutError';
     });
-    expect([ofLate(), machine.has('10.0.0.101')]).toEqual([0, false]);
-    await waitFor('resets again', async () => (await knock()) === 'ConnectionRefusedError');
+    expect([lateAnnouncements(), machine.has('10.0.0.101')]).toEqual([0, false]);
+    await waitFor('resets again', async () => (await connect()) === 'ConnectionRefusedError');
   });
 
-  it('learns the flows of other nodes before an address comes, and passes them on', async () => {
+  it('syncs the flow table from peers before adding an address, and serves it to other peers', async () => {
     const { machine, steering, requests } = start();
     const { fresh } = bucketsOf([BACKEND], null);
     const flows = new Map(
       [40_000, 65_535].map((port) => [flowKey(0xfeff_0001, port), { slot: 7, life: 30_000 }] as const),
     );
-    const memory = packMemory({ fresh, former: fresh, unchangedMs: 5_000, followedMs: 5_000 }, flows);
+    const flowTable = encodeFlowTable({ fresh, previous: fresh, unchangedMs: 5_000, followedMs: 5_000 }, flows);
     const responses: Readonly<Record<string, KernelRecall>> = {
-      n2: { ...memory, flows: memory.flows.slice(0, 9) },
-      n3: memory,
+      n2: { ...flowTable, flows: flowTable.flows.slice(0, 9) },
+      n3: flowTable,
       n4: 'silent',
       n5: 'none',
     };
-    steering.follow({ addresses: [WEB], peers: peersNamed(...Object.keys(responses)) });
+    steering.update({ addresses: [WEB], peers: peersNamed(...Object.keys(responses)) });
     await waitFor('the requests', () => requests().length === 4);
     expect(machine.has('10.0.0.100')).toBe(false);
     for (const { id, node } of requests()) steering.send({ type: 'answer', id, memory: responses[node] ?? 'none' });
     await waitFor('the address', () => machine.has('10.0.0.100'));
     steering.send({ type: 'recall', id: 1, service: 'l_db_v4' });
     const response = await waitFor('its flows', () => steering.received.find((message) => message.type === 'recalled'));
-    const known = readMemory(response.memory);
+    const known = decodeFlowTable(response.memory);
     expect(new Set(known?.flows.keys())).toEqual(new Set(flows.keys()));
     expect(known?.history.followedMs).toBeGreaterThan(5_000);
     for (const { slot, life } of known?.flows.values() ?? []) {
@@ -100,14 +103,14 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
     }
   });
 
-  it('resets no connection while a firewall has removed its rules, restores them, and learns the flows again', async () => {
+  it('resets no connection after a firewall flush, restores the rules, and syncs the flow table again', async () => {
     const { lan, machine, backend, steering, requests, hasRules } = start();
     const client = lan.add().python();
     backend.sh(
       'echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore; echo 2 > /proc/sys/net/ipv4/conf/all/arp_announce; ip addr add 10.0.0.100/32 dev lo',
     );
     await backend.python()("serve('b1')");
-    steering.follow({ addresses: [WEB], peers: peersNamed('n2') });
+    steering.update({ addresses: [WEB], peers: peersNamed('n2') });
     await waitFor('the request', () => requests().length === 1);
     steering.send({ type: 'answer', id: 1, memory: 'silent' });
     await waitFor('the address', () => machine.has('10.0.0.100'));
@@ -127,9 +130,9 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
     }
   });
 
-  it('learns the flows again before an address comes if its interface was down', async () => {
+  it('syncs the flow table again before adding an address if the interface was down', async () => {
     const { machine, steering, requests } = start();
-    steering.follow({ addresses: [{ ...WEB, task: 'none', token: 0 }], peers: peersNamed('n2') });
+    steering.update({ addresses: [{ ...WEB, task: 'none', token: 0 }], peers: peersNamed('n2') });
     await waitFor('the request', () => requests().length === 1);
     steering.send({ type: 'answer', id: 1, memory: 'none' });
     for (const state of ['down', 'up']) {
@@ -140,7 +143,7 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
     }
     await waitFor('another request', () => requests().length === 2);
     steering.want(WEB, held('10.0.0.101/24'));
-    // By this response, a process that does not wait has reported the new address.
+    // An agent that did not wait for the sync would have reported the new address before this response.
     steering.send({ type: 'recall', id: 1, service: 'l_db_v4' });
     await waitFor('its response', () => steering.received.some(({ type }) => type === 'recalled'));
     expect([machine.has('10.0.0.100'), steering.status?.addresses.length]).toEqual([false, 1]);
@@ -148,7 +151,7 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
     await waitFor('the address', () => machine.has('10.0.0.100'));
   });
 
-  it('reports why it cannot serve a listener', async () => {
+  it('reports why the kernel engine cannot serve a listener', async () => {
     const far = { ...SERVICE, listener: 'far', engine: 'auto' as const, backends: [{ ...BACKEND, ip: '10.9.0.2' }] };
     const { steering } = start([SERVICE, far], ['env', 'PATH=/nowhere']);
     steering.want(WEB);

@@ -1,26 +1,29 @@
-/** Tells the other nodes that this one is dead and its addresses are free, so that nobody waits for a lease to end. */
+/**
+ * Notifies the peers that this node is dead, so that they can take over its addresses without waiting
+ * for the leases to expire.
+ */
 import { request as httpRequest } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { checkServerIdentity } from 'node:tls';
 import type { SteeringView } from '@flotilla/shared';
 
-/** A new leader is elected by then. */
-const TELL_MAX_MS = 4_000;
+/** Timeout of the notification. It is long enough for a leader election. */
+const NOTIFY_TIMEOUT_MS = 4_000;
 
-/** Resolves when one of them has committed it, or none could within the time. */
+/** Resolves with true once a peer has committed the notification, or with false if all fail or time out. */
 export async function notifyLeave(view: SteeringView, secret: string): Promise<boolean> {
   const { node, session, peers, ca } = view;
   const body = JSON.stringify({ node, session, secret });
-  const told = peers.map(({ id, url }) => tell(`${url}/v1/steering/leave`, body, { id, ca }));
-  return Promise.any(told).then(
+  const requests = peers.map(({ id, url }) => post(`${url}/v1/steering/leave`, body, { id, ca }));
+  return Promise.any(requests).then(
     () => true,
     () => false,
   );
 }
 
-function tell(url: string, body: string, { id, ca }: { readonly id: string; readonly ca: readonly string[] }) {
+function post(url: string, body: string, { id, ca }: { readonly id: string; readonly ca: readonly string[] }) {
   const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
-  const options = { method: 'POST', headers, signal: AbortSignal.timeout(TELL_MAX_MS) };
+  const options = { method: 'POST', headers, signal: AbortSignal.timeout(NOTIFY_TIMEOUT_MS) };
   const checks = {
     ca: [...ca],
     checkServerIdentity: (host: string, certificate: Parameters<typeof checkServerIdentity>[1]) =>

@@ -1,4 +1,7 @@
-/** The steering process on a machine that changes under it. It restores its own state, and never damages the machine's. */
+/**
+ * Tests that the steering agent restores its own state after changes to the machine,
+ * and never damages the machine's state.
+ */
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { ANNOUNCE_AFTER_MS } from './addresses/limits.ts';
@@ -21,7 +24,7 @@ async function start() {
 }
 
 describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
-  it('are announced with a new MAC address, and return to an interface that is deleted and created again', async () => {
+  it('announces addresses after a MAC change, and restores them on a recreated interface', async () => {
     const { lan, machine, neighbor, steering, served } = await start();
     const counts = IPS.map((ip) => neighbor.countAnnouncements(ip));
     await steering.hold(...BOTH);
@@ -32,7 +35,9 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     machine.sh('ip link set eth0 address 02:00:00:00:00:77');
     await waitFor('the new MAC address', isCached, { timeoutMs: 20_000 });
     machine.sh('ip link del eth0');
-    await waitFor('the report', () => steering.status?.addresses.every((one) => one.interface === null && !one.held));
+    await waitFor('the report', () =>
+      steering.status?.addresses.every((address) => address.interface === null && !address.held),
+    );
     lan.connect(machine, 1, 0);
     await waitFor('the MAC address of the new interface', isCached, { timeoutMs: 20_000 });
     await served();
@@ -42,7 +47,7 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     ]);
   });
 
-  it('survive a flush, and leave the addresses and routes of the machine as its network manager sets them', async () => {
+  it('restores addresses after a flush, and leaves the addresses and routes of the machine unchanged', async () => {
     const { machine, steering, served } = await start();
     const own = (): string =>
       machine.sh('ip route; ip -6 route; ip -o addr show dev eth0 scope global').replace(/\d+sec/g, '');
@@ -68,25 +73,25 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     expect(own()).toBe(before);
   });
 
-  it('are served on an interface without an address of its own, and follow the configured interface', async () => {
+  it('serves addresses on an unnumbered interface, and moves them when the configured interface changes', async () => {
     const { machine, steering, served } = await start();
     await steering.hold(...BOTH);
     machine.sh('ip addr flush dev eth1');
     const named = ['10.0.1.100/24', 'fd01::101/64'].map((address) => held(address, { interface: 'eth1' }));
     await steering.hold(...named);
     await served(['10.0.1.100', 'fd01::101']);
-    steering.want(...named.map((one) => ({ ...one, interface: 'lo' })));
+    steering.want(...named.map((address) => ({ ...address, interface: 'lo' })));
     await waitFor('the move', () => machine.has('10.0.1.100', 'lo') && machine.has('fd01::101', 'lo'));
     await waitFor('the routes to go', () => machine.leftovers().length === 0);
     expect(machine.addresses('eth1')).toEqual([]);
   });
 
-  it('are reported as impossible while the interface is down or has no IPv6, and no longer', async () => {
+  it('reports an address error only while its interface is down or has IPv6 disabled', async () => {
     const { machine, steering } = await start();
     machine.sh('echo 1 > /proc/sys/net/ipv6/conf/eth1/disable_ipv6');
     steering.want(held('10.0.0.100/24'), held('fd01::101/64', { interface: 'eth1' }));
     const states = () =>
-      steering.status?.addresses.map((one) => `${one.interface} ${one.held} ${one.fault}`).join('; ');
+      steering.status?.addresses.map((address) => `${address.interface} ${address.held} ${address.fault}`).join('; ');
     await waitFor(
       'the report',
       () => states() === 'eth0 true ; null false IPv6 is disabled on eth1 (sysctl disable_ipv6)',
@@ -96,7 +101,7 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     expect(machine.has('fd01::101', 'eth1')).toBe(true);
   });
 
-  it('are left to the machine or another program, and taken once that has removed them', async () => {
+  it('leaves an address to another program that has it, and takes it once that program removes it', async () => {
     const { machine, steering } = await start();
     const lifetimes = (ip: string) =>
       machine
@@ -120,7 +125,7 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     ]);
   });
 
-  it('are reported as unreachable while the switch port passes nothing', async () => {
+  it('reports addresses as unreachable while the switch port forwards nothing', async () => {
     const lan = new TestLan();
     const machines = [lan.add(), lan.add()];
     const [first, second] = machines.map((machine, at) => new SteeringProcess(machine, { node: `n${at + 1}` })) as [
@@ -133,7 +138,7 @@ describe.skipIf(!isPossible)('virtual addresses on a changing machine', () => {
     second.want({ ...address, task: 'none', token: 0 });
     await first.hold(address);
     await waitFor('beacons', () =>
-      machines.every((one) => Number(/packets (\d+)/.exec(one.sh('nft list table netdev beacons'))?.[1]) > 2),
+      machines.every((machine) => Number(/packets (\d+)/.exec(machine.sh('nft list table netdev beacons'))?.[1]) > 2),
     );
     const client = lan.add().python();
     lan.switch.sh('ip link set p1-0 nomaster');

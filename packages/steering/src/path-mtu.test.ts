@@ -1,4 +1,4 @@
-/** Large responses reach a client behind a link with a small MTU, although its router's ICMP errors go to the wrong machine. */
+/** Tests that large responses pass a link with a small MTU, even if the router's ICMP errors go to another machine. */
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { isPossible, TestLan, TestMachine } from './testing/machine.ts';
@@ -8,7 +8,10 @@ import { held, SteeringProcess } from './testing/steering-process.ts';
 const FORWARD = 'echo 1 > /proc/sys/net/ipv4/ip_forward; echo 1 > /proc/sys/net/ipv6/conf/all/forwarding';
 const VIA_ROUTER = 'ip route add 10.0.9.0/24 via 10.0.0.3; ip route add fd09::/64 via fd00::3';
 
-/** The third machine is the router. The client's own MTU is 1,500, so its MSS gives nothing away. */
+/**
+ * Builds a network whose third machine is a router. The client's own MTU is 1,500,
+ * so its MSS does not reveal the path MTU.
+ */
 function network() {
   const lan = new TestLan();
   const [first, second, router] = [lan.add(), lan.add(), lan.add()];
@@ -22,35 +25,39 @@ function network() {
 }
 
 describe.skipIf(!isPossible)('path MTU discovery', () => {
-  it.each(['gateway', 'direct server return'])('works through the kernel engine with %s', async (mode) => {
-    const { first: machine, second: backend, client } = network();
-    const isRouted = mode === 'gateway';
-    const port = isRouted ? 9000 : 80;
-    machine.sh(`${FORWARD}; ${VIA_ROUTER}`);
-    const asBackend = `echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore; echo 2 > /proc/sys/net/ipv4/conf/all/arp_announce
+  it.each(['gateway', 'direct server return'])(
+    'discovers the path MTU through the kernel engine in %s mode',
+    async (mode) => {
+      const { first: machine, second: backend, client } = network();
+      const isRouted = mode === 'gateway';
+      const port = isRouted ? 9000 : 80;
+      machine.sh(`${FORWARD}; ${VIA_ROUTER}`);
+      const asBackend = `echo 1 > /proc/sys/net/ipv4/conf/all/arp_ignore
+      echo 2 > /proc/sys/net/ipv4/conf/all/arp_announce
       ip addr add 10.0.0.100/32 dev lo; ip addr add fd00::100/128 dev lo; ${VIA_ROUTER}`;
-    backend.sh(
-      isRouted ? 'ip route add default via 10.0.1.1; ip route add default via fd01::1; ip link del eth0' : asBackend,
-    );
-    await backend.python()(`serve('b1', ${port})`);
-    const steering = new SteeringProcess(machine);
-    const services = [['10.0.0.100', '10.0.1.2'] as const, ['fd00::100', 'fd01::2'] as const].map(([address, ip]) => {
-      const backends = [{ id: 'b1', ip, port, slot: 1, weight: 1, priority: 0, takesNew: true, keepsOpen: true }];
-      return testService({ port: 80, addresses: [address], isV6: ip.includes(':'), isRouted, backends });
-    });
-    steering.view = { ...steering.view, services };
-    await steering.hold(held('10.0.0.100/24'), held('fd00::100/64', { token: 101 }));
-    for (const ip of ['10.0.0.100', 'fd00::100']) expect(await client(`download(dial('${ip}'))`), ip).toBe('300000');
-  });
+      backend.sh(
+        isRouted ? 'ip route add default via 10.0.1.1; ip route add default via fd01::1; ip link del eth0' : asBackend,
+      );
+      await backend.python()(`serve('b1', ${port})`);
+      const steering = new SteeringProcess(machine);
+      const services = [['10.0.0.100', '10.0.1.2'] as const, ['fd00::100', 'fd01::2'] as const].map(([address, ip]) => {
+        const backends = [{ id: 'b1', ip, port, slot: 1, weight: 1, priority: 0, takesNew: true, keepsOpen: true }];
+        return testService({ port: 80, addresses: [address], isV6: ip.includes(':'), isRouted, backends });
+      });
+      steering.view = { ...steering.view, services };
+      await steering.hold(held('10.0.0.100/24'), held('fd00::100/64', { token: 101 }));
+      for (const ip of ['10.0.0.100', 'fd00::100']) expect(await client(`download(dial('${ip}'))`), ip).toBe('300000');
+    },
+  );
 
-  it('works with anycast, whose connections also survive a change of paths, although the APIs have only IPv4', async () => {
+  it('discovers the path MTU for dual-stack anycast, and keeps connections when ECMP paths change', async () => {
     const { first, second, router, client } = network();
     const addresses = ['10.99.0.1/32', 'fd99::1/128'].map((address) => held(address, { mode: 'anycast', token: 0 }));
     for (const [at, machine] of [first, second].entries()) {
       machine.sh(VIA_ROUTER);
       await machine.python()(`serve('n${at + 1}')`);
       const steering = new SteeringProcess(machine, { node: `n${at + 1}` });
-      steering.follow({ peers: [{ id: `n${2 - at}`, url: `http://10.0.0.${2 - at}:7400` }] });
+      steering.update({ peers: [{ id: `n${2 - at}`, url: `http://10.0.0.${2 - at}:7400` }] });
       await steering.hold(...addresses);
       await waitFor('the rules of both families', () => machine.sh('nft list tables').match(/_strays/g)?.length === 2);
     }

@@ -1,4 +1,7 @@
-/** The steering process and its leases: an address is on an interface only while its lease lasts, and is announced in time. */
+/**
+ * Tests leases in the steering agent: an address is on an interface only while its lease lasts,
+ * and is announced in time.
+ */
 import { waitFor } from '@flotilla/shared/testing';
 import { ORPHAN_TOKEN } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
@@ -8,7 +11,7 @@ import { held, SteeringProcess } from './testing/steering-process.ts';
 
 const [V4, V6] = [held('10.0.0.100/24'), held('fd00::101/64')];
 const BEFORE_ROUTINE = { timeoutMs: ANNOUNCE_EVERY_MS / 2 };
-/** The rights of the systemd service. */
+/** Returns a command prefix that runs a program unprivileged with these capabilities, like the systemd service. */
 const asService = (capabilities: string): string[] =>
   `setpriv --reuid 65534 --regid 65534 --clear-groups --no-new-privs --inh-caps ${capabilities} --ambient-caps ${capabilities}`.split(
     ' ',
@@ -21,7 +24,7 @@ function start(prefix: readonly string[] = []) {
 }
 
 describe.skipIf(!isPossible)('the steering process', () => {
-  it('never holds an address again with a lease that it gave back', async () => {
+  it('never adds an address again under a lease that was returned', async () => {
     const { machine, steering } = start();
     await steering.hold(V4);
     steering.want({ ...V4, task: 'yield' });
@@ -35,7 +38,7 @@ describe.skipIf(!isPossible)('the steering process', () => {
     await waitFor('the address with another lease', () => machine.has('10.0.0.100'));
   });
 
-  it('loses its addresses while it is paused, and does not restore them with the old lease', async () => {
+  it('loses addresses while the agent is paused, and does not restore them with the expired lease', async () => {
     const { machine, steering } = start();
     await steering.hold(V4, V6);
     const late = [held('10.0.0.102/24'), held('fd00::103/64')];
@@ -51,7 +54,7 @@ describe.skipIf(!isPossible)('the steering process', () => {
     steering.child.kill('SIGCONT');
     await waitFor(
       'the report',
-      () => steering.status?.addresses.map((one) => one.held).join() === 'true,true,false,false',
+      () => steering.status?.addresses.map((address) => address.held).join() === 'true,true,false,false',
     );
     expect(machine.addresses().filter((ip) => /10[23]$/.test(ip))).toEqual([]);
   });
@@ -65,7 +68,7 @@ describe.skipIf(!isPossible)('the steering process', () => {
     const python = machine.python();
     await python("serve('n1')");
     await python("(open := dial('10.5.1.255'))");
-    steering.want(...many.map((one) => ({ ...one, task: 'yield' as const })));
+    steering.want(...many.map((address) => ({ ...address, task: 'yield' as const })));
     await waitFor('the releases', () => steering.released.size === many.length);
     expect(machine.sh('nft list table arp flotilla_n1')).toContain('10.5.1.255 drop');
     await steering.stop();
@@ -78,11 +81,11 @@ describe.skipIf(!isPossible)('the steering process', () => {
     steering.want({ ...V4, task: 'yield' });
     await waitFor('the release', () => steering.released.has(V4.token));
     expect(machine.leftovers()).toEqual([]);
-    const fault = 'connections break when an address moves: the program nft is missing (package nftables)';
-    await waitFor('the reason', () => steering.status?.faults.join() === fault);
+    const error = 'connections break when an address moves: the program nft is missing (package nftables)';
+    await waitFor('the reason', () => steering.status?.faults.join() === error);
   });
 
-  it('updates the caches of neighbors with the rights of the service, and names a missing capability', async () => {
+  it('updates the caches of neighbors as an unprivileged service, and reports missing capabilities', async () => {
     const { machine, neighbor, steering } = start(asService('+net_admin,+net_raw'));
     neighbor.sh(
       'for ip in 10.0.0.100 fd00::101; do ip neighbor add $ip lladdr 02:00:00:00:00:01 dev eth0 nud stale; done',
@@ -99,21 +102,24 @@ describe.skipIf(!isPossible)('the steering process', () => {
     ]);
   });
 
-  it('announces after a partition what it still has, and nothing whose lease is over', async () => {
+  it('announces held addresses after a partition, but not those with an expired lease', async () => {
     const { machine, neighbor, steering } = start();
-    const [ofLost, ofKept] = [neighbor.countAnnouncements('10.0.0.100'), neighbor.countAnnouncements('fd00::101')];
+    const [lostAnnouncements, keptAnnouncements] = [
+      neighbor.countAnnouncements('10.0.0.100'),
+      neighbor.countAnnouncements('fd00::101'),
+    ];
     steering.isRenewing = false;
     steering.want(V4, V6);
     await waitFor('the first announcements', () => {
       steering.renew(2_500, [V4]);
       steering.renew(50_000, [V6]);
-      return ofLost() > 0 && ofKept() >= ANNOUNCE_AFTER_MS.length;
+      return lostAnnouncements() > 0 && keptAnnouncements() >= ANNOUNCE_AFTER_MS.length;
     });
     await waitFor('the end of the lease', () => !machine.has('10.0.0.100'));
-    const before = { lost: ofLost(), kept: ofKept() };
-    steering.follow({ peers: [{ id: 'n2', url: 'http://10.0.0.2:7400' }] });
-    await waitFor('another announcement', () => ofKept() > before.kept, BEFORE_ROUTINE);
-    expect(ofLost()).toBe(before.lost);
+    const before = { lost: lostAnnouncements(), kept: keptAnnouncements() };
+    steering.update({ peers: [{ id: 'n2', url: 'http://10.0.0.2:7400' }] });
+    await waitFor('another announcement', () => keptAnnouncements() > before.kept, BEFORE_ROUTINE);
+    expect(lostAnnouncements()).toBe(before.lost);
   });
 
   it('announces an address again after a renewal so late that another node may have taken over early', async () => {
@@ -131,7 +137,7 @@ describe.skipIf(!isPossible)('the steering process', () => {
     await waitFor('more announcements', () => announced() > before, BEFORE_ROUTINE);
   });
 
-  it('takes an address without a lease only when no other machine answers for it', async () => {
+  it('takes an address without a lease only if no other machine answers ARP for it', async () => {
     const { machine, neighbor, steering } = start();
     neighbor.sh('ip addr add 10.0.0.100/24 dev eth0');
     steering.want({ ...V4, token: ORPHAN_TOKEN, isOrphan: true });
@@ -141,11 +147,11 @@ describe.skipIf(!isPossible)('the steering process', () => {
     await waitFor('the address', () => machine.has('10.0.0.100'));
   });
 
-  it('keeps its addresses when their leases are lost with the quorum, until another node announces them', async () => {
+  it('keeps addresses after losing quorum, until another node announces them', async () => {
     const { machine, neighbor, steering } = start();
     await steering.hold(V4, V6);
     steering.received.length = 0;
-    steering.want(...[V4, V6].map((one) => ({ ...one, name: 'orphan', token: ORPHAN_TOKEN, isOrphan: true })));
+    steering.want(...[V4, V6].map((address) => ({ ...address, name: 'orphan', token: ORPHAN_TOKEN, isOrphan: true })));
     expect((await waitFor('the report', () => steering.status)).addresses).toMatchObject([
       { held: true },
       { held: true },
@@ -154,7 +160,7 @@ describe.skipIf(!isPossible)('the steering process', () => {
     await waitFor('the addresses to go', () => !machine.has('10.0.0.100') && !machine.has('fd00::101'));
   });
 
-  it('keeps the addresses of its previous process, and removes those that it must not have', async () => {
+  it('adopts the addresses of a previous agent process, and removes those no longer assigned', async () => {
     const { machine, steering } = start();
     await steering.hold(V4, V6);
     await steering.kill();

@@ -1,12 +1,12 @@
 /**
- * The entry point of the steering process. It outlives its node just long enough to remove the node's addresses and to tell the
- * other nodes. If it dies itself, the kernel removes the addresses when their lifetimes end.
+ * The entry point of the steering agent's process. It outlives its node just long enough to remove the node's addresses
+ * and notify the peers. If it dies itself, the kernel removes the addresses when their lifetimes expire.
  */
 import type { ToSteering } from '@flotilla/shared';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { SteeringAgent } from './agent.ts';
 
-// It inherits the priority of the control thread, which is lower during long work.
+// Reset the priority: this process inherits it from the control thread, which lowers its own during long tasks.
 setThreadNiceness(NICENESS.control);
 
 const agent = new SteeringAgent({

@@ -1,4 +1,7 @@
-/** Reads the renewals that the node's keep-alive thread sends. They bypass the control thread, which a large change can block. */
+/**
+ * Reads the renewals that the node's keep-alive thread sends. They bypass the control thread,
+ * which a large change can block.
+ */
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { ToSteering } from '@flotilla/shared';
@@ -11,8 +14,8 @@ export class RenewalReader {
     this.#onMessage = onMessage;
   }
 
-  /** Connects unless it is connected. `path` is `renewalSocket` of the newest view. */
-  follow(path: string | undefined): void {
+  /** Connects unless already connected. `path` is the `renewalSocket` of the latest view. */
+  connect(path: string | undefined): void {
     if (path === undefined || this.#socket !== null) return;
     const socket = (this.#socket = connect(path).unref());
     socket.on('close', () => (this.#socket = null));

@@ -20,9 +20,9 @@ import { AddressReconciler } from './reconciler.ts';
 export interface AddressLayerOptions {
   readonly node: string;
   readonly nowMs: () => number;
-  /** The node has an `addressHook`. */
+  /** Whether the node has an `addressHook`. */
   readonly hasHook: boolean;
-  /** Lets the kernel engine follow the machine, and returns what it needs. */
+  /** Reconciles the kernel engine. Returns the routing rules that it needs, and whether its rules are loading. */
   readonly beforePass: () => { readonly blackholes: readonly Blackhole[]; readonly areRulesLoading: boolean };
   readonly onReleased: (token: number, mac: string) => void;
   readonly onFirewallChange: () => void;
@@ -37,9 +37,9 @@ export class AddressLayer {
   readonly #ecmp: NftTable<EcmpForwarding>;
   #view: SteeringView | null = null;
   #machine = EMPTY_MACHINE;
-  /** Why the kernel's state cannot be read. */
+  /** The error of the last attempt to read or change the kernel's state, or null if it succeeded. */
   #error: SystemError | null = null;
-  /** Null until there are addresses: a node that only serves DNS needs no capabilities. */
+  /** Capabilities and the firewall watcher. Null until there are addresses: a DNS-only node needs no capabilities. */
   #access: {
     readonly hasNetAdmin: boolean;
     readonly announceError: string | null;
@@ -66,7 +66,7 @@ export class AddressLayer {
       onReleased,
       onChange: onLoad,
     });
-    // Version 0.2.0 gave the table this name. Keeping it replaces what that version has left behind.
+    // Version 0.2.0 used this table name. Reusing it replaces any rules that version left behind.
     this.#ecmp = new NftTable({ name: `${table}_strays`, render: ecmpRules, nowMs, onLoad });
   }
 
@@ -86,8 +86,10 @@ export class AddressLayer {
     );
   }
 
-  /** A fault that starts with "cannot" keeps addresses off this node. */
-  faults(): string[] {
+  /**
+   * Problems for the status report. A message that starts with "cannot" stops the cluster from placing addresses here.
+   */
+  errors(): string[] {
     const access = this.#access;
     if (access === null || this.#view?.addresses.length === 0) return [];
     if (this.#error !== null) return [`cannot set addresses: ${this.#error.message}`];
@@ -106,7 +108,7 @@ export class AddressLayer {
     ];
   }
 
-  follow(view: SteeringView): void {
+  update(view: SteeringView): void {
     this.#view = view;
     if (view.addresses.length > 0)
       this.#access ??= {
@@ -114,7 +116,7 @@ export class AddressLayer {
         announceError: checkAnnouncements(),
         firewall: watchNftables(() => this.#repairRules()),
       };
-    this.#reconciler.want(view.addresses);
+    this.#reconciler.setDesired(view.addresses);
     this.#pass();
   }
 
@@ -127,19 +129,24 @@ export class AddressLayer {
     this.#reconciler.announceAll();
   }
 
-  standIn(addresses: readonly string[], untilMs: number): void {
-    this.#reconciler.standIn(addresses, untilMs);
+  takeOverEarly(addresses: readonly string[], untilMs: number): void {
+    this.#reconciler.takeOverEarly(addresses, untilMs);
     this.#pass();
   }
 
-  /** Resolves when clients that still connect to a released address are made to retry instead of being refused. */
+  /**
+   * Drops SYNs to released addresses, so that late clients retry instead of being refused. Resolves when that applies.
+   */
   async closing(): Promise<void> {
     this.#reconciler.closing();
     this.#pass();
     await this.#reconciler.rules.idle();
   }
 
-  /** Runs a pass soon. Events come in bursts, and a program that flushes addresses repeats it until none is left. */
+  /**
+   * Schedules a pass. The delay batches bursts of events, and lets `ip addr flush` finish:
+   * it loops until no address is left.
+   */
   schedule(delayMs = EVENT_DELAY_MS): void {
     const dueMs = this.#options.nowMs() + delayMs;
     if (dueMs >= this.#timerDueMs) return;
@@ -148,10 +155,10 @@ export class AddressLayer {
     this.#timer = setTimeout(() => this.#pass(), delayMs);
   }
 
-  /** Returns false while an address may still be on an interface. */
+  /** Removes all virtual addresses. Returns false if one may still be on an interface. */
   removeAll(): boolean {
     this.#phase = 'leaving';
-    this.#reconciler.want([]);
+    this.#reconciler.setDesired([]);
     this.#pass();
     if (this.#access === null || this.#error?.code === 'ENOSYS') return true;
     const { addresses } = this.machine();
@@ -201,15 +208,19 @@ export class AddressLayer {
     const families = ring === null ? [] : forwardingOf(ips, ring, () => this.#macOf(ring, machine));
     const routing = routingFor(families.flatMap(({ neighbor }) => neighbor ?? []));
     this.#reconciler.reconcile({ ...routing, ...this.#options.beforePass() });
-    // The others use this machine as a part of the ring until they know that it has left.
+    // Peers keep forwarding through this machine until they learn that it has left,
+    // so its rules must outlive the process.
     this.#ecmp.reconcile({ families, isLast: this.#phase === 'leaving' && families.length > 0 });
   }
 
-  /** Looked up once for each snapshot. The last known address is used while the kernel resolves it again. */
+  /**
+   * Returns the next hop's MAC address, cached per snapshot.
+   * The last known one is used while the kernel resolves it again.
+   */
   #macOf({ next: ip, link }: Ring, machine: Machine): string | null {
     const known = this.#nextNode?.ip === ip ? this.#nextNode : null;
     if (known?.machine === machine) return known.mac;
-    const mac = readNeighbors().find((one) => one.ip === ip && one.linkIndex === link.index)?.mac;
+    const mac = readNeighbors().find((neighbor) => neighbor.ip === ip && neighbor.linkIndex === link.index)?.mac;
     if (mac === undefined && this.#access?.hasNetAdmin === true) resolveNeighbor({ ip, linkIndex: link.index });
     this.#nextNode = { ip, mac: mac ?? known?.mac ?? null, machine };
     return this.#nextNode.mac;

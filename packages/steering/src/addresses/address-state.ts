@@ -1,6 +1,6 @@
 /**
- * What one virtual address needs on this machine, derived from the cluster's view and the kernel's state. It does no I/O, and
- * remembers only what the kernel cannot show: deadlines, backoff, and that a handover is under way.
+ * Derives the desired state of one virtual address from the cluster's view and the kernel's state. It does no I/O, and
+ * stores only what the kernel cannot show: deadlines, backoff, and whether a handover is in progress.
  */
 import {
   type AddressStatus,
@@ -34,7 +34,7 @@ import {
 import type { ProbeResult } from './link-monitor.ts';
 import { nextHopFor } from './next-hop.ts';
 
-/** Errors that the next pass resolves, because they come from a race with another change or from a passing shortage. */
+/** Errors caused by a race or a temporary resource shortage. The next pass retries without backoff. */
 const TRANSIENT_ERRORS = new Set([
   'EEXIST',
   'ENODEV',
@@ -61,33 +61,33 @@ export interface Observation {
 export class AddressState {
   entry: SteeredAddress;
   cidr: Cidr;
-  /** The interface on which it belongs. */
+  /** The interface that should have the address. */
   link: Link | null = null;
-  /** This node's instance in the kernel. */
+  /** The address as this node added it to the kernel, or null if it is absent. */
   present: Address | null = null;
-  /** Another program's instance, now or until moments ago. */
+  /** Set if another program has the same address on this machine, or had it within `FOREIGN_GONE_MS`. */
   foreign: {
     readonly link: Link;
     readonly sinceMs: number;
     readonly seenMs: number;
     readonly isPresent: boolean;
   } | null = null;
-  /** This node has given the address back, and had connections through it at that time. */
+  /** Set while this node still serves connections to an address that it released. `busyMs`: when one was last seen. */
   handover: { busyMs: number } | null = null;
   probe: ProbeResult = 'pending';
-  /** Another machine has announced the address or answered for it since the last pass. */
+  /** Whether another machine has announced the address or answered ARP for it since the last pass. */
   isClaimed = false;
   isLinkSilent = false;
   announceError: string | null = null;
-  /** When this process last added it. */
+  /** When this process last added the address. */
   addedMs = -Infinity;
   #wantsHold = false;
-  /** An anycast address that the machine's own configuration has on the loopback interface. */
+  /** Whether this is an anycast address that the machine's own configuration already puts on the loopback interface. */
   #isPreinstalled = false;
-  /** The latest end of the leases under which it was held without a gap. */
+  /** The latest expiry among the leases under which the address has been held without a gap. */
   #validUntilMs: number | null = null;
   #isBridging = false;
-  /** When the lifetime that the kernel was last given ends. */
+  /** When the address lifetime that was last set in the kernel expires. */
   #expiresMs = -Infinity;
   #rulesAwaitedMs: number | null = null;
   #refusal: {
@@ -105,12 +105,13 @@ export class AddressState {
 
   update(entry: SteeredAddress): void {
     if (entry.address !== this.entry.address) this.cidr = parseCidr(entry.address);
-    // The time of another token only bridges the change. It must not bring back an address that is gone.
+    // The previous token's lease only covers the gap until the first renewal.
+    // It must not re-add an address that is gone.
     if (entry.token !== this.entry.token) this.#isBridging = true;
     this.entry = entry;
   }
 
-  /** This node is entitled to the address, as far as the view says. */
+  /** Whether the view assigns the address to this node, and the lease has not been returned. */
   get wantsHold(): boolean {
     return this.#wantsHold;
   }
@@ -125,8 +126,9 @@ export class AddressState {
   }
 
   /**
-   * When to extend the address next. The kernel counts whole seconds, so a lifetime reaches furthest if it is set just before it
-   * would have to be a second shorter. A holder that is cut off then serves until shortly before its successor does.
+   * When to extend the address lifetime next. The kernel counts whole seconds, so a lifetime reaches furthest if it is
+   * set just before it would have to be a second shorter. A partitioned holder then serves until shortly before its
+   * successor takes over.
    */
   get extensionMs(): number {
     const untilMs = this.#validUntilMs ?? 0;
@@ -141,7 +143,9 @@ export class AddressState {
     return this.#nowMs >= this.deadlineMs;
   }
 
-  /** An address without a lease is added only if no other machine answers for it. IPv6 has its own detection. */
+  /**
+   * Whether ARP probes must precede adding the address because it has no lease. IPv6 uses duplicate address detection.
+   */
   get needsProbe(): boolean {
     return (
       this.#wantsHold &&
@@ -172,17 +176,17 @@ export class AddressState {
     else if (this.present !== null && !this.isLinkSilent) this.handover ??= { busyMs: nowMs };
   }
 
-  /** The part of the handover rules that releases the address. */
+  /** The input for the handover rules on the previous holder, or null if no handover is in progress. */
   released(machine: Machine): Released | null {
     if (this.handover === null) return null;
     const own = machine.addresses.find(
       ({ owner, ip, linkIndex }) => owner === 'machine' && linkIndex === this.link?.index && !isV6(ip),
     );
-    // Neighbors also answer a request from 0.0.0.0, and learn nothing from it.
+    // Neighbors also answer an ARP request from 0.0.0.0, and do not update their caches from it.
     return { ip: this.cidr.ip, arpSource: own === undefined || own.linkIndex === LOOPBACK_INDEX ? '0.0.0.0' : own.ip };
   }
 
-  /** The part of the handover rules that passes packets to the previous holder. */
+  /** The input for the new holder's handover rules, which forward packets to the previous holder, or null. */
   adopted(): Adopted | null {
     const { link, entry, cidr } = this;
     const mac = entry.formerLink ?? '';
@@ -191,7 +195,10 @@ export class AddressState {
     return { ip: cidr.ip, linkName: link.name, previous: nextHopFor(mac, link.index, isV6(cidr.ip)) };
   }
 
-  /** `areRulesPending`: rules that this address needs are being loaded. */
+  /**
+   * Returns the address that the kernel should have, or null. `areRulesPending`:
+   * the rules that it needs are still loading.
+   */
   desiredAddress(areRulesPending: boolean): DesiredAddress | null {
     const { link, present } = this;
     this.#rulesAwaitedMs = areRulesPending ? (this.#rulesAwaitedMs ?? this.#nowMs) : null;
@@ -210,7 +217,10 @@ export class AddressState {
     };
   }
 
-  /** `hasReleaseRules`: the kernel has the rules that keep this machine from answering ARP for the address. */
+  /**
+   * Returns the routes that the address needs. `hasReleaseRules`:
+   * the rules that suppress ARP replies for it are loaded.
+   */
   desiredRoutes(machine: Machine, hasReleaseRules: boolean): Route[] {
     const { link, cidr, handover } = this;
     const routes: Route[] = [];
@@ -237,7 +247,7 @@ export class AddressState {
     }
   }
 
-  /** Changes whenever the address must be announced again; null if it must not be announced. */
+  /** A key that changes whenever the address must be announced again. Null if it must not be announced. */
   get location(): string | null {
     const { link } = this;
     if (!this.isHeld || !this.#mayStay || link?.isUp !== true || this.present?.linkIndex !== link.index) return null;
@@ -260,14 +270,14 @@ export class AddressState {
   }
 
   get #mayStay(): boolean {
-    // The majority is alive after all, and has given the address to another node.
+    // A claim by another machine means that a quorum still exists and has assigned the address elsewhere.
     if (this.entry.isOrphan && this.isClaimed) return false;
     return this.#wantsHold && this.foreign === null && !this.#isRefused && !this.isOverdue;
   }
 
   get #mayAdd(): boolean {
     if (!this.#mayStay || this.#obstacle !== null) return false;
-    // The kernel deletes an IPv6 address at once if it finds a duplicate.
+    // Rate-limits attempts, because the kernel deletes an IPv6 address at once if it detects a duplicate.
     if (this.entry.isOrphan && this.#nowMs - this.addedMs < PROBE_EVERY_MS) return false;
     return !this.needsProbe || this.probe === 'free';
   }
@@ -276,7 +286,7 @@ export class AddressState {
     return this.#refusal !== null && this.#nowMs < this.#refusal.untilMs;
   }
 
-  /** Why this node cannot hold the address. */
+  /** The reason why this node cannot hold the address, or null if it can. */
   get #obstacle(): string | null {
     const { link, foreign, entry } = this;
     if (foreign !== null) {
@@ -299,7 +309,10 @@ export class AddressState {
     return this.announceError === null ? null : `cannot be announced to neighbors: ${this.announceError}`;
   }
 
-  /** The backends of direct server return have virtual addresses on their loopback interface, which is no conflict. */
+  /**
+   * Detects address conflicts. An address on the loopback interface is not one:
+   * direct server return backends have it there.
+   */
   #observeOtherPrograms({ links }: Machine, instances: readonly Address[]): void {
     const isSingle = this.entry.mode === 'single';
     const others = instances.filter(({ owner }) => owner === 'machine');

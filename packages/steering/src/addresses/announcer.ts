@@ -1,4 +1,4 @@
-/** Tells the neighbors where an address is now, by gratuitous ARP or neighbor advertisement. */
+/** Announces virtual addresses by gratuitous ARP or unsolicited neighbor advertisement. */
 import type { SystemError } from '@flotilla/shared/runtime';
 import { isV6 } from '../system/ip.ts';
 import { type Link, LOOPBACK_INDEX } from '../system/machine.ts';
@@ -11,22 +11,22 @@ function describe(error: SystemError | null): string | null {
   return error?.code === 'EPERM' ? 'the capability CAP_NET_RAW is missing' : (error?.message ?? null);
 }
 
-/** The machine need not have the address. Returns the reason of a failure, or null. */
+/** Announces `ip` on a link, even if the machine does not have the address. Returns an error message, or null. */
 export function announce(ip: string, { index, mac }: Pick<Link, 'index' | 'mac'>): string | null {
   if (mac === '') return null;
   if (!isV6(ip)) return describe(sendFrames(index, [gratuitousArp(ip, mac)]));
-  // Nodes listen for ARP, but not for advertisements, which would mean reading all IPv6 traffic.
+  // Peers listen for ARP but not for advertisements, which would mean reading all IPv6 traffic. They get a claim frame.
   return describe(
     sendFrames(index, [neighborAdvertisement(ip, mac, isForwardingEnabled(true)), nodeFrame('claim', ip, mac)]),
   );
 }
 
-/** Lets an operator learn of a missing capability before the first failover. */
+/** Checks that announcements can be sent, so that a missing capability is reported before the first failover. */
 export function checkAnnouncements(): string | null {
   return describe(sendFrames(LOOPBACK_INDEX, []));
 }
 
-/** When one address is announced next. */
+/** The times at which one address is announced. */
 export class AnnouncementSchedule {
   #dueMs: number[] = [];
   #repeats = false;
@@ -35,7 +35,9 @@ export class AnnouncementSchedule {
     return this.#dueMs[0] ?? Infinity;
   }
 
-  /** `repeats`: go on every 30 s after the given delays, for neighbors that missed them. */
+  /**
+   * Schedules announcements after `delaysMs`. With `repeats`, they continue every 30 s for neighbors that missed them.
+   */
   start(delaysMs: readonly number[], nowMs: number, repeats: boolean): void {
     this.#dueMs = delaysMs.map((delayMs) => nowMs + delayMs);
     this.#repeats = repeats;

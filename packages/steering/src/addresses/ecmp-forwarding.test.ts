@@ -1,4 +1,7 @@
-/** The ring in which nodes pass on packets of unknown anycast connections. `path-mtu.test.ts` sends packets through it. */
+/**
+ * Tests the ring along which nodes forward packets of unknown anycast connections.
+ * `path-mtu.test.ts` sends real packets.
+ */
 import { expect, test } from 'vitest';
 import { ringOf } from './ecmp-forwarding.ts';
 
@@ -12,13 +15,13 @@ const machine = {
   ],
 };
 
-test('leads from each node to the next one, and from the last to the first', () => {
+test('links each node of the ring to the next one, and the last to the first', () => {
   const all = [peer('n1', '10.0.0.1'), peer('n2', '10.0.0.2'), peer('n3', '[fd00::3]')];
   const nextOf = (node: string) => ringOf({ node, peers: all.filter(({ id }) => id !== node) }, machine)?.next;
   expect(['n1', 'n2', 'n3'].map(nextOf)).toEqual(['10.0.0.2', 'fd00::3', '10.0.0.1']);
 });
 
-test('leaves out nodes on other networks, and those whose address is a name', () => {
+test('excludes peers from the ring if they are on another network or addressed by host name', () => {
   const peers = [peer('n2', '10.9.0.2'), peer('n3', 'node-3.internal')];
   expect(ringOf({ node: 'n1', peers }, machine)).toBeNull();
   expect(ringOf({ node: 'n1', peers: [...peers, peer('n4', '10.0.0.4')] }, machine)).toEqual({

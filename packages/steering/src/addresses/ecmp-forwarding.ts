@@ -1,10 +1,10 @@
 /**
- * Keeps anycast connections alive when ECMP paths change. A router that gains or loses a node sends some packets of open
- * connections to another node than before. A node without a socket for a packet passes it to the next node, in a ring. Back at
- * the first node, the packet gets the reset that it would have got there.
+ * Keeps anycast connections alive when ECMP paths change. A router that gains or loses a next hop sends some packets of
+ * open connections to a different node. A node without a socket for a packet forwards it to the next node in a ring. If
+ * no node has the connection, the packet returns to the first node, which resets it.
  *
- * Routers hash an ICMP "packet too big" by its own header, so it rarely reaches the node with the connection (RFC 7690). It is
- * copied to all nodes of the ring.
+ * Routers hash an ICMP "packet too big" by its own header, so it rarely reaches the node with the connection (RFC
+ * 7690). It is therefore copied to all nodes of the ring.
  */
 import { canonicalIp, type SteeringView } from '@flotilla/shared';
 import { hostCidr, isV6, parseCidr } from '../system/ip.ts';
@@ -15,16 +15,16 @@ import { nextHopFor } from './next-hop.ts';
 
 export interface Ring {
   readonly size: number;
-  /** The API address of the next node, on a network of this one. */
+  /** The API address of the next node, which is on a directly connected network. */
   readonly next: string;
   readonly link: Link;
 }
 
-/** The forwarding of one address family. */
+/** The forwarding settings for one address family. */
 interface FamilyForwarding {
   readonly ips: readonly string[];
   readonly nextHop: string;
-  /** Set if the next node's API address is of the other family. */
+  /** A placeholder neighbor entry, needed if the next node's API address is in the other address family. */
   readonly neighbor: Neighbor | null;
   readonly size: number;
   readonly link: Pick<Link, 'name' | 'index'>;
@@ -32,23 +32,23 @@ interface FamilyForwarding {
 
 export interface EcmpForwarding {
   readonly families: readonly FamilyForwarding[];
-  /** The process is ending, so the rules must expire by themselves. */
+  /** Whether the process is exiting, so that the rules must expire by themselves. */
   readonly isLast: boolean;
 }
 
-/** Ordered by node name. Null if no other node is on a network of this one. */
+/** Builds the ring, ordered by node name. Returns null if no peer is on a directly connected network. */
 export function ringOf(
   { node, peers }: Pick<SteeringView, 'node' | 'peers'>,
   machine: Pick<Machine, 'links' | 'networks'>,
 ): Ring | null {
-  const near = peers.flatMap(({ id, url }) => {
+  const onLink = peers.flatMap(({ id, url }) => {
     const next = canonicalIp(new URL(url).hostname.replace(/^\[|\]$/g, ''));
     const link = next === null ? null : linkFor(machine, hostCidr(next));
     return next === null || link?.isUp !== true ? [] : [{ id, next, link }];
   });
-  near.sort((a, b) => (a.id < b.id ? -1 : 1));
-  const after = near.find(({ id }) => id > node) ?? near[0];
-  return after === undefined ? null : { size: near.length + 1, next: after.next, link: after.link };
+  onLink.sort((a, b) => (a.id < b.id ? -1 : 1));
+  const after = onLink.find(({ id }) => id > node) ?? onLink[0];
+  return after === undefined ? null : { size: onLink.length + 1, next: after.next, link: after.link };
 }
 
 export function anycastIps({ addresses }: Pick<SteeringView, 'addresses'>): string[] {
@@ -107,9 +107,9 @@ function rulesOf(family: 'ip' | 'ip6', { ips, nextHop, size, link }: FamilyForwa
 
 export function ecmpRules({ families, isLast }: EcmpForwarding): NftRules {
   const rules: NftRules = {};
-  for (const one of families) {
-    const family = isV6(one.nextHop) ? 'ip6' : 'ip';
-    rules[family] = rulesOf(family, one, isLast);
+  for (const forwarding of families) {
+    const family = isV6(forwarding.nextHop) ? 'ip6' : 'ip';
+    rules[family] = rulesOf(family, forwarding, isLast);
   }
   return rules;
 }

@@ -1,9 +1,9 @@
 /**
- * The nftables rules by which TCP connections survive a planned move of their address. Pure.
+ * Renders the nftables rules that let TCP connections survive a planned move of their address.
  *
- * The previous holder has a local route instead of the address, so it still serves what reaches it. It neither answers ARP for
- * the address nor uses it in its own requests. The new holder passes on the packets for which it has no socket. It keeps no
- * record of established connections, so none is lost when the firewall is reloaded or a set is full.
+ * The previous holder replaces the address with a local route, so it still serves packets that reach it. It neither
+ * answers ARP for the address nor uses it in its own ARP requests. The new holder forwards the packets for which it has
+ * no socket. It does not track established connections, so none is lost when the firewall is reloaded or a set is full.
  */
 import { isV6 } from '../system/ip.ts';
 import type { Neighbor } from '../system/machine.ts';
@@ -13,7 +13,7 @@ import { CLOSING_S, HANDSHAKE_S, HANDSHAKES_MAX_COUNT, ICMP_MAX_PER_SECOND } fro
 /** An address that this node has given back, and whose connections it still serves. */
 export interface Released {
   readonly ip: string;
-  /** Replaces it as the sender of ARP requests. */
+  /** The address to use instead of `ip` as the sender of ARP requests. */
   readonly arpSource: string;
 }
 
@@ -27,10 +27,12 @@ export interface Adopted {
 export interface Handovers {
   readonly released: readonly Released[];
   readonly adopted: readonly Adopted[];
-  /** The listeners are about to close. A client that missed the move must retry at the new holder instead of being refused. */
+  /** Whether the listeners are about to close. Late clients must then retry at the new holder, not be refused. */
   readonly isClosing: boolean;
-  /** Packets of the holder's connections arrive here for a moment. They must not be reset, because the holder may return. */
-  readonly isStandingIn: boolean;
+  /**
+   * Whether an early takeover is in progress. Packets of the holder's connections must not be reset: it may come back.
+   */
+  readonly isTakingOverEarly: boolean;
 }
 
 const SYN = 'tcp flags & (syn | ack) == syn';
@@ -49,10 +51,11 @@ function forwardingChains(family: string, { ip, linkName, previous }: Adopted): 
     `${icmpErrors} limit rate ${ICMP_MAX_PER_SECOND}/second burst ${ICMP_MAX_PER_SECOND} packets ${copy}`,
     'meta l4proto != tcp return',
     `${SYN} update @handshakes { ${flow} } return`,
-    // The set is full. New connections come first, so nothing is passed on until there is room again.
+    // The set is full. New connections take priority, so forwarding stops until there is room again.
     `${SYN} update @flooded { ${family} daddr }`,
     `${SYN} return`,
-    // This matches neither a listener nor a socket in TIME_WAIT, whose port a client may since have used with the previous holder.
+    // This matches neither a listener nor a socket in TIME_WAIT,
+    // whose port a client may since have used with the previous holder.
     'socket wildcard 0 return',
     `${flow} @handshakes return`,
     `${flow} @closing return`,
@@ -79,17 +82,17 @@ function forwarding(family: 'ip' | 'ip6', all: readonly Adopted[]): string[] {
     `set handshakes { type ${type} . inet_service; ${options(HANDSHAKE_S)} }`,
     `set closing { type ${type} . inet_service; ${options(CLOSING_S)} }`,
     `set flooded { type ${type}; ${options(HANDSHAKE_S)} }`,
-    ...adopted.flatMap((one) => forwardingChains(family, one)),
+    ...adopted.flatMap((address) => forwardingChains(family, address)),
     ...baseChain('sent', 'output', [
       `${sent} syn update @handshakes ${client}`,
       `${sent} fin update @closing ${client}`,
     ]),
-    // After DNAT, which takes packets elsewhere, and before firewalls, which drop packets of unknown connections.
+    // Runs after DNAT, which may redirect the packet, and before firewalls, which drop packets of unknown connections.
     ...baseChain('handover', 'input', [`iif != lo ${family} daddr vmap { ${targets} }`], -300),
   ];
 }
 
-export function handoverRules({ released, adopted, isClosing, isStandingIn }: Handovers): NftRules {
+export function handoverRules({ released, adopted, isClosing, isTakingOverEarly }: Handovers): NftRules {
   const v4 = released.filter(({ ip }) => !isV6(ip));
   const closing = released.map(({ ip }) => `${familyOf(ip)} daddr ${ip} ${SYN} drop`);
   const resets = released.map(({ ip }) => `${familyOf(ip)} saddr ${ip} tcp flags & rst != 0 drop`);
@@ -108,7 +111,7 @@ export function handoverRules({ released, adopted, isClosing, isStandingIn }: Ha
     ],
     inet: [
       ...baseChain('closing', 'input', isClosing ? closing : []),
-      ...baseChain('standing_in', 'output', isStandingIn ? resets : []),
+      ...baseChain('standing_in', 'output', isTakingOverEarly ? resets : []),
     ],
     ip: forwarding('ip', adopted),
     ip6: forwarding('ip6', adopted),

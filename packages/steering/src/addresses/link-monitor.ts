@@ -1,6 +1,6 @@
 /**
- * Watches one interface for two things that the kernel does not report: that its network is dead although the link is up, and
- * that another machine answers for an address.
+ * Watches one interface for two things that the kernel does not report: that its network is dead although the link is
+ * up, and that another machine answers for an address.
  */
 import { randomInt } from 'node:crypto';
 import { type Cidr, contains } from '../system/ip.ts';
@@ -21,7 +21,7 @@ export interface Watched {
   readonly link: Link;
   /** The virtual addresses that belong on the link, with their networks. */
   readonly addresses: readonly Cidr[];
-  /** Those that this node would take without a lease. */
+  /** The addresses that this node wants to take without a lease, and must probe first. */
   readonly probed: readonly string[];
 }
 
@@ -32,7 +32,9 @@ export class LinkMonitor {
   readonly #beacons: FrameReceiver | null;
   #probes = new Map<string, Probe>();
   #beaconSentMs = -Infinity;
-  /** Null until the first beacon: clouds drop broadcasts, and nodes may be in different networks. */
+  /**
+   * When the link last showed traffic. Null until the first beacon: clouds drop broadcasts, and peers may be elsewhere.
+   */
   #receivedMs: number | null = null;
 
   constructor(linkIndex: number) {
@@ -48,7 +50,7 @@ export class LinkMonitor {
     return this.#probes.get(ip)?.result ?? 'pending';
   }
 
-  /** To be called at least once a second. */
+  /** Reads received frames and sends due beacons and probes. Must be called at least once a second. */
   poll(watched: Watched, nowMs: number): void {
     const { link, addresses } = watched;
     const senders = (this.#arp?.receive() ?? []).flatMap((frame) => arpSender(frame) ?? []);
@@ -74,9 +76,9 @@ export class LinkMonitor {
   }
 
   #probe({ link, probed }: Watched, nowMs: number): void {
-    // The random head start keeps two nodes from taking the address at the same moment again and again.
-    const fresh = (): Probe => ({ result: 'pending', unansweredCount: -randomInt(PROBES_COUNT), sentMs: -Infinity });
-    this.#probes = new Map(probed.map((ip) => [ip, this.#probes.get(ip) ?? fresh()]));
+    // A random number of extra probes keeps two nodes from repeatedly taking the address at the same moment.
+    const newProbe = (): Probe => ({ result: 'pending', unansweredCount: -randomInt(PROBES_COUNT), sentMs: -Infinity });
+    this.#probes = new Map(probed.map((ip) => [ip, this.#probes.get(ip) ?? newProbe()]));
     for (const [ip, probe] of this.#probes) {
       if (this.claimed.has(ip)) [probe.result, probe.unansweredCount] = ['taken', 0];
       if (nowMs - probe.sentMs < PROBE_EVERY_MS) continue;

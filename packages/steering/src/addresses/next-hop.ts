@@ -1,11 +1,12 @@
 /**
- * nftables can pass a packet on only to an IP address, but another node may be known only by its MAC address, or have no address
- * of the packet's family. So it gets a stand-in address with a permanent neighbor entry. That address is never in a packet.
+ * nftables can only forward a packet to an IP address, but a peer may be known only by its MAC address, or have no
+ * address in the packet's family. Such a peer gets a placeholder next hop with a permanent neighbor entry. The
+ * placeholder never appears in a packet.
  */
 import { hostCidr, ipFromBytes, macBytes } from '../system/ip.ts';
 import type { Neighbor, Routing } from '../system/machine.ts';
 
-/** From reserved space (240.0.0.0/4) or link-local. */
+/** Derives a placeholder next hop from a MAC address: in 240.0.0.0/4 (reserved) for IPv4, link-local for IPv6. */
 export function nextHopFor(mac: string, linkIndex: number, isV6: boolean): Neighbor {
   const bytes = isV6
     ? [Buffer.from('fe800000000000000117', 'hex'), macBytes(mac)]

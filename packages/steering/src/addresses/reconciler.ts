@@ -1,8 +1,8 @@
 /**
- * Brings the kernel's addresses, routes and handover rules in line with the cluster's view. Each pass starts from what the kernel
- * has at that moment, so it does not matter who has changed what since the last one.
+ * Reconciles the kernel's addresses, routes and handover rules with the cluster's view. Each pass starts from the
+ * kernel's current state, so it also repairs changes made by other programs.
  *
- * Every address has a lifetime in the kernel that ends before its lease, so a process that is paused or dead loses it.
+ * Every address has a kernel lifetime that ends before its lease, so a paused or dead process loses its addresses.
  */
 import { type AddressStatus, LEASE_OVERDUE_LEFT_MS, type SteeredAddress } from '@flotilla/shared';
 import { isSystemError } from '@flotilla/shared/runtime';
@@ -21,7 +21,7 @@ import {
   HANDOVER_CHECK_MS,
   ORPHAN_CHECK_MS,
   PLAN_ROUNDS_COUNT,
-  STAND_IN_MAX_MS,
+  EARLY_TAKEOVER_MAX_MS,
 } from './limits.ts';
 import { LinkMonitor } from './link-monitor.ts';
 import { routingFor } from './next-hop.ts';
@@ -33,15 +33,18 @@ export interface ReconcilerOptions {
   readonly nowMs: () => number;
   /** A handover ends after this long without a connection. */
   readonly handoverIdleMs: number;
-  /** The address of this lease is off its interface. `mac`: where its remaining connections are, or ''. */
+  /**
+   * Called once the address of a lease is off its interface. `mac`: the interface with its remaining connections,
+   * or ''.
+   */
   readonly onReleased: (token: number, mac: string) => void;
-  /** Another pass is needed. */
+  /** Called when another pass is needed. */
   readonly onChange: () => void;
 }
 
 /** What other parts of the process need in the kernel. */
 interface OtherNeeds extends Routing {
-  /** Addresses are added when this is over. */
+  /** Whether the kernel engine is loading rules. New addresses wait until it has finished. */
   readonly areRulesLoading: boolean;
 }
 
@@ -53,19 +56,20 @@ interface Tracked {
 
 export class AddressReconciler {
   readonly rules: NftTable<Handovers>;
-  /** The last error of a route, neighbor or routing rule, while it lasts. */
+  /** The error from adding a route, neighbor or routing rule in the last pass, or null. */
   routingError: string | null = null;
-  /** Set when an address is added. Its owner clears it when the process is ready for clients of that address. */
+  /** Set when an address is added. The caller clears it once the process is ready to serve that address. */
   areAnnouncementsHeld = false;
   readonly #options: ReconcilerOptions;
   /** By IP address, in the order of the configuration. */
   #tracked = new Map<string, Tracked>();
   /** By link index. */
   readonly #monitors = new Map<number, LinkMonitor>();
-  /** By token; 0 stands for anycast addresses. */
+  /** Lease expiry by token. Token 0 is for anycast addresses. */
   readonly #leaseEndsMs = new Map<number, number>();
   readonly #returned = new Set<number>();
-  #standIn: { readonly addresses: Set<string>; readonly announceByMs: number; readonly endMs: number } | null = null;
+  #earlyTakeover: { readonly addresses: Set<string>; readonly announceByMs: number; readonly endMs: number } | null =
+    null;
   #isClosing = false;
   #connectionsCheckedMs = -Infinity;
 
@@ -85,19 +89,19 @@ export class AddressReconciler {
     const times = [...this.#tracked.values()].flatMap(({ state, schedule }) => [
       schedule.nextMs,
       state.isHeld ? state.deadlineMs : Infinity,
-      // One that is overdue has failed, and waits for the next renewal.
+      // An extension whose time has passed has failed, and waits for the next renewal.
       state.present !== null && state.extensionMs > nowMs ? state.extensionMs : Infinity,
     ]);
     const hasOrphan = this.states.some(({ entry, isHeld }) => entry.isOrphan && isHeld);
     const checkMs = hasOrphan ? nowMs + ORPHAN_CHECK_MS : Infinity;
-    return Math.min(this.#standIn?.endMs ?? Infinity, checkMs, ...times);
+    return Math.min(this.#earlyTakeover?.endMs ?? Infinity, checkMs, ...times);
   }
 
   status(): AddressStatus[] {
     return this.states.map((state) => state.status());
   }
 
-  want(entries: readonly SteeredAddress[]): void {
+  setDesired(entries: readonly SteeredAddress[]): void {
     const before = this.#tracked;
     this.#tracked = new Map();
     for (const entry of entries) {
@@ -121,7 +125,7 @@ export class AddressReconciler {
   renewed(tokens: readonly number[], untilMs: number): void {
     const overdueMs = this.#options.nowMs() + LEASE_OVERDUE_LEFT_MS;
     const late = new Set(tokens.filter((token) => (this.#leaseEndsMs.get(token) ?? Infinity) <= overdueMs));
-    // While the renewal was overdue, another node may have announced the address for its kernel engine. So announce it again.
+    // Announce again: while the renewal was overdue, a peer may have taken the address over early.
     for (const tracked of this.#tracked.values()) if (late.has(tracked.state.entry.token)) tracked.announced = null;
     for (const token of tokens) this.#leaseEndsMs.set(token, Math.max(untilMs, this.#leaseEndsMs.get(token) ?? 0));
   }
@@ -130,29 +134,32 @@ export class AddressReconciler {
     for (const { schedule } of this.#tracked.values()) schedule.addOne(this.#options.nowMs());
   }
 
-  /** Early takeover from an unresponsive holder: announces its addresses without adding them, so that the kernel engine here gets their packets. */
-  standIn(addresses: readonly string[], announceByMs: number): void {
+  /**
+   * Announces the addresses of an unresponsive holder without adding them,
+   * so that the local kernel engine receives their packets.
+   */
+  takeOverEarly(addresses: readonly string[], announceByMs: number): void {
     const nowMs = this.#options.nowMs();
     if (nowMs >= announceByMs) return;
-    const all = new Set([...(this.#standIn?.addresses ?? []), ...addresses]);
-    this.#standIn = { addresses: all, announceByMs, endMs: nowMs + STAND_IN_MAX_MS };
+    const all = new Set([...(this.#earlyTakeover?.addresses ?? []), ...addresses]);
+    this.#earlyTakeover = { addresses: all, announceByMs, endMs: nowMs + EARLY_TAKEOVER_MAX_MS };
   }
 
-  /** The listeners are about to close. */
+  /** Records that the listeners are about to close. */
   closing(): void {
     this.#isClosing = true;
   }
 
-  /** Throws a `SystemError` if the kernel's state cannot be read. */
-  reconcile(more: OtherNeeds): void {
+  /** Runs one reconciliation pass. Throws a `SystemError` if the kernel's state cannot be read. */
+  reconcile(otherNeeds: OtherNeeds): void {
     this.#checkConnections();
     let machine = this.#observe();
     this.#pollLinks();
     this.routingError = null;
     for (let round = 0; round < PLAN_ROUNDS_COUNT; round++) {
-      const changes = planChanges(this.#desired(machine, more), machine);
+      const changes = planChanges(this.#desired(machine, otherNeeds), machine);
       const hasChanged = changes.map((change) => this.#apply(change)).includes(true);
-      // Also after an extension alone: if the process was paused before that call, the lease may be over.
+      // Observe again even after a mere extension: if the process was paused before it, the lease may have expired.
       if (changes.length > 0) machine = this.#observe();
       if (!hasChanged && !this.states.some((state) => state.present !== null && state.isOverdue)) break;
     }
@@ -176,7 +183,7 @@ export class AddressReconciler {
       const lease = { leaseEndMs: this.#leaseEndsMs.get(token), isReturned: this.#returned.has(token) };
       state.observe({ machine, instances: byIp.get(ip) ?? [], nowMs, handoverIdleMs, ...lease });
     }
-    if (this.#standIn !== null && nowMs >= this.#standIn.endMs) this.#standIn = null;
+    if (this.#earlyTakeover !== null && nowMs >= this.#earlyTakeover.endMs) this.#earlyTakeover = null;
     return machine;
   }
 
@@ -222,29 +229,29 @@ export class AddressReconciler {
       released,
       adopted: this.states.flatMap((state) => state.adopted() ?? []),
       isClosing: this.#isClosing && released.length > 0,
-      isStandingIn: this.#standIn !== null && released.length > 0,
+      isTakingOverEarly: this.#earlyTakeover !== null && released.length > 0,
     };
   }
 
-  #desired(machine: Machine, more: OtherNeeds): DesiredState {
+  #desired(machine: Machine, otherNeeds: OtherNeeds): DesiredState {
     const { loaded, error } = this.rules;
     const loadedReleased = new Set(loaded?.released.map(({ ip }) => ip));
-    const loadedAdopted = new Map(loaded?.adopted.map((one) => [one.ip, JSON.stringify(one)]));
+    const loadedAdopted = new Map(loaded?.adopted.map((adopted) => [adopted.ip, JSON.stringify(adopted)]));
     const parts = [...this.#tracked].map(([ip, { state }]) => {
       const adopted = state.adopted();
       const isAdoptionPending = adopted !== null && loadedAdopted.get(ip) !== JSON.stringify(adopted);
       const isPending = isAdoptionPending || loadedReleased.has(ip) !== (state.handover !== null);
       const address = state.desiredAddress(
-        (isPending && error === null) || (more.areRulesLoading && state.wantsHold && state.present === null),
+        (isPending && error === null) || (otherNeeds.areRulesLoading && state.wantsHold && state.present === null),
       );
       return { address, routes: state.desiredRoutes(machine, loadedReleased.has(ip)), previous: adopted?.previous };
     });
     const forwarding = routingFor(parts.flatMap(({ previous }) => previous ?? []));
     return {
       addresses: parts.flatMap(({ address }) => address ?? []),
-      routes: [...parts.flatMap(({ routes }) => routes), ...forwarding.routes, ...more.routes],
-      neighbors: [...forwarding.neighbors, ...more.neighbors],
-      blackholes: more.blackholes,
+      routes: [...parts.flatMap(({ routes }) => routes), ...forwarding.routes, ...otherNeeds.routes],
+      neighbors: [...forwarding.neighbors, ...otherNeeds.neighbors],
+      blackholes: otherNeeds.blackholes,
     };
   }
 
@@ -277,13 +284,13 @@ export class AddressReconciler {
   }
 
   #takesOverEarly(state: AddressState, nowMs: number): boolean {
-    const standIn = this.#standIn;
-    const wouldReset = state.handover !== null && this.rules.loaded?.isStandingIn !== true;
-    if (standIn === null || wouldReset || !standIn.addresses.delete(state.entry.address)) return false;
-    return nowMs < standIn.announceByMs && state.status().interface !== null;
+    const takeover = this.#earlyTakeover;
+    const wouldReset = state.handover !== null && this.rules.loaded?.isTakingOverEarly !== true;
+    if (takeover === null || wouldReset || !takeover.addresses.delete(state.entry.address)) return false;
+    return nowMs < takeover.announceByMs && state.status().interface !== null;
   }
 
-  /** Repeated on every pass until the view shows that the cluster knows. */
+  /** Returns the leases of removed addresses. This repeats on every pass until the view no longer has the token. */
   #release(): void {
     for (const { entry, wantsHold, present, handover, link } of this.states) {
       if (wantsHold || present !== null || entry.token === 0) continue;

@@ -7,7 +7,7 @@ import { BfdSession, type SessionOptions } from './session.ts';
 import { openTransport, type Path, type Transport } from './transport.ts';
 
 export interface MonitorOptions extends Pick<SessionOptions, 'onFailure'> {
-  /** `isUp` has changed. */
+  /** Called when `isUp` changes. */
   readonly onChange: () => void;
 }
 
@@ -33,12 +33,14 @@ export class BfdMonitor {
     return this.#session.state === 'up';
   }
 
-  /** Why the sockets could not be opened; '' if they could. */
+  /** The error from opening the sockets, or '' if they were opened. */
   get socketError(): string {
     return this.#socketError;
   }
 
-  /** Opens the sockets, or replaces them: they are tied to the local address and the interface that existed at the time. */
+  /**
+   * Opens the sockets, or replaces them: they are tied to the local address and the interface that existed at the time.
+   */
   open(path: Path): void {
     this.#transport?.close();
     this.#transport = null;

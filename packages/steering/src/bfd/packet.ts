@@ -1,4 +1,6 @@
-/** Encodes and validates BFD control packets (RFC 5880 section 4.1). Authentication and echo packets are not supported. */
+/**
+ * Encodes and validates BFD control packets (RFC 5880 section 4.1). Authentication and echo packets are not supported.
+ */
 
 const STATES = ['adminDown', 'down', 'init', 'up'] as const;
 export type BfdState = (typeof STATES)[number];

@@ -1,4 +1,6 @@
-/** The BFD state machine and packet format, on virtual time. `test/long/anycast.test.ts` runs it against FRR and BIRD. */
+/**
+ * The BFD state machine and packet format, on virtual time. `test/long/anycast.test.ts` runs it against FRR and BIRD.
+ */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodePacket, encodePacket, type Packet } from './packet.ts';
@@ -30,7 +32,7 @@ function create(discriminator = 1) {
   return { session, sent, failures };
 }
 
-/** Up since time 0, with its poll sequence finished. */
+/** Creates a session that came up at time 0 and has finished its poll sequence. */
 function createUp() {
   const created = create();
   created.session.receive({ ...ROUTER, state: 'init' }, 0);
@@ -39,20 +41,20 @@ function createUp() {
   return created;
 }
 
-test('encodes a packet as RFC 5880 lays it out', () => {
+test('encodes and decodes a BFD packet in the RFC 5880 layout', () => {
   const bytes = encodePacket({ ...ROUTER, poll: true, diagnostic: 3 });
   expect(bytes.toString('hex')).toBe('23e00518' + '00000009' + '00000001' + '000186a0' + '000186a0' + '00000000');
   expect(decodePacket(bytes)).toEqual({ ...ROUTER, poll: true, diagnostic: 3 });
 });
 
 test.each([
-  ['another version', 0, 0x40],
+  ['an unsupported version', 0, 0x40],
   ['authentication', 1, 0xc4],
   ['the multipoint bit', 1, 0xc1],
   ['a multiplier of 0', 2, 0],
   ['a short length', 3, 23],
   ['a length beyond the datagram', 3, 25],
-  ['no discriminator of the sender', 7, 0],
+  ['a zero My Discriminator', 7, 0],
   ['state Up without our discriminator', 11, 0],
 ])('discards a packet with %s', (_, offset, value) => {
   expect(decodePacket(encodePacket(ROUTER).fill(value, offset, offset + 1))).toBeNull();
@@ -72,7 +74,7 @@ test('sends slowly until the handshake is complete, then polls for the configure
   expect(session.nextMs).toBe(170);
 });
 
-test("fails after the router's multiplier times the longer interval", () => {
+test('reports a BFD failure when no packet arrives within the detection time', () => {
   const { session, sent, failures } = createUp();
   session.receive({ ...ROUTER, yourDiscriminator: 2 }, 500);
   session.tick(999);
@@ -94,14 +96,14 @@ test('reports a failure if the router says Down, but not for AdminDown or a sess
   expect(results).toEqual(['down 1', 'down 0', 'down 0']);
 });
 
-test('answers a poll at once, without the poll bit', () => {
+test('answers a BFD poll at once, with the final bit and without the poll bit', () => {
   const { session, sent } = createUp();
   session.configure({ ...CONFIG, intervalMs: 300 });
   session.receive({ ...ROUTER, poll: true }, 1);
   expect(sent).toMatchObject([{ poll: false, final: true }]);
 });
 
-test('slows down, or expects packets sooner, only after the router has confirmed it', () => {
+test('applies a longer transmit interval or shorter detection time only after the router confirms it', () => {
   const slower = createUp().session;
   slower.configure({ ...CONFIG, intervalMs: 400 });
   expect(slower.nextMs).toBe(150);
@@ -121,13 +123,13 @@ test.each([
   ['asks for a longer interval', { requiredMinRxMs: 800 }, 600],
   ['asks for no packets', { requiredMinRxMs: 0 }, 1_000],
   ['is in demand mode', { demand: true }, 1_000],
-])('sends less if the router %s', (_, fields, nextMs) => {
+])('sends fewer BFD packets if the router %s', (_, fields, nextMs) => {
   const { session } = createUp();
   session.receive({ ...ROUTER, ...fields }, 0);
   expect(session.nextMs).toBe(nextMs);
 });
 
-test('two sessions come up and stay up after any losses', () => {
+test('brings two BFD sessions up and keeps them up after arbitrary packet loss', () => {
   fc.assert(
     fc.property(fc.array(fc.boolean(), { maxLength: 200, size: 'max' }), (losses) => {
       const ends = [create(1), create(2)] as const;

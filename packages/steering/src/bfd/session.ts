@@ -1,15 +1,17 @@
-/** The state machine of one BFD session in asynchronous mode (RFC 5880 section 6.8). It has no sockets, timers or clock. */
+/**
+ * The state machine of one BFD session in asynchronous mode (RFC 5880 section 6.8). It has no sockets, timers or clock.
+ */
 import type { BfdConfig } from '@flotilla/shared';
 import { IDLE_INTERVAL_MS, JITTER_MAX_RATIO, JITTER_MIN_RATIO } from './limits.ts';
 import { type BfdState, DIAGNOSTICS, type Packet } from './packet.ts';
 
 export interface SessionOptions {
-  /** Not 0, and unique on this machine. */
+  /** The local discriminator. It must be nonzero and unique on this machine. */
   readonly discriminator: number;
   /** Returns a number from 0 to 1. */
   readonly random: () => number;
   readonly send: (packet: Packet) => void;
-  /** The session was up and has failed. `confirmedMs`: when the last packet before that arrived. */
+  /** Called when a session that was up fails. `confirmedMs`: when the last packet before the failure arrived. */
   readonly onFailure: (reason: string, confirmedMs: number) => void;
 }
 
@@ -26,7 +28,7 @@ export class BfdSession {
   /** The last packet of the peer; null once the detection time has passed. */
   #remote: Packet | null = null;
   #advertised: Intervals;
-  /** Differs from `#advertised` while a poll sequence runs: the peer may not know the new values yet. */
+  /** The intervals in use. They lag behind `#advertised` until the peer completes the poll sequence. */
   #active: Intervals;
   #isPolling = false;
   #receivedMs = 0;
@@ -48,7 +50,7 @@ export class BfdSession {
     return Math.min(this.#transmitAtMs(), this.#expiresAtMs());
   }
 
-  /** A session that is up stays up. */
+  /** Changes the intervals without taking the session down. */
   configure(config: BfdConfig): void {
     this.#config = config;
     this.#updateIntervals();
@@ -79,7 +81,7 @@ export class BfdSession {
     if (nowMs >= this.#transmitAtMs()) this.#transmit(nowMs);
   }
 
-  /** Tells the peer that the session ends on purpose. */
+  /** Sends AdminDown, so that the peer does not treat the end of the session as a failure. */
   shutDown(nowMs: number): void {
     this.#state = 'adminDown';
     this.#diagnostic = DIAGNOSTICS.adminDown;
@@ -152,7 +154,7 @@ export class BfdSession {
   }
 }
 
-/** Section 6.2. */
+/** The state transitions of RFC 5880 section 6.2. */
 function nextState(local: BfdState, remote: BfdState): BfdState {
   switch (remote) {
     case 'adminDown':

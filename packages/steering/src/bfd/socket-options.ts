@@ -1,4 +1,6 @@
-/** Socket options that BFD and BGP share: binding to an interface, and filters on header bytes that the kernel applies. */
+/**
+ * Socket options that BFD and BGP share: binding to an interface, and filters on header bytes that the kernel applies.
+ */
 import { errorText } from '@flotilla/shared';
 import type { NativeSocket } from '@flotilla/shared/runtime';
 
@@ -11,7 +13,7 @@ const BPF_LOAD_BYTE = 0x30;
 const BPF_JUMP_IF_EQUAL = 0x15;
 const BPF_RETURN = 0x06;
 
-/** Link-local addresses need no zone on such a socket. */
+/** Binds a socket to an interface. Link-local addresses then need no zone. */
 export function bindToInterface(socket: NativeSocket, name: string): void {
   try {
     socket.setOption(SOL_SOCKET, SO_BINDTODEVICE, Buffer.from(`${name}\0`));
@@ -21,7 +23,7 @@ export function bindToInterface(socket: NativeSocket, name: string): void {
 }
 
 export interface HeaderByte {
-  /** From the start of the IP header. */
+  /** Byte offset from the start of the IP header. */
   readonly offset: number;
   readonly value: number;
 }

@@ -16,7 +16,7 @@ function open(local: number, remote: number) {
   return { transport, received };
 }
 
-test.skipIf(process.platform !== 'linux')('a session receives only packets of its router with TTL 255', async () => {
+test.skipIf(process.platform !== 'linux')('accepts BFD packets only from its router with TTL 255', async () => {
   const [first, second, firstRouter, secondRouter] = [open(1, 2), open(1, 3), open(2, 1), open(3, 1)];
   const distant = createSocket('udp4').bind(0, host(2));
   onTestFinished(() => void distant.close());

@@ -1,4 +1,4 @@
-/** The two UDP sockets of one single-hop BFD session (RFC 5881). It does not read the packets. */
+/** The two UDP sockets of one single-hop BFD session (RFC 5881). */
 import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { isIPv6 } from 'node:net';
@@ -9,7 +9,7 @@ import { acceptOnly, bindToInterface, SOL_SOCKET } from './socket-options.ts';
 const CONTROL_PORT = 3_784;
 const SOURCE_PORT_MIN = 49_152;
 const SO_REUSEADDR = 2;
-/** Only a packet that has passed no router still has it. */
+/** Packets are sent and accepted only with this TTL, which proves that no router forwarded them. */
 const TTL = 255;
 /** DSCP CS6, which switches queue ahead of client traffic. */
 const NETWORK_CONTROL = 0xc0;
@@ -21,7 +21,7 @@ const FAMILIES = {
 /** How this machine reaches a router. */
 export interface Path {
   readonly address: string;
-  /** null: the kernel chooses. */
+  /** If null, the kernel chooses the source address. */
   readonly localAddress: string | null;
   readonly interface: string | null;
 }
@@ -32,7 +32,9 @@ export interface Transport {
   close(): void;
 }
 
-/** Throws if a socket cannot be set up. `preferredPort` keeps the source port of a session whose sockets are opened again. */
+/**
+ * Opens the sockets of a session, or throws. `preferredPort` lets a session keep its source port when it reopens them.
+ */
 export function openTransport(path: Path, preferredPort: number | null, onPacket: (bytes: Buffer) => void): Transport {
   const family = isIPv6(path.address) ? 'ipv6' : 'ipv4';
   const { any, type, level, ttlOption, classOption, ttlOffset } = FAMILIES[family];
@@ -53,7 +55,7 @@ export function openTransport(path: Path, preferredPort: number | null, onPacket
     receiver.bind(ipSocketAddress(localAddress, CONTROL_PORT));
     receiver.connect(ipSocketAddress(path.address, 0));
     const listener = createSocket(type, onPacket);
-    // Packets that stop arriving end the session, whatever the cause is.
+    // Socket errors are ignored: if packets stop arriving, the session times out anyway.
     listener.on('error', () => undefined);
     listener.bind({ fd: receiver.detach() });
 
@@ -64,7 +66,7 @@ export function openTransport(path: Path, preferredPort: number | null, onPacket
         try {
           sender.send(bytes, destination);
         } catch {
-          // The same as a lost packet, which the router detects.
+          // A failed send is equivalent to a lost packet, which the router detects.
         }
       },
       close() {

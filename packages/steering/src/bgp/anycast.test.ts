@@ -1,4 +1,4 @@
-/** The speaker over real sockets, towards a router that notes what it hears and says whatever a test wants it to. */
+/** Tests the BGP speaker over real sockets, against a scripted router that records the messages it receives. */
 import { createServer, type AddressInfo, type Server, type Socket } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -17,7 +17,7 @@ const FLOOD_BYTES = 16 * 1_024 * 1_024;
 
 class Router {
   readonly server: Server;
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   socket: Socket | null = null;
 
   constructor() {
@@ -32,7 +32,7 @@ class Router {
         const all = Buffer.concat([rest, bytes]);
         ({ rest } = readMessages(all));
         for (let at = 0; at < all.length - rest.length; at += all.readUInt16BE(at + 16))
-          this.heard.push(all.subarray(at + 18, at + all.readUInt16BE(at + 16)).toString('hex'));
+          this.received.push(all.subarray(at + 18, at + all.readUInt16BE(at + 16)).toString('hex'));
       });
     });
   }
@@ -48,10 +48,12 @@ class Router {
     await closed;
   }
 
-  /** Of the updates that name the address: what each says. */
+  /** The effect of each received UPDATE that mentions the test address. */
   get routes(): string[] {
-    const about = this.heard.filter((hex) => hex.startsWith('02') && hex.includes(NETWORK));
-    return about.map((hex) => (hex.startsWith('020005') ? 'withdrawn' : hex.includes(SHUTDOWN) ? 'leaving' : 'there'));
+    const updates = this.received.filter((hex) => hex.startsWith('02') && hex.includes(NETWORK));
+    return updates.map((hex) =>
+      hex.startsWith('020005') ? 'withdrawn' : hex.includes(SHUTDOWN) ? 'leaving' : 'announced',
+    );
   }
 }
 
@@ -86,49 +88,49 @@ beforeEach(async () => {
   events.length = 0;
   router = new Router();
   port = await router.listen();
-  const note = (): void => void events.push(`${anycast.addresses()[0]?.task} ${router.routes.at(-1)}`);
-  anycast = new Anycast({ node: 'n1', nowMs: () => performance.now(), onStage: note, onStatus: () => undefined });
+  const record = (): void => void events.push(`${anycast.addresses()[0]?.task} ${router.routes.at(-1)}`);
+  anycast = new Anycast({ node: 'n1', nowMs: () => performance.now(), onStage: record, onStatus: () => undefined });
   anycast.renewed(performance.now() + 60_000);
-  anycast.follow(viewWith('hold'));
-  anycast.noteHeld([{ name: 'web', address: ADDRESS, held: true, interface: 'lo', foreign: false, fault: '' }]);
-  await waitFor('the route', () => router.routes.includes('there'));
+  anycast.update(viewWith('hold'));
+  anycast.setHeld([{ name: 'web', address: ADDRESS, held: true, interface: 'lo', foreign: false, fault: '' }]);
+  await waitFor('the route', () => router.routes.includes('announced'));
 });
 afterEach(async () => {
   await anycast.close();
   await router.close();
 });
 
-test('an address that leaves in order is announced as leaving, withdrawn, and only then taken away', async () => {
-  anycast.follow(viewWith('yield'));
+test('announces graceful shutdown, then withdraws the route, then removes a drained anycast address', async () => {
+  anycast.update(viewWith('yield'));
   expect(anycast.addresses()[0]?.task).toBe('hold');
   await waitFor('the end', () => anycast.addresses()[0]?.task === 'yield');
-  expect(router.routes).toEqual(['there', 'leaving', 'withdrawn']);
+  expect(router.routes).toEqual(['announced', 'leaving', 'withdrawn']);
   expect(events).toEqual(['yield withdrawn']);
 });
 
-test('an address that comes back meanwhile stays', async () => {
-  anycast.follow(viewWith('yield'));
+test('keeps an anycast address if its drain is canceled during graceful shutdown', async () => {
+  anycast.update(viewWith('yield'));
   await waitFor('the request', () => router.routes.includes('leaving'));
-  anycast.follow(viewWith('hold'));
+  anycast.update(viewWith('hold'));
   await waitFor('the route', () => router.routes.length === 3);
-  expect(router.routes).toEqual(['there', 'leaving', 'there']);
+  expect(router.routes).toEqual(['announced', 'leaving', 'announced']);
   expect(events).toEqual([]);
 });
 
-test('what must not get traffic is withdrawn at once', async () => {
-  anycast.follow(viewWith('none'));
+test('withdraws a route at once if the node must not receive its traffic', async () => {
+  anycast.update(viewWith('none'));
   await waitFor('the withdrawal', () => router.routes.at(-1) === 'withdrawn');
-  anycast.follow(viewWith('hold'));
+  anycast.update(viewWith('hold'));
   await waitFor('the route', () => router.routes.length === 3);
-  expect(router.routes).toEqual(['there', 'withdrawn', 'there']);
+  expect(router.routes).toEqual(['announced', 'withdrawn', 'announced']);
 });
 
-test('the session reads a full routing table to its end, and retains none of it', async () => {
+test('reads a full routing table from the router without retaining it', async () => {
   const before = retainedBytes();
   const table = Buffer.concat(Array.from({ length: 256 }, () => message('update', Buffer.alloc(4_000))));
   for (let sent = 0; sent < FLOOD_BYTES; sent += table.length)
     await new Promise((resolve) => router.socket?.write(table, resolve));
-  // Asked for behind all of it.
+  // The reply to this refresh proves that the speaker has read everything before it.
   router.socket?.write(message('refresh', Buffer.from([0, 1, 0, 1])));
   await waitFor('the route again', () => router.routes.length === 2);
   await waitFor('the memory to be freed', () => retainedBytes() - before < FLOOD_BYTES / 2);
@@ -141,9 +143,9 @@ function retainedBytes(): number {
   return process.memoryUsage().arrayBuffers;
 }
 
-test('a session comes back after nonsense, and after the router was away', async () => {
-  router.socket?.write('nonsense that is no message');
-  await waitFor('a refusal', () => router.heard.includes('030101'));
+test('reconnects a BGP session after malformed input and after a router restart', async () => {
+  router.socket?.write('this is not a BGP message');
+  await waitFor('a NOTIFICATION', () => router.received.includes('030101'));
   expect(anycast.neighbors[0]?.reason).toBe('this node ended the session: message header: not synchronized');
   await waitFor('the route again', () => router.routes.length === 2);
   await router.close();
@@ -153,43 +155,44 @@ test('a session comes back after nonsense, and after the router was away', async
   await waitFor('the route once more', () => router.routes.length === 1, { timeoutMs: 20_000 });
 });
 
-test('a configuration that changes communities changes routes, and no session', async () => {
+test('announces changed communities without resetting the BGP session', async () => {
   const { since } = anycast.neighbors[0] ?? {};
   const view = viewWith('hold');
-  anycast.follow({ ...view, bgp: view.bgp && { ...view.bgp, communities: ['65010:7'] } });
-  await waitFor('the community', () => router.heard.some((hex) => hex.includes('c00804fdf20007')));
+  anycast.update({ ...view, bgp: view.bgp && { ...view.bgp, communities: ['65010:7'] } });
+  await waitFor('the community', () => router.received.some((hex) => hex.includes('c00804fdf20007')));
   expect(anycast.neighbors[0]?.since).toBe(since);
 });
 
-test('a single address is announced only if it is listed, and only while it is on an interface', async () => {
-  const note = (held: boolean): void =>
-    anycast.noteHeld([{ name: 'web', address: ADDRESS, held, interface: 'lo', foreign: false, fault: '' }]);
+test('announces a single-holder address only if it is listed and on an interface', async () => {
+  const record = (held: boolean): void =>
+    anycast.setHeld([{ name: 'web', address: ADDRESS, held, interface: 'lo', foreign: false, fault: '' }]);
   const announced = () => anycast.neighbors[0]?.announced;
-  anycast.follow(viewWith('hold', {}, 'single'));
+  anycast.update(viewWith('hold', {}, 'single'));
   expect(announced()).toEqual([]);
-  anycast.follow(viewWith('hold', { announce: ['web'] }, 'single'));
+  anycast.update(viewWith('hold', { announce: ['web'] }, 'single'));
   expect(announced()).toEqual(['10.9.0.1']);
-  note(false);
+  record(false);
   expect(announced()).toEqual([]);
-  note(true);
+  record(true);
   await waitFor('all updates', () => router.routes.length === 5);
-  expect(router.routes).toEqual(['there', 'withdrawn', 'there', 'withdrawn', 'there']);
+  expect(router.routes).toEqual(['announced', 'withdrawn', 'announced', 'withdrawn', 'announced']);
 });
 
-test('the values of this node replace those for all nodes', async () => {
+test('overrides the shared route attributes with the settings for this node', async () => {
   const unset = { asn: null, med: null, localPreference: null, prependCount: null };
   const nodes = [
     { ...unset, name: 'n2', prependCount: 5 },
     { ...unset, name: 'n1', asn: 65_011, med: 0 },
   ];
-  anycast.follow(viewWith('hold', { med: 50, prependCount: 1, nodes }));
+  anycast.update(viewWith('hold', { med: 50, prependCount: 1, nodes }));
   const [path, med] = ['40020a0202' + '0000fdf3'.repeat(2), '80040400000000'];
-  await waitFor('the attributes', () => router.heard.some((hex) => hex.includes(path) && hex.includes(med)));
+  await waitFor('the attributes', () => router.received.some((hex) => hex.includes(path) && hex.includes(med)));
 });
 
-test('a password file that is missing prevents the session', async () => {
-  const neighbors = viewWith('hold').bgp?.neighbors.map((one) => ({ ...one, passwordFile: '/missing/bgp' })) ?? [];
-  anycast.follow(viewWith('hold', { neighbors }));
+test('does not open a BGP session if the password file is missing', async () => {
+  const neighbors =
+    viewWith('hold').bgp?.neighbors.map((neighbor) => ({ ...neighbor, passwordFile: '/missing/bgp' })) ?? [];
+  anycast.update(viewWith('hold', { neighbors }));
   await waitFor('the reason', () => anycast.neighbors[0]?.reason !== '');
   expect(anycast.neighbors).toMatchObject([
     { state: 'connecting', reason: 'cannot read the password file /missing/bgp: ENOENT' },

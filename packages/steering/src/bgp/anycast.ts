@@ -1,6 +1,7 @@
 /**
- * Decides which virtual addresses this node announces. An anycast address leaves in steps if the node drains: routers are asked to
- * prefer other paths, then the route is withdrawn, then the address is removed. In all other cases the route is withdrawn at once.
+ * Decides which virtual addresses this node announces over BGP. If the node drains, an anycast address is removed in
+ * stages: graceful shutdown (RFC 8326), then the route is withdrawn, then the address is removed. In all other cases
+ * the route is withdrawn at once.
  */
 import type { AddressStatus, BgpNeighborStatus, SteeredAddress, SteeringView } from '@flotilla/shared';
 import { parseCidr } from '../system/ip.ts';
@@ -8,8 +9,8 @@ import { WITHDRAWN_MS } from './limits.ts';
 import { Speaker } from './speaker.ts';
 import { familyOfIp } from './update.ts';
 
-/** asked: routers know that it goes; withdrawn: the last of them hears so now; off: it may be taken off the interface. */
-type Stage = 'asked' | 'withdrawn' | 'off';
+/** `graceful`: routers prefer other paths. `withdrawn`: the withdrawal is propagating. `off`: safe to remove. */
+type Stage = 'graceful' | 'withdrawn' | 'off';
 
 interface Leaving {
   stage: Stage;
@@ -19,7 +20,7 @@ interface Leaving {
 export interface AnycastOptions {
   readonly node: string;
   readonly nowMs: () => number;
-  /** Other addresses are to be held than before. */
+  /** Called when the result of `addresses()` changes because a drain has finished. */
   readonly onStage: () => void;
   readonly onStatus: () => void;
 }
@@ -29,12 +30,12 @@ export class Anycast {
   readonly #speaker: Speaker;
   #view: SteeringView | null = null;
   #virtual = new Set<string>();
-  /** On the interface, by address. */
+  /** The addresses that are on an interface. */
   #held = new Set<string>();
   readonly #leaving = new Map<string, Leaving>();
-  /** The node's word that it may have them ends then. */
+  /** When the node's lease for anycast addresses expires. */
   #untilMs = 0;
-  #ending: NodeJS.Timeout | undefined;
+  #expiryTimer: NodeJS.Timeout | undefined;
 
   constructor(options: AnycastOptions) {
     this.#options = options;
@@ -46,7 +47,7 @@ export class Anycast {
     return this.#speaker.status;
   }
 
-  follow(view: SteeringView): void {
+  update(view: SteeringView): void {
     this.#view = view;
     this.#virtual = new Set(view.addresses.map(({ address }) => parseCidr(address).ip));
     const tasks = new Map(this.#addresses().map(({ address, task }) => [address, task]));
@@ -61,17 +62,19 @@ export class Anycast {
     this.#announce();
   }
 
-  /** What the interfaces are to have now. */
+  /** The addresses of the view. A draining anycast address keeps the task `hold` until its route is withdrawn. */
   addresses(): readonly SteeredAddress[] {
-    return (this.#view?.addresses ?? []).map((one) => {
+    return (this.#view?.addresses ?? []).map((entry) => {
       const isLeaving =
-        one.mode === 'anycast' && one.task === 'yield' && this.#leaving.get(one.address)?.stage !== 'off';
-      return isLeaving ? { ...one, task: 'hold' } : one;
+        entry.mode === 'anycast' && entry.task === 'yield' && this.#leaving.get(entry.address)?.stage !== 'off';
+      return isLeaving ? { ...entry, task: 'hold' } : entry;
     });
   }
 
-  /** Only addresses that are on an interface are announced. Call it after every change of the machine's links and addresses. */
-  noteHeld(addresses: readonly AddressStatus[]): void {
+  /**
+   * Records which addresses are on an interface; only those are announced. Call it after every link or address change.
+   */
+  setHeld(addresses: readonly AddressStatus[]): void {
     const held = new Set(addresses.flatMap(({ address, held: isHeld }) => (isHeld ? [address] : [])));
     if (held.symmetricDifference(this.#held).size > 0) {
       this.#held = held;
@@ -81,17 +84,17 @@ export class Anycast {
   }
 
   renewed(untilMs: number): void {
-    const wasOver = this.#untilMs <= this.#options.nowMs();
+    const wasExpired = this.#untilMs <= this.#options.nowMs();
     this.#untilMs = Math.max(untilMs, this.#untilMs);
-    clearTimeout(this.#ending);
-    // It may be over already when this process was slow to hear it.
-    this.#ending = setTimeout(() => this.#announce(), Math.max(0, this.#untilMs - this.#options.nowMs()) + 1);
-    if (wasOver) this.#announce();
+    clearTimeout(this.#expiryTimer);
+    // The lease may already have expired if the renewal was delayed.
+    this.#expiryTimer = setTimeout(() => this.#announce(), Math.max(0, this.#untilMs - this.#options.nowMs()) + 1);
+    if (wasExpired) this.#announce();
   }
 
-  /** Routers send nothing more from then on. */
+  /** Closes all sessions, so that routers stop sending traffic to this node. */
   async close(): Promise<void> {
-    clearTimeout(this.#ending);
+    clearTimeout(this.#expiryTimer);
     for (const { timer } of this.#leaving.values()) clearTimeout(timer);
     await this.#speaker.close();
   }
@@ -100,8 +103,8 @@ export class Anycast {
     return (this.#view?.addresses ?? []).filter(({ mode }) => mode === 'anycast');
   }
 
-  #leave(address: string, askedMs: number): void {
-    const leaving: Leaving = { stage: 'asked', timer: undefined };
+  #leave(address: string, gracefulShutdownMs: number): void {
+    const leaving: Leaving = { stage: 'graceful', timer: undefined };
     this.#leaving.set(address, leaving);
     const enter = (stage: Stage): void => {
       leaving.stage = stage;
@@ -110,12 +113,12 @@ export class Anycast {
       else this.#options.onStage();
     };
     if (!this.#speaker.hasSession || !this.#held.has(address)) leaving.stage = 'off';
-    else leaving.timer = setTimeout(() => enter('withdrawn'), askedMs);
+    else leaving.timer = setTimeout(() => enter('withdrawn'), gracefulShutdownMs);
   }
 
   #announce(): void {
     const routes = (this.#view?.addresses ?? [])
-      .filter((one) => this.#isAnnounced(one))
+      .filter((entry) => this.#isAnnounced(entry))
       .map(({ address }) => {
         const { ip } = parseCidr(address);
         return { ip, family: familyOfIp(ip), leaving: this.#leaving.has(address) };
@@ -125,8 +128,8 @@ export class Anycast {
 
   #isAnnounced({ name, address, mode, task }: SteeredAddress): boolean {
     if (task === 'none' || !this.#held.has(address)) return false;
-    // Its lease limits how long it is on the interface.
+    // No expiry check is needed here: the address is removed from the interface when its lease ends.
     if (mode === 'single') return this.#view?.bgp?.announce.includes(name) === true;
-    return this.#untilMs > this.#options.nowMs() && (this.#leaving.get(address)?.stage ?? 'asked') === 'asked';
+    return this.#untilMs > this.#options.nowMs() && (this.#leaving.get(address)?.stage ?? 'graceful') === 'graceful';
   }
 }

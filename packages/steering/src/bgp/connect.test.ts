@@ -1,4 +1,4 @@
-/** Password files. `test/long/anycast.test.ts` has signed sessions with FRR and BIRD. */
+/** Tests reading BGP password files. `test/long/anycast.test.ts` covers signed sessions with FRR and BIRD. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -15,11 +15,16 @@ test.each(['', '\n', '\r\n'])('reads a password of 80 bytes that ends with %j', 
   expect((await readPassword(file)).toString()).toBe(password);
 });
 
-test.each(['', '\n', 'x'.repeat(81), 'one\ntwo\n', `${'x'.repeat(80)}\r\nmore`])('rejects %j', async (content) => {
-  writeFileSync(file, content);
-  await expect(readPassword(file)).rejects.toThrow(`the password file ${file} must contain one line of 1 to 80 bytes`);
-});
+test.each(['', '\n', 'x'.repeat(81), 'one\ntwo\n', `${'x'.repeat(80)}\r\nmore`])(
+  'rejects the password %j',
+  async (content) => {
+    writeFileSync(file, content);
+    await expect(readPassword(file)).rejects.toThrow(
+      `the password file ${file} must contain one line of 1 to 80 bytes`,
+    );
+  },
+);
 
-test('names a file that cannot be read', async () => {
+test('reports the path of a password file that cannot be read', async () => {
   await expect(readPassword(`${file}-2`)).rejects.toThrow(`cannot read the password file ${file}-2: ENOENT`);
 });

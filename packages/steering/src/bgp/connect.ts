@@ -1,4 +1,6 @@
-/** Opens the TCP connection of a BGP session, with a TCP MD5 signature (RFC 2385) or on a given interface if configured. */
+/**
+ * Opens the TCP connection of a BGP session, with a TCP MD5 signature (RFC 2385) or on a given interface if configured.
+ */
 import { constants, open } from 'node:fs/promises';
 import { connect, isIPv6, Socket } from 'node:net';
 import { errorText } from '@flotilla/shared';
@@ -27,7 +29,7 @@ export async function readPassword(path: string): Promise<Buffer> {
     });
   }
   const password = Buffer.from(content.toString('latin1').replace(/\r?\n$/, ''), 'latin1');
-  // The kernel would take an empty key as "no signature".
+  // The kernel would treat an empty key as "no signature".
   if (password.length === 0 || password.length > PASSWORD_MAX_BYTES || password.includes('\n'))
     throw new Error(`the password file ${path} must contain one line of 1 to ${PASSWORD_MAX_BYTES} bytes`);
   return password;
@@ -45,7 +47,7 @@ export function connectToRouter(path: Path, port: number, password: Buffer | nul
     if (localAddress !== null) native.bind(ipSocketAddress(localAddress, 0));
     native.connect(ipSocketAddress(host, port));
     const socket = new Socket({ fd: native.detach() }).setNoDelay(true);
-    // Node.js takes the socket for connected. A write, even an empty one, completes only when it is.
+    // Node.js assumes that the socket is connected. A write, even an empty one, completes only once it really is.
     socket.write(Buffer.alloc(0), (error) => {
       if (!error && !socket.destroyed) socket.emit('connect');
     });

@@ -1,12 +1,15 @@
-/** One TCP connection to a router, from the connection attempt to its end: runs the BGP session and keeps the routes current. */
+/**
+ * One TCP connection to a router, from the connection attempt to its end:
+ * runs the BGP session and keeps the routes current.
+ */
 import { createHash } from 'node:crypto';
 import { isIPv6, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { errorText } from '@flotilla/shared';
 import { addressBytes } from '@flotilla/shared/runtime';
 import { isLinkLocal } from '../system/ip.ts';
-import { CEASE_CONFIGURATION } from './fault.ts';
-import { CONNECT_MAX_MS, GOODBYE_MAX_MS, UNSENT_MAX_BYTES } from './limits.ts';
+import { CEASE_CONFIGURATION } from './errors.ts';
+import { CONNECT_MAX_MS, CLOSE_TIMEOUT_MS, UNSENT_MAX_BYTES } from './limits.ts';
 import {
   addressesOn,
   type Interfaces,
@@ -18,8 +21,8 @@ import {
 } from './next-hop.ts';
 import { FAMILIES, type Family } from './open.ts';
 import { markForRefresh, type Route, routeChanges, type SentRoutes } from './routes.ts';
-import { beginSession, goodbye, nextMs, receive, type SessionState, type Step, tick } from './session.ts';
-import { endOfRoutes, type RouteAttributes } from './update.ts';
+import { beginSession, ceaseMessage, nextMs, receive, type SessionState, type Step, tick } from './session.ts';
+import { endOfRib, type RouteAttributes } from './update.ts';
 
 /** What a node announces. It can change during a session. */
 export interface Announcement {
@@ -32,17 +35,17 @@ export interface ConnectionOptions {
   readonly localAsn: number;
   readonly remoteAsn: number;
   readonly holdMs: number;
-  /** null: the interface that has the local address. */
+  /** If null, the interface that has the local address is used. */
   readonly interface: string | null;
   /** The reason to report if the router does not accept the connection in time. */
   readonly timeoutReason: string;
-  /** Virtual addresses can move to another machine, so they are no next hops. */
+  /** Identifies virtual addresses, which can move to another machine and so must not be used as next hops. */
   readonly isVirtual: (ip: string) => boolean;
   readonly announcement: () => Announcement;
   readonly onEstablished: () => void;
-  /** `announced` or `families` has changed. */
+  /** Called when `announced` or `families` changes. */
   readonly onChange: () => void;
-  /** Not called after `close`. */
+  /** Called when the connection ends, unless `close` ended it. */
   readonly onEnd: (reason: string) => void;
 }
 
@@ -57,7 +60,7 @@ export class Connection {
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
 
-  /** `socket` is still connecting. */
+  /** Takes a socket that is still connecting. */
   constructor(socket: Socket, options: ConnectionOptions) {
     this.#socket = socket;
     this.#options = options;
@@ -90,7 +93,7 @@ export class Connection {
     return FAMILIES.filter((family) => hops[family] !== null);
   }
 
-  /** Why an established session lacks a family. */
+  /** Explains why an established session cannot announce an address family. */
   explainMissing(family: Family): string {
     const name = family === 'ipv4' ? 'IPv4' : 'IPv6';
     const prefix = `${name} addresses are not announced`;
@@ -100,7 +103,7 @@ export class Connection {
     return `${prefix}: the interface of this session has no ${name} address${alternative}`;
   }
 
-  /** Sends what has changed in the announcement. */
+  /** Sends UPDATE messages for any routes that have changed. */
   sendRoutes(): void {
     if (this.#writeRoutes()) this.#options.onChange();
   }
@@ -126,16 +129,19 @@ export class Connection {
     this.#options.onEnd(reason);
   }
 
-  /** With `ceaseSubcode`, a NOTIFICATION tells the router why. It drops this node's routes in any case. */
+  /**
+   * Closes the connection, which makes the router drop this node's routes.
+   * `ceaseSubcode` adds a NOTIFICATION with the reason.
+   */
   async close(ceaseSubcode?: number): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#timer);
     const socket = this.#socket;
     if (this.#session === null || socket.destroyed) return void socket.destroy();
-    if (ceaseSubcode !== undefined) socket.write(goodbye(ceaseSubcode));
+    if (ceaseSubcode !== undefined) socket.write(ceaseMessage(ceaseSubcode));
     socket.end();
-    const deadline = setTimeout(() => socket.destroy(), GOODBYE_MAX_MS);
+    const deadline = setTimeout(() => socket.destroy(), CLOSE_TIMEOUT_MS);
     await new Promise((resolve) => void socket.once('close', resolve));
     clearTimeout(deadline);
   }
@@ -152,7 +158,8 @@ export class Connection {
       asn: localAsn,
       holdSeconds: holdMs / 1_000,
       routerId: routerId(this.#hops.ipv4, node),
-      // Also a family without a next hop: the interface can get an address later, and a session cannot add families.
+      // Offer all families, even without a next hop: the interface may get an address later,
+      // and a session cannot add any.
       families: FAMILIES,
       extendedNextHop: isLinkLocal(local) || (isIPv6(local) && this.#hops.ipv4 === null),
     };
@@ -181,7 +188,7 @@ export class Connection {
     if (Number.isFinite(delayMs)) this.#timer = setTimeout(onTimer, Math.max(0, delayMs));
     if (state.phase === 'established' && !wasEstablished) {
       this.#writeRoutes();
-      for (const family of state.open?.families ?? []) this.#socket.write(endOfRoutes(family));
+      for (const family of state.open?.families ?? []) this.#socket.write(endOfRib(family));
       this.#options.onEstablished();
     } else if (refresh.length > 0) {
       this.#sent = markForRefresh(this.#sent, refresh);
@@ -195,8 +202,8 @@ export class Connection {
     if (this.state !== 'established' || !open || this.#isClosed) return false;
     const { localAsn: asn, announcement } = this.#options;
     const { routes, attributes } = announcement();
-    const terms = { ...attributes, asn, internal: open.asn === asn, wide: open.wide };
-    const { sent, messages } = routeChanges(this.#sent, routes, this.#usableHops(), terms);
+    const attrs = { ...attributes, asn, internal: open.asn === asn, fourByteAsn: open.fourByteAsn };
+    const { sent, messages } = routeChanges(this.#sent, routes, this.#usableHops(), attrs);
     this.#sent = sent;
     for (const bytes of messages) this.#socket.write(bytes);
     return messages.length > 0;
@@ -206,12 +213,15 @@ export class Connection {
     const session = this.#session;
     if (session?.phase !== 'established' || session.open === null) return NO_NEXT_HOPS;
     const { families, extendedNextHop } = session.open;
-    const ipv4 = extendedNextHop && session.parties.own.extendedNextHop ? this.#hops.ipv6 : this.#hops.ipv4;
+    const ipv4 = extendedNextHop && session.config.own.extendedNextHop ? this.#hops.ipv6 : this.#hops.ipv4;
     return { ipv4: families.includes('ipv4') ? ipv4 : null, ipv6: families.includes('ipv6') ? this.#hops.ipv6 : null };
   }
 }
 
-/** Must be unique in the AS: an IPv4 address if there is one, otherwise a hash of the node's name. */
+/**
+ * Returns a router ID, which must be unique in the AS: an IPv4 address if there is one,
+ * otherwise a hash of the node name.
+ */
 function routerId(ipv4: string | null, node: string): number {
   if (ipv4 !== null) return addressBytes(ipv4).readUInt32BE(0);
   return createHash('sha256').update(node).digest().readUInt32BE(0) || 1;

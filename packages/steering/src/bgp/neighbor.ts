@@ -4,8 +4,8 @@ import { BfdMonitor } from '../bfd/monitor.ts';
 import type { Path } from '../bfd/transport.ts';
 import { connectToRouter, readPassword } from './connect.ts';
 import { Connection, type ConnectionOptions } from './connection.ts';
-import { CEASE_BFD_DOWN } from './fault.ts';
-import { LASTED_MS, RETRY_MAX_MS, RETRY_MIN_MS } from './limits.ts';
+import { CEASE_BFD_DOWN } from './errors.ts';
+import { STABLE_SESSION_MS, RETRY_MAX_MS, RETRY_MIN_MS } from './limits.ts';
 import type { Interfaces } from './next-hop.ts';
 import type { Family } from './open.ts';
 import { RouterDiscovery } from './router-discovery.ts';
@@ -22,10 +22,10 @@ export class Neighbor {
   readonly #options: NeighborOptions;
   #discovery: RouterDiscovery | null = null;
   #bfd: BfdMonitor | null = null;
-  /** Of the latest connection attempt. */
+  /** The path of the latest connection attempt. */
   #path: Path | null = null;
   #connection: Connection | null = null;
-  /** Monotonic time; null while no session is established. */
+  /** When the session was established, in monotonic time. Null while there is none. */
   #establishedMs: number | null = null;
   /** Set only between two connection attempts. */
   #retryTimer: NodeJS.Timeout | undefined;
@@ -71,7 +71,9 @@ export class Neighbor {
     return this.#connection?.families ?? [];
   }
 
-  /** `missingFamilies`: those that have routes, but no session that can announce them. */
+  /**
+   * Returns the neighbor's status. `missingFamilies`: the families that have routes, but no session to announce them.
+   */
   status(missingFamilies: readonly Family[]): BgpNeighborStatus {
     const connection = this.#connection;
     const problems =
@@ -103,7 +105,8 @@ export class Neighbor {
       this.#bfd = new BfdMonitor(config, {
         onChange: this.#options.onChange,
         onFailure: (reason, confirmedMs) => {
-          // Some routers restart BFD together with BGP. The end of the previous BFD session must not end the new BGP session.
+          // Some routers restart BFD together with BGP. The end of the previous BFD session must not
+          // end the new BGP session.
           if (confirmedMs > (this.#establishedMs ?? Infinity)) this.#connection?.end(reason, CEASE_BFD_DOWN);
         },
       });
@@ -123,7 +126,7 @@ export class Neighbor {
     clearTimeout(this.#retryTimer);
     this.#discovery?.close();
     await this.#connection?.close(ceaseSubcode);
-    // Last, because BIRD keeps a neighbor out for a minute if BFD goes down during a session.
+    // Stop BFD last, because BIRD rejects a neighbor for a minute if BFD goes down during a session.
     this.configureBfd(null);
   }
 
@@ -153,7 +156,7 @@ export class Neighbor {
     const address = config.address ?? this.#discovery?.router ?? null;
     if (address === null) return this.#onEnd(this.#discovery?.problem ?? '');
     this.#path = { address, localAddress: config.localAddress, interface: config.interface };
-    // Before the session: routers in strict mode accept BGP only when BFD is up.
+    // Start BFD before connecting: routers in strict mode accept BGP only once BFD is up.
     this.#openBfd();
     this.#connection = new Connection(connectToRouter(this.#path, config.port, password), {
       ...this.#options,
@@ -180,7 +183,7 @@ export class Neighbor {
     if (this.#isClosed) return;
     const hasChanged = reason !== this.#reason;
     if (this.#establishedMs !== null) {
-      if (performance.now() - this.#establishedMs >= LASTED_MS) this.#retryMs = RETRY_MIN_MS;
+      if (performance.now() - this.#establishedMs >= STABLE_SESSION_MS) this.#retryMs = RETRY_MIN_MS;
       this.#sinceMs = Date.now();
     }
     this.#establishedMs = null;

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { addressesOn, interfaceWith, isReplaced, nextHops, NO_NEXT_HOPS } from './next-hop.ts';
 
-test('keeps a next hop while it exists, and then takes another one', () => {
+test('keeps a next hop while its address exists, and then chooses another', () => {
   const first = nextHops('10.0.0.1', ['10.0.0.1', 'fe80::1', 'fd00::1'], NO_NEXT_HOPS);
   expect(first).toEqual({ ipv4: '10.0.0.1', ipv6: 'fd00::1' });
   expect(nextHops('10.0.0.1', ['10.0.0.1', 'fd00::2', 'fd00::1'], first)).toEqual(first);
@@ -10,7 +10,7 @@ test('keeps a next hop while it exists, and then takes another one', () => {
   expect(nextHops('10.0.0.1', ['10.0.0.1', 'fe80::1'], first).ipv6).toBeNull();
 });
 
-test('tells a replaced local address from one that is missing for a moment', () => {
+test('distinguishes a replaced local address from a temporarily missing one', () => {
   expect(isReplaced('10.0.0.1', ['10.0.0.2'])).toBe(true);
   expect(isReplaced('10.0.0.1', ['10.0.0.2', '10.0.0.1'])).toBe(false);
   expect(isReplaced('10.0.0.1', ['fd00::1'])).toBe(false);

@@ -7,7 +7,7 @@ export type NextHops = Readonly<Record<Family, string | null>>;
 
 export const NO_NEXT_HOPS: NextHops = { ipv4: null, ipv6: null };
 
-/** As `os.networkInterfaces()` returns them: without interfaces that are down. */
+/** The result of `os.networkInterfaces()`, which omits interfaces that are down. */
 export type Interfaces = Readonly<NodeJS.Dict<readonly { readonly address: string }[]>>;
 
 /** The name of the interface that has this address. */
@@ -28,8 +28,9 @@ function withoutLabel(label: string): string {
 }
 
 /**
- * `local` is the next hop of its own family. The other one comes from `candidates`, the machine's own addresses on that interface.
- * A `previous` choice is kept while it exists, so that additional addresses change no routes.
+ * Chooses a next hop per family. `local` serves its own family. The other family uses one of `candidates`, the
+ * machine's addresses on that interface. A `previous` choice is kept while it exists,
+ * so that adding an address changes no routes.
  */
 export function nextHops(local: string, candidates: readonly string[], previous: NextHops): NextHops {
   const choose = (isOfFamily: (ip: string) => boolean, before: string | null): string | null => {
@@ -40,7 +41,9 @@ export function nextHops(local: string, candidates: readonly string[], previous:
   return { ipv4: choose(isIPv4, previous.ipv4), ipv6: choose(isIPv6, previous.ipv6) };
 }
 
-/** True if another address has taken the place of `local`. One that is only missing may return, as after a network restart. */
+/**
+ * Whether another address has replaced `local`. An address that is only missing may return, as after a network restart.
+ */
 export function isReplaced(local: string, candidates: readonly string[]): boolean {
   const sameKind = candidates.filter((ip) => isIPv6(ip) === isIPv6(local) && isLinkLocal(ip) === isLinkLocal(local));
   return sameKind.length > 0 && !sameKind.includes(local);

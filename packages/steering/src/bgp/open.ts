@@ -1,5 +1,5 @@
-/** OPEN messages: who speaks, for how long it may be silent, and what it can do (RFC 4271 section 4.2, 5492, 6793, 8950, 9072). */
-import { fault, type Fault, OPEN } from './fault.ts';
+/** Encodes, parses and validates BGP OPEN messages (RFC 4271 section 4.2, RFC 5492, 6793, 8950, 9072). */
+import { bgpError, type BgpError, OPEN } from './errors.ts';
 
 export type Family = 'ipv4' | 'ipv6';
 export const FAMILIES: readonly Family[] = ['ipv4', 'ipv6'];
@@ -8,15 +8,15 @@ export interface Open {
   readonly asn: number;
   readonly holdSeconds: number;
   readonly routerId: number;
-  /** Of unicast routes; those without the capability speak IPv4 alone. */
+  /** The supported unicast families. A speaker without the multiprotocol capability supports only IPv4. */
   readonly families: readonly Family[];
-  /** IPv4 routes may have an IPv6 next hop. */
+  /** Whether IPv4 routes may have an IPv6 next hop. */
   readonly extendedNextHop: boolean;
-  /** 4-byte AS numbers. */
-  readonly wide: boolean;
+  /** Whether the speaker supports 4-byte AS numbers. */
+  readonly fourByteAsn: boolean;
 }
 
-/** Stands for a number that does not fit into two bytes. */
+/** The placeholder for an AS number that does not fit into two bytes (RFC 6793). */
 export const AS_TRANS = 23_456;
 const VERSION = 4;
 const FIXED_BYTES = 10;
@@ -25,7 +25,7 @@ const EXTENDED = 255;
 const MULTIPROTOCOL = 1;
 const ROUTE_REFRESH = 2;
 const EXTENDED_NEXT_HOP = 5;
-const WIDE_ASN = 65;
+const FOUR_BYTE_ASN = 65;
 const UNICAST = 1;
 const AFI: Readonly<Record<Family, number>> = { ipv4: 1, ipv6: 2 };
 /** An entry of the extended next hop capability: IPv4 unicast routes with IPv6 next hops. */
@@ -36,16 +36,16 @@ export function familyOf(afi: number, safi: number): Family | null {
   return afi === AFI.ipv4 ? 'ipv4' : afi === AFI.ipv6 ? 'ipv6' : null;
 }
 
-/** AFI and SAFI, with one byte between them where the format has one. */
+/** Encodes AFI and SAFI. `between` is the reserved byte that some formats put between them. */
 export function familyBytes(family: Family, between: readonly number[] = []): number[] {
   return [0, AFI[family], ...between, UNICAST];
 }
 
-/** The body, without the header that all messages have. */
-export function openBody({ asn, holdSeconds, routerId, families, extendedNextHop }: Omit<Open, 'wide'>): Buffer {
+/** Encodes the body of an OPEN message, without the common header. */
+export function openBody({ asn, holdSeconds, routerId, families, extendedNextHop }: Omit<Open, 'fourByteAsn'>): Buffer {
   const capabilities = families.flatMap((family) => [MULTIPROTOCOL, 4, ...familyBytes(family, [0])]);
   if (extendedNextHop) capabilities.push(EXTENDED_NEXT_HOP, IPV4_VIA_IPV6.length, ...IPV4_VIA_IPV6);
-  capabilities.push(ROUTE_REFRESH, 0, WIDE_ASN, 4);
+  capabilities.push(ROUTE_REFRESH, 0, FOUR_BYTE_ASN, 4);
   const length = capabilities.length + 4;
   const body = Buffer.alloc(FIXED_BYTES + 2 + length);
   body.writeUInt8(VERSION, 0);
@@ -57,28 +57,28 @@ export function openBody({ asn, holdSeconds, routerId, families, extendedNextHop
   return body;
 }
 
-/** Takes any bytes; what is wrong with them, or what they say. */
-export function readOpen(body: Buffer): Open | Fault {
-  if (body.length < FIXED_BYTES) return fault(OPEN);
-  if (body.readUInt8(0) !== VERSION) return fault(OPEN, 1, Buffer.from([0, VERSION]));
+/** Parses the body of an OPEN message. Returns an error if it is malformed or unacceptable. */
+export function readOpen(body: Buffer): Open | BgpError {
+  if (body.length < FIXED_BYTES) return bgpError(OPEN);
+  if (body.readUInt8(0) !== VERSION) return bgpError(OPEN, 1, Buffer.from([0, VERSION]));
   const parameters = parametersOf(body);
-  if (parameters === null) return fault(OPEN);
+  if (parameters === null) return bgpError(OPEN);
   let asn = body.readUInt16BE(1);
-  let wide = false;
+  let fourByteAsn = false;
   let multiprotocol = false;
   let extendedNextHop = false;
   const families = new Set<Family>();
   for (const { code, value } of parameters) {
-    if (code !== CAPABILITIES) return fault(OPEN, 4);
+    if (code !== CAPABILITIES) return bgpError(OPEN, 4);
     const capabilities = items(value, 1);
-    if (capabilities === null) return fault(OPEN);
+    if (capabilities === null) return bgpError(OPEN);
     for (const capability of capabilities) {
-      if (capability.code === WIDE_ASN) {
-        if (capability.value.length !== 4) return fault(OPEN);
+      if (capability.code === FOUR_BYTE_ASN) {
+        if (capability.value.length !== 4) return bgpError(OPEN);
         asn = capability.value.readUInt32BE(0);
-        wide = true;
+        fourByteAsn = true;
       } else if (capability.code === MULTIPROTOCOL) {
-        if (capability.value.length !== 4) return fault(OPEN);
+        if (capability.value.length !== 4) return bgpError(OPEN);
         multiprotocol = true;
         const family = familyOf(capability.value.readUInt16BE(0), capability.value.readUInt8(3));
         if (family !== null) families.add(family);
@@ -88,9 +88,16 @@ export function readOpen(body: Buffer): Open | Fault {
     }
   }
   const holdSeconds = body.readUInt16BE(3);
-  if (holdSeconds === 1 || holdSeconds === 2) return fault(OPEN, 6);
+  if (holdSeconds === 1 || holdSeconds === 2) return bgpError(OPEN, 6);
   const routerId = body.readUInt32BE(5);
-  return { asn, holdSeconds, routerId, families: multiprotocol ? [...families] : ['ipv4'], extendedNextHop, wide };
+  return {
+    asn,
+    holdSeconds,
+    routerId,
+    families: multiprotocol ? [...families] : ['ipv4'],
+    extendedNextHop,
+    fourByteAsn,
+  };
 }
 
 function hasEntry(list: Buffer, entry: Buffer): boolean {
@@ -99,15 +106,15 @@ function hasEntry(list: Buffer, entry: Buffer): boolean {
   return false;
 }
 
-/** What an OPEN must say to be that of the neighbor; null: it is. */
-export function judgeOpen(
+/** Checks the AS number and router ID of the neighbor's OPEN. Returns null if they are acceptable. */
+export function validateOpen(
   open: Open,
-  expected: { readonly asn: number; readonly own: Omit<Open, 'wide'> },
-): Fault | null {
-  if (open.asn !== expected.asn) return fault(OPEN, 2);
+  expected: { readonly asn: number; readonly own: Omit<Open, 'fourByteAsn'> },
+): BgpError | null {
+  if (open.asn !== expected.asn) return bgpError(OPEN, 2);
   const { own } = expected;
-  // Only within an AS must router IDs differ (RFC 6286).
-  if (open.routerId === 0 || (open.asn === own.asn && open.routerId === own.routerId)) return fault(OPEN, 3);
+  // Router IDs need to be unique only within an AS (RFC 6286).
+  if (open.routerId === 0 || (open.asn === own.asn && open.routerId === own.routerId)) return bgpError(OPEN, 3);
   return null;
 }
 
@@ -118,7 +125,7 @@ interface Item {
 
 function parametersOf(body: Buffer): Item[] | null {
   const length = body.readUInt8(9);
-  // RFC 9072: what has more than 255 bytes of parameters says so in place of the first one.
+  // RFC 9072: a first parameter type of 255 selects the extended format, which allows more than 255 bytes.
   if (length !== 0 && body[FIXED_BYTES] === EXTENDED) {
     const start = FIXED_BYTES + 3;
     if (body.length < start || body.readUInt16BE(FIXED_BYTES + 1) !== body.length - start) return null;
@@ -127,7 +134,7 @@ function parametersOf(body: Buffer): Item[] | null {
   return length === body.length - FIXED_BYTES ? items(body.subarray(FIXED_BYTES), 1) : null;
 }
 
-/** Code, length, value, one after the other; null where a length is too long. */
+/** Parses a sequence of type-length-value items. Returns null if one is truncated. */
 function items(bytes: Buffer, lengthBytes: 1 | 2): Item[] | null {
   const found: Item[] = [];
   for (let at = 0; at < bytes.length; ) {

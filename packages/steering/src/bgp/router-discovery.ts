@@ -1,6 +1,7 @@
 /**
- * Finds the link-local address of the router on a point-to-point link from its router advertisements (RFC 4861), for unnumbered
- * peering. The node sends advertisements too, because routers such as FRR accept a session only from an address learned that way.
+ * Finds the link-local address of the router on a point-to-point link from its router advertisements (RFC 4861), for
+ * unnumbered peering. The node sends advertisements too, because routers such as FRR accept a session only from an
+ * address learned that way.
  */
 import { networkInterfaces } from 'node:os';
 import { errorText } from '@flotilla/shared';
@@ -27,9 +28,9 @@ const ADVERTISEMENT_FILTER = [
 
 export interface DiscoveryOptions {
   readonly interface: string;
-  /** False while a session is established: the address is kept, and no socket inspects the traffic. */
+  /** Returns false while a session is established. The address is then kept, and no socket inspects the traffic. */
   readonly isSearching: () => boolean;
-  /** `router` has changed. */
+  /** Called when `router` changes. */
   readonly onRouter: () => void;
 }
 
@@ -50,7 +51,7 @@ export class RouterDiscovery {
     return this.#router;
   }
 
-  /** Why no router is known. */
+  /** The message to report while no router is known. */
   get problem(): string {
     const { interface: name } = this.#options;
     return (
@@ -110,7 +111,7 @@ export class RouterDiscovery {
       socket.setOption(IPPROTO_IPV6, IPV6_MULTICAST_HOPS, HOP_LIMIT);
       socket.setOption(IPPROTO_IPV6, IPV6_MULTICAST_LOOP, 0);
       socket.bind(ipSocketAddress(own.address, 0, own.scopeid));
-      // All fields are 0. With a router lifetime of 0, no host takes this node for its gateway.
+      // All fields are 0. A router lifetime of 0 keeps hosts from using this node as their gateway.
       send(ROUTER_ADVERTISEMENT, ADVERTISEMENT_BYTES, 'ff02::1');
       if (isSearching) send(ROUTER_SOLICITATION, 8, 'ff02::2');
     } finally {
@@ -120,8 +121,9 @@ export class RouterDiscovery {
   }
 
   /**
-   * A packet socket, because it returns the IPv6 header with the sender's address. It stays open during a search: closing
-   * one blocks for tens of milliseconds. Binding it again follows an interface that was created again.
+   * Listens on a packet socket, which returns the IPv6 header with the sender's address. The socket stays open during a
+   * search, because closing it blocks for tens of milliseconds. It is rebound each time,
+   * in case the interface was recreated.
    */
   #listen(interfaceIndex: number): void {
     if (this.#listener === null) {

@@ -1,4 +1,7 @@
-/** Sessions against any bytes: what is wrong gets the NOTIFICATION that the RFCs name, and nothing makes the speaker fail. */
+/**
+ * Tests the BGP state machine with arbitrary input. Errors must produce the NOTIFICATION that the RFCs specify,
+ * and never throw.
+ */
 import fc from 'fast-check';
 import { describe, expect, it, test } from 'vitest';
 import { MESSAGE_MAX_BYTES } from './limits.ts';
@@ -6,7 +9,7 @@ import { message, readMessages } from './messages.ts';
 import { type Open, openBody } from './open.ts';
 import { beginSession, nextMs, receive, type SessionState, type Step, tick } from './session.ts';
 
-const own: Omit<Open, 'wide'> = {
+const own: Omit<Open, 'fourByteAsn'> = {
   asn: 4_200_000_001,
   holdSeconds: 9,
   routerId: 1,
@@ -24,7 +27,7 @@ const established = receive(confirming, keepalive, 0).state;
 const phases: Readonly<Record<SessionState['phase'], SessionState>> = { opening, confirming, established };
 
 /** Code and subcode of the NOTIFICATION that a step ends with. */
-function refusal({ send }: Step): string {
+function notificationCode({ send }: Step): string {
   const last = send.at(-1);
   return last?.readUInt8(18) === 3 ? `${last.readUInt8(19)}/${last.readUInt8(20)}` : '';
 }
@@ -35,52 +38,52 @@ function changed(bytes: Buffer, at: number, ...values: number[]): Buffer {
   return copy;
 }
 
-test('a session is established when both sides have agreed, with the shorter hold time', () => {
+test('establishes a BGP session after OPEN and KEEPALIVE, with the shorter hold time', () => {
   expect([opening.phase, confirming.phase, established.phase]).toEqual(['opening', 'confirming', 'established']);
-  expect(confirming.open).toEqual({ ...router, wide: true });
+  expect(confirming.open).toEqual({ ...router, fourByteAsn: true });
   expect(nextMs(established)).toBe(1_000);
   expect(tick(established, 1_000)).toMatchObject({ send: [keepalive], end: '' });
-  expect(refusal(tick(established, 3_000))).toBe('4/0');
+  expect(notificationCode(tick(established, 3_000))).toBe('4/0');
   const again = receive(established, update, 2_999).state;
   expect(tick(again, 5_000).end).toBe('');
 });
 
-test('a neighbor that sets the hold time to 0 may be silent for ever', () => {
-  const silent = receive(opening, message('open', openBody({ ...router, holdSeconds: 0 })), 0).state;
-  expect(nextMs(receive(silent, keepalive, 0).state)).toBe(Infinity);
+test('disables the hold timer if the neighbor sets the hold time to 0', () => {
+  const noHoldTimer = receive(opening, message('open', openBody({ ...router, holdSeconds: 0 })), 0).state;
+  expect(nextMs(receive(noHoldTimer, keepalive, 0).state)).toBe(Infinity);
 });
 
-describe('what is refused', () => {
+describe('invalid BGP messages', () => {
   const longOpen = (parameters: readonly number[]): Buffer => {
     const body = Buffer.from([...openBody(router).subarray(0, 9), parameters.length, ...parameters]);
     return message('open', body);
   };
   const cases: readonly [what: string, phase: SessionState['phase'], bytes: Buffer, code: string][] = [
-    ['no marker', 'established', changed(keepalive, 3, 0), '1/1'],
-    ['HTTP', 'opening', Buffer.from('GET / HTTP/1.1\r\n\r\n'), '1/1'],
-    ['a length below the header', 'established', changed(keepalive, 16, 0, 18), '1/2'],
-    ['a length above the longest message', 'established', changed(update, 16, 0x10, 0x01), '1/2'],
+    ['a message without a marker', 'established', changed(keepalive, 3, 0), '1/1'],
+    ['an HTTP request', 'opening', Buffer.from('GET / HTTP/1.1\r\n\r\n'), '1/1'],
+    ['a length shorter than the header', 'established', changed(keepalive, 16, 0, 18), '1/2'],
+    ['a length above the maximum', 'established', changed(update, 16, 0x10, 0x01), '1/2'],
     ['a KEEPALIVE with a body', 'established', message('keepalive', Buffer.alloc(1)), '1/2'],
-    ['an unknown type', 'established', changed(keepalive, 18, 9), '1/3'],
-    ['another version', 'opening', changed(open, 19, 3), '2/1'],
-    ['another AS', 'opening', message('open', openBody({ ...router, asn: 65_001 })), '2/2'],
-    ['no router ID', 'opening', message('open', openBody({ ...router, routerId: 0 })), '2/3'],
+    ['an unknown message type', 'established', changed(keepalive, 18, 9), '1/3'],
+    ['an unsupported version', 'opening', changed(open, 19, 3), '2/1'],
+    ['an unexpected AS number', 'opening', message('open', openBody({ ...router, asn: 65_001 })), '2/2'],
+    ['a router ID of 0', 'opening', message('open', openBody({ ...router, routerId: 0 })), '2/3'],
     ['an unknown parameter', 'opening', longOpen([1, 0]), '2/4'],
     ['a hold time of 2 s', 'opening', message('open', openBody({ ...router, holdSeconds: 2 })), '2/6'],
     ['a capability that is longer than its parameter', 'opening', longOpen([2, 2, 65, 4]), '2/0'],
     ['parameters that are longer than the message', 'opening', changed(open, 28, 200), '2/0'],
     ['a KEEPALIVE before the OPEN', 'opening', keepalive, '5/1'],
-    ['routes before the KEEPALIVE', 'confirming', update, '5/2'],
+    ['an UPDATE before the KEEPALIVE', 'confirming', update, '5/2'],
     ['a second OPEN', 'established', open, '5/3'],
   ];
-  it.each(cases)('%s', (_, phase, bytes, code) => {
+  it.each(cases)('rejects %s with a NOTIFICATION', (_, phase, bytes, code) => {
     const step = receive(phases[phase], bytes, 0);
-    expect(refusal(step)).toBe(code);
+    expect(notificationCode(step)).toBe(code);
     expect(step.end).toMatch(/^this node ended the session: /);
   });
 });
 
-test('the reason of a neighbor is told without control characters', () => {
+test("reports the neighbor's shutdown reason without control characters", () => {
   const text = Buffer.from('back at 6\u001b[2J\n');
   const body = Buffer.from([6, 2, text.length, ...text]);
   const { send, end } = receive(established, message('notification', body), 0);
@@ -88,10 +91,10 @@ test('the reason of a neighbor is told without control characters', () => {
   expect(end).toBe('the neighbor ended the session: session closed: administrative shutdown ("back at 6 [2J")');
 });
 
-test('more than 255 bytes of parameters are read (RFC 9072)', () => {
+test('parses an OPEN with more than 255 bytes of parameters (RFC 9072)', () => {
   const unknown = [70, 200, ...Array.from({ length: 200 }, () => 7)];
-  const wide = [65, 4, 0, 0, 0xfd, 0xe8];
-  const capabilities = [...unknown, ...unknown, ...wide];
+  const fourByteAsn = [65, 4, 0, 0, 0xfd, 0xe8];
+  const capabilities = [...unknown, ...unknown, ...fourByteAsn];
   const sized = (length: number): number[] => [length >>> 8, length & 0xff];
   const parameters = [2, ...sized(capabilities.length), ...capabilities];
   const fixed = openBody({ ...router, asn: 1 }).subarray(0, 9);
@@ -100,7 +103,7 @@ test('more than 255 bytes of parameters are read (RFC 9072)', () => {
   expect([phase, read?.asn, read?.families]).toEqual(['confirming', 65_000, ['ipv4']]);
 });
 
-const someMessage = fc.oneof(
+const anyMessage = fc.oneof(
   fc.constantFrom(open, keepalive, update, message('refresh', Buffer.from([0, 1, 0, 1]))),
   fc.uint8Array({ minLength: 4, maxLength: MESSAGE_MAX_BYTES - 19 }).map((body) => message('update', body)),
   fc.uint8Array({ maxLength: 80 }).map((body) => message('open', body)),
@@ -109,21 +112,21 @@ const someMessage = fc.oneof(
 );
 const anyPhase = fc.constantFrom(...Object.values(phases));
 
-test('any bytes, in any pieces, give the same end, and never a failure', () => {
+test('never throws on arbitrary bytes, and gives the same result however they are split', () => {
   fc.assert(
-    fc.property(anyPhase, fc.array(someMessage, { maxLength: 12 }), fc.array(fc.nat(5_000)), (start, parts, cuts) => {
+    fc.property(anyPhase, fc.array(anyMessage, { maxLength: 12 }), fc.array(fc.nat(5_000)), (start, parts, cuts) => {
       const bytes = Buffer.concat(parts);
       const whole = receive(start, bytes, 0);
       expect(whole.state.rest.length).toBeLessThan(MESSAGE_MAX_BYTES);
-      for (const sent of whole.send) expect(readMessages(sent)).toMatchObject({ messages: [{}], fault: null });
+      for (const sent of whole.send) expect(readMessages(sent)).toMatchObject({ messages: [{}], error: null });
       const isRefused = whole.end.startsWith('this node');
-      expect(refusal(whole)).toMatch(isRefused ? /^(1\/[123]|2\/[012346]|5\/[123])$/ : /^$/);
+      expect(notificationCode(whole)).toMatch(isRefused ? /^(1\/[123]|2\/[012346]|5\/[123])$/ : /^$/);
 
       let state = start;
       let end = '';
-      const places = [...cuts.filter((cut) => cut < bytes.length).sort((a, b) => a - b), bytes.length];
+      const offsets = [...cuts.filter((cut) => cut < bytes.length).sort((a, b) => a - b), bytes.length];
       let from = 0;
-      for (const to of places) {
+      for (const to of offsets) {
         if (end !== '') break;
         ({ state, end } = receive(state, bytes.subarray(from, to), 0));
         from = to;

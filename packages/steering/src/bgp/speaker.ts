@@ -2,7 +2,7 @@
 import { networkInterfaces } from 'node:os';
 import type { BgpConfig, BgpNeighborStatus } from '@flotilla/shared';
 import type { Announcement } from './connection.ts';
-import { CEASE_CONFIGURATION, CEASE_DECONFIGURED, CEASE_SHUTDOWN } from './fault.ts';
+import { CEASE_CONFIGURATION, CEASE_DECONFIGURED, CEASE_SHUTDOWN } from './errors.ts';
 import { Neighbor, type NeighborOptions } from './neighbor.ts';
 import type { Interfaces } from './next-hop.ts';
 import type { Route } from './routes.ts';
@@ -11,7 +11,7 @@ export type SpeakerOptions = Pick<NeighborOptions, 'node' | 'isVirtual' | 'onCha
 
 export class Speaker {
   readonly #options: SpeakerOptions;
-  /** The key has everything that a session depends on, so a change of it starts a new session. */
+  /** The neighbors, keyed by all settings that a session depends on. Changing one of them starts a new session. */
   #neighbors = new Map<string, Neighbor>();
   #announcement: Announcement = {
     routes: [],
@@ -23,7 +23,10 @@ export class Speaker {
     this.#options = options;
   }
 
-  /** `bgp` has only the neighbors of this node. Changed attributes are sent with the next `announce`. */
+  /**
+   * Adds and removes sessions. `bgp` lists only this node's neighbors.
+   * Changed attributes are sent by the next `announce`.
+   */
   configure(bgp: BgpConfig | null): void {
     const previous = this.#neighbors;
     this.#neighbors = bgp === null ? new Map() : this.#neighborsFor(bgp, previous);

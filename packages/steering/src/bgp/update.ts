@@ -1,4 +1,4 @@
-/** UPDATE messages: single addresses with what routers need to know of them (RFC 4271, 4760, 1997, 8092, 6793). */
+/** Encodes BGP UPDATE messages for host routes (RFC 4271, 4760, 1997, 8092, 6793). */
 import { isIPv6 } from 'node:net';
 import { addressBytes } from '@flotilla/shared/runtime';
 import { isLinkLocal } from '../system/ip.ts';
@@ -8,7 +8,7 @@ import { AS_TRANS, type Family, familyBytes } from './open.ts';
 
 /** The configured attributes of this node's routes. */
 export interface RouteAttributes {
-  /** `65010:100`, or `65010:1:100` for large ones. */
+  /** Standard communities such as `65010:100`, or large ones such as `65010:1:100`. */
   readonly communities: readonly string[];
   readonly med: number | null;
   readonly localPreference: number;
@@ -17,12 +17,12 @@ export interface RouteAttributes {
 }
 
 /** Everything but the next hop that determines the attributes of a route in one session. */
-export interface Terms extends RouteAttributes {
+export interface SessionAttributes extends RouteAttributes {
   readonly asn: number;
-  /** The neighbor belongs to the same AS. */
+  /** Whether the neighbor is in the same AS (iBGP). */
   readonly internal: boolean;
-  /** It reads 4-byte AS numbers. */
-  readonly wide: boolean;
+  /** Whether the neighbor supports 4-byte AS numbers. */
+  readonly fourByteAsn: boolean;
 }
 
 export const GRACEFUL_SHUTDOWN = '65535:0';
@@ -40,7 +40,7 @@ const CODES = {
   communities: 8,
   reachable: 14,
   unreachable: 15,
-  wideAsPath: 17,
+  as4Path: 17,
   largeCommunities: 32,
 } as const;
 
@@ -48,41 +48,41 @@ export function familyOfIp(ip: string): Family {
   return isIPv6(ip) ? 'ipv6' : 'ipv4';
 }
 
-/** Addresses of one family. IPv4 addresses may have an IPv6 next hop (RFC 8950). */
-export function announce(ips: readonly string[], nextHop: string, terms: Terms): Buffer[] {
+/** Encodes announcements for addresses of one family. IPv4 addresses may have an IPv6 next hop (RFC 8950). */
+export function announce(ips: readonly string[], nextHop: string, attrs: SessionAttributes): Buffer[] {
   const isMultiprotocol = isIPv6(nextHop);
-  // The field for the global address cannot be left out. Routers expect a link-local address in both (RFC 2545 section 3).
+  // The global address field is mandatory, so routers expect a link-local next hop in both fields (RFC 2545 section 3).
   const hop = isLinkLocal(nextHop) ? [...addressBytes(nextHop), ...addressBytes(nextHop)] : [...addressBytes(nextHop)];
-  return chunks(ips).map((some) => {
-    const networks = some.flatMap(hostNetwork);
-    const reachable = [...familyBytes(familyOfIp(some[0] ?? '')), hop.length, ...hop, 0, ...networks];
+  return chunks(ips).map((chunk) => {
+    const networks = chunk.flatMap(hostNetwork);
+    const reachable = [...familyBytes(familyOfIp(chunk[0] ?? '')), hop.length, ...hop, 0, ...networks];
     return update({
       attributes: [
-        // First, as RFC 7606 requires.
+        // RFC 7606 requires MP_REACH_NLRI to be the first attribute.
         ...(isMultiprotocol ? attribute(CODES.reachable, OPTIONAL, reachable) : []),
         ...attribute(CODES.origin, TRANSITIVE, [0]),
-        ...asPath(terms),
+        ...asPath(attrs),
         ...(isMultiprotocol ? [] : attribute(CODES.nextHop, TRANSITIVE, hop)),
-        ...(terms.med === null ? [] : attribute(CODES.med, OPTIONAL, uint32(terms.med))),
-        ...(terms.internal ? attribute(CODES.localPreference, TRANSITIVE, uint32(preference(terms))) : []),
-        ...communities(terms),
+        ...(attrs.med === null ? [] : attribute(CODES.med, OPTIONAL, uint32(attrs.med))),
+        ...(attrs.internal ? attribute(CODES.localPreference, TRANSITIVE, uint32(preference(attrs))) : []),
+        ...communities(attrs),
       ],
       networks: isMultiprotocol ? [] : networks,
     });
   });
 }
 
-/** Addresses of one family. */
+/** Encodes withdrawals for addresses of one family. */
 export function withdraw(ips: readonly string[], family: Family): Buffer[] {
-  return chunks(ips).map((some) => {
-    const networks = some.flatMap(hostNetwork);
+  return chunks(ips).map((chunk) => {
+    const networks = chunk.flatMap(hostNetwork);
     if (family === 'ipv4') return update({ withdrawn: networks });
     return update({ attributes: attribute(CODES.unreachable, OPTIONAL, [...familyBytes('ipv6'), ...networks]) });
   });
 }
 
-/** Says that all routes were sent (RFC 4724). */
-export function endOfRoutes(family: Family): Buffer {
+/** Encodes the End-of-RIB marker, which signals that all routes have been sent (RFC 4724). */
+export function endOfRib(family: Family): Buffer {
   return family === 'ipv4'
     ? update({})
     : update({ attributes: attribute(CODES.unreachable, OPTIONAL, familyBytes('ipv6')) });
@@ -104,25 +104,25 @@ function attribute(code: number, flags: number, value: readonly number[]): numbe
   return [flags, code, value.length, ...value];
 }
 
-function asPath({ asn, internal, wide, prependCount }: Terms): number[] {
+function asPath({ asn, internal, fourByteAsn, prependCount }: SessionAttributes): number[] {
   if (internal) return attribute(CODES.asPath, TRANSITIVE, []);
   const length = 1 + prependCount;
   const sequence = (bytes: number[]): number[] => [AS_SEQUENCE, length, ...Array.from({ length }, () => bytes).flat()];
-  if (wide) return attribute(CODES.asPath, TRANSITIVE, sequence(uint32(asn)));
+  if (fourByteAsn) return attribute(CODES.asPath, TRANSITIVE, sequence(uint32(asn)));
   if (asn <= 0xffff) return attribute(CODES.asPath, TRANSITIVE, sequence(uint16(asn)));
   return [
     ...attribute(CODES.asPath, TRANSITIVE, sequence(uint16(AS_TRANS))),
-    ...attribute(CODES.wideAsPath, OPTIONAL | TRANSITIVE, sequence(uint32(asn))),
+    ...attribute(CODES.as4Path, OPTIONAL | TRANSITIVE, sequence(uint32(asn))),
   ];
 }
 
-/** Within an AS this is what makes others prefer another way (RFC 8326). */
-function preference(terms: Terms): number {
-  return terms.communities.includes(GRACEFUL_SHUTDOWN) ? 0 : terms.localPreference;
+/** Within an AS, a local preference of 0 is what makes routers avoid a route in graceful shutdown (RFC 8326). */
+function preference(attrs: SessionAttributes): number {
+  return attrs.communities.includes(GRACEFUL_SHUTDOWN) ? 0 : attrs.localPreference;
 }
 
-function communities(terms: Terms): number[] {
-  const parts = terms.communities.map((text) => text.split(':').map(Number));
+function communities(attrs: SessionAttributes): number[] {
+  const parts = attrs.communities.map((text) => text.split(':').map(Number));
   const normal = parts.filter(({ length }) => length === 2).flatMap((numbers) => numbers.flatMap(uint16));
   const large = parts.filter(({ length }) => length === 3).flatMap((numbers) => numbers.flatMap(uint32));
   return [

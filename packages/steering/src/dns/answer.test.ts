@@ -1,4 +1,4 @@
-/** Answers by RFC, read with another implementation. */
+/** Checks DNS responses against the RFCs, decoding them with an independent implementation. */
 import type { DnsEndpoint, DnsView } from '@flotilla/shared';
 import { AUTHORITATIVE_ANSWER, decode, encode, type Packet, type Question, TRUNCATED_RESPONSE } from 'dns-packet';
 import { describe, expect, it } from 'vitest';
@@ -38,7 +38,7 @@ const SETS: DnsView['sets'] = {
     endpoint('main', '192.0.2.10', { available: false }),
     endpoint('backup', '2001:db8::10', { priority: 1 }),
   ],
-  dangling: [endpoint('alias', `nobody.${ZONE}`)],
+  dangling: [endpoint('alias', `missing.${ZONE}`)],
   alias: [endpoint('alias', `www.${ZONE}`)],
   loop: [endpoint('alias', `loop.${ZONE}`)],
   many: Array.from({ length: 100 }, (_, at) => endpoint(`b${at}`, `192.0.2.${at}`, { port: 80 })),
@@ -93,25 +93,25 @@ function send(message: Buffer, more: Partial<Parameters<typeof answerQuery>[1]> 
   return answerQuery(message, { zones, overTcp: false, node: 'n1', random, ...more });
 }
 
-function question(first: string, type: string, more: Partial<Packet> = {}): Buffer {
+function encodeQuery(first: string, type: string, more: Partial<Packet> = {}): Buffer {
   const full = first === '@' ? ZONE : first.endsWith('.') ? first.slice(0, -1) : `${first}.${ZONE}`;
   return encode({ type: 'query', id: 7, questions: [{ name: full, type } as Question], ...more });
 }
 
-/** With the code as a number: that of EDNS included. */
-function ask(first: string, type: string, more: Partial<Packet> = {}, options = {}) {
-  const bytes = send(question(first, type, more), options);
+/** Sends a query and decodes the response. `rcode` is numeric and includes the extended bits from EDNS. */
+function query(first: string, type: string, more: Partial<Packet> = {}, options = {}) {
+  const bytes = send(encodeQuery(first, type, more), options);
   if (bytes === null) throw new Error('no answer');
   const packet = decode(bytes);
-  const opt = packet.additionals?.find((one) => one.type === 'OPT');
+  const opt = packet.additionals?.find((record) => record.type === 'OPT');
   return {
     ...packet,
     bytes,
     opt,
     rcode: ((bytes[3] ?? 0) & 0x0f) | ((opt?.type === 'OPT' ? opt.extendedRcode : 0) << 4),
-    isOurs: ((packet.flags ?? 0) & AUTHORITATIVE_ANSWER) !== 0,
-    isCut: ((packet.flags ?? 0) & TRUNCATED_RESPONSE) !== 0,
-    data: (packet.answers ?? []).map((one) => ('data' in one ? one.data : null)),
+    isAuthoritative: ((packet.flags ?? 0) & AUTHORITATIVE_ANSWER) !== 0,
+    isTruncated: ((packet.flags ?? 0) & TRUNCATED_RESPONSE) !== 0,
+    data: (packet.answers ?? []).map((record) => ('data' in record ? record.data : null)),
   };
 }
 
@@ -120,27 +120,27 @@ const EDNS = { type: 'OPT', name: '.', udpPayloadSize: 4_096, flags: 0, options:
 >[0];
 
 describe('answers', () => {
-  it('has the addresses of available nodes, with a low TTL, from an authority', () => {
-    const { data, isOurs, answers, rcode, id } = ask('www', 'A');
+  it('answers authoritatively with the addresses of available nodes and a low TTL', () => {
+    const { data, isAuthoritative, answers, rcode, id } = query('www', 'A');
     expect(new Set(data)).toEqual(new Set(['192.0.2.1', '192.0.2.2']));
-    expect({ id, rcode, isOurs, ttl: answers?.map((one) => 'ttl' in one && one.ttl) }).toEqual({
+    expect({ id, rcode, isAuthoritative, ttl: answers?.map((record) => 'ttl' in record && record.ttl) }).toEqual({
       id: 7,
       rcode: 0,
-      isOurs: true,
+      isAuthoritative: true,
       ttl: [10, 10],
     });
-    expect(ask('www', 'AAAA').data).toEqual(['2001:db8::1']);
+    expect(query('www', 'AAAA').data).toEqual(['2001:db8::1']);
   });
 
-  it('keeps the case of the question, and compares without it (RFC 4343)', () => {
-    const { questions, answers } = ask('wWw.Lb.eXample.cOM.', 'A');
+  it('matches names case-insensitively and preserves the case of the question (RFC 4343)', () => {
+    const { questions, answers } = query('wWw.Lb.eXample.cOM.', 'A');
     expect(questions?.[0]?.name).toBe('wWw.Lb.eXample.cOM');
     expect(answers?.[0]?.name).toBe('wWw.Lb.eXample.cOM');
   });
 
-  it('tells a missing name from a missing type, both with the SOA record (RFC 2308)', () => {
-    const missing = ask('nobody', 'A');
-    const empty = ask('www', 'TXT');
+  it('returns NXDOMAIN for a missing name and NODATA for a missing type, both with the SOA (RFC 2308)', () => {
+    const missing = query('missing', 'A');
+    const empty = query('www', 'TXT');
     expect([missing.rcode, empty.rcode]).toEqual([3, 0]);
     for (const { authorities, answers } of [missing, empty]) {
       expect(answers).toEqual([]);
@@ -148,79 +148,84 @@ describe('answers', () => {
     }
   });
 
-  it('has an empty answer for names that only others are below (RFC 8020)', () => {
-    expect([ask('ns', 'A').rcode, ask('apps', 'A').rcode, ask('_tcp.www', 'SRV').rcode]).toEqual([0, 0, 0]);
+  it('returns NODATA for empty non-terminals (RFC 8020)', () => {
+    expect([query('ns', 'A').rcode, query('apps', 'A').rcode, query('_tcp.www', 'SRV').rcode]).toEqual([0, 0, 0]);
   });
 
-  it('has SOA and NS records, with the addresses of the name servers', () => {
-    const [soa] = ask('@', 'SOA').data;
+  it('returns SOA and NS records, with the addresses of the name servers', () => {
+    const [soa] = query('@', 'SOA').data;
     expect(soa).toMatchObject({ mname: `n1.ns.${ZONE}`, rname: 'jane\\.doe.example.com', serial: 4_294_967_295 });
-    const { data, additionals } = ask('@', 'NS');
+    const { data, additionals } = query('@', 'NS');
     expect(data).toEqual([`n1.ns.${ZONE}`]);
     expect(additionals).toMatchObject([{ type: 'A', name: `n1.ns.${ZONE}`, data: '192.0.2.1' }]);
   });
 
-  it('follows aliases inside its zones, and stops at loops', () => {
-    const { answers, rcode } = ask('shop', 'A');
+  it('follows CNAME records within its zones, and stops at loops', () => {
+    const { answers, rcode } = query('shop', 'A');
     expect(answers?.map(({ type }) => type)).toEqual(['CNAME', 'A', 'A']);
     expect(answers?.[1]?.name).toBe(`www.${ZONE}`);
     expect(rcode).toBe(0);
-    expect(ask('shop', 'CNAME').data).toEqual([`www.${ZONE}`]);
-    expect(ask('loop', 'A').data).toEqual([`loop.${ZONE}`]);
+    expect(query('shop', 'CNAME').data).toEqual([`www.${ZONE}`]);
+    expect(query('loop', 'A').data).toEqual([`loop.${ZONE}`]);
   });
 
-  it('has a CNAME where only host names are left, but never for the zone itself', () => {
-    expect(ask('fallback', 'A').data).toEqual(['spare.example.net']);
-    expect(ask('@', 'A').data).toEqual(['192.0.2.10']);
+  it('returns a CNAME if only host names are available, except at the zone apex', () => {
+    expect(query('fallback', 'A').data).toEqual(['spare.example.net']);
+    expect(query('@', 'A').data).toEqual(['192.0.2.10']);
   });
 
-  it('chooses the priority before the address family', () => {
-    expect(ask('families', 'A').data).toEqual(['192.0.2.10']);
-    expect(ask('families', 'AAAA')).toMatchObject({ rcode: 0, data: [] });
-    expect(ask('failed-over', 'A')).toMatchObject({ rcode: 0, data: [] });
-    expect(ask('failed-over', 'AAAA').data).toEqual(['2001:db8::10']);
+  it('selects DNS endpoints by priority before filtering by address family', () => {
+    expect(query('families', 'A').data).toEqual(['192.0.2.10']);
+    expect(query('families', 'AAAA')).toMatchObject({ rcode: 0, data: [] });
+    expect(query('failed-over', 'A')).toMatchObject({ rcode: 0, data: [] });
+    expect(query('failed-over', 'AAAA').data).toEqual(['2001:db8::10']);
   });
 
   it('splits a long text into strings of 255 bytes within one TXT record', () => {
-    const texts = ask('text', 'TXT', { additionals: [EDNS] }).data as Buffer[][];
+    const texts = query('text', 'TXT', { additionals: [EDNS] }).data as Buffer[][];
     const lengths = new Map(texts.map((parts) => [Buffer.concat(parts).toString(), parts.map(({ length }) => length)]));
     expect(Object.fromEntries(lengths)).toEqual({ [LONG_TEXT]: [255, 255], '': [0], 'a "b" \\c': [8] });
-    expect(ask('text', 'TXT').isCut).toBe(true);
-    expect(ask('text', 'A')).toMatchObject({ rcode: 0, data: [] });
+    expect(query('text', 'TXT').isTruncated).toBe(true);
+    expect(query('text', 'A')).toMatchObject({ rcode: 0, data: [] });
   });
 
   it('returns CAA records, and no CNAME for a name that has them', () => {
-    expect(ask('policy', 'CAA').data).toMatchObject(CAA);
-    expect(ask('policy', 'A').data).toEqual(['192.0.2.10']);
+    expect(query('policy', 'CAA').data).toMatchObject(CAA);
+    expect(query('policy', 'A').data).toEqual(['192.0.2.10']);
   });
 
   it('answers ANY at a CNAME with the CNAME alone', () => {
-    expect(ask('shop', 'ANY').answers).toMatchObject([{ type: 'CNAME', data: `www.${ZONE}` }]);
+    expect(query('shop', 'ANY').answers).toMatchObject([{ type: 'CNAME', data: `www.${ZONE}` }]);
   });
 
-  it('has an empty answer for the names between nested zones', () => {
-    expect(ask('deep', 'A')).toMatchObject({ rcode: 0, authorities: [{ name: ZONE }] });
+  it('returns NODATA for names between nested zones', () => {
+    expect(query('deep', 'A')).toMatchObject({ rcode: 0, authorities: [{ name: ZONE }] });
   });
 
-  it('denies no name while its state is stale, and answers for the names that it knows', () => {
-    const stale = (first: string, type = 'A') => ask(first, type, { additionals: [EDNS] }, { isStale: true });
+  it('returns SERVFAIL instead of NXDOMAIN while stale, and still answers for known names', () => {
+    const stale = (first: string, type = 'A') => query(first, type, { additionals: [EDNS] }, { isStale: true });
     const notReady = { code: 15, data: Buffer.from([0, 14]) };
-    expect(stale('nobody')).toMatchObject({ rcode: 2, isOurs: false, authorities: [], opt: { options: [notReady] } });
-    expect(resultOf(stale('nobody').bytes)).toBe('servfail');
-    expect(ask('dangling', 'A').rcode).toBe(3);
-    expect(stale('dangling')).toMatchObject({ rcode: 0, data: [`nobody.${ZONE}`], authorities: [] });
-    expect(stale('families')).toMatchObject({ isOurs: true, data: ['192.0.2.10'] });
+    expect(stale('missing')).toMatchObject({
+      rcode: 2,
+      isAuthoritative: false,
+      authorities: [],
+      opt: { options: [notReady] },
+    });
+    expect(resultOf(stale('missing').bytes)).toBe('servfail');
+    expect(query('dangling', 'A').rcode).toBe(3);
+    expect(stale('dangling')).toMatchObject({ rcode: 0, data: [`missing.${ZONE}`], authorities: [] });
+    expect(stale('families')).toMatchObject({ isAuthoritative: true, data: ['192.0.2.10'] });
     expect(stale('families', 'AAAA')).toMatchObject({ rcode: 0, data: [] });
   });
 
-  it('lets a star stand for missing names at any depth (RFC 4592)', () => {
-    expect(ask('shop.apps', 'A').data.length).toBe(2);
-    const deep = ask('a.b.apps', 'A');
+  it('matches a wildcard against missing names at any depth (RFC 4592)', () => {
+    expect(query('shop.apps', 'A').data.length).toBe(2);
+    const deep = query('a.b.apps', 'A');
     expect(deep.answers?.[0]?.name).toBe(`a.b.apps.${ZONE}`);
   });
 
-  it('has SRV records of a service, and names for their targets', () => {
-    const { data, additionals } = ask('_http._tcp.api', 'SRV');
+  it('returns SRV records and resolves the names of their targets', () => {
+    const { data, additionals } = query('_http._tcp.api', 'SRV');
     expect(data).toEqual(
       expect.arrayContaining([
         { priority: 0, weight: 90, port: 8080, target: `a.api.${ZONE}` },
@@ -229,52 +234,52 @@ describe('answers', () => {
       ]),
     );
     expect(additionals?.length).toBe(2);
-    expect(ask('a.api', 'A').data).toEqual(['192.0.2.10']);
-    // A name does not go with the health of what it stands for.
-    expect(ask('n3.www', 'A').data).toEqual(['192.0.2.3']);
+    expect(query('a.api', 'A').data).toEqual(['192.0.2.10']);
+    // The name of an SRV target resolves even while the target is unavailable.
+    expect(query('n3.www', 'A').data).toEqual(['192.0.2.3']);
   });
 
-  it('does not tell everything at once (RFC 8482)', () => {
-    expect(ask('www', 'ANY').answers).toMatchObject([{ type: 'HINFO', data: { cpu: 'RFC8482', os: '' } }]);
-    expect(ask('nobody', 'ANY').rcode).toBe(3);
+  it('returns a minimal HINFO response to ANY queries (RFC 8482)', () => {
+    expect(query('www', 'ANY').answers).toMatchObject([{ type: 'HINFO', data: { cpu: 'RFC8482', os: '' } }]);
+    expect(query('missing', 'ANY').rcode).toBe(3);
   });
 });
 
-describe('what it does not answer', () => {
-  it('refuses other zones, other classes and transfers', () => {
-    expect(ask('www.example.org.', 'A')).toMatchObject({ rcode: 5, isOurs: false, answers: [] });
-    expect(ask('@', 'AXFR').rcode).toBe(5);
-    const chaos = question('www', 'TXT');
+describe('rejected queries', () => {
+  it('refuses queries for other zones, other classes and zone transfers', () => {
+    expect(query('www.example.org.', 'A')).toMatchObject({ rcode: 5, isAuthoritative: false, answers: [] });
+    expect(query('@', 'AXFR').rcode).toBe(5);
+    const chaos = encodeQuery('www', 'TXT');
     chaos.writeUInt16BE(3, chaos.length - 2);
     expect((send(chaos)?.[3] ?? 0) & 0x0f).toBe(5);
   });
 
-  it('says what it has not, and what is no query', () => {
+  it('returns NOTIMP for unsupported opcodes and FORMERR for malformed queries', () => {
     const code = (message: Buffer): number => (send(message)?.[3] ?? 0) & 0x0f;
-    const update = question('www', 'A');
+    const update = encodeQuery('www', 'A');
     update[2] = 5 << 3;
     expect(code(update)).toBe(4);
     const questions = [1, 2].map((at) => ({ name: `a${at}.${ZONE}`, type: 'A' }) as Question);
     expect(code(encode({ type: 'query', id: 1, questions }))).toBe(1);
     expect(code(encode({ type: 'query', id: 1, questions: [] }))).toBe(1);
-    expect(code(question('www', 'A').subarray(0, 20))).toBe(1);
+    expect(code(encodeQuery('www', 'A').subarray(0, 20))).toBe(1);
   });
 
-  it('never answers an answer, which would go on forever', () => {
-    const message = question('www', 'A');
+  it('ignores DNS responses and messages shorter than a header', () => {
+    const message = encodeQuery('www', 'A');
     message[2] = 0x80;
     expect(send(message)).toBeNull();
     expect(send(Buffer.alloc(11))).toBeNull();
   });
 
-  it.each([0x2e, 0xff])('repeats a label with the byte %i as it came, or resolvers would drop the answer', (byte) => {
-    const message = question('www', 'A');
+  it.each([0x2e, 0xff])('echoes a label that contains the byte %i unchanged', (byte) => {
+    const message = encodeQuery('www', 'A');
     message[14] = byte;
     expect(send(message)?.subarray(12, message.length)).toEqual(message.subarray(12));
   });
 
-  it('reads any bytes', () => {
-    const message = question('www', 'A', { additionals: [EDNS] });
+  it('responds to a query with any one byte corrupted, unless it looks like a response', () => {
+    const message = encodeQuery('www', 'A', { additionals: [EDNS] });
     for (let at = 0; at < message.length; at++)
       for (const value of [0, 1, 63, 64, 0xc0, 0xff]) {
         const bytes = Buffer.from(message);
@@ -287,34 +292,37 @@ describe('what it does not answer', () => {
   });
 });
 
-describe('size', () => {
-  it('says that an answer was cut where it is longer than the client takes, and has all of it over TCP', () => {
-    const plain = ask('_http._tcp.many', 'SRV');
-    expect(plain).toMatchObject({ isCut: true, answers: [], rcode: 0 });
-    const whole = ask('_http._tcp.many', 'SRV', {}, { overTcp: true });
-    expect(whole.isCut).toBe(false);
+describe('response size', () => {
+  it('truncates an oversized response over UDP, and returns it in full over TCP', () => {
+    const plain = query('_http._tcp.many', 'SRV');
+    expect(plain).toMatchObject({ isTruncated: true, answers: [], rcode: 0 });
+    const whole = query('_http._tcp.many', 'SRV', {}, { overTcp: true });
+    expect(whole.isTruncated).toBe(false);
     expect(whole.answers?.length).toBe(100);
   });
 
-  it.each([0, 512, 900, 1_232, 65_535])('stays under the size that the client says: %i', (udpPayloadSize) => {
-    const opt = { ...EDNS, udpPayloadSize } as typeof EDNS;
-    const { bytes, opt: own } = ask('_https._tcp.www', 'SRV', { additionals: [opt] });
-    expect(bytes.length).toBeLessThanOrEqual(Math.min(Math.max(udpPayloadSize, 512), UDP_MAX_BYTES));
-    expect(own).toMatchObject({ udpPayloadSize: UDP_MAX_BYTES });
-    // The response above fits every limit; this one fits none.
-    const large = ask('_http._tcp.many', 'SRV', { additionals: [opt] });
-    expect(large.isCut).toBe(true);
-    expect(large.bytes.length).toBeLessThanOrEqual(Math.min(Math.max(udpPayloadSize, 512), UDP_MAX_BYTES));
-  });
+  it.each([0, 512, 900, 1_232, 65_535])(
+    'keeps responses within an advertised UDP payload size of %i',
+    (udpPayloadSize) => {
+      const opt = { ...EDNS, udpPayloadSize } as typeof EDNS;
+      const { bytes, opt: own } = query('_https._tcp.www', 'SRV', { additionals: [opt] });
+      expect(bytes.length).toBeLessThanOrEqual(Math.min(Math.max(udpPayloadSize, 512), UDP_MAX_BYTES));
+      expect(own).toMatchObject({ udpPayloadSize: UDP_MAX_BYTES });
+      // The response above fits every limit; this one fits none.
+      const large = query('_http._tcp.many', 'SRV', { additionals: [opt] });
+      expect(large.isTruncated).toBe(true);
+      expect(large.bytes.length).toBeLessThanOrEqual(Math.min(Math.max(udpPayloadSize, 512), UDP_MAX_BYTES));
+    },
+  );
 
-  it('writes each name once', () => {
-    const { bytes } = ask('nobody', 'A');
+  it('compresses repeated names in a response', () => {
+    const { bytes } = query('missing', 'A');
     expect(bytes.toString('latin1').split('example').length).toBe(2);
   });
 
-  it('sends a client that asks too much to TCP, with no more bytes than it sent', () => {
+  it('sends a rate-limited client a truncated response no larger than its query', () => {
     const nsid = { ...EDNS, options: [{ code: 'NSID', data: Buffer.alloc(0) }] } as unknown as typeof EDNS;
-    const message = question('www', 'A', { additionals: [nsid] });
+    const message = encodeQuery('www', 'A', { additionals: [nsid] });
     const answer = send(message, { isLimited: true });
     expect(answer?.length).toBeLessThanOrEqual(message.length);
     expect(decode(answer ?? message)).toMatchObject({ answers: [] });
@@ -323,19 +331,19 @@ describe('size', () => {
 });
 
 describe('EDNS (RFC 6891)', () => {
-  it('answers without where it was asked without', () => {
-    expect(ask('www', 'A').opt).toBeUndefined();
+  it('omits the OPT record if the query has none', () => {
+    expect(query('www', 'A').opt).toBeUndefined();
   });
 
-  it('says that it has version 0 only', () => {
-    expect(ask('www', 'A', { additionals: [{ ...EDNS, ednsVersion: 1 } as typeof EDNS] })).toMatchObject({
+  it('returns BADVERS for EDNS versions above 0', () => {
+    expect(query('www', 'A', { additionals: [{ ...EDNS, ednsVersion: 1 } as typeof EDNS] })).toMatchObject({
       rcode: 16,
       answers: [],
     });
   });
 
-  it('refuses two of them', () => {
-    expect(ask('www', 'A', { additionals: [EDNS, EDNS] }).rcode).toBe(1);
+  it('returns FORMERR for a query with two OPT records', () => {
+    expect(query('www', 'A', { additionals: [EDNS, EDNS] }).rcode).toBe(1);
   });
 
   const www = { name: `www.${ZONE}`, type: 'A' } as Question;
@@ -346,30 +354,37 @@ describe('EDNS (RFC 6891)', () => {
     ['two questions', 1, { questions: [www, www] }],
     ['two OPT records', 1, { additionals: [EDNS, EDNS] }],
   ])('keeps the OPT record in the response to %s', (_, rcode, more) => {
-    expect(ask('www', 'A', { additionals: [EDNS], ...more })).toMatchObject({ rcode, additionals: [{ type: 'OPT' }] });
+    expect(query('www', 'A', { additionals: [EDNS], ...more })).toMatchObject({
+      rcode,
+      additionals: [{ type: 'OPT' }],
+    });
   });
 
   it('keeps the OPT record in the response to a malformed option', () => {
-    const message = Buffer.concat([question('www', 'A', { additionals: [EDNS] }), Buffer.from([0])]);
+    const message = Buffer.concat([encodeQuery('www', 'A', { additionals: [EDNS] }), Buffer.from([0])]);
     message.writeUInt16BE(1, message.length - 3);
     expect(decode(send(message)!)).toMatchObject({ rcode: 'FORMERR', additionals: [{ type: 'OPT' }] });
   });
 
-  it('says which node answers', () => {
+  it('returns the node name in the NSID option', () => {
     const options = [{ code: 'NSID', data: Buffer.alloc(0) }];
-    const { opt } = ask('www', 'A', { additionals: [{ ...EDNS, options } as unknown as typeof EDNS] });
+    const { opt } = query('www', 'A', { additionals: [{ ...EDNS, options } as unknown as typeof EDNS] });
     expect(opt).toMatchObject({ options: [{ code: 3, data: Buffer.from('n1') }] });
   });
 });
 
-it('names the result of each answer, for counting', () => {
+it('classifies each DNS response by result for the metrics', () => {
   const resultFor = (first: string, more: Partial<Packet> = {}, isLimited = false): string => {
-    const query = encode({ type: 'query', id: 1, questions: [{ name: first, type: 'A' }], ...more });
-    return resultOf(answerQuery(query, { zones, overTcp: false, isLimited, node: 'n1', random: Math.random })!);
+    const message = encode({ type: 'query', id: 1, questions: [{ name: first, type: 'A' }], ...more });
+    return resultOf(answerQuery(message, { zones, overTcp: false, isLimited, node: 'n1', random: Math.random })!);
   };
   const www = `www.${ZONE}`;
   const opt = { type: 'OPT', name: '.', udpPayloadSize: 1_232, ednsVersion: 1 };
-  expect([www, `none.${ZONE}`, 'example.org'].map((one) => resultFor(one))).toEqual(['noerror', 'nxdomain', 'refused']);
+  expect([www, `none.${ZONE}`, 'example.org'].map((host) => resultFor(host))).toEqual([
+    'noerror',
+    'nxdomain',
+    'refused',
+  ]);
   expect(resultFor(www, { questions: [] })).toBe('formerr');
   expect(resultFor(www, { additionals: [opt] as never })).toBe('badvers');
   expect(resultFor(www, {}, true)).toBe('truncated');

@@ -1,6 +1,6 @@
 /**
- * The answer to a DNS query: a pure function of the message, the zones and chance. What an authoritative server must do is in RFC 1034
- * section 4.3.2; the codes for what it cannot answer are in RFC 6895 and 6891.
+ * Builds the response to a DNS query, as a pure function of the message, the zones and a random source. It follows RFC
+ * 1034 section 4.3.2, with the response codes of RFC 6895 and 6891.
  */
 import { ALIASES_MAX_COUNT, TCP_MAX_BYTES, UDP_MAX_BYTES, UDP_PLAIN_MAX_BYTES } from './limits.ts';
 import { type Edns, OPCODE_QUERY, type Query, readQuery } from './query.ts';
@@ -18,33 +18,33 @@ const NO_OPTIONS = Buffer.alloc(0);
 /** The extended DNS error "Not Ready" (RFC 8914 section 4.15). It has no text, so that the response stays small. */
 const NOT_READY_OPTION = Buffer.from([0, 15, 0, 2, 0, 14]);
 
-/** Answers are written here and copied: over TCP, nobody knows before how long one will be. */
+/** Responses are built in this buffer and then copied, because their length is not known in advance. */
 const scratch = Buffer.alloc(TCP_MAX_BYTES);
 
-/** RFC 8482 section 4.2: instead of everything that there is. */
+/** The HINFO data that is returned for ANY queries instead of all records (RFC 8482 section 4.2). */
 const ANY_DATA = Buffer.from('\x07RFC8482\0', 'latin1');
 
 export interface AnswerOptions {
   readonly zones: Zones;
   readonly overTcp: boolean;
-  /** The client's network got enough answers over UDP: it is told to ask over TCP. */
+  /** Whether the client's network has exceeded its UDP rate limit. The response is then truncated, to force TCP. */
   readonly isLimited?: boolean;
   /** The zones may lack recent changes, so a missing name is not proof that it does not exist. */
   readonly isStale?: boolean;
-  /** Told to those who ask which server this is. */
+  /** The node name, returned to clients that send the NSID option. */
   readonly node: string;
   readonly random: () => number;
 }
 
 interface Outcome {
   readonly rcode: number;
-  readonly isOurs: boolean;
-  readonly isCut: boolean;
+  readonly isAuthoritative: boolean;
+  readonly isTruncated: boolean;
 }
 
-const refused: Outcome = { rcode: RCODE.REFUSED, isOurs: false, isCut: false };
+const refused: Outcome = { rcode: RCODE.REFUSED, isAuthoritative: false, isTruncated: false };
 
-/** Null for what must not be answered. */
+/** Returns the response to a query, or null if the message must be ignored. */
 export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | null {
   const query = readQuery(message);
   if (query === null) return null;
@@ -58,7 +58,7 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
   message.copy(buffer, 0, 0, questionEnd);
   const writer = new Writer(buffer, { question: question?.name ?? '', at: questionEnd, end: maxBytes - optBytes });
   const outcome = decide(query, writer, options);
-  if (outcome.isCut) writer.clear(questionEnd);
+  if (outcome.isTruncated) writer.clear(questionEnd);
   writeHeader(buffer, { query, outcome, writer });
   const { rcode } = outcome;
   // SERVFAIL has no records, so there is room for another option.
@@ -69,13 +69,13 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
 
 const RESULTS = new Map<number, string>(Object.entries(RCODE).map(([name, code]) => [code, name.toLowerCase()]));
 
-/** For counting: the name of the code of an answer that `answerQuery` gave. */
+/** Returns the metric label for a response from `answerQuery`: its response code, or `truncated`. */
 export function resultOf(answer: Buffer): string {
   if (((answer[2] ?? 0) & 0x02) !== 0) return 'truncated';
   const code = (answer[3] ?? 0) & 0x0f;
-  // The upper bits of BADVERS are in the OPT record. No other complete answer without an error lacks authority.
-  const isOurs = ((answer[2] ?? 0) & 0x04) !== 0;
-  return RESULTS.get(code === RCODE.NOERROR && !isOurs ? RCODE.BADVERS : code) ?? '';
+  // The upper bits of BADVERS are in the OPT record. Only BADVERS has code 0 in the header with neither AA nor TC set.
+  const isAuthoritative = ((answer[2] ?? 0) & 0x04) !== 0;
+  return RESULTS.get(code === RCODE.NOERROR && !isAuthoritative ? RCODE.BADVERS : code) ?? '';
 }
 
 function answerMaxBytes({ edns }: Query, overTcp: boolean): number {
@@ -83,12 +83,12 @@ function answerMaxBytes({ edns }: Query, overTcp: boolean): number {
   return Math.min(Math.max(edns?.maxBytes ?? 0, UDP_PLAIN_MAX_BYTES), UDP_MAX_BYTES);
 }
 
-function decide({ opcode, question, edns, isBroken }: Query, writer: Writer, options: AnswerOptions): Outcome {
-  const fault = (rcode: number): Outcome => ({ ...refused, rcode });
-  if (opcode !== OPCODE_QUERY) return fault(RCODE.NOTIMP);
-  if (isBroken || question === null) return fault(RCODE.FORMERR);
-  if (edns !== null && edns.version > 0) return fault(RCODE.BADVERS);
-  if (options.isLimited === true) return { rcode: RCODE.NOERROR, isOurs: false, isCut: true };
+function decide({ opcode, question, edns, isMalformed }: Query, writer: Writer, options: AnswerOptions): Outcome {
+  const failure = (rcode: number): Outcome => ({ ...refused, rcode });
+  if (opcode !== OPCODE_QUERY) return failure(RCODE.NOTIMP);
+  if (isMalformed || question === null) return failure(RCODE.FORMERR);
+  if (edns !== null && edns.version > 0) return failure(RCODE.BADVERS);
+  if (options.isLimited === true) return { rcode: RCODE.NOERROR, isAuthoritative: false, isTruncated: true };
   const { name, type } = question;
   if (question.class !== CLASS_IN || type === TYPE.AXFR || type === TYPE.IXFR) return refused;
   const found = options.zones.find(name);
@@ -105,7 +105,7 @@ interface Found {
 function resolve(found: Found, writer: Writer, { zones, random, isStale }: AnswerOptions): Outcome {
   let { name, owner, zone } = found;
   const { type } = found;
-  const done = (rcode: number, isCut = false): Outcome => ({ rcode, isOurs: true, isCut });
+  const done = (rcode: number, isTruncated = false): Outcome => ({ rcode, isAuthoritative: true, isTruncated });
   const followed: string[] = [];
   while (owner?.alias && type !== TYPE.CNAME && type !== TYPE.ANY) {
     const [alias] = owner.alias.pick(random);
@@ -115,7 +115,7 @@ function resolve(found: Found, writer: Writer, { zones, random, isStale }: Answe
     if (!writer.add('answer', name, [alias])) return done(RCODE.NOERROR, true);
     followed.push(name);
     const next = zones.find(alias.target);
-    // The client asks those who know.
+    // The target is outside this server's zones, so the resolver must follow it.
     if (next.zone === null) return done(RCODE.NOERROR);
     ({ owner, zone } = { owner: next.owner, zone: next.zone });
     name = alias.target;
@@ -130,7 +130,7 @@ function resolve(found: Found, writer: Writer, { zones, random, isStale }: Answe
     return done(owner === null ? RCODE.NXDOMAIN : RCODE.NOERROR, !fits);
   }
   if (!writer.add('answer', name, records)) return done(RCODE.NOERROR, true);
-  if (owner !== null && (type === TYPE.NS || type === TYPE.SRV)) addMentioned(owner, writer, zones);
+  if (owner !== null && (type === TYPE.NS || type === TYPE.SRV)) addAdditional(owner, writer, zones);
   return done(RCODE.NOERROR);
 }
 
@@ -141,9 +141,11 @@ function recordsOf(owner: Owner, type: number, random: () => number): readonly D
   return owner.records.size === 0 ? [] : [{ type: TYPE.HINFO, ttlSeconds: 3_600, data: ANY_DATA }];
 }
 
-/** Saves clients a question each, as far as there is room. */
-function addMentioned({ mentioned }: Owner, writer: Writer, zones: Zones): void {
-  for (const name of mentioned) {
+/**
+ * Adds the addresses of NS and SRV targets to the additional section while they fit, which saves the client queries.
+ */
+function addAdditional({ targets }: Owner, writer: Writer, zones: Zones): void {
+  for (const name of targets) {
     const { owner } = zones.find(name);
     for (const type of [TYPE.A, TYPE.AAAA])
       for (const records of [owner?.records.get(type)?.all ?? []])
@@ -155,10 +157,10 @@ function writeHeader(
   buffer: Buffer,
   { query, outcome, writer }: { readonly query: Query; readonly outcome: Outcome; readonly writer: Writer },
 ): void {
-  const { rcode, isOurs, isCut } = outcome;
-  // The client's wishes for recursion and checking are repeated; neither is done here.
-  const wishes = (buffer[2] ?? 0) & 0x79;
-  buffer[2] = 0x80 | wishes | (isOurs ? 0x04 : 0) | (isCut ? 0x02 : 0);
+  const { rcode, isAuthoritative, isTruncated } = outcome;
+  // Copy the opcode and the RD and CD flags from the query. This server neither recurses nor validates.
+  const copiedFlags = (buffer[2] ?? 0) & 0x79;
+  buffer[2] = 0x80 | copiedFlags | (isAuthoritative ? 0x04 : 0) | (isTruncated ? 0x02 : 0);
   buffer[3] = ((buffer[3] ?? 0) & 0x10) | (rcode & 0x0f);
   buffer.writeUInt16BE(query.question === null ? 0 : 1, 4);
   buffer.writeUInt16BE(writer.count('answer'), 6);

@@ -1,4 +1,7 @@
-/** Names as they are in messages: each label behind its length, up to the root's zero. As Latin-1 text they serve as keys. */
+/**
+ * DNS names in wire format: length-prefixed labels, ending with a zero byte. They are held as Latin-1 strings,
+ * to serve as keys.
+ */
 
 export const ROOT = '\0';
 export const NAME_MAX_BYTES = 255;
@@ -19,7 +22,7 @@ export function wireMailbox(contact: string): string {
   return wireLabel(Buffer.from(contact.slice(0, at)).toString('latin1')) + wireName(contact.slice(at + 1));
 }
 
-/** The name above; null above the root. */
+/** Returns the name without its first label, or null for the root. */
 export function parentOf(name: string): string | null {
   return name === ROOT ? null : name.slice(name.charCodeAt(0) + 1);
 }

@@ -1,6 +1,7 @@
 /**
- * Reads a DNS query as far as an authoritative server must (RFC 1035, 6891). Names stay as they came, byte by byte: answers repeat
- * them, and labels may have any bytes. `dns-packet` reads labels as text, which changes some, and compresses no names.
+ * Parses the parts of a DNS query that an authoritative server needs (RFC 1035, 6891). Names are kept as raw bytes,
+ * because responses echo them and labels may contain any byte. `dns-packet` is not used: it decodes labels as text,
+ * which alters some, and it does not compress names.
  */
 import { NAME_MAX_BYTES } from './names.ts';
 
@@ -13,41 +14,45 @@ const DNSSEC_OK = 0x8000;
 
 export interface Edns {
   readonly version: number;
-  /** The longest answer that the client takes over UDP. */
+  /** The largest UDP response that the client accepts. */
   readonly maxBytes: number;
   readonly dnssecOk: boolean;
-  /** It asks which server answers (RFC 5001). */
+  /** Whether the client requests the server's identifier (RFC 5001). */
   readonly nsid: boolean;
 }
 
 export interface Question {
-  /** As in messages, in lower case: `\x03www\x07example\x00`. No two names have the same. */
+  /** The name in wire format and lower case, such as `\x03www\x07example\x00`. This form is unambiguous. */
   readonly name: string;
   readonly type: number;
   readonly class: number;
-  /** Where it ends in the query. It begins behind the header. */
+  /** The offset at which the question ends. It starts right after the header. */
   readonly end: number;
 }
 
 export interface Query {
   readonly opcode: number;
-  /** Null where it has none or several, or cannot be read. */
+  /** Null unless the query has exactly one well-formed question. */
   readonly question: Question | null;
   readonly edns: Edns | null;
-  /** Not a DNS message, or one that breaks its rules. */
-  readonly isBroken: boolean;
+  /** Whether the message violates the DNS format. */
+  readonly isMalformed: boolean;
 }
 
-/** Null for what must not be answered: answers, which would go to and fro forever, and what is too short to have an ID. */
+/**
+ * Parses a query. Returns null for a message without a full header, and for a response:
+ * answering it could cause a loop.
+ */
 export function readQuery(message: Buffer): Query | null {
   if (message.length < HEADER_BYTES || ((message[2] ?? 0) & 0x80) !== 0) return null;
   const opcode = ((message[2] ?? 0) >> 3) & 0x0f;
   const questionCount = message.readUInt16BE(4);
   const question = questionCount === 1 ? readQuestion(message) : null;
-  // Error responses need the OPT record too: without it, clients conclude that the server lacks EDNS (RFC 6891 section 7).
+  // Error responses need the OPT record too: without it, clients conclude that the server lacks
+  // EDNS (RFC 6891 section 7).
   const recordsAt = question?.end ?? skipQuestions(message, questionCount);
-  const { edns, isBroken } = recordsAt === null ? UNREADABLE : readRecords(message, recordsAt);
-  return { opcode, question, edns, isBroken };
+  const { edns, isMalformed } = recordsAt === null ? UNREADABLE : readRecords(message, recordsAt);
+  return { opcode, question, edns, isMalformed };
 }
 
 /** Returns the offset after the question section, or null if it is malformed. */
@@ -65,7 +70,7 @@ function readQuestion(message: Buffer): Question | null {
   const nameEnd = skipName(message, HEADER_BYTES, false);
   if (nameEnd === null || nameEnd + 4 > message.length) return null;
   return {
-    // Lengths of labels are no letters, so this changes nothing but letters.
+    // Label lengths are below 64, so lowercasing does not change them.
     name: message.toString('latin1', HEADER_BYTES, nameEnd).toLowerCase(),
     type: message.readUInt16BE(nameEnd),
     class: message.readUInt16BE(nameEnd + 2),
@@ -73,7 +78,7 @@ function readQuestion(message: Buffer): Question | null {
   };
 }
 
-/** Where the name ends; null where it is none. */
+/** Returns the offset after a name, or null if the name is malformed. */
 function skipName(message: Buffer, start: number, pointers: boolean): number | null {
   let at = start;
   for (;;) {
@@ -87,8 +92,8 @@ function skipName(message: Buffer, start: number, pointers: boolean): number | n
   }
 }
 
-type Records = Pick<Query, 'edns' | 'isBroken'>;
-const UNREADABLE: Records = { edns: null, isBroken: true };
+type Records = Pick<Query, 'edns' | 'isMalformed'>;
+const UNREADABLE: Records = { edns: null, isMalformed: true };
 
 /** Looks for the OPT record in the sections after the question. A malformed OPT record is still returned. */
 function readRecords(message: Buffer, start: number): Records {
@@ -98,7 +103,7 @@ function readRecords(message: Buffer, start: number): Records {
   let edns: Edns | null = null;
   for (let index = 0; index < count; index++) {
     const nameEnd = skipName(message, at, true);
-    if (nameEnd === null || nameEnd + 10 > message.length) return { edns, isBroken: true };
+    if (nameEnd === null || nameEnd + 10 > message.length) return { edns, isMalformed: true };
     const end = nameEnd + 10 + message.readUInt16BE(nameEnd + 8);
     if (message.readUInt16BE(nameEnd) === TYPE_OPT) {
       // RFC 6891 section 6.1.1: at most one, in the additional section, with the root as its name.
@@ -108,15 +113,15 @@ function readRecords(message: Buffer, start: number): Records {
       const nsid = version === 0 && hasNsid(message.subarray(nameEnd + 10, end));
       const dnssecOk = (message.readUInt16BE(nameEnd + 6) & DNSSEC_OK) !== 0;
       edns = { version, maxBytes: message.readUInt16BE(nameEnd + 2), dnssecOk, nsid: nsid === true };
-      if (isMisplaced || nsid === null) return { edns, isBroken: true };
+      if (isMisplaced || nsid === null) return { edns, isMalformed: true };
     }
-    if (end > message.length) return { edns, isBroken: true };
+    if (end > message.length) return { edns, isMalformed: true };
     at = end;
   }
-  return { edns, isBroken: false };
+  return { edns, isMalformed: false };
 }
 
-/** Null where the options are broken. */
+/** Returns whether the EDNS options include NSID, or null if they are malformed. */
 function hasNsid(options: Buffer): boolean | null {
   let found = false;
   let at = 0;

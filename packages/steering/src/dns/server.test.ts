@@ -1,4 +1,4 @@
-/** The server with real sockets: what clients send at once, too much, too slowly, or never. */
+/** Tests the DNS server over real sockets, including pipelined, excessive, slow and idle clients. */
 import { createSocket } from 'node:dgram';
 import { connect, type Socket } from 'node:net';
 import type { DnsEndpoint, DnsView } from '@flotilla/shared';
@@ -38,8 +38,8 @@ const query = (id: number, name = NAME): Buffer => encode({ type: 'query', id, q
 const framed = (message: Buffer): Buffer =>
   Buffer.concat([Buffer.from([message.length >> 8, message.length]), message]);
 
-/** Sends all at once and collects the answers to them. */
-async function ask(port: number, messages: readonly Buffer[]): Promise<Packet[]> {
+/** Sends all queries over UDP at once and collects the responses. */
+async function sendQueries(port: number, messages: readonly Buffer[]): Promise<Packet[]> {
   const socket = createSocket('udp4');
   const answers: Packet[] = [];
   socket.on('message', (message) => answers.push(decode(message)));
@@ -52,7 +52,7 @@ async function ask(port: number, messages: readonly Buffer[]): Promise<Packet[]>
   }
 }
 
-/** A connection, and what came over it. */
+/** Opens a TCP connection and records the responses that arrive on it. */
 async function open(port: number): Promise<{ socket: Socket; received: () => Packet[]; isClosed: () => boolean }> {
   const socket = connect(port, '127.0.0.1');
   const chunks: Buffer[] = [];
@@ -75,30 +75,31 @@ let server: DnsServer;
 beforeEach(async () => {
   [port = 0] = await freePorts(1);
   server = new DnsServer(view(port), () => undefined);
-  await server.look();
+  await server.reconcile();
 });
 afterEach(() => server.close());
 
 describe('UDP', () => {
-  it('answers with what it was told last', async () => {
-    const data = async () => (await ask(port, [query(1)]))[0]?.answers?.map((one) => 'data' in one && one.data);
+  it('answers DNS queries from the latest view', async () => {
+    const data = async () =>
+      (await sendQueries(port, [query(1)]))[0]?.answers?.map((item) => 'data' in item && item.data);
     expect(await data()).toEqual(['192.0.2.1']);
-    server.follow(view(port, { sets: { nodes: [endpoint('192.0.2.2')] } }));
+    server.update(view(port, { sets: { nodes: [endpoint('192.0.2.2')] } }));
     expect(await data()).toEqual(['192.0.2.2']);
   });
 
-  it('tells a network that asks too much to use TCP', async () => {
-    server.follow(view(port, { maxAnswersPerSecond: 5 }));
-    const answers = await ask(
+  it('truncates UDP responses above the rate limit, and still answers over TCP', async () => {
+    server.update(view(port, { maxAnswersPerSecond: 5 }));
+    const answers = await sendQueries(
       port,
       Array.from({ length: 40 }, (_, id) => query(id)),
     );
-    const whole = answers.filter((one) => one.answers?.length === 1);
-    // A second may have ended in between.
-    expect(whole.length).toBeGreaterThanOrEqual(5);
-    expect(whole.length).toBeLessThanOrEqual(10);
+    const complete = answers.filter((item) => item.answers?.length === 1);
+    // The queries may span two rate limit windows.
+    expect(complete.length).toBeGreaterThanOrEqual(5);
+    expect(complete.length).toBeLessThanOrEqual(10);
     expect(answers.filter(({ flags = 0 }) => (flags & TRUNCATED_RESPONSE) !== 0)).toHaveLength(
-      answers.length - whole.length,
+      answers.length - complete.length,
     );
     const client = await open(port);
     client.socket.write(framed(query(1)));
@@ -108,9 +109,9 @@ describe('UDP', () => {
 });
 
 describe('TCP (RFC 7766)', () => {
-  it('answers several queries that come at once, and in pieces', async () => {
+  it('answers pipelined and fragmented DNS queries over TCP', async () => {
     const { socket, received } = await open(port);
-    const bytes = Buffer.concat([framed(query(1)), framed(query(2, 'nobody.lb.example.com')), framed(query(3))]);
+    const bytes = Buffer.concat([framed(query(1)), framed(query(2, 'missing.lb.example.com')), framed(query(3))]);
     socket.write(bytes.subarray(0, 50));
     await waitFor('the first answer', () => received().length === 1);
     socket.write(bytes.subarray(50));
@@ -119,7 +120,7 @@ describe('TCP (RFC 7766)', () => {
     socket.destroy();
   });
 
-  it('takes only so many connections of one network, and takes others when they go', async () => {
+  it('limits TCP connections per client network, and accepts new ones after others close', async () => {
     const clients = await Promise.all(Array.from({ length: CONNECTIONS_NETWORK_MAX_COUNT }, () => open(port)));
     const late = await open(port);
     await waitFor('the last one to be closed', late.isClosed);
@@ -133,10 +134,10 @@ describe('TCP (RFC 7766)', () => {
     });
   });
 
-  it('closes connections on which no whole query comes', async () => {
+  it('closes TCP connections that send no complete query in time', async () => {
     await server.close();
     server = new DnsServer(view(port), () => undefined, { tcpIdleMs: 1_000 });
-    await server.look();
+    await server.reconcile();
     const slow = await open(port);
     // Too slow to complete the query of 256 bytes within the wait below.
     const drip = setInterval(() => slow.socket.write('\0'), 200);
@@ -146,45 +147,45 @@ describe('TCP (RFC 7766)', () => {
   });
 });
 
-describe('a port that is taken', () => {
-  it('is reported, and taken when it is free', async () => {
-    let told = 0;
-    const second = new DnsServer(view(port), () => told++);
-    await second.look();
-    expect(second.faults).toEqual([
+describe('port conflicts', () => {
+  it('reports a DNS port that is in use, and binds it once it is free', async () => {
+    let statusCalls = 0;
+    const second = new DnsServer(view(port), () => statusCalls++);
+    await second.reconcile();
+    expect(second.errors).toEqual([
       expect.stringMatching(`^DNS: cannot listen on port ${port} of 127.0.0.1: .*EADDRINUSE`),
     ]);
-    expect(told).toBe(1);
+    expect(statusCalls).toBe(1);
     await server.close();
-    await waitFor('the port', () => second.faults.length === 0);
-    expect(await ask(port, [query(1)])).toHaveLength(1);
+    await waitFor('the port', () => second.errors.length === 0);
+    expect(await sendQueries(port, [query(1)])).toHaveLength(1);
     await second.close();
   });
 });
 
-it('says that answers lack the node itself', async () => {
-  server.follow(view(port, { node: 'n2' }));
-  expect(server.faults).toEqual([expect.stringContaining('set publicAddresses')]);
-  await server.look();
+it('reports an error if the node is missing from DNS answers', async () => {
+  server.update(view(port, { node: 'n2' }));
+  expect(server.errors).toEqual([expect.stringContaining('set publicAddresses')]);
+  await server.reconcile();
 });
 
 it('reports when a public address is omitted because of bindAddress', async () => {
   await server.close();
   const reports: (readonly string[])[] = [];
-  server = new DnsServer(view(port), () => reports.push(server.faults));
-  await server.look();
-  server.follow(view(port, { unservedAddresses: ['2001:db8::1'] }));
-  await server.look();
+  server = new DnsServer(view(port), () => reports.push(server.errors));
+  await server.reconcile();
+  server.update(view(port, { unservedAddresses: ['2001:db8::1'] }));
+  await server.reconcile();
   expect(reports).toEqual([
     [expect.stringContaining('omit 2001:db8::1 because bindAddress 127.0.0.1 accepts only IPv4')],
   ]);
 });
 
-it('applies a change that arrives while it opens sockets', async () => {
+it('applies a view that arrives while the DNS server is opening sockets', async () => {
   const [first = 0, second = 0] = await freePorts(2);
-  server.follow(view(first));
+  server.update(view(first));
   await Promise.resolve();
-  server.follow(view(second));
-  await server.look();
-  expect(await ask(second, [query(1)])).toHaveLength(1);
+  server.update(view(second));
+  await server.reconcile();
+  expect(await sendQueries(second, [query(1)])).toHaveLength(1);
 });

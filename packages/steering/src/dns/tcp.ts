@@ -1,4 +1,4 @@
-/** DNS over TCP on one address (RFC 7766): several queries on a connection, at once if the client likes. */
+/** DNS over TCP on one address (RFC 7766), with support for pipelined queries. */
 import { createServer, type Server, type Socket } from 'node:net';
 import {
   CONNECTION_BUSY_IDLE_MS,
@@ -7,7 +7,7 @@ import {
   CONNECTIONS_NETWORK_MAX_COUNT,
   UNSENT_MAX_BYTES,
 } from './limits.ts';
-import { networkOf } from './networks.ts';
+import { networkOf } from './rate-limit.ts';
 import type { Responder } from './udp.ts';
 
 const LENGTH_BYTES = 2;
@@ -22,13 +22,13 @@ export class Connections {
     this.#idleMs = idleMs;
   }
 
-  /** False where there are too many; then the connection is none of ours. */
-  take(socket: Socket): boolean {
+  /** Tracks a new connection. Returns false, and does not track it, if a connection limit is reached. */
+  admit(socket: Socket): boolean {
     const network = networkOf(socket.remoteAddress ?? '');
-    const fellows = this.#networks.get(network) ?? 0;
-    if (this.#sockets.size >= CONNECTIONS_MAX_COUNT || fellows >= CONNECTIONS_NETWORK_MAX_COUNT) return false;
+    const networkCount = this.#networks.get(network) ?? 0;
+    if (this.#sockets.size >= CONNECTIONS_MAX_COUNT || networkCount >= CONNECTIONS_NETWORK_MAX_COUNT) return false;
     this.#sockets.set(socket, network);
-    this.#networks.set(network, fellows + 1);
+    this.#networks.set(network, networkCount + 1);
     socket.once('close', () => this.#drop(socket, network));
     return true;
   }
@@ -50,18 +50,18 @@ export class Connections {
 }
 
 export async function listenTcp(
-  place: { readonly address: string; readonly port: number },
+  endpoint: { readonly address: string; readonly port: number },
   respond: Responder,
   connections: Connections,
 ): Promise<Server> {
   const server = createServer({ noDelay: true }, (socket) => {
     socket.on('error', () => undefined);
-    if (connections.take(socket)) serve(socket, respond, connections);
+    if (connections.admit(socket)) serve(socket, respond, connections);
     else socket.destroy();
   });
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host: place.address, port: place.port, exclusive: true }, () => {
+    server.listen({ host: endpoint.address, port: endpoint.port, exclusive: true }, () => {
       server.off('error', reject);
       server.on('error', () => undefined);
       resolve();
@@ -73,7 +73,8 @@ export async function listenTcp(
 function serve(socket: Socket, respond: Responder, connections: Connections): void {
   const client = socket.remoteAddress ?? '';
   let rest: Buffer = Buffer.alloc(0);
-  // Only a whole query counts as a sign of life: not a byte now and then, nor answers that nobody reads.
+  // Only a complete query resets the idle timer, so a client cannot hold a connection by
+  // trickling bytes or not reading.
   let idle = setTimeout(() => socket.destroy(), connections.idleMs);
   socket.once('close', () => clearTimeout(idle));
 

@@ -3,21 +3,21 @@ import { createSocket, type Socket } from 'node:dgram';
 import { isIPv6 } from 'node:net';
 import { UDP_QUEUE_BYTES } from './limits.ts';
 
-/** Answers at once; null: nothing is sent. */
+/** Returns the response to a query synchronously, or null to send none. */
 export type Responder = (message: Buffer, client: string) => Buffer | null;
 
-/** Resolves when it listens. Closed by its owner, also where it never listened. */
+/** Resolves with a bound socket, which the caller must close. If binding fails, closes the socket and rejects. */
 export async function listenUdp(address: string, port: number, respond: Responder): Promise<Socket> {
   const isV6 = isIPv6(address);
   const socket = createSocket({
     type: isV6 ? 'udp6' : 'udp4',
     ipv6Only: isV6,
-    // Clients are addresses. The usual way would wait for its turn with each.
+    // Destinations are always IP addresses. The default lookup would defer every send to a later tick.
     lookup: (host, _options, done) => done(null, host, isV6 ? 6 : 4),
   });
   socket.on('message', (message, { address: client, port: clientPort }) => {
     const answer = respond(message, client);
-    // Whoever cannot be reached asks again, or does not exist.
+    // Send errors are ignored: a real client retries, and the source address may be spoofed.
     if (answer !== null && clientPort !== 0) socket.send(answer, clientPort, client);
   });
   await new Promise<void>((resolve, reject) => {
@@ -34,7 +34,7 @@ export async function listenUdp(address: string, port: number, respond: Responde
   try {
     socket.setRecvBufferSize(UDP_QUEUE_BYTES);
   } catch {
-    // The usual size will do.
+    // The default buffer size is acceptable.
   }
   return socket;
 }

@@ -1,5 +1,6 @@
 /**
- * Writes an answer into a buffer: names are compressed (RFC 1035 section 4.1.4), and what does not fit is taken back.
+ * Writes a DNS response into a buffer, with name compression (RFC 1035 section 4.1.4).
+ * Records that do not fit are rolled back.
  */
 import { parentOf, ROOT } from './names.ts';
 
@@ -21,15 +22,17 @@ export interface DnsRecord {
 
 export class Writer {
   readonly #buffer: Buffer;
-  /** Bytes that records may take. */
+  /** The offset that records must not exceed. */
   readonly #end: number;
-  /** Of names that were written, where they are. Null until one is needed: most answers have the question's name only. */
-  #places: Map<string, number> | null = null;
+  /**
+   * Offsets of the names written so far, for compression. Created lazily: most responses only use the question's name.
+   */
+  #offsets: Map<string, number> | null = null;
   readonly #question: string;
   readonly #counts = { answer: 0, authority: 0, additional: 0 };
   #at: number;
 
-  /** `buffer` begins with a header and a question of this name, which ends at `at`. */
+  /** `buffer` must already hold the header and the question, which ends at `at`. */
   constructor(buffer: Buffer, { question, at, end }: { question: string; at: number; end: number }) {
     this.#buffer = buffer;
     this.#question = question;
@@ -45,24 +48,24 @@ export class Writer {
     return this.#counts[section];
   }
 
-  /** All or nothing. False where they do not fit. */
+  /** Adds all of the records or none. Returns false if they do not fit. */
   add(section: Section, name: string, records: readonly DnsRecord[]): boolean {
-    const before = { at: this.#at, places: this.#places };
-    // Places that are not kept must not be pointed to.
-    if (this.#places !== null) this.#places = new Map(this.#places);
+    const before = { at: this.#at, offsets: this.#offsets };
+    // Work on a copy, so that no later name points into records that were rolled back.
+    if (this.#offsets !== null) this.#offsets = new Map(this.#offsets);
     if (records.every((record) => this.#record(name, record))) {
       this.#counts[section] += records.length;
       return true;
     }
     this.#at = before.at;
-    this.#places = before.places;
+    this.#offsets = before.offsets;
     return false;
   }
 
-  /** Back to the question alone. */
+  /** Discards all records, leaving only the question. */
   clear(at: number): void {
     this.#at = at;
-    this.#places = null;
+    this.#offsets = null;
     this.#counts.answer = this.#counts.authority = this.#counts.additional = 0;
   }
 
@@ -82,11 +85,11 @@ export class Writer {
   }
 
   name(name: string): void {
-    const places = (this.#places ??= this.#questionPlaces());
+    const offsets = (this.#offsets ??= this.#questionOffsets());
     for (let rest = name; ; ) {
-      const known = places.get(rest);
+      const known = offsets.get(rest);
       if (known !== undefined) return this.uint16(POINTER | known);
-      if (this.#at <= POINTER_MAX && rest !== ROOT) places.set(rest, this.#at);
+      if (this.#at <= POINTER_MAX && rest !== ROOT) offsets.set(rest, this.#at);
       const next = parentOf(rest);
       const label = next === null ? rest : rest.slice(0, rest.length - next.length);
       this.#text(label);
@@ -100,11 +103,11 @@ export class Writer {
     this.#at += name.length;
   }
 
-  #questionPlaces(): Map<string, number> {
-    const places = new Map<string, number>();
+  #questionOffsets(): Map<string, number> {
+    const offsets = new Map<string, number>();
     for (let rest: string | null = this.#question; rest !== null && rest !== ROOT; rest = parentOf(rest))
-      places.set(rest, HEADER_BYTES + this.#question.length - rest.length);
-    return places;
+      offsets.set(rest, HEADER_BYTES + this.#question.length - rest.length);
+    return offsets;
   }
 
   #record(name: string, { type, ttlSeconds, data }: DnsRecord): boolean {

@@ -1,6 +1,6 @@
 /**
- * The names of all zones, made ready to be answered for. What each stands for was decided by the replicated state; here it becomes
- * records.
+ * Builds the lookup table of DNS records for all zones. The replicated state decides which
+ * endpoints a name resolves to.
  */
 import {
   allowsCname,
@@ -11,7 +11,7 @@ import {
   hasHostName,
   selectEndpoints,
 } from '@flotilla/shared';
-import { Choice } from './choice.ts';
+import { WeightedChoice } from './weighted-choice.ts';
 import { SERVICE_RECORDS_MAX_COUNT, ZONE_TTL_S } from './limits.ts';
 import { NAME_MAX_BYTES, parentOf, ROOT, wireLabel, wireName } from './names.ts';
 import {
@@ -30,25 +30,25 @@ import type { DnsRecord } from './writer.ts';
 export interface Zone {
   readonly name: string;
   readonly soa: DnsRecord;
-  /** With the TTL of answers that say that there is nothing (RFC 2308). */
+  /** The SOA record for negative answers, whose TTL controls negative caching (RFC 2308). */
   readonly negativeSoa: DnsRecord;
 }
 
-/** A name with its records by type. A name that is only part of others has none. */
+/** A name with its records by type. An empty non-terminal has no records. */
 export interface Owner {
   readonly zone: Zone;
-  readonly records: ReadonlyMap<number, Choice<DnsRecord>>;
-  /** Where CNAME records lead, in the same order. */
-  readonly alias: Choice<AliasRecord> | null;
+  readonly records: ReadonlyMap<number, WeightedChoice<DnsRecord>>;
+  /** The CNAME records to choose from, or null if the name is not an alias. */
+  readonly alias: WeightedChoice<AliasRecord> | null;
   /** Names that NS and SRV records refer to. */
-  readonly mentioned: readonly string[];
+  readonly targets: readonly string[];
 }
 
 interface Draft {
   readonly zone: Zone;
-  readonly records: Map<number, Choice<DnsRecord>>;
+  readonly records: Map<number, WeightedChoice<DnsRecord>>;
   alias: Owner['alias'];
-  mentioned: string[];
+  targets: string[];
 }
 
 /** A configured name, with what is needed to create its records. */
@@ -71,11 +71,11 @@ export class Zones {
     const known = zones.map((config) => ({ config, zone: makeZone(config, serial) }));
     for (const { config, zone } of known) {
       const apex = this.#owner(zone.name, zone);
-      apex.mentioned = config.nameServers.map(wireName);
+      apex.targets = config.nameServers.map(wireName);
       setRecords(apex, [zone.soa]);
       setRecords(
         apex,
-        apex.mentioned.map((name) => nameRecord(TYPE.NS, name, ZONE_TTL_S)),
+        apex.targets.map((name) => nameRecord(TYPE.NS, name, ZONE_TTL_S)),
       );
     }
     for (const { zone } of known) {
@@ -98,27 +98,30 @@ export class Zones {
     for (const entry of entries) this.#addService(entry);
   }
 
-  /** The name itself, or what a star stands for. `zone`: the one that it would be in; null: none of ours. */
+  /**
+   * Finds a name or the wildcard that matches it. `zone` is the enclosing zone,
+   * or null if this server has none for the name.
+   */
   find(name: string): { readonly owner: Owner | null; readonly zone: Zone | null } {
     const exact = this.#owners.get(name);
     if (exact !== undefined) return { owner: exact, zone: exact.zone };
-    for (let above = parentOf(name); above !== null; above = parentOf(above)) {
-      const closest = this.#owners.get(above);
-      // RFC 4592: a star stands for what is missing right below it, at any depth.
-      if (closest !== undefined) return { owner: this.#owners.get(`\x01*${above}`) ?? null, zone: closest.zone };
+    for (let parent = parentOf(name); parent !== null; parent = parentOf(parent)) {
+      const closest = this.#owners.get(parent);
+      // RFC 4592: only a wildcard directly below the closest existing ancestor matches.
+      if (closest !== undefined) return { owner: this.#owners.get(`\x01*${parent}`) ?? null, zone: closest.zone };
     }
     return { owner: null, zone: null };
   }
 
-  /** Also makes all names between it and its zone. */
+  /** Returns the entry for a name. If it is missing, creates it and all of its ancestors within the zone. */
   #owner(name: string, zone: Zone): Draft {
     const present = this.#owners.get(name);
     if (present !== undefined) return present;
-    const made: Draft = { zone, records: new Map(), alias: null, mentioned: [] };
-    this.#owners.set(name, made);
-    const above = parentOf(name);
-    if (name !== zone.name && above !== null && above !== ROOT) this.#owner(above, zone);
-    return made;
+    const created: Draft = { zone, records: new Map(), alias: null, targets: [] };
+    this.#owners.set(name, created);
+    const parent = parentOf(name);
+    if (name !== zone.name && parent !== null && parent !== ROOT) this.#owner(parent, zone);
+    return created;
   }
 
   #addName(entry: Entry): void {
@@ -136,23 +139,23 @@ export class Zones {
   #addService({ name, endpoints, zone, ttlSeconds }: Entry): void {
     if (name.service === null) return;
     const full = wireName(name.name);
-    const targetOf = (one: DnsEndpoint): string =>
-      hasHostName(one) ? wireName(one.hosts[0] ?? '') : wireLabel(one.id) + full;
-    const named = endpoints.filter((one) => targetOf(one).length <= NAME_MAX_BYTES);
-    for (const one of named) {
-      if (hasHostName(one)) continue;
-      const target = this.#owner(targetOf(one), zone);
+    const targetOf = (endpoint: DnsEndpoint): string =>
+      hasHostName(endpoint) ? wireName(endpoint.hosts[0] ?? '') : wireLabel(endpoint.id) + full;
+    const named = endpoints.filter((endpoint) => targetOf(endpoint).length <= NAME_MAX_BYTES);
+    for (const endpoint of named) {
+      if (hasHostName(endpoint)) continue;
+      const target = this.#owner(targetOf(endpoint), zone);
       if (target.alias !== null || target.records.has(TYPE.A) || target.records.has(TYPE.AAAA)) continue;
-      for (const [type, choice] of addressChoices([one], ttlSeconds, one.hosts.length))
+      for (const [type, choice] of addressChoices([endpoint], ttlSeconds, endpoint.hosts.length))
         target.records.set(type, choice);
     }
     const owner = this.#owner(wireName(name.service).slice(0, -1) + full, zone);
     const reachable = shuffled(named.filter(({ available }) => available)).slice(0, SERVICE_RECORDS_MAX_COUNT);
-    const records = reachable.map((one) =>
-      serviceRecord({ ...one, port: name.port ?? one.port }, targetOf(one), ttlSeconds),
+    const records = reachable.map((endpoint) =>
+      serviceRecord({ ...endpoint, port: name.port ?? endpoint.port }, targetOf(endpoint), ttlSeconds),
     );
     setRecords(owner, records);
-    owner.mentioned = reachable.map(targetOf);
+    owner.targets = reachable.map(targetOf);
   }
 }
 
@@ -160,7 +163,7 @@ export class Zones {
 function setRecords(owner: Draft, records: readonly DnsRecord[]): void {
   const [first] = records;
   const items = records.map((value) => ({ value, weight: 1 }));
-  if (first !== undefined) owner.records.set(first.type, new Choice(items, items.length));
+  if (first !== undefined) owner.records.set(first.type, new WeightedChoice(items, items.length));
 }
 
 function destinationOf({ name, endpoints, ttlSeconds, mayBeAlias }: Entry): Destination {
@@ -168,10 +171,10 @@ function destinationOf({ name, endpoints, ttlSeconds, mayBeAlias }: Entry): Dest
   if (!selected.some(hasHostName))
     return { alias: null, records: addressChoices(selected, ttlSeconds, name.maxAnswers) };
   const items = selected.map(({ hosts, weight }) => ({ value: aliasRecord(hosts[0] ?? '', ttlSeconds), weight }));
-  return { alias: new Choice(items, 1), records: new Map() };
+  return { alias: new WeightedChoice(items, 1), records: new Map() };
 }
 
-/** What is chosen together is next to each other: not always the same. */
+/** Shuffles in place. Adjacent items tend to be picked together, so a fixed order would always give the same groups. */
 function shuffled<T>(items: T[]): T[] {
   for (let at = items.length - 1; at > 0; at--) {
     const other = Math.floor(Math.random() * (at + 1));
@@ -185,7 +188,7 @@ function addressChoices(endpoints: readonly DnsEndpoint[], ttlSeconds: number, m
     hosts.map((host) => ({ value: addressRecord(host, ttlSeconds), weight })),
   );
   const byType = Map.groupBy(items, ({ value }) => value.type);
-  return new Map([...byType].map(([type, ofType]) => [type, new Choice(ofType, maxAnswers)]));
+  return new Map([...byType].map(([type, ofType]) => [type, new WeightedChoice(ofType, maxAnswers)]));
 }
 
 function makeZone(zone: DnsZone, serial: number): Zone {

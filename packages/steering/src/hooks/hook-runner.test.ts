@@ -17,7 +17,7 @@ function start(script: string) {
   return { hook, directory, lines };
 }
 
-it('runs once for each event, with the address and the fencing token but no other setting of the node', async () => {
+it('runs the hook once per event, with the address and fencing token but no other node settings', async () => {
   const { hook, lines } = start('echo $(env | grep ^FLOTILLA_ | sort | cut -c 10-) >> log');
   const line = (event: string, token: number): string =>
     `ADDRESS=10.0.0.100 ADDRESS_MODE=single ADDRESS_NAME=web ADDRESS_PREFIX=24 EVENT=${event} FENCING_TOKEN=${token} INTERFACE=eth0 NODE_ID=n1`;
@@ -33,19 +33,19 @@ it('runs once for each event, with the address and the fencing token but no othe
   expect(lines()).toEqual([line('gained', 7), line('gained', 7), line('gained', 9), line('lost', 9)]);
 });
 
-it('reports a failure, and runs the command again until it succeeds', async () => {
+it('reports a failed hook and retries it until it succeeds', async () => {
   const { hook, directory, lines } = start(
     '[ -e fixed ] || { echo "rate limit exceeded" >&2; exit 3; }; echo done >> log',
   );
   hook.update([WEB]);
-  await waitFor('the failure', () => hook.faults.length > 0);
-  expect(hook.faults).toEqual(['addressHook failed for web (gained): exit code 3: rate limit exceeded']);
+  await waitFor('the failure', () => hook.errors.length > 0);
+  expect(hook.errors).toEqual(['addressHook failed for web (gained): exit code 3: rate limit exceeded']);
   writeFileSync(join(directory, 'fixed'), '');
-  await waitFor('the success', () => hook.faults.length === 0);
+  await waitFor('the success', () => hook.errors.length === 0);
   expect(lines()).toEqual(['done']);
 });
 
-it('kills a hanging command, with its children, when the address is lost', async () => {
+it('kills a hanging hook and its children when the address is lost', async () => {
   const { hook, lines } = start(
     'if [ $FLOTILLA_EVENT = lost ]; then echo lost >> log; else sleep 50 & echo $! >> log; wait; fi',
   );
@@ -56,5 +56,5 @@ it('kills a hanging command, with its children, when the address is lost', async
   const isRunning = (): boolean =>
     existsSync(`/proc/${pid}`) && !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, 'utf8'));
   await waitFor('the child to end', () => !isRunning(), { timeoutMs: 20_000 });
-  expect(hook.faults).toEqual([]);
+  expect(hook.errors).toEqual([]);
 });

@@ -1,8 +1,8 @@
 /**
- * Runs the node's `addressHook` when it gains or loses an address. Nothing waits for it.
+ * Runs the node's `addressHook` in the background when it gains or loses an address.
  *
- * At most one command runs for an address, and only its latest event counts. A `gained` command that is still running when the
- * address is lost is killed, because it could take a cloud's address back from the next holder.
+ * At most one command runs per address, and only the latest event counts. A `gained` command that is still running when
+ * the address is lost is killed, because it could take a cloud address back from the next holder.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setPriority } from 'node:os';
@@ -23,12 +23,14 @@ export interface HeldAddress {
   readonly mode: string;
   readonly interface: string;
   readonly token: number;
-  /** Changes when the address is added again. Routes that a hook has made for it are gone then. */
+  /**
+   * When the address was added. Re-adding it runs the hook again, because any routes that the hook created are gone.
+   */
   readonly addedMs: number;
 }
 
 export interface HookOptions {
-  /** Run by `/bin/sh -c`. */
+  /** The command, which is run by `/bin/sh -c`. */
   readonly command: string;
   readonly node: string;
   readonly onStatus: () => void;
@@ -44,7 +46,7 @@ interface Job {
 
 export class HookRunner {
   readonly #options: HookOptions;
-  /** Both by IP address. */
+  /** The latest job and the running command, by IP address. */
   readonly #jobs = new Map<string, Job>();
   readonly #running = new Map<string, ChildProcess>();
   #starting: NodeJS.Immediate | undefined;
@@ -53,21 +55,22 @@ export class HookRunner {
     this.#options = options;
   }
 
-  get faults(): string[] {
+  get errors(): string[] {
     return [...this.#jobs.values()].flatMap(({ event, held, error }) =>
       error === null ? [] : [`addressHook failed for ${held.name} (${event}): ${error}`],
     );
   }
 
-  /** `held`: all addresses that the node has now. */
+  /** Queues the hook for each address that was gained or lost. `held`: all addresses that the node has now. */
   update(held: readonly HeldAddress[]): void {
-    const current = new Map(held.map((one) => [parseCidr(one.address).ip, one]));
+    const current = new Map(held.map((address) => [parseCidr(address.address).ip, address]));
     for (const [ip, job] of this.#jobs)
       if (job.event === 'gained' && !current.has(ip)) this.#enqueue(ip, 'lost', job.held);
-    for (const [ip, one] of current) {
+    for (const [ip, address] of current) {
       const job = this.#jobs.get(ip);
-      const isKnown = job?.event === 'gained' && job.held.token === one.token && job.held.addedMs === one.addedMs;
-      if (!isKnown) this.#enqueue(ip, 'gained', one);
+      const isKnown =
+        job?.event === 'gained' && job.held.token === address.token && job.held.addedMs === address.addedMs;
+      if (!isKnown) this.#enqueue(ip, 'gained', address);
     }
   }
 
@@ -90,12 +93,12 @@ export class HookRunner {
     this.#scheduleStart();
   }
 
-  /** One command for each turn of the event loop, because starting a process takes milliseconds. */
+  /** Starts one command per event loop iteration, because spawning a process takes milliseconds. */
   #scheduleStart(): void {
     this.#starting ??= setImmediate(() => {
       this.#starting = undefined;
       const waiting = [...this.#jobs].filter(([ip, { state }]) => state === 'waiting' && !this.#running.has(ip));
-      // Clients are waiting for `gained`.
+      // `gained` hooks go first, because clients are waiting for them.
       const next = waiting.find(([, { event }]) => event === 'gained') ?? waiting[0];
       if (next === undefined || this.#running.size >= HOOKS_RUNNING_MAX_COUNT) return;
       this.#run(...next);
@@ -104,7 +107,7 @@ export class HookRunner {
   }
 
   #spawn(ip: string, { event, held }: Job, stderr: 'pipe' | 'ignore'): ChildProcess {
-    // The node's own settings include its secrets.
+    // Do not pass on FLOTILLA_* variables, which include the node's secrets.
     const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('FLOTILLA_'));
     const env = {
       ...Object.fromEntries(inherited),
@@ -123,10 +126,10 @@ export class HookRunner {
       stdio: ['ignore', 'ignore', stderr],
     });
     try {
-      // It inherits the raised priority of this process.
+      // Reset the raised priority that the child inherits from this process.
       if (child.pid !== undefined) setPriority(child.pid, 0);
     } catch {
-      // It has ended, or its priority is already lower.
+      // The child has exited, or its priority is already lower.
     }
     return child;
   }
@@ -152,7 +155,7 @@ export class HookRunner {
       this.#scheduleStart();
     };
     child.on('error', (error) => end(error.message));
-    // Not 'close': a daemon that the command has started keeps stderr open.
+    // Use 'exit' instead of 'close': a daemon started by the command would keep stderr open.
     child.on('exit', (code, signal) =>
       setImmediate(() => {
         const cause = isTimedOut ? `no result after ${HOOK_TIMEOUT_MS / 1_000} s` : (signal ?? `exit code ${code}`);
@@ -163,7 +166,7 @@ export class HookRunner {
   }
 
   #finish(ip: string, job: Job, error: string | null): void {
-    // Only the first error is reported: each report is a log entry, and the messages of cloud APIs all differ.
+    // Report only the first error: each report adds a Raft log entry, and cloud API errors differ on every attempt.
     job.error = error === null ? null : (job.error ?? error);
     job.state = error === null ? 'done' : 'backoff';
     if (error !== null) job.failuresCount++;
@@ -183,6 +186,6 @@ function killGroup({ pid }: ChildProcess): void {
   try {
     if (pid !== undefined) process.kill(-pid, 'SIGKILL');
   } catch {
-    // All of its processes have ended.
+    // The process group has already exited.
   }
 }

@@ -1,4 +1,4 @@
-/** What `explain` says of a client, against what the kernel does with its packets. */
+/** Compares the backend that `explain` predicts for a client with the one that the kernel chooses. */
 import { spawnSync } from 'node:child_process';
 import type { KernelBackend, KernelService } from '@flotilla/shared';
 import { expect, it } from 'vitest';
@@ -11,13 +11,13 @@ const CLIENTS_COUNT = 12;
 
 /** Clients and the virtual address are on the loopback interface, where the rules see their packets, too. */
 const NETWORK = `
-  ip link set lo up; ip link add back up type veth peer name nobody
+  ip link set lo up; ip link add back up type veth peer name unused
   for address in $TO $CLIENTS; do ip addr add $address dev lo $FLAGS; done
   nft -f -
   "$NODE" -e "$SENDER"
   nft list counters`;
 
-/** Each client twice as many datagrams as the one before: the count of a backend then says whose it got. */
+/** Client N sends 2^N datagrams, so the bits of a backend's packet counter show which clients it received. */
 const SENDER = `
   const { TO, CLIENTS } = process.env;
   for (const [at, address] of CLIENTS.split(' ').entries()) {
@@ -57,28 +57,34 @@ function serviceOf(isV6: boolean): KernelService {
 }
 
 const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
-if (!isPossible) console.log('no root or no nftables here: the choice of the kernel is left out');
+if (!isPossible) console.log('skipping the backend prediction tests: they need root and nftables');
 
-it.runIf(isPossible).each([false, true])('names the backend that gets the packets of a client (IPv6: %s)', (isV6) => {
-  const service = serviceOf(isV6);
-  const clients = Array.from({ length: CLIENTS_COUNT }, (_, at) =>
-    isV6 ? `fd01:f${at}:${at}:ff:${at}:fff::f${at}` : `10.${at}.200.${at * 20 + 1}`,
-  );
-  const ways = service.backends.map((one) => ({ ...one, device: { name: 'back', mac: '02:00:00:00:00:01' } }));
-  const served = { service, buckets: bucketsOf(service.backends, null), ways };
-  const own = { TO: service.addresses.join(), CLIENTS: clients.join(' '), FLAGS: isV6 ? 'nodad' : '' };
-  const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
-    input: transaction('test', rulesetOf(['lo'], [served], 'alive'), null),
-    env: { ...process.env, ...own, NODE: process.execPath, SENDER },
-    encoding: 'utf8',
-  });
-  expect(stderr).toBe('');
-  const counts = [...stdout.matchAll(/counter l_names_v\d_(\d+) {\s+packets (\d+)/g)];
-  const chosen = clients.map((_, at) => `b${counts.find(([, , count]) => (Number(count) >> at) % 2 === 1)?.[1]}`);
-  expect(clients.map((client) => kernelChoice(service, client))).toEqual(chosen);
-});
+it.runIf(isPossible).each([false, true])(
+  'predicts the backend that the kernel chooses for a client (IPv6: %s)',
+  (isV6) => {
+    const service = serviceOf(isV6);
+    const clients = Array.from({ length: CLIENTS_COUNT }, (_, at) =>
+      isV6 ? `fd01:f${at}:${at}:ff:${at}:fff::f${at}` : `10.${at}.200.${at * 20 + 1}`,
+    );
+    const paths = service.backends.map((backend) => ({
+      ...backend,
+      device: { name: 'back', mac: '02:00:00:00:00:01' },
+    }));
+    const served = { service, buckets: bucketsOf(service.backends, null), paths };
+    const own = { TO: service.addresses.join(), CLIENTS: clients.join(' '), FLAGS: isV6 ? 'nodad' : '' };
+    const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
+      input: transaction('test', rulesetOf(['lo'], [served], 'alive'), null),
+      env: { ...process.env, ...own, NODE: process.execPath, SENDER },
+      encoding: 'utf8',
+    });
+    expect(stderr).toBe('');
+    const counts = [...stdout.matchAll(/counter l_names_v\d_(\d+) {\s+packets (\d+)/g)];
+    const chosen = clients.map((_, at) => `b${counts.find(([, , count]) => (Number(count) >> at) % 2 === 1)?.[1]}`);
+    expect(clients.map((client) => kernelChoice(service, client))).toEqual(chosen);
+  },
+);
 
-it('names none where the address alone does not decide', () => {
+it('predicts no backend if the client address alone does not determine one', () => {
   expect(kernelChoice({ ...serviceOf(false), isBySource: false }, '10.1.0.1')).toBeNull();
   expect(kernelChoice(serviceOf(true), '10.1.0.1')).toBeNull();
   expect(kernelChoice({ ...serviceOf(false), backends: [] }, '10.1.0.1')).toBeNull();

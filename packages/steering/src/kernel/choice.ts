@@ -1,25 +1,28 @@
-/** The backend to which the rules send a client, computed as the kernel does: for `explain`. No packet waits for it. */
+/** Predicts for `explain` which backend the kernel rules choose for a client. It is not part of the packet path. */
 import { isIPv6 } from 'node:net';
 import type { KernelService } from '@flotilla/shared';
 import { addressBytes } from '@flotilla/shared/runtime';
 import { bucketsOf } from './buckets.ts';
 import { BUCKETS_COUNT, HASH_SEED } from './limits.ts';
 
-/** Of Bob Jenkins' lookup3, which nftables calls jhash. */
+/** Constants of Bob Jenkins' lookup3 hash, which nftables calls jhash. */
 const START = 0xdeadbeef;
 const MIX_ROTATIONS = [4, 6, 8, 16, 19, 4];
 const FINAL_ROTATIONS = [14, 11, 25, 16, 4, 14, 24];
 
-/** Null where the client's port counts, too, where the client is of the other family, or where no backend is available. */
+/**
+ * Returns the backend ID. Null if the hash includes the client's port, the address family differs,
+ * or no backend is available.
+ */
 export function kernelChoice({ isBySource, isV6, backends }: KernelService, clientIp: string): string | null {
   if (!isBySource || isV6 !== isIPv6(clientIp)) return null;
-  // The kernel scales a hash instead of dividing it.
-  const place = Math.floor((hashOf(addressBytes(clientIp)) * BUCKETS_COUNT) / 2 ** 32);
-  const slot = bucketsOf(backends, null).fresh[place];
-  return backends.find((one) => one.slot === slot)?.id ?? null;
+  // The kernel scales the hash to the range instead of taking a remainder.
+  const bucket = Math.floor((hashOf(addressBytes(clientIp)) * BUCKETS_COUNT) / 2 ** 32);
+  const slot = bucketsOf(backends, null).fresh[bucket];
+  return backends.find((backend) => backend.slot === slot)?.id ?? null;
 }
 
-/** Of one word, or of four. The three words of the state take turns in each step. */
+/** Computes jhash of a 4-byte or 16-byte address. The three state words rotate roles in each step. */
 function hashOf(address: Buffer): number {
   const start = START + address.length + HASH_SEED;
   let [a, b, c] = [start, start, start];

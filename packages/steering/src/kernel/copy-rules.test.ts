@@ -1,4 +1,6 @@
-/** What one node learns from the copies of packets that another one passes on, each with a kernel and rules of its own. */
+/**
+ * Tests that a node builds its flow table from the packet copies of another node, using real nftables rules for both.
+ */
 import { spawnSync } from 'node:child_process';
 import type { KernelBackend } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
@@ -6,22 +8,26 @@ import { testService } from '../testing/service.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
 import { Transition } from './transition.ts';
 
-/** With bytes that differ, and the highest one. */
+/** Slots to test: the lowest, one with two different bytes, and the highest. */
 const SLOTS = [0, 0x1234, 0xffff];
 const CLIENTS_COUNT = 60;
 
-/** One network holds all: clients send into `client`, the carrier has `front` and `back`, and the other node hears on `hearer`. */
+/**
+ * All in one namespace: clients send on `client`, the forwarding node has `front` and `back`,
+ * and its peer has `receiver`.
+ */
 const NETWORK = `
   ip link add front address 02:00:00:00:00:01 up type veth peer name client; ip link set client up
-  ip link add back address 02:00:00:00:00:02 up type veth peer name hearer; ip link set hearer up; ip addr add 10.2.0.99/24 dev back
-  echo "$HEARER" | nft -f -
+  ip link add back address 02:00:00:00:00:02 up type veth peer name receiver; ip link set receiver up
+  ip addr add 10.2.0.99/24 dev back
+  echo "$RECEIVER" | nft -f -
   round() {
     echo "$1" | nft -f -
     python3 -c "$SENDER" $2
-    for table in carrier hearer; do nft -j list map netdev $table l_db_v4_flows; done
+    for table in forwarder receiver; do nft -j list map netdev $table l_db_v4_flows; done
   }`;
 
-/** Its last copy is handled before the process has ended: veth delivers in the sender's time. */
+/** Sends the clients' packets. veth delivers synchronously, so all copies are processed before the script exits. */
 const SENDER = `
 import socket, struct, sys
 link = socket.socket(socket.AF_PACKET, socket.SOCK_RAW)
@@ -33,25 +39,32 @@ for flags in sys.argv[1:]:
         link.send(bytes.fromhex('0200000000010200000000990800') + ip + tcp)`;
 const [SYN, FIN] = ['2', '17'];
 
-/** After a change by which these backends take no new connections. */
-function rulesOf(table: 'carrier' | 'hearer', drained: readonly number[]): (former?: readonly number[]) => string {
+/**
+ * Returns a function that renders a node's rules with these backends drained,
+ * optionally as a change from earlier rules.
+ */
+function rulesOf(
+  table: 'forwarder' | 'receiver',
+  drained: readonly number[],
+): (previous?: readonly number[]) => string {
   const rulesetWithout = (slots: readonly number[]) => {
     const backends = SLOTS.map((slot, at): KernelBackend => {
-      const place = { id: `b${at}`, ip: `10.2.0.${at + 1}`, port: 5432, slot };
-      return { ...place, weight: 1, priority: 0, takesNew: !slots.includes(slot), keepsOpen: true };
+      const identity = { id: `b${at}`, ip: `10.2.0.${at + 1}`, port: 5432, slot };
+      return { ...identity, weight: 1, priority: 0, takesNew: !slots.includes(slot), keepsOpen: true };
     });
     const service = testService({ backends });
-    const ways = backends.map((one) => ({ ...one, device: { name: 'back', mac: '02:00:00:00:00:02' } }));
-    const buckets = new Transition(service, 0).follow(service, 0);
-    return rulesetOf([table === 'carrier' ? 'front' : 'hearer'], [{ service, buckets, ways }], 'alive');
+    const paths = backends.map((backend) => ({ ...backend, device: { name: 'back', mac: '02:00:00:00:00:02' } }));
+    const buckets = new Transition(service, 0).update(service, 0);
+    return rulesetOf([table === 'forwarder' ? 'front' : 'receiver'], [{ service, buckets, paths }], 'alive');
   };
-  return (former) => transaction(table, rulesetWithout(drained), former === undefined ? null : rulesetWithout(former));
+  return (previous) =>
+    transaction(table, rulesetWithout(drained), previous === undefined ? null : rulesetWithout(previous));
 }
 
 type Listing = { nftables: [unknown, { map: { elem?: [{ elem: { val: { concat: [string, number] } } }, number][] } }] };
 
-/** Slots by client port: of the carrier and of the hearer, after each round. */
-function play(rounds: string, rules: Readonly<Record<string, string>>): Record<number, number>[] {
+/** Runs the rounds. Returns the flow tables (slot by client port) of the forwarder and the receiver after each one. */
+function run(rounds: string, rules: Readonly<Record<string, string>>): Record<number, number>[] {
   const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', `${NETWORK}\n${rounds}`], {
     env: { ...process.env, ...rules, SENDER },
     encoding: 'utf8',
@@ -67,38 +80,38 @@ function play(rounds: string, rules: Readonly<Record<string, string>>): Record<n
 }
 
 const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
-if (!isPossible) console.log('no root or no nftables here: copies of packets are left out');
+if (!isPossible) console.log('skipping the packet copy tests: they need root and nftables');
 
-describe.runIf(isPossible)('a node that hears of connections', () => {
+describe.runIf(isPossible)('a node that receives packet copies', () => {
   it.each([
     ['has the same rules', [0]],
     ['has not loaded the change yet', []],
     ['has already loaded the next change', [0xffff]],
-  ])('knows their backends when it %s', (_, drained) => {
-    const rules = { CARRIER: rulesOf('carrier', [0])(), HEARER: rulesOf('hearer', drained)() };
-    const [carried = {}, heard] = play(`round "$CARRIER" ${SYN}`, rules);
-    expect(new Set(Object.values(carried))).toEqual(new Set([0x1234, 0xffff]));
-    expect(heard).toEqual(carried);
+  ])("learns the backends of a peer's connections if it %s", (_, drained) => {
+    const rules = { FORWARDER: rulesOf('forwarder', [0])(), RECEIVER: rulesOf('receiver', drained)() };
+    const [forwarded = {}, learned] = run(`round "$FORWARDER" ${SYN}`, rules);
+    expect(new Set(Object.values(forwarded))).toEqual(new Set([0x1234, 0xffff]));
+    expect(learned).toEqual(forwarded);
   });
 
-  it('knows the new backend when a port is used again', () => {
+  it('learns the new backend when a client reuses a port', () => {
     const rules = {
-      FIRST: rulesOf('carrier', [0xffff])(),
-      SECOND: rulesOf('carrier', [0xffff, 0])([0xffff]),
-      HEARER: rulesOf('hearer', [])(),
+      FIRST: rulesOf('forwarder', [0xffff])(),
+      SECOND: rulesOf('forwarder', [0xffff, 0])([0xffff]),
+      RECEIVER: rulesOf('receiver', [])(),
     };
-    const [, , carried = {}, heard] = play(`round "$FIRST" '${SYN} ${FIN}'; round "$SECOND" ${SYN}`, rules);
-    expect(new Set(Object.values(carried))).toEqual(new Set([0x1234]));
-    expect(heard).toEqual(carried);
+    const [, , forwarded = {}, learned] = run(`round "$FIRST" '${SYN} ${FIN}'; round "$SECOND" ${SYN}`, rules);
+    expect(new Set(Object.values(forwarded))).toEqual(new Set([0x1234]));
+    expect(learned).toEqual(forwarded);
   });
 
-  it('forgets them when their ports are used again for connections that the hash finds', () => {
+  it('deletes flows when their ports are reused for connections that follow the hash', () => {
     const rules = {
-      DRAINED: rulesOf('carrier', [0xffff])(),
-      ENABLED: rulesOf('carrier', [])([0xffff]),
-      HEARER: rulesOf('hearer', [])(),
+      DRAINED: rulesOf('forwarder', [0xffff])(),
+      ENABLED: rulesOf('forwarder', [])([0xffff]),
+      RECEIVER: rulesOf('receiver', [])(),
     };
-    const [, before = {}, ...after] = play(`round "$DRAINED" '${SYN} ${FIN}'; round "$ENABLED" ${SYN}`, rules);
+    const [, before = {}, ...after] = run(`round "$DRAINED" '${SYN} ${FIN}'; round "$ENABLED" ${SYN}`, rules);
     expect(new Set(Object.values(before))).toEqual(new Set([0, 0x1234]));
     expect(after).toEqual([{}, {}]);
   });

@@ -1,12 +1,12 @@
 /**
- * What the kernel passed on to each backend, added up here: `nft` can read and clear its counters at once, but to read them alone it
- * also lists all connections that are remembered, which takes seconds.
+ * Accumulates the kernel's traffic counters per backend. The totals are kept here because `nft reset counters` is fast,
+ * whereas listing the counters also reads the whole flow table, which takes seconds.
  */
 import type { KernelCount, KernelService } from '@flotilla/shared';
 import { runNft } from '../system/nft.ts';
 import { counterNames } from './rule-names.ts';
 
-/** As `nft` shows it. */
+/** A counter in the JSON output of `nft`. */
 interface Counter {
   readonly name: string;
   readonly packets: number;
@@ -21,7 +21,7 @@ export class Counters {
     this.#table = table;
   }
 
-  /** Adds what was passed on since the last time. */
+  /** Reads and resets the kernel's counters, and adds them to the totals. */
   async read(): Promise<void> {
     let text = '';
     const error = await runNft(['-j', 'reset', 'counters', 'table', 'netdev', this.#table], {
@@ -37,7 +37,7 @@ export class Counters {
     }
   }
 
-  /** Of these services; others are forgotten. */
+  /** Returns the totals for these services, and drops those of all others. */
   of(services: readonly KernelService[]): KernelCount[] {
     const current = new Set<string>();
     const counts = services.flatMap((service) =>

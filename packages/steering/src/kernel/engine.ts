@@ -1,27 +1,27 @@
 /**
- * Keeps the rules by which the kernel of this machine serves listeners as the node says. They are loaded before an address comes and
- * taken away after it went: in between, the machine would refuse connections that are under way.
+ * The kernel engine: keeps the nftables rules for its listeners in sync with the node's view. The rules are loaded
+ * before an address is added and removed after it is gone. Otherwise the machine would reset established connections.
  */
 import type { KernelCount, KernelRecall, KernelService, KernelStatus } from '@flotilla/shared';
 import type { Blackhole, Machine } from '../system/machine.ts';
 import { runNftScript } from '../system/nft.ts';
 import { type NftFamily, NftMarker } from '../system/nft-marker.ts';
 import { Counters } from './counters.ts';
-import { Exchange, type ExchangeOptions, type Remembered } from './exchange.ts';
+import { FlowSync, type FlowSyncOptions, type SyncedService } from './flow-sync.ts';
 import { IcmpRelay } from './icmp-relay.ts';
-import { HEARD_MS, KEEP_RULES_MS, LOAD_MAX_MS, LOOK_EVERY_MS, START_MAX_MS } from './limits.ts';
+import { LINGER_MS, KEEP_RULES_MS, LOAD_MAX_MS, POLL_EVERY_MS, START_MAX_MS } from './limits.ts';
 import { removal, type Ruleset, rulesetOf, transaction } from './ruleset.ts';
-import { answerRules } from './answer-rules.ts';
+import { returnRules } from './return-rules.ts';
 import { keyOf } from './rule-names.ts';
 import { isRefusing, type ServedService } from './service-rules.ts';
 import { type Topology, topologyOf } from './topology.ts';
 import { Transition } from './transition.ts';
 import { Waker } from './wake.ts';
 
-export interface EngineOptions extends Omit<ExchangeOptions, 'table' | 'onLearned'> {
+export interface EngineOptions extends Omit<FlowSyncOptions, 'table' | 'onLearned'> {
   readonly node: string;
   readonly machine: () => Machine;
-  /** `blackholes` or `isLoading` may have changed. */
+  /** Called when `blackholes` or `isLoading` may have changed. */
   readonly onLoad: () => void;
   readonly onStatus: () => void;
 }
@@ -29,15 +29,15 @@ export interface EngineOptions extends Omit<ExchangeOptions, 'table' | 'onLearne
 export class KernelEngine {
   readonly #options: EngineOptions;
   readonly #table: string;
-  /** An empty chain that shows that the rules are those of this process. */
-  readonly #witness = `alive_${process.pid}`;
-  /** Null: the node has not said anything yet. */
+  /** The name of an empty chain that marks the loaded rules as belonging to this process. */
+  readonly #ownerChain = `alive_${process.pid}`;
+  /** Null until the first view arrives. */
   #services: readonly KernelService[] | null = null;
   readonly #transitions = new Map<string, Transition>();
-  /** What the kernel has; null: nothing, or nobody knows. */
+  /** The rules in the kernel. Null if there are none or their state is unknown. */
   #loaded: Ruleset | null = null;
   #marker: NftMarker | null = null;
-  /** The machine as the rules were made for it, and the snapshot that was last compared with that. */
+  /** The topology that the rules were built for, and the machine snapshot that was last compared with it. */
   #topology = '';
   #compared: Machine | null = null;
   /** Interfaces that the configuration names. They may have no address until a virtual one arrives. */
@@ -45,60 +45,64 @@ export class KernelEngine {
   #isLoadQueued = false;
   #loadsCount = 0;
   /**
-   * While a firewall reload has removed the rules, packets reach this machine's TCP stack, which would reset their connections.
-   * Routing rules survive a reload, and discard those resets.
+   * While a firewall reload has removed the rules, packets reach this machine's TCP stack, which would reset their
+   * connections. Routing rules survive a reload, and discard those resets.
    */
   blackholes: readonly Blackhole[] = [];
   readonly #icmp = new IcmpRelay();
   readonly #counters: Counters;
-  /** What was passed on to each backend, as the kernel last said. */
+  /** Traffic per backend, as of the last time the counters were read. */
   counts: readonly KernelCount[] = [];
-  readonly #exchange: Exchange;
+  readonly #flowSync: FlowSync;
   readonly #waker: Waker;
-  /** Of the other nodes that are there. */
+  /** The IDs of the live peers. */
   #peers: readonly string[] = [];
-  /** This node knows what the others remember, or they do not say. */
-  #informed: Promise<void> = Promise.resolve();
-  #fault = '';
+  /** Resolves when the flow table has been synced from the peers, or the attempt has timed out. */
+  #synced: Promise<void> = Promise.resolve();
+  #error = '';
   readonly #obstacles = new Map<string, string>();
   #work: Promise<void> = Promise.resolve();
-  readonly #looking: NodeJS.Timeout;
-  #leaving: NodeJS.Timeout | undefined;
+  readonly #pollTimer: NodeJS.Timeout;
+  #removalTimer: NodeJS.Timeout | undefined;
 
   constructor(options: EngineOptions) {
     this.#options = options;
     const table = (this.#table = `flotilla_${options.node.replaceAll('-', '_')}_kernel`);
     this.#counters = new Counters(table);
     this.#waker = new Waker(table);
-    this.#exchange = new Exchange({ ...options, table, onLearned: () => this.#queueLoad() });
-    this.#looking = setInterval(() => void this.#look(), LOOK_EVERY_MS);
+    this.#flowSync = new FlowSync({ ...options, table, onLearned: () => this.#queueLoad() });
+    this.#pollTimer = setInterval(() => void this.#poll(), POLL_EVERY_MS);
   }
 
-  /** Resolves when an address may come: the kernel serves all of them, or cannot, and this node has heard from `peers`. */
-  async follow(services: readonly KernelService[], peers: readonly string[], named: readonly string[]): Promise<void> {
+  /**
+   * Applies a view. Resolves when addresses may be added: the rules are loaded or have failed,
+   * and the flow sync has ended.
+   */
+  async update(services: readonly KernelService[], peers: readonly string[], named: readonly string[]): Promise<void> {
     this.#peers = peers;
     this.#named = named;
     this.#compared = null;
-    const former = this.#services;
-    if (JSON.stringify(services) !== JSON.stringify(former)) {
-      clearTimeout(this.#leaving);
+    const previous = this.#services;
+    if (JSON.stringify(services) !== JSON.stringify(previous)) {
+      clearTimeout(this.#removalTimer);
       this.#services = services;
       if (services.length > 0) {
         const isLoaded = this.#queueLoad();
-        if (former === null || former.length === 0) this.#informed = isLoaded.then(() => within(this.#learn()));
+        if (previous === null || previous.length === 0)
+          this.#synced = isLoaded.then(() => withStartTimeout(this.#sync()));
       } else {
-        // What an earlier run of the node left behind has no address any more.
-        const laterMs = former === null ? 0 : KEEP_RULES_MS;
-        this.#leaving = setTimeout(() => void this.#do(() => this.#remove()), laterMs);
+        // Rules left by an earlier run of the node no longer have an address, so they can be removed at once.
+        const laterMs = previous === null ? 0 : KEEP_RULES_MS;
+        this.#removalTimer = setTimeout(() => void this.#enqueue(() => this.#remove()), laterMs);
       }
     }
     this.reconcile();
-    await Promise.all([this.#work, this.#informed]);
+    await Promise.all([this.#work, this.#synced]);
   }
 
-  /** An address that is added now might not find its rules. */
+  /** Whether rules are being loaded, so that an address added now might receive packets before they exist. */
   get isLoading(): boolean {
-    return this.#loadsCount > 0 && this.#fault === '';
+    return this.#loadsCount > 0 && this.#error === '';
   }
 
   /** Loads the rules again if interfaces or networks have changed. */
@@ -117,58 +121,64 @@ export class KernelEngine {
     void this.#queueLoad();
   }
 
-  /** After a partition, which copies of packets did not pass. No address waits for it: one of the others may have just died. */
-  catchUp(): void {
-    this.#exchange.askAgain();
-    void this.#work.then(() => this.#learn());
+  /**
+   * Syncs the flow table after a partition, which blocked packet copies. Addresses do not wait:
+   * a peer may have just died.
+   */
+  resync(): void {
+    this.#flowSync.invalidate();
+    void this.#work.then(() => this.#sync());
   }
 
-  /** What this node remembers of a listener, for another node. */
-  async recall(key: string): Promise<KernelRecall> {
-    const known = this.#remembered().find(({ service }) => keyOf(service) === key);
-    return known === undefined ? 'none' : this.#exchange.recall(known);
+  /** Returns the flow table of a listener for a peer. */
+  async exportFlows(key: string): Promise<KernelRecall> {
+    const known = this.#synchronized().find(({ service }) => keyOf(service) === key);
+    return known === undefined ? 'none' : this.#flowSync.exportFlows(known);
   }
 
   status(): KernelStatus[] {
-    return (this.#services ?? []).map(({ listener }) => ({ listener, fault: this.#faultOf(listener) }));
+    return (this.#services ?? []).map(({ listener }) => ({ listener, fault: this.#errorOf(listener) }));
   }
 
-  /** Which listeners are not served, and what becomes of them. */
-  faults(): string[] {
+  /** Error messages for the listeners that the kernel cannot serve, including whether the proxy takes them over. */
+  errors(): string[] {
     const found = (this.#services ?? []).flatMap(({ listener, engine }) => {
-      const fault = this.#faultOf(listener);
-      const instead = engine === 'auto' ? 'is served by the proxy, not by the kernel' : 'is refused';
-      return fault === '' ? [] : [`listener ${listener} ${instead}: ${fault}`];
+      const reason = this.#errorOf(listener);
+      const outcome = engine === 'auto' ? 'is served by the proxy, not by the kernel' : 'is refused';
+      return reason === '' ? [] : [`listener ${listener} ${outcome}: ${reason}`];
     });
     const { error } = this.#icmp;
     return [...new Set(found), ...(error === null ? [] : [`the kernel engine has no path MTU discovery: ${error}`])];
   }
 
-  /** To be called when the addresses are off their interfaces. `isFound`: clients may go on sending to this machine for a while. */
-  async close(isFound: boolean): Promise<void> {
-    clearInterval(this.#looking);
-    clearTimeout(this.#leaving);
+  /**
+   * Removes the rules; call it after removing the addresses. `shouldLinger`:
+   * first wait for clients to learn the new holder.
+   */
+  async close(shouldLinger: boolean): Promise<void> {
+    clearInterval(this.#pollTimer);
+    clearTimeout(this.#removalTimer);
     await this.#work;
     if (this.#loaded === null) return this.#serve([]);
-    if (isFound) await new Promise((resolve) => void setTimeout(resolve, HEARD_MS));
+    if (shouldLinger) await new Promise((resolve) => void setTimeout(resolve, LINGER_MS));
     await this.#remove();
   }
 
-  #faultOf(listener: string): string {
-    return this.#obstacles.get(listener) ?? this.#fault;
+  #errorOf(listener: string): string {
+    return this.#obstacles.get(listener) ?? this.#error;
   }
 
-  /** One after the other: an older load must not come last. */
-  #do(work: () => Promise<void>): Promise<void> {
+  /** Serializes changes to the rules, so that an older load cannot finish last. */
+  #enqueue(work: () => Promise<void>): Promise<void> {
     return (this.#work = this.#work.then(work));
   }
 
-  /** A load that has not started yet will see every change until then. */
+  /** Queues a load, unless one is already waiting. That one will pick up all changes made before it starts. */
   #queueLoad(): Promise<void> {
     if (this.#isLoadQueued) return this.#work;
     this.#isLoadQueued = true;
     this.#loadsCount++;
-    return this.#do(async () => {
+    return this.#enqueue(async () => {
       await this.#load();
       this.#loadsCount--;
       this.#options.onLoad();
@@ -180,56 +190,58 @@ export class KernelEngine {
     const before = JSON.stringify(this.status());
     const topology = topologyOf(this.#options.machine(), this.#services ?? [], this.#named);
     this.#topology = keyOfTopology(topology);
-    const hindered = new Set(this.#obstacles.keys());
+    const blocked = new Set(this.#obstacles.keys());
     const served = this.#served(topology);
     const ruleset = rulesetOf(
-      topology.entrances.map(({ name }) => name),
+      topology.ingressLinks.map(({ name }) => name),
       served,
-      this.#witness,
+      this.#ownerChain,
     );
     const marker = new NftMarker(this.#table, familiesOf(ruleset, served));
-    const rest = answerRules(this.#table, served) + marker.script;
-    const former = this.#loaded;
+    const rest = returnRules(this.#table, served) + marker.script;
+    const previous = this.#loaded;
     this.#marker = null;
-    let fault = await this.#nft(transaction(this.#table, ruleset, former) + rest);
-    if (fault !== '' && former !== null) {
-      // Another program may have changed what was there.
+    let reason = await this.#nft(transaction(this.#table, ruleset, previous) + rest);
+    if (reason !== '' && previous !== null) {
+      // Retry from scratch, in case another program has changed the table.
       this.#loaded = null;
-      fault = await this.#nft(transaction(this.#table, ruleset, null) + rest);
+      reason = await this.#nft(transaction(this.#table, ruleset, null) + rest);
     }
-    if (this.#loaded === null) this.#exchange.askAgain();
-    // Former rules would send connections elsewhere than the other nodes do.
-    if (fault !== '') await this.#remove();
+    if (this.#loaded === null) this.#flowSync.invalidate();
+    // Remove outdated rules, because they would choose different backends than the other nodes do.
+    if (reason !== '') await this.#remove();
     else [this.#loaded, this.#marker] = [ruleset, marker];
-    this.#waker.follow(fault === '' ? served : []);
-    this.#serve(fault === '' ? served : []);
-    // While a listener could not be served, as when a cable was out, the kernel forgot its connections.
+    this.#waker.update(reason === '' ? served : []);
+    this.#serve(reason === '' ? served : []);
+    // While a listener could not be served, for example with a link down, its flow table became stale.
     if (
-      fault === '' &&
-      served.some(({ service }) => hindered.has(service.listener) && !this.#obstacles.has(service.listener))
+      reason === '' &&
+      served.some(({ service }) => blocked.has(service.listener) && !this.#obstacles.has(service.listener))
     ) {
-      this.#exchange.askAgain();
-      this.#informed = this.#work.then(() => within(this.#learn()));
+      this.#flowSync.invalidate();
+      this.#synced = this.#work.then(() => withStartTimeout(this.#sync()));
     }
-    this.#fault = fault;
+    this.#error = reason;
     if (JSON.stringify(this.status()) !== before) this.#options.onStatus();
-    // The event of a flush during the load was ignored.
+    // `verify` ignores firewall flushes during a load, so check now.
     this.verify();
   }
 
   #serve(served: readonly ServedService[]): void {
-    this.#icmp.follow(served.map(({ service }) => service));
-    const guarded = served.flatMap((one) => (one.service.protocol === 'tcp' && !isRefusing(one) ? [one.service] : []));
+    this.#icmp.update(served.map(({ service }) => service));
+    const guarded = served.flatMap((entry) =>
+      entry.service.protocol === 'tcp' && !isRefusing(entry) ? [entry.service] : [],
+    );
     this.blackholes = guarded.flatMap(({ addresses, port }) => addresses.map((ip) => ({ ip, port })));
     this.#options.onLoad();
   }
 
   async #remove(): Promise<void> {
-    // The node may run again by now, and have rules of its own.
-    const ownOnly = this.#loaded === null ? [] : [`flush chain netdev ${this.#table} ${this.#witness}`];
+    // The node may have restarted and loaded new rules. Flushing the owner chain then fails, which aborts the deletion.
+    const ownOnly = this.#loaded === null ? [] : [`flush chain netdev ${this.#table} ${this.#ownerChain}`];
     this.#loaded = this.#marker = null;
     this.#serve([]);
-    await this.#nft(`${[...ownOnly, ...removal(this.#table)].join('\n')}\n${answerRules(this.#table, [])}`);
+    await this.#nft(`${[...ownOnly, ...removal(this.#table)].join('\n')}\n${returnRules(this.#table, [])}`);
   }
 
   async #nft(rules: string): Promise<string> {
@@ -237,14 +249,14 @@ export class KernelEngine {
   }
 
   /** Periodic work: counters, the phases of transitions, and another attempt after a failed load. */
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (this.#services === null || this.#services.length === 0) return;
     await this.#work;
     await this.#count();
     const nowMs = this.#options.nowMs();
-    const isDue = [...this.#transitions.values()].some((one) => one.isDue(nowMs));
+    const isDue = [...this.#transitions.values()].some((transition) => transition.isDue(nowMs));
     if (isDue || this.#loaded === null) await this.#queueLoad();
-    await this.#learn();
+    await this.#sync();
   }
 
   async #count(): Promise<void> {
@@ -254,11 +266,11 @@ export class KernelEngine {
     if (JSON.stringify(this.counts) !== before) this.#options.onStatus();
   }
 
-  async #learn(): Promise<void> {
-    if (this.#loaded !== null) await this.#exchange.learn(this.#remembered(), this.#peers);
+  async #sync(): Promise<void> {
+    if (this.#loaded !== null) await this.#flowSync.sync(this.#synchronized(), this.#peers);
   }
 
-  #remembered(): Remembered[] {
+  #synchronized(): SyncedService[] {
     return (this.#services ?? []).flatMap((service) => {
       const transition = this.#transitions.get(keyOf(service));
       return transition === undefined ? [] : [{ service, transition }];
@@ -270,19 +282,19 @@ export class KernelEngine {
     const nowMs = this.#options.nowMs();
     this.#obstacles.clear();
     for (const key of this.#transitions.keys())
-      if (!services.some((one) => keyOf(one) === key)) this.#transitions.delete(key);
-    return topology.services.flatMap(({ service, ways, obstacle }) => {
+      if (!services.some((service) => keyOf(service) === key)) this.#transitions.delete(key);
+    return topology.services.flatMap(({ service, paths, obstacle }) => {
       if (obstacle !== null) this.#obstacles.set(service.listener, obstacle);
-      if (ways === null) return [];
+      if (paths === null) return [];
       const transition = this.#transitions.get(keyOf(service)) ?? new Transition(service, nowMs);
       this.#transitions.set(keyOf(service), transition);
-      return [{ service, buckets: transition.follow(service, nowMs), ways }];
+      return [{ service, buckets: transition.update(service, nowMs), paths }];
     });
   }
 }
 
-function keyOfTopology({ entrances, services }: Topology): string {
-  return JSON.stringify([entrances, services.map(({ ways, obstacle }) => [ways, obstacle])]);
+function keyOfTopology({ ingressLinks, services }: Topology): string {
+  return JSON.stringify([ingressLinks, services.map(({ paths, obstacle }) => [paths, obstacle])]);
 }
 
 /** The families in which the rules have a table. */
@@ -291,7 +303,7 @@ function familiesOf({ refusals }: Ruleset, served: readonly ServedService[]): Nf
   return ['netdev', ...(refusals.length > 0 ? (['inet'] as const) : []), ...new Set(routed)];
 }
 
-/** Resolves with it, or without it when a node that starts has waited long enough. */
-function within(work: Promise<void>): Promise<void> {
+/** Resolves when `work` does, or after `START_MAX_MS` at the latest. */
+function withStartTimeout(work: Promise<void>): Promise<void> {
   return Promise.race([work, new Promise<void>((resolve) => void setTimeout(resolve, START_MAX_MS).unref())]);
 }

@@ -1,12 +1,12 @@
-/** Connections that the kernel of this machine remembers, read and written by `nft`. */
+/** Reads and writes the kernel's flow table with `nft`. */
 import { runNft, runNftScript } from '../system/nft.ts';
-import { FLOWS_AT_ONCE_COUNT, LIST_MAX_MS, LOAD_MAX_MS } from './limits.ts';
-import { type Flow, flowKey, type Flows, LIFE_PARTS, placeOfFlow } from './memory.ts';
+import { FLOWS_BATCH_COUNT, LIST_MAX_MS, LOAD_MAX_MS } from './limits.ts';
+import { type Flow, flowKey, type Flows, LIFE_PARTS, parseFlowKey } from './flow-table.ts';
 
 export interface FlowMap {
   readonly table: string;
   readonly name: string;
-  /** 4 bytes stand for the longer address. */
+  /** If true, the keys hold a 4-byte hash of the IPv6 address. */
   readonly isV6: boolean;
   readonly idleMs: number;
 }
@@ -14,7 +14,7 @@ export interface FlowMap {
 const ELEMENT = /([0-9a-fx.]+) \. (\d+)(?: timeout \w+)? expires (\w+) : (0x[0-9a-f]+)/g;
 const UNIT_MS: Readonly<Record<string, number>> = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000, ms: 1 };
 
-/** Null where the kernel does not say. */
+/** Returns all entries of a flow table, or null if `nft` fails. */
 export async function listFlows({ table, name, idleMs }: FlowMap): Promise<Flows | null> {
   const flows = new Map<number, Flow>();
   let rest = '';
@@ -32,23 +32,23 @@ export async function listFlows({ table, name, idleMs }: FlowMap): Promise<Flows
   return error === null ? flows : null;
 }
 
-/** `known`: what is there already, which is replaced. False where something else has changed it meanwhile. */
+/** Writes `flows`, replacing the entries that are in `known`. Returns false on failure, such as a concurrent change. */
 export async function putFlows(map: FlowMap, flows: Flows, known: Flows): Promise<boolean> {
   const all = [...flows];
-  for (let at = 0; at < all.length; at += FLOWS_AT_ONCE_COUNT) {
-    const some = all.slice(at, at + FLOWS_AT_ONCE_COUNT);
-    const there = some.filter(([key]) => known.has(key));
-    const where = `element netdev ${map.table} ${map.name}`;
-    const gone =
-      there.length === 0 ? '' : `delete ${where} { ${there.map(([key]) => keyText(map, key)).join(', ')} }\n`;
-    const rules = `${gone}add ${where} { ${some.map((one) => elementText(map, one)).join(', ')} }\n`;
+  for (let at = 0; at < all.length; at += FLOWS_BATCH_COUNT) {
+    const batch = all.slice(at, at + FLOWS_BATCH_COUNT);
+    const existing = batch.filter(([key]) => known.has(key));
+    const target = `element netdev ${map.table} ${map.name}`;
+    const deletion =
+      existing.length === 0 ? '' : `delete ${target} { ${existing.map(([key]) => keyText(map, key)).join(', ')} }\n`;
+    const rules = `${deletion}add ${target} { ${batch.map((entry) => elementText(map, entry)).join(', ')} }\n`;
     if ((await runNftScript(rules, LOAD_MAX_MS)) !== null) return false;
   }
   return true;
 }
 
 function keyText({ isV6 }: FlowMap, key: number): string {
-  const { address, port } = placeOfFlow(key);
+  const { address, port } = parseFlowKey(key);
   const bytes = [24, 16, 8, 0].map((shift) => (address >>> shift) & 0xff);
   return `${isV6 ? address : bytes.join('.')} . ${port}`;
 }

@@ -1,7 +1,7 @@
 /**
- * Path MTU discovery for the kernel engine. Backends send from the virtual address, so a router's "packet too big" goes to its
- * holder. This passes it to the backends of the listener. Only the one with the connection acts on it, because TCP checks the
- * ports and the sequence number. nftables cannot do this: it cannot rewrite the quoted packet.
+ * Path MTU discovery for the kernel engine. Backends send from the virtual address, so a router's "packet too big" goes
+ * to its holder. This passes it to the backends of the listener. Only the one with the connection acts on it, because
+ * TCP checks the ports and the sequence number. nftables cannot do this: it cannot rewrite the quoted packet.
  */
 import type { KernelService } from '@flotilla/shared';
 import { addressBytes, ipSocketAddress, isSystemError, NativeSocket } from '@flotilla/shared/runtime';
@@ -12,7 +12,7 @@ import { RELAYED_MAX_PER_SECOND } from './limits.ts';
 const ICMP_HEADER_BYTES = 8;
 const PROTOCOLS = { tcp: 6, udp: 17 } as const;
 
-/** Offsets are those in the quoted IP header. The filters block all types of ICMP but one. */
+/** Packet layout by family. Offsets are relative to the quoted IP header. Each filter admits a single ICMP type. */
 const FAMILIES = {
   ipv4: {
     protocol: 1,
@@ -40,7 +40,10 @@ const ICMP_FILTER = 1;
 
 const ipv4HeaderBytes = (packet: Buffer, at = 0): number => ((packet[at] ?? 0) & 0xf) * 4;
 
-/** The messages that tell the backends of `message`, which starts with its ICMP header. None if it concerns no service. Pure. */
+/**
+ * Returns the copies of an ICMP error to send to backends, or none if it matches no service.
+ * `message` has no IP header.
+ */
 function relayedMessages(
   family: Family,
   message: Buffer,
@@ -84,11 +87,13 @@ export class IcmpRelay {
   readonly #sockets = new Map<Family, NativeSocket>();
   readonly #buffer = Buffer.alloc(2_048);
   #services: readonly KernelService[] = [];
-  /** When it is used up, the sockets are not read. Their buffers fill, and a flood costs no more time. */
+  /**
+   * Messages left in this second. At 0 the sockets are not read, so a flood fills their buffers and costs no more CPU.
+   */
   #budget = RELAYED_MAX_PER_SECOND;
   #isRefillDue = false;
 
-  follow(services: readonly KernelService[]): void {
+  update(services: readonly KernelService[]): void {
     this.#services = services;
     this.error = null;
     for (const family of ['ipv4', 'ipv6'] as const) {
@@ -126,7 +131,7 @@ export class IcmpRelay {
         this.#spend(1 + relayed.length);
         for (const { to, message } of relayed) socket.send(message, ipSocketAddress(to, 0));
       } catch {
-        // The backend sends its segment again, which causes another message.
+        // Dropping the message is safe: the backend retransmits its segment, which triggers another one.
         this.#spend(1);
       }
     }

@@ -1,4 +1,4 @@
-/** Limits of connections between a real client and a real server, in networks of their own with the rules between them. */
+/** Tests the kernel's connection limits with a real client and server in separate network namespaces. */
 import { spawnSync } from 'node:child_process';
 import type { KernelService } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { testService } from '../testing/service.ts';
 import { bucketsOf } from './buckets.ts';
 import { rulesetOf, transaction } from './ruleset.ts';
 
-/** Here is the balancer. Answers of the backend come back through it as through any router. */
+/** Sets up the network. The script's own namespace is the balancer, which also routes the backend's responses. */
 const NETWORK = `
   machine() {
     unshare -n sleep 50 & pid=$!
@@ -18,7 +18,7 @@ const NETWORK = `
   machine front 10.1.0; client=$pid
   machine back 10.2.0; backend=$pid
   echo 1 > /proc/sys/net/ipv4/ip_forward
-  for one in all back; do echo 0 > /proc/sys/net/ipv4/conf/$one/rp_filter; done
+  for dev in all back; do echo 0 > /proc/sys/net/ipv4/conf/$dev/rp_filter; done
   nsenter -t $backend -n sh -ec 'ip link set lo up; ip addr add 10.0.0.100/32 dev lo'
   nft -f -
   nsenter -t $backend -n "$NODE" -e "$SERVER" & server=$!
@@ -27,7 +27,7 @@ const NETWORK = `
 
 const SERVER = `
   const udp = dgram.createSocket('udp4', (bytes, from) => udp.send(bytes, from.port, from.address));
-  udp.bind(5432, '10.0.0.100', () => net.createServer((one) => one.on('error', () => {}).pipe(one)).listen(5432));`;
+  udp.bind(5432, '10.0.0.100', () => net.createServer((c) => c.on('error', () => {}).pipe(c)).listen(5432));`;
 
 const HELPERS = `
   import { execSync } from 'node:child_process';
@@ -39,7 +39,7 @@ const HELPERS = `
   const limited = () => Number(/_limited {\\s+packets (\\d+)/.exec(nft('list counters'))[1]);
   const echo = (socket) => once((socket.write('x'), socket), 'data').then(() => socket);
   const open = () => echo(connect(5432, '10.0.0.100'));
-  const fateOf = async (begin) => {
+  const attempt = async (begin) => {
     const before = limited();
     let isServed = false;
     const served = begin().finally(() => (isServed = true));
@@ -48,11 +48,11 @@ const HELPERS = `
     return { served };
   };`;
 
-function play(more: Partial<KernelService>, client: string): string {
+function run(more: Partial<KernelService>, client: string): string {
   const backend = { id: 'b1', ip: '10.2.0.2', port: 5432, slot: 1, weight: 1, priority: 0 };
   const service = testService({ backends: [{ ...backend, takesNew: true, keepsOpen: true }], ...more });
-  const ways = [{ ...backend, device: { name: 'back', mac: '02:00:00:00:00:01' } }];
-  const served = { service, buckets: bucketsOf(service.backends, null), ways };
+  const paths = [{ ...backend, device: { name: 'back', mac: '02:00:00:00:00:01' } }];
+  const served = { service, buckets: bucketsOf(service.backends, null), paths };
   const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', NETWORK], {
     input: transaction('test', rulesetOf(['front'], [served], 'alive'), null),
     env: { ...process.env, NODE: process.execPath, SERVER, CLIENT: `${HELPERS}${client}; process.exit()` },
@@ -62,42 +62,42 @@ function play(more: Partial<KernelService>, client: string): string {
 }
 
 const isPossible = spawnSync('unshare', ['-n', 'nft', 'list', 'ruleset']).status === 0;
-if (!isPossible) console.log('no root or no nftables here: limits of connections are left out');
+if (!isPossible) console.log('skipping the connection limit tests: they need root and nftables');
 
-describe.runIf(isPossible)('at a limit of connections', () => {
+describe.runIf(isPossible)('kernel connection limits', () => {
   it.each([{ maxConnections: 2 }, { maxPerBackend: 2, maxConnections: 10 }])(
-    '%j, a client waits until another one leaves',
+    'delays a new connection until another one closes, with the limits %j',
     (limits) => {
       const client = `
       const [first, second] = [await open(), await open()];
-      const third = await fateOf(open);
+      const third = await attempt(open);
       first.end();
       await third.served;
-      const fourth = await fateOf(open);
+      const fourth = await attempt(open);
       second.resetAndDestroy();
       await fourth.served;
       console.log('all served')`;
-      expect(play(limits, client)).toBe('waits, waits, all served');
+      expect(run(limits, client)).toBe('waits, waits, all served');
     },
   );
 
-  it('connections that came from another node go on, and count as far as there is room', () => {
+  it('keeps connections taken over from another node, and counts them up to the limit', () => {
     const client = `
       const forget = () => nft('flush set netdev test l_db_v4_max_1');
       const first = await open();
       forget();
       const second = await open();
       forget();
-      for (const socket of [first, second]) await fateOf(() => echo(socket));
-      await fateOf(open)`;
-    expect(play({ maxConnections: 1 }, client)).toBe('served, served, waits');
+      for (const socket of [first, second]) await attempt(() => echo(socket));
+      await attempt(open)`;
+    expect(run({ maxConnections: 1 }, client)).toBe('served, served, waits');
   });
 
-  it('datagrams of new clients are dropped, and those of known ones are not', () => {
+  it('drops datagrams from new clients at the limit, and passes those from known clients', () => {
     const client = `
       const [first, second] = [createSocket('udp4'), createSocket('udp4')];
       for (const socket of [first, second, first])
-        await fateOf(() => once((socket.send('x', 5432, '10.0.0.100'), socket), 'message'))`;
-    expect(play({ protocol: 'udp', maxPerBackend: 1 }, client)).toBe('served, waits, served');
+        await attempt(() => once((socket.send('x', 5432, '10.0.0.100'), socket), 'message'))`;
+    expect(run({ protocol: 'udp', maxPerBackend: 1 }, client)).toBe('served, waits, served');
   });
 });

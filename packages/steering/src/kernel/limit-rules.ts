@@ -1,39 +1,43 @@
 /**
- * Rules that limit the connections of a listener or a backend on this node. Each limit is a set that has room for so many connections; one
- * that finds no room loses its first packet, which a TCP client sends again.
+ * Rules that limit the connections per listener or backend on this node. Each limit is an nftables set of that size. If
+ * the set is full, the first packet of a new connection is dropped, and a TCP client retransmits it.
  *
- * Only packets of clients pass here, and a connection can end on another node. So a connection counts until its client ends it or has been
- * silent for a while: in doubt a limit lets too many in, and it never ends a TCP connection that is established.
+ * Only packets from clients pass through these rules, and a connection can end on another node. So a connection counts
+ * until its client closes it or goes idle. A limit may admit too many connections,
+ * but never ends an established TCP connection.
  */
 import type { KernelService } from '@flotilla/shared';
-import { COUNTED_S, HANDSHAKE_S, ROOM_FREED_MS } from './limits.ts';
+import { COUNTED_S, HANDSHAKE_S, LIMIT_GC_INTERVAL_MS } from './limits.ts';
 import { BEGINS, type Block, counterNames, ENDS, keyOf } from './rule-names.ts';
 
 export interface Limit {
   readonly set: Block;
-  /** Returns for packets that may pass. */
+  /** The chain that enforces the limit. It returns for admitted packets and drops the others. */
   readonly chain: Block;
 }
 
-/** Those that packets to one backend have to pass. The set of the listener is the same for all backends. */
+/** Returns the limits that apply to packets for one backend. All backends share the listener's set. */
 export function limitsOf(service: KernelService, slot: number): Limit[] {
   const key = keyOf(service);
-  // A connection that waits for its backend must take no room of the listener, which the other backends could use.
+  // The backend limit comes first, so that a connection it rejects does not use listener
+  // capacity that others could use.
   const limits = [
     { kind: 'backend', owner: `${key}_${slot}`, count: service.maxPerBackend },
     { kind: 'listener', owner: key, count: service.maxConnections },
   ];
   return limits.flatMap(({ kind, owner, count }): Limit[] => {
     if (count === 0) return [];
-    // The kernel cannot change the size of a set.
+    // The size is part of the name, because the kernel cannot resize a set.
     const set = `${owner}_max_${count}`;
     const type = `type ${service.isV6 ? 'ipv6_addr' : 'ipv4_addr'} . inet_service;`;
-    const lines = [type, 'flags dynamic, timeout;', `size ${count};`, `gc-interval ${ROOM_FREED_MS}ms;`];
+    const lines = [type, 'flags dynamic, timeout;', `size ${count};`, `gc-interval ${LIMIT_GC_INTERVAL_MS}ms;`];
     return [{ set: [set, lines], chain: [`${key}_${slot}_${kind}_limit`, rulesOf(service, slot, set)] }];
   });
 }
 
-/** A rule ends where its set has no room. */
+/**
+ * Renders the rules of one limit. If the set is full, a rule that adds to it does not match, and the next rule runs.
+ */
 function rulesOf(service: KernelService, slot: number, set: string): string[] {
   const { isV6, protocol, idleMs } = service;
   const flow = `${isV6 ? 'ip6' : 'ip'} saddr . ${protocol} sport`;
@@ -46,7 +50,7 @@ function rulesOf(service: KernelService, slot: number, set: string): string[] {
     `${BEGINS}${drop}`,
     `${ENDS}delete @${set} { ${flow} } return`,
     `${flow} @${set} ${count} return`,
-    // It was silent, or began on another node. A packet without data may be the last one of a connection that has ended.
+    // The connection was idle or began on another node. Count it only if it has data: a bare ACK may end a closed one.
     `tcp flags & psh != 0 ${count}`,
   ];
 }

@@ -1,10 +1,10 @@
-/** The rules of the kernel engine as the kernel takes them, and what packets become of. */
+/** Tests that the kernel accepts the rules of the kernel engine, and how they treat packets. */
 import { spawnSync } from 'node:child_process';
 import type { KernelBackend, KernelService } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { testService } from '../testing/service.ts';
 import { bucketsOf } from './buckets.ts';
-import { answerRules } from './answer-rules.ts';
+import { returnRules } from './return-rules.ts';
 import { removal, rulesetOf, transaction } from './ruleset.ts';
 import type { ServedService } from './service-rules.ts';
 
@@ -22,13 +22,13 @@ function served(more: Partial<KernelService> = {}): ServedService {
     backends,
     ...more,
   });
-  const ways = service.backends.map(({ slot, ip, port }) => ({
+  const paths = service.backends.map(({ slot, ip, port }) => ({
     slot,
     ip,
     port,
     device: { name: 'lo', mac: '02:00:00:00:00:01' },
   }));
-  return { service, buckets: bucketsOf(service.backends, null), ways };
+  return { service, buckets: bucketsOf(service.backends, null), paths };
 }
 
 const ALL_KINDS = [false, true].flatMap((isRouted) =>
@@ -48,7 +48,7 @@ const ALL_KINDS = [false, true].flatMap((isRouted) =>
   ),
 );
 
-/** In a network of its own, where rules of a test harm nobody. */
+/** Loads rules in a new network namespace, where they cannot affect the host. */
 function load(rules: string, then = 'true'): ReturnType<typeof spawnSync> {
   return spawnSync('unshare', ['-n', 'sh', '-ec', `ip link set lo up; nft -f -; ${then}`], {
     input: rules,
@@ -56,21 +56,21 @@ function load(rules: string, then = 'true'): ReturnType<typeof spawnSync> {
   });
 }
 const isPossible = load('').status === 0;
-if (!isPossible) console.log('no root or no nftables here: the rules are not loaded');
+if (!isPossible) console.log('skipping the tests that load rules: they need root and nftables');
 
 describe('the rules of the kernel engine', () => {
-  it('say the same on every node, but for its interfaces', () => {
+  it('renders the same rules on every node, except for interface names', () => {
     const text = (device: string) => transaction(TABLE, rulesetOf([device], [served()], 'alive'), null);
     expect(text('eth0').replaceAll('eth0', 'ens3')).toBe(text('ens3'));
     expect(text('eth0')).toContain('ip daddr . tcp dport vmap { 10.0.0.100 . 5432 : goto l_my_db_v4, 10.0.0.101');
   });
 
-  it('need no NFT_REJECT_NETDEV, which the kernel of Debian 12 lacks', () => {
+  it('renders no rules that need NFT_REJECT_NETDEV, which the Debian 12 kernel lacks', () => {
     const { chains } = rulesetOf(['lo'], [...ALL_KINDS, served({ backends: [] })], 'alive');
     expect([...chains.values()].flat().filter((rule) => rule.includes('reject'))).toEqual([]);
   });
 
-  it.runIf(isPossible)('are what the kernel takes, of every kind, again and again', () => {
+  it.runIf(isPossible)('loads, replaces and removes the rules for every kind of listener', () => {
     const all = rulesetOf(['lo'], ALL_KINDS, 'alive');
     const none = rulesetOf(['lo'], [served({ backends: [] })], 'alive');
     const first = transaction(TABLE, all, null);
@@ -82,7 +82,7 @@ describe('the rules of the kernel engine', () => {
       first,
     ];
     expect(load(steps.join(''))).toMatchObject({ status: 0, stderr: '' });
-    expect(load(answerRules(TABLE, ALL_KINDS) + answerRules(TABLE, []), 'nft list ruleset')).toMatchObject({
+    expect(load(returnRules(TABLE, ALL_KINDS) + returnRules(TABLE, []), 'nft list ruleset')).toMatchObject({
       status: 0,
       stderr: '',
       stdout: '',
@@ -92,7 +92,7 @@ describe('the rules of the kernel engine', () => {
     ).toMatchObject({ status: 0, stdout: '' });
   });
 
-  it.runIf(isPossible)('leave packets of a VLAN to the interface of that', () => {
+  it.runIf(isPossible)('leaves VLAN-tagged packets to the VLAN interface', () => {
     const send = `
 import socket, struct, sys
 mac = bytes.fromhex(sys.argv[1].replace(':', ''))
@@ -113,17 +113,15 @@ send(b'')`;
       sleep 0.2; nft list counters | grep -c 'packets 2'`;
     const text = transaction(TABLE, rulesetOf(['far'], [served()], 'alive'), null);
     const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', script], { input: text, encoding: 'utf8' });
-    // All packets of the backend, and the connections that began.
+    // Two counters must match: the backend's packets and its new connections.
     expect(stdout, stderr).toBe('2\n');
   });
 
-  it.runIf(isPossible)(
-    'refuse connections where no backend is there, instead of leaving them without an answer',
-    () => {
-      const rules = (['10.0.0.100', 'fd00::100'] as const).map((ip) =>
-        served({ addresses: [ip], isV6: ip[0] === 'f', backends: [] }),
-      );
-      const client = `
+  it.runIf(isPossible)('resets connections if no backend is available, instead of dropping them', () => {
+    const rules = (['10.0.0.100', 'fd00::100'] as const).map((ip) =>
+      served({ addresses: [ip], isV6: ip[0] === 'f', backends: [] }),
+    );
+    const client = `
       unshare -n sleep 20 & other=$!
       until [ "$(readlink /proc/$other/ns/net)" != "$(readlink /proc/self/ns/net)" ]; do :; done
       on() { nsenter --target $other --net "$@"; }
@@ -131,15 +129,14 @@ send(b'')`;
       on ip addr add 10.0.0.2/24 dev eth0; on ip addr add fd00::2/64 dev eth0 nodad; on ip link set eth0 up
       try() { on timeout 2 bash -c "exec 3<>/dev/tcp/$1/5432" 2>&1 | grep -q refused && echo refused || echo silent; }
       try 10.0.0.100; try fd00::100; kill $other`;
-      const own = `ip link add far type veth peer name eth0; ip link set far up
+    const own = `ip link add far type veth peer name eth0; ip link set far up
       ip addr add 10.0.0.100/24 dev far; ip addr add fd00::100/64 dev far nodad`;
-      // A listener that nobody may reach while its backends are gone.
-      const listen = `'${process.execPath}' -e "require('node:net').createServer().listen(5432)" & server=$!
+    // A local listener on the same port, which clients must not reach while there are no backends.
+    const listen = `'${process.execPath}' -e "require('node:net').createServer().listen(5432)" & server=$!
       trap 'kill $server' EXIT; until ss -Hltn | grep -q 5432; do sleep 0.05; done`;
-      const loaded = `${own}; ${listen}; nft -f -; ${client}`;
-      const text = transaction(TABLE, rulesetOf(['far'], rules, 'alive'), null);
-      const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', loaded], { input: text, encoding: 'utf8' });
-      expect(stdout, stderr).toBe('refused\nrefused\n');
-    },
-  );
+    const loaded = `${own}; ${listen}; nft -f -; ${client}`;
+    const text = transaction(TABLE, rulesetOf(['far'], rules, 'alive'), null);
+    const { stdout, stderr } = spawnSync('unshare', ['-n', 'sh', '-ec', loaded], { input: text, encoding: 'utf8' });
+    expect(stdout, stderr).toBe('refused\nrefused\n');
+  });
 });

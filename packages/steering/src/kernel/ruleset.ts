@@ -1,30 +1,34 @@
 /**
- * All rules by which the kernel passes packets for virtual addresses on to backends, as text for `nft`. Pure.
+ * Renders the `nft` ruleset that forwards packets for virtual addresses to backends.
  *
- * Packets are caught where they come in, before the machine looks whether they are its own, and go on unchanged to the link-layer
- * address of a backend, which has the virtual address on its loopback interface and answers the client itself.
+ * Packets are intercepted at ingress, before local delivery. With direct server return, they are forwarded unchanged to
+ * the link-layer address of a backend, which has the virtual address on its loopback interface
+ * and responds directly to the client.
  */
 import type { KernelService } from '@flotilla/shared';
 import { tableDeletion } from '../system/nft-marker.ts';
 import { limitsOf } from './limit-rules.ts';
 import { REFUSALS_PRIORITY, RULES_PRIORITY } from './limits.ts';
-import { openSets } from './open-rules.ts';
+import { openSets } from './tracking-rules.ts';
 import { type Block, counterNames, keyOf, nameOfContent } from './rule-names.ts';
-import { isRefusing, memoryOf, type ServedService, serviceChains, tablesOf } from './service-rules.ts';
+import { isRefusing, flowStateOf, type ServedService, serviceChains, tablesOf } from './service-rules.ts';
 
 type Blocks = ReadonlyMap<string, readonly string[]>;
 
-/** Lines by name. */
+/** The objects of a ruleset. Each map holds the lines of an object by its name. */
 export interface Ruleset {
   readonly counters: Blocks;
   readonly maps: Blocks;
   readonly sets: Blocks;
   readonly chains: Blocks;
-  /** Reset connections for which there is no backend. In a table of their own: Debian's kernel cannot reject in an ingress chain. */
+  /**
+   * Rules that reset connections without a backend. They need their own table:
+   * Debian's kernel cannot reject at ingress.
+   */
   readonly refusals: readonly string[];
 }
 
-/** In an order in which each can refer to those before it. */
+/** The kinds of objects in dependency order: each may refer to the earlier ones. */
 const KINDS = [
   ['counter', 'counters'],
   ['map', 'maps'],
@@ -32,44 +36,44 @@ const KINDS = [
   ['chain', 'chains'],
 ] as const;
 
-/** `witness`: a chain without rules that is to be there, too. */
-export function rulesetOf(devices: readonly string[], served: readonly ServedService[], witness: string): Ruleset {
-  // Also while no place has moved here: another node may load a change sooner, and tell of connections.
-  const memories = served.map(memoryOf);
-  const told = served.filter(({ service }) => service.protocol === 'tcp');
-  const nets = netsOf(served);
-  const entrances = devices.map((device): Block => {
+/** Builds the ruleset for these services. `ownerChain` names an empty chain that identifies the process. */
+export function rulesetOf(devices: readonly string[], served: readonly ServedService[], ownerChain: string): Ruleset {
+  // Create flow tables even if no bucket has moved yet: a peer may load a change first and send packet copies.
+  const flowStates = served.map(flowStateOf);
+  const tcp = served.filter(({ service }) => service.protocol === 'tcp');
+  const safetyNets = safetyNetsOf(served);
+  const ingressChains = devices.map((device): Block => {
     const hook = `type filter hook ingress device "${device}" priority ${RULES_PRIORITY};`;
-    // Passed here first, and then by the interface of their VLAN, where they belong.
+    // Skip tagged packets here. They are handled when they reach their VLAN interface.
     const tagged = 'vlan id 1-4094 accept';
-    // A switch may also show us what is meant for others.
+    // A switch may also flood frames that are addressed to other hosts, which must be ignored.
     const ours = 'meta pkttype vmap { host : jump services, broadcast : jump told }';
-    return [`in_${device.replace(/[^A-Za-z0-9]/g, '_')}`, [hook, tagged, ours, ...nets.map(({ rule }) => rule)]];
+    return [`in_${device.replace(/[^A-Za-z0-9]/g, '_')}`, [hook, tagged, ours, ...safetyNets.map(({ rule }) => rule)]];
   });
-  // Also of backends that get nothing now: what they had may not have been read yet.
+  // Keep the counters of backends that no longer get traffic, because their last counts may not have been read yet.
   const counters = served.flatMap(({ service }) =>
     service.backends.flatMap(({ slot }) => Object.values(counterNames(service, slot)).map((name): Block => [name, []])),
   );
-  const limits = served.flatMap(({ service, ways }) => ways.flatMap(({ slot }) => limitsOf(service, slot)));
+  const limits = served.flatMap(({ service, paths }) => paths.flatMap(({ slot }) => limitsOf(service, slot)));
   return {
     counters: new Map(counters),
-    maps: new Map([...memories.map(({ map }) => map), ...served.flatMap((one) => Object.values(tablesOf(one)))]),
+    maps: new Map([...flowStates.map(({ map }) => map), ...served.flatMap((entry) => Object.values(tablesOf(entry)))]),
     sets: new Map([
-      ...[...memories, ...limits, ...nets].map(({ set }) => set),
+      ...[...flowStates, ...limits, ...safetyNets].map(({ set }) => set),
       ...served.flatMap(({ service }) => openSets(service)),
     ]),
     chains: new Map<string, readonly string[]>([
-      [witness, []],
-      ...entrances,
+      [ownerChain, []],
+      ...ingressChains,
       ['services', dispatch(served, '')],
-      ['told', dispatch(told, '_heard')],
+      ['told', dispatch(tcp, '_heard')],
       ...served.flatMap(serviceChains),
     ]),
-    refusals: served.flatMap((one) => refusalsOf(devices, one)),
+    refusals: served.flatMap((entry) => refusalsOf(devices, entry)),
   };
 }
 
-/** Only what the ingress chains of these interfaces have not passed on comes so far. */
+/** Renders the rules that reset connections. They only see packets that the ingress chains did not forward. */
 function refusalsOf(devices: readonly string[], served: ServedService): string[] {
   const { isV6, addresses, port } = served.service;
   if (!isRefusing(served)) return [];
@@ -78,21 +82,22 @@ function refusalsOf(devices: readonly string[], served: ServedService): string[]
 }
 
 /**
- * A packet that is in the old rules when a transaction ends finds their maps empty. It would reach this machine, which would reset its
- * connection. These rules drop it instead, by sets that stay while the listeners do; TCP sends it again.
+ * Renders fallback drop rules for reloads. A packet that is traversing the old rules when a transaction commits finds
+ * their maps empty. It would be delivered locally, and its connection reset. These rules drop it instead, and TCP
+ * retransmits it. Their sets stay in place as long as the listeners do.
  */
-function netsOf(served: readonly ServedService[]): { readonly set: Block; readonly rule: string }[] {
+function safetyNetsOf(served: readonly ServedService[]): { readonly set: Block; readonly rule: string }[] {
   return [...byField(served)].map(([field, services]) => {
-    const places = services.flatMap(({ addresses, port }) => addresses.map((ip) => `${ip} . ${port}`)).join(', ');
-    const name = `n_${nameOfContent(field + places)}`;
+    const elements = services.flatMap(({ addresses, port }) => addresses.map((ip) => `${ip} . ${port}`)).join(', ');
+    const name = `n_${nameOfContent(field + elements)}`;
     return {
-      set: [name, [`typeof ${field};`, `elements = { ${places} }`]],
+      set: [name, [`typeof ${field};`, `elements = { ${elements} }`]],
       rule: `meta pkttype host ${field} @${name} drop`,
     };
   });
 }
 
-/** By what tells their packets apart. */
+/** Groups services by the packet fields that identify them, which depend on address family and protocol. */
 function byField(served: readonly ServedService[]): Map<string, KernelService[]> {
   return Map.groupBy(
     served.map(({ service }) => service),
@@ -100,35 +105,37 @@ function byField(served: readonly ServedService[]): Map<string, KernelService[]>
   );
 }
 
-/** By address and port to the chains of each service. */
+/** Renders the verdict maps that dispatch packets to each service's chain by address and port. */
 function dispatch(served: readonly ServedService[], suffix: string): string[] {
   return [...byField(served)].map(([field, services]) => {
-    const places = services.flatMap((one) =>
-      one.addresses.map((ip) => `${ip} . ${one.port} : goto ${keyOf(one)}${suffix}`),
+    const elements = services.flatMap((service) =>
+      service.addresses.map((ip) => `${ip} . ${service.port} : goto ${keyOf(service)}${suffix}`),
     );
-    return `${field} vmap { ${places.join(', ')} }`;
+    return `${field} vmap { ${elements.join(', ')} }`;
   });
 }
 
 /**
- * Replaces the rules of `former`, or whatever is there where that is not known, as one transaction. The chains through which packets
- * come in stay where they can: between an old one and a new one, a packet could slip through.
+ * Renders one transaction that replaces `previous`, or the whole table if that is null. Ingress chains are kept if
+ * possible, because a packet could slip through between deleting one and creating its replacement.
  */
-export function transaction(table: string, next: Ruleset, former: Ruleset | null): string {
-  const gone = KINDS.toReversed().flatMap(([kind, field]) => {
-    const names = former === null ? [] : [...former[field].keys()];
+export function transaction(table: string, next: Ruleset, previous: Ruleset | null): string {
+  const deletions = KINDS.toReversed().flatMap(([kind, field]) => {
+    const names = previous === null ? [] : [...previous[field].keys()];
     return names.filter((name) => !next[field].has(name)).map((name) => `delete ${kind} netdev ${table} ${name}`);
   });
-  // The kernel goes on with what stays the same, but for chains, whose rules are flushed.
-  const isThere = (kind: string, field: (typeof KINDS)[number][1], name: string): boolean =>
-    kind !== 'chain' && former?.[field].get(name)?.join() === next[field].get(name)?.join();
+  // Unchanged objects stay in the kernel. Chains are always rewritten, because the flush removes their rules.
+  const isUnchanged = (kind: string, field: (typeof KINDS)[number][1], name: string): boolean =>
+    kind !== 'chain' && previous?.[field].get(name)?.join() === next[field].get(name)?.join();
   const blocks = KINDS.flatMap(([kind, field]) =>
     [...next[field]].flatMap(([name, lines]) =>
-      isThere(kind, field, name) ? [] : [` ${kind} ${name} {`, ...lines.map((line) => `  ${line}`), ' }'],
+      isUnchanged(kind, field, name) ? [] : [` ${kind} ${name} {`, ...lines.map((line) => `  ${line}`), ' }'],
     ),
   );
   const begin =
-    former === null ? removal(table) : [`flush table netdev ${table}`, ...gone, ...tableDeletion(`inet ${table}`)];
+    previous === null
+      ? removal(table)
+      : [`flush table netdev ${table}`, ...deletions, ...tableDeletion(`inet ${table}`)];
   const hook = `type filter hook prerouting priority ${REFUSALS_PRIORITY};`;
   const refusals =
     next.refusals.length === 0 ? [] : [`table inet ${table} {`, 'chain refusals {', hook, ...next.refusals, '}', '}'];

@@ -1,73 +1,74 @@
 /**
- * What a node remembers of a listener while its backends change: where connections may be that it did not see begin. Once every
- * connection that is not silent has been seen, that is forgotten.
+ * Tracks a listener's previous bucket table while its backends change, so that connections which this node did not see
+ * open still reach their backend. After one idle timeout, every live connection has sent a packet and is in the flow
+ * table, so the previous table can be dropped.
  */
 import type { KernelService } from '@flotilla/shared';
 import { type Buckets, bucketsOf, configuredTable, isSameTable } from './buckets.ts';
-import { TOLD_LONGER_MS } from './limits.ts';
-import type { History } from './memory.ts';
+import { TRANSITION_GRACE_MS } from './limits.ts';
+import type { History } from './flow-table.ts';
 
-/** After a change: connections may be where they were; all have been seen; the other nodes know that, too. */
+/** `new`: connections may follow the previous table. `seen`: all are in the flow table. `over`: on the peers too. */
 type Phase = 'new' | 'seen' | 'over';
 
 export class Transition {
   readonly #idleMs: number;
-  /** Of connections that began before the last changes. */
-  #former: Int32Array;
+  /** The bucket table from before the recent changes. */
+  #previous: Int32Array;
   #fresh: Int32Array;
   #changedMs: number;
   #startedMs: number;
-  /** What was made of its silence last. */
+  /** The phase as of the last `update`. */
   #phase: Phase = 'new';
-  /** The kernel may remember connections of which the hash alone does not say where they are. */
+  /** Whether the kernel's flow table may contain entries. */
   isLearning = false;
 
   constructor({ backends, idleMs }: Pick<KernelService, 'backends' | 'idleMs'>, nowMs: number) {
     this.#idleMs = idleMs;
-    this.#former = this.#fresh = configuredTable(backends);
+    this.#previous = this.#fresh = configuredTable(backends);
     this.#changedMs = this.#startedMs = nowMs;
   }
 
-  follow({ backends }: Pick<KernelService, 'backends'>, nowMs: number): Buckets {
+  update({ backends }: Pick<KernelService, 'backends'>, nowMs: number): Buckets {
     const { fresh } = bucketsOf(backends, null);
     if (!isSameTable(fresh, this.#fresh)) this.#changedMs = nowMs;
     this.#fresh = fresh;
     this.#phase = this.#phaseAt(nowMs);
-    // Others may be a little behind: connections that begin are told to them until then.
-    if (this.#phase === 'over') this.#former = fresh;
+    // Keep the previous table through the grace period, so that peers that lag behind still get packet copies.
+    if (this.#phase === 'over') this.#previous = fresh;
     this.isLearning ||= !this.isSettled;
-    return { ...bucketsOf(backends, this.#phase === 'new' ? this.#former : fresh), former: this.#former };
+    return { ...bucketsOf(backends, this.#phase === 'new' ? this.#previous : fresh), previous: this.#previous };
   }
 
-  /** To be followed again, though nothing has changed but the time. */
+  /** Whether `update` must be called because the phase has changed with time. */
   isDue(nowMs: number): boolean {
     return !this.isSettled && this.#phaseAt(nowMs) !== this.#phase;
   }
 
-  /** The hash alone says where connections are that begin. */
+  /** Whether no bucket has moved, so that the hash alone determines the backend of new connections. */
   get isSettled(): boolean {
-    return isSameTable(this.#fresh, this.#former);
+    return isSameTable(this.#fresh, this.#previous);
   }
 
   history(nowMs: number): History {
     const [unchangedMs, followedMs] = [nowMs - this.#changedMs, nowMs - this.#startedMs];
-    return { fresh: this.#fresh, former: this.#former, unchangedMs, followedMs };
+    return { fresh: this.#fresh, previous: this.#previous, unchangedMs, followedMs };
   }
 
-  /** Goes on with what another node knows, where that has been there for longer. True where that differs. */
-  adopt({ fresh, former, unchangedMs, followedMs }: History, nowMs: number): boolean {
+  /** Adopts a peer's history if it goes back further than this node's. Returns true if the previous table changed. */
+  adopt({ fresh, previous, unchangedMs, followedMs }: History, nowMs: number): boolean {
     if (followedMs <= nowMs - this.#startedMs) return false;
     this.#startedMs = nowMs - followedMs;
-    const isOther = !isSameTable(former, this.#former);
-    this.#former = former;
-    // Otherwise only one of the two has heard of a change that has just been made.
+    const hasChanged = !isSameTable(previous, this.#previous);
+    this.#previous = previous;
+    // If the current tables differ, only one of the two nodes has seen the latest change, so keep the local time.
     if (isSameTable(fresh, this.#fresh)) this.#changedMs = nowMs - unchangedMs;
-    return isOther;
+    return hasChanged;
   }
 
   #phaseAt(nowMs: number): Phase {
     const leftMs = this.#changedMs + this.#idleMs - nowMs;
     if (leftMs >= 0) return 'new';
-    return leftMs + TOLD_LONGER_MS >= 0 ? 'seen' : 'over';
+    return leftMs + TRANSITION_GRACE_MS >= 0 ? 'seen' : 'over';
   }
 }

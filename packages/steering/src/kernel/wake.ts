@@ -1,9 +1,10 @@
 /**
- * Ends the TCP connections of backends that are gone, also where the client only waits. A reset needs a sequence number, which no node
- * knows. But a client acknowledges a SYN on an open connection (RFC 5961 section 4.2); the rules pass that to another backend, or to this
- * machine, which does not know the connection and resets it. A connection that is well takes no harm.
+ * Ends the TCP connections of backends that are gone, even if the client is idle. A reset needs a sequence number,
+ * which no node knows. But a client responds to a SYN on an open connection with a challenge ACK (RFC 5961 section
+ * 4.2). The rules forward that to another backend or to this machine, which does not know the connection and resets it.
+ * Healthy connections are not affected.
  *
- * The SYN is that of an ordinary socket, and a rule gives it the address and port of the listener.
+ * The SYN comes from an ordinary socket, and a rule rewrites its source to the listener's address and port.
  */
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,12 +12,12 @@ import type { KernelService } from '@flotilla/shared';
 import { type NftError, runNft, runNftScript } from '../system/nft.ts';
 import { tableDeletion } from '../system/nft-marker.ts';
 import {
-  FLOWS_AT_ONCE_COUNT,
+  FLOWS_BATCH_COUNT,
   LOAD_MAX_MS,
   OPEN_LIST_MAX_MS,
   WAKE_AFTER_MS,
-  WAKE_AT_ONCE_COUNT,
-  WAKE_REST_MS,
+  WAKE_BATCH_COUNT,
+  WAKE_PAUSE_MS,
   WAKE_RULE_S,
 } from './limits.ts';
 import { keyOf, openName } from './rule-names.ts';
@@ -25,7 +26,7 @@ import type { ServedService } from './service-rules.ts';
 interface Connection {
   readonly host: string;
   readonly port: number;
-  /** The virtual one. */
+  /** The virtual address that the client connected to. */
   readonly address: string;
 }
 
@@ -42,30 +43,30 @@ export class Waker {
     this.#table = table;
   }
 
-  /** To be called with what the kernel has just loaded. */
-  follow(served: readonly ServedService[]): void {
+  /** Schedules wake-ups for the clients of removed backends. Call it after each load of the rules. */
+  update(served: readonly ServedService[]): void {
     const before = this.#served;
-    const streams = served.filter(({ service }) => service.protocol === 'tcp');
-    this.#served = new Map(streams.map((one) => [keyOf(one.service), one]));
+    const tcp = served.filter(({ service }) => service.protocol === 'tcp');
+    this.#served = new Map(tcp.map((entry) => [keyOf(entry.service), entry]));
     for (const [key, now] of this.#served) {
-      const gone = slotsOf(before.get(key)).difference(slotsOf(now));
-      if (gone.size === 0) continue;
-      for (const laterMs of WAKE_AFTER_MS) setTimeout(() => void this.#wake(key, gone), laterMs).unref();
+      const removed = slotsOf(before.get(key)).difference(slotsOf(now));
+      if (removed.size === 0) continue;
+      for (const laterMs of WAKE_AFTER_MS) setTimeout(() => void this.#wake(key, removed), laterMs).unref();
     }
   }
 
-  async #wake(listener: string, gone: ReadonlySet<number>): Promise<void> {
-    this.#due.set(listener, gone.union(this.#due.get(listener) ?? new Set<number>()));
+  async #wake(listener: string, removed: ReadonlySet<number>): Promise<void> {
+    this.#due.set(listener, removed.union(this.#due.get(listener) ?? new Set<number>()));
     if (this.#isWaking) return;
     this.#isWaking = true;
-    // Also reaches those that become due meanwhile.
+    // The iteration also visits entries that are added while it runs.
     for (const [key, slots] of this.#due) {
       this.#due.delete(key);
       const served = this.#served.get(key);
       if (served === undefined) continue;
       const open = await this.#list(served.service, slots.difference(slotsOf(served)));
-      for (const [address, all] of Map.groupBy(open, (one) => one.address))
-        for (const some of chunks(all, FLOWS_AT_ONCE_COUNT)) await this.#send(served.service, address, some);
+      for (const [address, all] of Map.groupBy(open, (connection) => connection.address))
+        for (const batch of chunks(all, FLOWS_BATCH_COUNT)) await this.#send(served.service, address, batch);
     }
     this.#isWaking = false;
   }
@@ -94,15 +95,15 @@ export class Waker {
       ...tableDeletion(table),
       `table ${table} {`,
       ` set clients { type ${isV6 ? 'ipv6_addr' : 'ipv4_addr'} . inet_service; timeout ${WAKE_RULE_S}s;`,
-      `  elements = { ${clients.map((one) => `${one.host} . ${one.port}`).join(', ')} }; }`,
+      `  elements = { ${clients.map((client) => `${client.host} . ${client.port}`).join(', ')} }; }`,
       ' chain out { type filter hook output priority raw;',
       `  tcp flags & (syn | ack) == syn ${family} daddr . tcp dport @clients ${family} saddr set ${address} tcp sport set ${port}; }`,
       '}',
     ];
     if ((await nft(rules)) !== null) return;
-    for (const some of chunks(clients, WAKE_AT_ONCE_COUNT)) {
-      const sockets = some.map((one) => connect(one.port, one.host).on('error', () => undefined));
-      await sleep(WAKE_REST_MS);
+    for (const batch of chunks(clients, WAKE_BATCH_COUNT)) {
+      const sockets = batch.map((client) => connect(client.port, client.host).on('error', () => undefined));
+      await sleep(WAKE_PAUSE_MS);
       for (const socket of sockets) socket.destroy();
     }
     await nft(tableDeletion(table));
@@ -114,7 +115,7 @@ function nft(lines: readonly string[]): Promise<NftError | null> {
 }
 
 function slotsOf(served: ServedService | undefined): Set<number> {
-  return new Set(served?.ways.map(({ slot }) => slot));
+  return new Set(served?.paths.map(({ slot }) => slot));
 }
 
 function* chunks<T>(all: readonly T[], count: number): Generator<readonly T[]> {

@@ -17,7 +17,10 @@ function operation(code: number, yes: number, no: number): Buffer {
   return Buffer.of(code, yes, no & 0xff, no >> 8);
 }
 
-/** A filter for sockets with one of these local addresses. Jumping to its end accepts a socket; jumping beyond rejects it. */
+/**
+ * A filter for sockets with one of these local addresses. Jumping to its end accepts a socket;
+ * jumping beyond rejects it.
+ */
 function filterFor(ips: ReadonlySet<string>): Buffer {
   let program = Buffer.alloc(0);
   for (const ip of ips) {
@@ -34,7 +37,10 @@ function filterFor(ips: ReadonlySet<string>): Buffer {
   return program;
 }
 
-/** Stops at the first match, because there may be a million. */
+/**
+ * Returns one of `ips` that has a connection, or null. It stops at the first match,
+ * because there may be a million sockets.
+ */
 function firstInUse(family: number, ips: ReadonlySet<string>): string | null {
   const header = [Buffer.of(family, IPPROTO_TCP, 0, 0), u32(OPEN_STATES), Buffer.alloc(SOCKET_ID_BYTES)];
   const request = Buffer.concat([...header, attribute(INET_DIAG_REQ_BYTECODE, filterFor(ips))]);
@@ -44,7 +50,10 @@ function firstInUse(family: number, ips: ReadonlySet<string>): string | null {
   return ipFromBytes(source.subarray(0, 12).equals(V4_MAPPED_PREFIX) ? source.subarray(12) : source);
 }
 
-/** Throws a `SystemError` if the kernel has no socket diagnostics. */
+/**
+ * Returns the subset of `ips` with open TCP connections. Throws a `SystemError` if the
+ * kernel has no socket diagnostics.
+ */
 export function addressesInUse(ips: readonly string[]): ReadonlySet<string> {
   const unused = new Set(ips);
   // IPv6 sockets also carry IPv4 connections.

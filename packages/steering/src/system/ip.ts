@@ -3,7 +3,7 @@ import { canonicalIp } from '@flotilla/shared';
 import { addressBytes } from '@flotilla/shared/runtime';
 
 export interface Cidr {
-  /** In canonical form. */
+  /** The IP address in canonical form. */
   readonly ip: string;
   readonly prefix: number;
 }
@@ -17,7 +17,7 @@ export function hostCidr(ip: string): Cidr {
   return { ip, prefix: isV6(ip) ? 128 : 32 };
 }
 
-/** `text` is a validated address with a prefix length. */
+/** Parses an address with a prefix length. The text must already be validated. */
 export function parseCidr(text: string): Cidr {
   const [ip = '', prefix] = text.split('/');
   return { ip: canonicalIp(ip) ?? ip, prefix: Number(prefix) };

@@ -1,4 +1,7 @@
-/** The network state of a machine as plain data, and the objects that steering adds to it. `rtnetlink.ts` reads and writes them. */
+/**
+ * The network state of a machine as plain data, and the objects that steering adds to it.
+ * `rtnetlink.ts` reads and writes them.
+ */
 import { type Cidr, contains, isLinkLocal } from './ip.ts';
 
 /** The loopback interface has this index in every network namespace. */
@@ -9,14 +12,17 @@ export interface Link {
   readonly name: string;
   /** Empty if the link is not Ethernet, such as a tunnel. */
   readonly mac: string;
-  /** It is enabled and has a carrier. */
+  /** Whether the link is enabled and has a carrier. */
   readonly isUp: boolean;
   readonly hasIpv6: boolean;
 }
 
 export interface Address extends Cidr {
   readonly linkIndex: number;
-  /** `self`: this node added it. `node`: another Flotilla process did, and it expires by itself. `machine`: anything else. */
+  /**
+   * Who added the address. `self`: this node. `node`: another Flotilla process, so it expires by itself. `machine`:
+   * any other program.
+   */
   readonly owner: 'self' | 'node' | 'machine';
   /** IPv6 duplicate address detection has not finished. */
   readonly isTentative: boolean;
@@ -66,8 +72,9 @@ export function linkNamed({ links }: Pick<Machine, 'links'>, name: string | unde
 }
 
 /**
- * The link of the most specific network that contains `target.ip`, even if it is down: a wider network is the wrong place.
- * DHCPv6 and some clouds assign host addresses without a network, so a link with an address inside `target` also matches.
+ * Returns the link of the most specific network that contains `target.ip`, even if it is down, because a wider network
+ * would be the wrong segment. DHCPv6 and some clouds assign host addresses without a network, so a link with an address
+ * inside `target` also matches.
  */
 export function linkFor(machine: Pick<Machine, 'links' | 'networks'>, target: Cidr): Link | null {
   const matches = machine.networks.flatMap((network) => {

@@ -1,6 +1,6 @@
 /**
- * Requests and events over netlink(7). The kernel handles a request during the call that sends it, so everything here is
- * synchronous, and a response cannot be attributed to another request.
+ * Requests and events over netlink(7). The kernel handles a request during the call that sends it, so everything here
+ * is synchronous, and a response cannot be attributed to another request.
  */
 import { constants } from 'node:os';
 import { isSystemError, NativeSocket, socketAddress, systemError } from '@flotilla/shared/runtime';
@@ -86,7 +86,10 @@ function open(protocol: NetlinkProtocol): NativeSocket {
   }
 }
 
-/** Sockets without unread messages. They are reused because closing one can wait for another program's nftables transaction. */
+/**
+ * Sockets without unread messages. They are reused because closing one can wait
+ * for another program's nftables transaction.
+ */
 const idleSockets = new Map<NetlinkProtocol, NativeSocket>();
 
 /** Yields the messages of a response. The caller may stop reading at any point. */
@@ -132,7 +135,10 @@ export function dump(protocol: NetlinkProtocol, type: number, body: Buffer): Buf
   }
 }
 
-/** Reports that something has changed, not what: the reader then reads the whole state. So lost events do no harm. */
+/**
+ * Watches netlink events and reports only that something changed. The caller rereads all state,
+ * so lost events are harmless.
+ */
 export class NetlinkEvents {
   readonly #socket: NativeSocket;
   readonly #isRelevant: (message: Message) => boolean;

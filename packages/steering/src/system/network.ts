@@ -40,7 +40,10 @@ export class MachineNetwork {
     this.#tag = rtnetlink.tagOf(options.node);
   }
 
-  /** Includes every change that was complete before the call. Throws a `SystemError` if the state cannot be read. */
+  /**
+   * Returns a snapshot that includes all changes completed before the call.
+   * Throws a `SystemError` if it cannot be read.
+   */
   read(): Machine {
     this.#events ??= new NetlinkEvents(
       'route',
@@ -58,7 +61,7 @@ export class MachineNetwork {
     return (this.#snapshot = { ...current, ...routing, networks: this.#recentNetworks(networksOf(current), nowMs) });
   }
 
-  /** Returns the error of the kernel, or null. */
+  /** Applies one change. Returns the kernel's error, or null on success. */
   apply(change: Change): SystemError | null {
     if (change.action !== 'extend') this.#readMs = -Infinity;
     this.#mayHaveRouting ||= change.kind !== 'address';

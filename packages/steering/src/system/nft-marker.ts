@@ -1,6 +1,7 @@
 /**
- * Detects that loaded nftables rules are gone. Each load adds a rule with a unique comment to each of its tables. A firewall that
- * flushes the ruleset or a table removes that rule, and one that restores a saved ruleset brings back an older comment.
+ * Detects that loaded nftables rules are gone. Each load adds a rule with a unique comment to each of its tables. A
+ * firewall that flushes the ruleset or a table removes that rule,
+ * and one that restores a saved ruleset brings back an older comment.
  */
 import { randomBytes } from 'node:crypto';
 import { isSystemError } from '@flotilla/shared/runtime';
@@ -26,13 +27,15 @@ export class NftMarker {
     this.#families = families;
   }
 
-  /** To be appended to the transaction that loads the tables. */
+  /** The `nft` commands that add the marker. Append them to the transaction that loads the tables. */
   get script(): string {
     const chains = this.#families.map((family) => `${family} ${this.#table} ${CHAIN}`);
     return chains.map((chain) => `add chain ${chain}\nadd rule ${chain} return comment "${this.#id}"\n`).join('');
   }
 
-  /** Asks the kernel directly: `nft list` would also read all sets, which can take seconds. */
+  /**
+   * Checks over netlink that the marker is still loaded. `nft list` would also read all sets, which can take seconds.
+   */
   isPresent(): boolean {
     const filter = [attribute(NFTA_RULE.table, this.#table), attribute(NFTA_RULE.chain, CHAIN)];
     const rulesIn = (family: NftFamily): Buffer[] =>
@@ -63,7 +66,7 @@ export function watchNftables(onCommit: () => void): NetlinkEvents | null {
   }
 }
 
-/** The first line makes sure that there is a table to delete. */
+/** Returns commands that delete a table. They declare it first, so that the deletion cannot fail if it is missing. */
 export function tableDeletion(table: string): string[] {
   return [`table ${table}`, `delete table ${table}`];
 }

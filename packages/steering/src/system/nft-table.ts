@@ -1,4 +1,4 @@
-/** Keeps the nftables tables of one name as desired: loads are serialized, failed ones are retried, and lost rules are restored. */
+/** Reconciles the nftables tables of one name: it serializes loads, retries failed ones, and restores lost rules. */
 import { RULES_RETRY_MAX_MS, RULES_RETRY_MIN_MS } from './limits.ts';
 import { type NftError, runNftScript } from './nft.ts';
 import { NFT_FAMILIES, type NftFamily, NftMarker, tableDeletion } from './nft-marker.ts';
@@ -10,13 +10,16 @@ export interface NftTableOptions<T> {
   readonly name: string;
   readonly render: (value: T) => NftRules;
   readonly nowMs: () => number;
-  /** A load has ended. The owner should call `reconcile` again. */
+  /** Called when a load has finished. The owner should call `reconcile` again. */
   readonly onLoad: () => void;
 }
 
 const familiesOf = (rules: NftRules): NftFamily[] => NFT_FAMILIES.filter((family) => (rules[family]?.length ?? 0) > 0);
 
-/** `before` is what the kernel has, or null if that is unknown. Base chains stay if possible, so that no packet slips past. */
+/**
+ * Renders the transaction from `before` (null if unknown) to `rules`. Base chains stay if possible,
+ * so no packet slips past.
+ */
 function nftScript(name: string, rules: NftRules, before: NftRules | null): string {
   const [wanted, present] = [familiesOf(rules), before === null ? NFT_FAMILIES : familiesOf(before)];
   const lines = NFT_FAMILIES.flatMap((family) => {
@@ -29,7 +32,7 @@ function nftScript(name: string, rules: NftRules, before: NftRules | null): stri
   return `${lines.join('\n')}\n`;
 }
 
-/** `T` is the JSON value from which the rules are rendered. */
+/** A set of nftables tables whose rules are rendered from a JSON value of type `T`. */
 export class NftTable<T> {
   error: NftError | null = null;
   readonly #options: NftTableOptions<T>;
@@ -41,7 +44,9 @@ export class NftTable<T> {
     this.#options = options;
   }
 
-  /** What the kernel has; null before the first load, after a failed one, and after the rules were lost. */
+  /**
+   * The value whose rules are loaded. Null before the first load, after a failed one, and after the rules were lost.
+   */
   get loaded(): T | null {
     return this.#loaded?.value ?? null;
   }
@@ -60,7 +65,7 @@ export class NftTable<T> {
     if (this.#loading !== null || this.#loaded?.key === key || isBackingOff) return;
     this.#loading = this.#load(value, key).then(() => {
       this.#loading = null;
-      // The event of a flush during the load was ignored.
+      // `verify` ignores firewall flushes during a load, so check now.
       this.verify();
       this.#options.onLoad();
     });

@@ -1,4 +1,4 @@
-/** Runs `nft` to its end, within a timeout. */
+/** Runs `nft` with a timeout, and classifies its errors. */
 import { spawn } from 'node:child_process';
 import { PROGRAM_TIMEOUT_MS } from './limits.ts';
 
@@ -7,7 +7,7 @@ const REASON_MAX_CHARS = 200;
 
 export interface NftError {
   readonly code: 'missing' | 'forbidden' | 'timeout' | 'rejected';
-  /** For operators. */
+  /** A description for operators. */
   readonly message: string;
 }
 
@@ -29,7 +29,7 @@ function exitError(code: number | null, stderr: string): NftError | null {
   };
 }
 
-/** Resolves with null on success. */
+/** Runs `nft` with these arguments. Resolves with the error, or with null on success. */
 export function runNft(args: readonly string[], options: NftOptions = {}): Promise<NftError | null> {
   const { input = '', onOutput, timeoutMs: timeout = PROGRAM_TIMEOUT_MS } = options;
   const child = spawn('nft', args, { timeout, killSignal: 'SIGKILL', env: { ...process.env, LC_ALL: 'C' } });

@@ -6,7 +6,7 @@ import { isSystemError, NativeSocket, socketAddress, type SystemError } from '@f
 import { READ_BATCH_COUNT } from './limits.ts';
 import { u32 } from './netlink.ts';
 
-/** Only the start of a frame is of interest. */
+/** Received frames are truncated to this length, because only their start is needed. */
 const FRAME_MAX_BYTES = 128;
 const ETHER_TYPE_OFFSET = 12;
 

@@ -24,12 +24,12 @@ const actual = fc.record({
 });
 
 function apply(machine: Machine, change: Change): Machine {
-  const update = <T>(items: readonly T[], item: T, of: (one: T) => string): T[] => [
-    ...items.filter((one) => of(one) !== of(item)),
+  const update = <T>(items: readonly T[], item: T, keyFor: (value: T) => string): T[] => [
+    ...items.filter((value) => keyFor(value) !== keyFor(item)),
     ...(change.action === 'delete' ? [] : [item]),
   ];
   if (change.kind === 'route')
-    return { ...machine, routes: update(machine.routes, change.route, (one) => one.type + keyOf(one)) };
+    return { ...machine, routes: update(machine.routes, change.route, (value) => value.type + keyOf(value)) };
   if (change.kind === 'neighbor') return { ...machine, neighbors: update(machine.neighbors, change.neighbor, keyOf) };
   if (change.kind === 'blackhole')
     return { ...machine, blackholes: update(machine.blackholes, change.blackhole, ({ ip }) => ip) };
@@ -37,12 +37,12 @@ function apply(machine: Machine, change: Change): Machine {
   return { ...machine, addresses: update(machine.addresses, address, keyOf) };
 }
 
-it('converges in one pass, and leaves the addresses of others alone', () => {
+it('plans changes that converge in one pass and leave the addresses of other programs alone', () => {
   fc.assert(
     fc.property(desired, actual, (wanted, present) => {
       const before = { ...EMPTY_MACHINE, ...present };
       const after = planChanges(wanted, before).reduce(apply, before);
-      const others = ({ addresses }: Machine) => addresses.filter((one) => one.owner !== 'self');
+      const others = ({ addresses }: Machine) => addresses.filter((value) => value.owner !== 'self');
       expect(others(after)).toEqual(others(before));
       expect(new Set(after.addresses.map(keyOf))).toEqual(new Set([...wanted.addresses, ...others(before)].map(keyOf)));
       for (const list of ['routes', 'neighbors', 'blackholes'] as const)

@@ -1,4 +1,4 @@
-/** Computes the changes that turn the actual network state into the desired one. Pure. */
+/** Computes the changes that turn the actual network state into the desired one, without doing any I/O. */
 import type { Cidr } from './ip.ts';
 import type { Blackhole, Machine, Neighbor, Route, Routing } from './machine.ts';
 
@@ -37,7 +37,7 @@ function difference<T>(from: readonly T[], without: readonly T[], keyOf: (item: 
 
 function routingChanges(from: Routing, without: Routing, action: Action): Change[] {
   // Adding a neighbor replaces its MAC address, so the old entry needs no deletion.
-  const neighborKey = (one: Neighbor): string => `${addressKey(one)} ${action === 'add' ? one.mac : ''}`;
+  const neighborKey = (neighbor: Neighbor): string => `${addressKey(neighbor)} ${action === 'add' ? neighbor.mac : ''}`;
   const neighbors = difference(from.neighbors, without.neighbors, neighborKey);
   const routes = difference(from.routes, without.routes, routeKey);
   const blackholes = difference(from.blackholes, without.blackholes, blackholeKey);
@@ -49,8 +49,8 @@ function routingChanges(from: Routing, without: Routing, action: Action): Change
 }
 
 /**
- * Only objects of this node are changed. Routes are added before addresses are deleted, and deleted after addresses are added,
- * so an address that has connections is local at every moment.
+ * Only objects of this node are changed. Routes are added before addresses are deleted, and deleted after addresses are
+ * added, so an address that has connections is local at every moment.
  */
 export function planChanges(desired: DesiredState, actual: Machine): Change[] {
   const wanted = new Set(desired.addresses.map(addressKey));

@@ -1,9 +1,10 @@
 /**
  * Reads and changes links, addresses, routes, neighbors and routing rules: see rtnetlink(7).
  *
- * Everything that a node adds carries its tag, so that it is recognized after a restart and nothing else is ever changed. Virtual
- * addresses are deprecated host addresses without a prefix route. So they never become the primary address of a network, whose
- * deletion would take the secondary ones along, are not chosen as a source, and leave the route of the network alone.
+ * Everything that a node adds carries its tag, so that it is recognized after a restart and nothing else is ever
+ * changed. Virtual addresses are deprecated host addresses without a prefix route. So they never become the primary
+ * address of a network (deleting that also deletes the secondary ones), are not chosen as a source address, and do not
+ * affect the network's route.
  */
 import { crc32 } from 'node:zlib';
 import { addressBytes } from '@flotilla/shared/runtime';
@@ -11,7 +12,7 @@ import { type Cidr, hostCidr, ipFromBytes, isV6, macBytes, macFromBytes } from '
 import type { Address, Blackhole, Link, Neighbor, Route, Routing } from './machine.ts';
 import { attribute, dump, type Message, NLM_F, parseAttributes, request, stringOf, u32 } from './netlink.ts';
 
-/** The first of three message types: new, delete and get. */
+/** The base message type of each kind of object. Add `NEW`, `DELETE` or `GET` to it. */
 const RTM = { link: 16, address: 20, route: 24, neighbor: 28, rule: 32 } as const;
 const [NEW, DELETE, GET] = [0, 1, 2];
 const [AF_INET, AF_INET6] = [2, 10];
@@ -21,7 +22,7 @@ const IFA_F = { noDad: 0x2, deprecated: 0x20, tentative: 0x40, noPrefixRoute: 0x
 const RTA = { destination: 1, link: 4, metric: 6 } as const;
 const NDA = { ip: 1, mac: 2, protocol: 12 } as const;
 const FRA = { source: 2, input: 3, priority: 6, protocol: 21, ipProtocol: 22, sourcePorts: 23 } as const;
-/** Table, scope and type. */
+/** The routing table, scope and kernel route type for each kind of route. */
 const ROUTE_TYPES = { local: { table: 255, scope: 254, type: 2 }, link: { table: 254, scope: 253, type: 1 } } as const;
 const IFF_UP_RUNNING = 0x41;
 const ARPHRD_ETHER = 1;
@@ -35,10 +36,13 @@ const FOREVER = 0xffff_ffff;
 /** The longest lease. Version 0.2.0 sets no tag, so its addresses are recognized by a lifetime of at most this. */
 const LIFETIME_MAX_S = 60;
 
-/** Shown as `proto 117` by `ip route`, `ip neighbor` and `ip rule`. Version 0.2.0 also used it as the metric of its routes. */
+/**
+ * The protocol number that marks steering's routes, neighbors and rules (`proto 117` in `ip route`). Version 0.2.0 also
+ * used it as the metric of its routes.
+ */
 const PROTOCOL = 117;
 
-/** Links, and the addresses, routes and rules of both families. */
+/** The netlink multicast groups for links, and for the addresses, routes and rules of both families. */
 export const ROUTE_EVENT_GROUPS = 0x1 | 0x10 | 0x40 | 0x80 | 0x100 | 0x400 | 0x4_0000;
 
 /** The metric of a node's addresses and routes. It is so high that the machine's own routes win. */
@@ -46,7 +50,7 @@ export function tagOf(node: string): number {
   return PROTOCOL * 2 ** 24 + (crc32(node) & 0xff_ffff);
 }
 
-/** Before the main table, and different for nodes that share a machine. */
+/** The priority of a node's routing rules. They precede the main table, and differ between nodes on one machine. */
 const rulePriority = (tag: number): number => 100 + (tag % 900);
 const familyOf = (ip: string): number => (isV6(ip) ? AF_INET6 : AF_INET);
 const numberOf = (value: Buffer | undefined): number => value?.readUInt32LE() ?? 0;
@@ -87,7 +91,10 @@ export function readAddresses(tag: number): Address[] {
   return dump('route', RTM.address + GET, Buffer.alloc(8)).flatMap((body) => parseAddress(body, tag) ?? []);
 }
 
-/** Whether an event needs a reconciliation pass. This node's own lifetime extensions do not, nor do the routes of other programs. */
+/**
+ * Whether an event needs a reconciliation pass. This node's own lifetime extensions do not,
+ * nor do the routes of other programs.
+ */
 export function isRelevantEvent({ type, body }: Message, tag: number): boolean {
   if (type === RTM.address + NEW) return parseAddress(body, tag)?.owner !== 'self';
   return (type !== RTM.route + NEW && type !== RTM.route + DELETE) || body[5] === PROTOCOL;
@@ -147,7 +154,10 @@ export interface AddressUpdate {
   readonly linkIndex: number;
   readonly lifetimeSeconds: number;
   readonly detectsDuplicates: boolean;
-  /** Without it, an address that another program has just added causes EEXIST instead of getting our lifetime. */
+  /**
+   * Whether to replace an existing address. If false, one that another program just added causes
+   * EEXIST and is left alone.
+   */
   readonly replaces: boolean;
 }
 

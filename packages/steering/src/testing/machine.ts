@@ -26,7 +26,7 @@ export class TestMachine {
     return execFileSync('nsenter', [...this.enter, 'sh', '-ec', script], { encoding: 'utf8' });
   }
 
-  /** Arguments of `nsenter`. */
+  /** The `nsenter` arguments that enter this machine's namespace. */
   get enter(): string[] {
     return [`--net=/run/netns/${this.namespace}`];
   }
@@ -43,7 +43,7 @@ export class TestMachine {
     return /link\/ether (\S+)/.exec(this.sh(`ip link show dev ${device}`))?.[1] ?? '';
   }
 
-  /** Everything that steering adds apart from addresses. */
+  /** Lists the routes, neighbors, rules and nftables tables that steering has added. */
   leftovers(): string[] {
     const routing = ['route show table all', 'neighbor show', 'rule show'].flatMap((what) => [
       `ip -4 ${what}`,
@@ -53,7 +53,10 @@ export class TestMachine {
     return lines.filter((line) => /proto 117|flotilla/.test(line));
   }
 
-  /** Returns a function that counts the announcements of an address which this machine has received since. */
+  /**
+   * Starts counting the announcements of an address that this machine receives.
+   * Returns a function that reads the count.
+   */
   countAnnouncements(ip: string): () => number {
     const table = `netdev announced_${ip.replace(/\W/g, '_')}`;
     const frame = ip.includes(':')
@@ -79,7 +82,10 @@ export class TestMachine {
   }
 }
 
-/** `serve(name, port)` replies to each byte with the name, to `L` with 300,000 bytes, and closes at `Q`. Errors are printed by their type. */
+/**
+ * A Python script that evaluates statements and prints errors by their type. Its `serve(name, port)` replies to each
+ * byte with the name, replies to `L` with 300,000 bytes, and closes at `Q`.
+ */
 const INTERPRETER = `
 import socket, sys, _thread
 def reply(peer, name):

@@ -1,4 +1,4 @@
-/** A listener for the kernel as tests need it: TCP on 10.0.0.100:5432, without limits. */
+/** A kernel engine listener for tests: TCP on 10.0.0.100:5432, without limits. */
 import type { KernelService } from '@flotilla/shared';
 
 export function testService(more: Pick<KernelService, 'backends'> & Partial<KernelService>): KernelService {

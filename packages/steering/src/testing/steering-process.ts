@@ -1,4 +1,4 @@
-/** The steering process on a test machine. The test takes the place of its node: it sends views and renews leases. */
+/** Runs the steering agent on a test machine. The test acts as its node: it sends views and renews leases. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import type { FromSteering, SteeredAddress, SteeringReport, SteeringView, ToSteering } from '@flotilla/shared';
@@ -8,12 +8,12 @@ import type { TestMachine } from './machine.ts';
 
 const ENTRY = new URL('../process.ts', import.meta.url);
 const RENEW_EVERY_MS = 250;
-/** So long that no stall of a busy machine ends it. */
+/** The lease is long enough to survive stalls on a busy machine. */
 const LEASE_MS = 50_000;
 
 export const monotonicMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
-/** An address that is to be held. The last part of `address` is its token. */
+/** Creates a view entry for an address to hold. The last number of the IP address becomes its token. */
 export function held(address: string, more: Partial<SteeredAddress> = {}): SteeredAddress {
   const token = Number(/(\d+)\//.exec(address)?.[1]);
   return {
@@ -37,7 +37,7 @@ export class SteeringProcess {
   view: SteeringView;
   isRenewing = true;
 
-  /** `prefix`: a command that runs the process, such as `env PATH=`. */
+  /** Starts the agent. `prefix` is a wrapper command for it, such as `env PATH=`. */
   constructor(machine: TestMachine, { node = 'n1', prefix = [] as readonly string[] } = {}) {
     this.view = { node, session: 'aa', addresses: [], peers: [], hasQuorum: true, ca: [], bgp: null, services: [] };
     this.child = fork(ENTRY, [], { execPath: 'nsenter', execArgv: [...machine.enter, ...prefix, process.execPath] });
@@ -66,20 +66,21 @@ export class SteeringProcess {
     this.send({ type: 'renewed', tokens: addresses.map(({ token }) => token), untilMs: monotonicMs() + forMs });
   }
 
-  follow(changes: Partial<SteeringView>): void {
+  update(changes: Partial<SteeringView>): void {
     this.view = { ...this.view, ...changes };
     this.send({ type: 'view', view: this.view });
     if (this.isRenewing) this.renew(LEASE_MS);
   }
 
   want(...addresses: readonly SteeredAddress[]): void {
-    this.follow({ addresses });
+    this.update({ addresses });
   }
 
-  /** Resolves when the process reports that it has them. */
+  /** Assigns the addresses, and resolves when the agent reports that it holds them. */
   async hold(...addresses: readonly SteeredAddress[]): Promise<void> {
     this.want(...addresses);
-    const isHeld = (one: SteeredAddress) => this.status?.addresses.find(({ address }) => address === one.address)?.held;
+    const isHeld = (wanted: SteeredAddress) =>
+      this.status?.addresses.find(({ address }) => address === wanted.address)?.held;
     await waitFor('the addresses to be held', () => addresses.every(isHeld));
   }
 

@@ -1,4 +1,7 @@
-/** Rules that note which TCP connections pass this node, and to which backend: `wake.ts` needs them when that backend is gone. */
+/**
+ * Rules that track the TCP connections through this node and their backends.
+ * `wake.ts` needs them when a backend is gone.
+ */
 import type { KernelService } from '@flotilla/shared';
 import { ENDED_S, OPEN_MAX_COUNT } from './limits.ts';
 import { BEGINS, type Block, ENDS, keyOf, openName } from './rule-names.ts';
@@ -13,7 +16,7 @@ export function openSets(service: KernelService): Block[] {
   ];
 }
 
-/** A rule for packets whose mark is the slot of their backend, and the chain that it needs. */
+/** Returns the tracking chain and the rule that jumps to it. The packet mark must be the backend's slot. */
 export function openRules(service: KernelService): { readonly rule: string; readonly chain: Block } {
   const family = service.isV6 ? 'ip6' : 'ip';
   const [open, ended] = [`@${openName(service)}`, `@${keyOf(service)}_ended`];
@@ -21,7 +24,7 @@ export function openRules(service: KernelService): { readonly rule: string; read
   const connection = `${client} . ${family} daddr . meta mark`;
   const idleS = Math.max(1, Math.ceil(service.idleMs / 1_000));
   const rules = [
-    // The last acknowledgement comes after the end, and must not bring the connection back.
+    // The final ACK follows the FIN, and must not add the connection again.
     `tcp flags & (syn | fin | rst) == 0 ${client} != ${ended} update ${open} { ${connection} timeout ${idleS}s } return`,
     `${BEGINS}delete ${ended} { ${client} }`,
     `${ENDS}delete ${open} { ${connection} } update ${ended} { ${client} timeout ${ENDED_S}s }`,

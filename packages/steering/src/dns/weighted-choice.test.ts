@@ -1,10 +1,10 @@
-/** Shares of clients that follow from weights, and how many are chosen at once. */
+/** Tests that weighted selection gives each address its share of clients, and how many addresses it picks. */
 import { expect, it } from 'vitest';
-import { Choice } from './choice.ts';
+import { WeightedChoice } from './weighted-choice.ts';
 
-/** Evenly spread, so that shares come out exactly. */
+/** Measures the share of each weight. It uses evenly spaced numbers instead of random ones, so the result is exact. */
 function shares(weights: readonly number[], max: number) {
-  const choice = new Choice(
+  const choice = new WeightedChoice(
     weights.map((weight, value) => ({ value, weight })),
     max,
   );
@@ -15,21 +15,21 @@ function shares(weights: readonly number[], max: number) {
     const picked = choice.pick(() => (round + 0.5) / rounds);
     expect(new Set(picked).size).toBe(picked.length);
     sizes.add(picked.length);
-    // A client takes any of them.
+    // A client is equally likely to use any address in the answer.
     for (const value of picked) counts[value] = (counts[value] ?? 0) + 1 / picked.length;
   }
   return { sizes: [...sizes], shares: counts.map((count) => Number((count / rounds).toFixed(2))) };
 }
 
-it('gives each its share of the clients, however many are in an answer', () => {
+it('distributes clients by weight, regardless of the number of addresses per answer', () => {
   expect(shares([1, 1, 1, 1, 1, 1], 4)).toEqual({ sizes: [4], shares: Array(6).fill(0.17) });
   expect(shares([1, 1, 1], 4)).toEqual({ sizes: [3], shares: [0.33, 0.33, 0.33] });
   expect(shares([100, 100, 50], 4)).toEqual({ sizes: [2], shares: [0.4, 0.4, 0.2] });
   expect(shares([90, 10], 4)).toEqual({ sizes: [1], shares: [0.9, 0.1] });
 });
 
-it('begins with another one each time', () => {
-  const choice = new Choice(
+it('varies which address comes first in an answer', () => {
+  const choice = new WeightedChoice(
     ['a', 'b', 'c'].map((value) => ({ value, weight: 5 })),
     3,
   );
@@ -37,6 +37,6 @@ it('begins with another one each time', () => {
   expect(new Set(first).size).toBe(3);
 });
 
-it('has nothing to choose from nothing', () => {
-  expect(new Choice([], 4).pick(() => 0)).toEqual([]);
+it('picks nothing from an empty list', () => {
+  expect(new WeightedChoice([], 4).pick(() => 0)).toEqual([]);
 });

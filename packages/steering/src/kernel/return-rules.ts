@@ -1,23 +1,23 @@
 /**
- * The way back through a node, where it is the gateway of the backends: it puts the virtual address in the place of the backend's. No
- * state is needed for that, so whichever node is the gateway can do it.
+ * Rules for the return path if a node is the gateway of the backends. They rewrite the backend's source address and
+ * port to the virtual ones. The rewrite is stateless, so it works on whichever node is the gateway.
  */
 import type { ServedService } from './service-rules.ts';
 
-/** As one transaction that replaces the former ones. */
-export function answerRules(table: string, served: readonly ServedService[]): string {
+/** Renders the return path rules as one transaction that replaces the previous ones. */
+export function returnRules(table: string, served: readonly ServedService[]): string {
   const routed = served.filter(({ service }) => service.isRouted);
   const lines = (['ip', 'ip6'] as const).flatMap((family) => {
     const own = routed.filter(({ service }) => service.isV6 === (family === 'ip6'));
     const empty = [`table ${family} ${table}`, `delete table ${family} ${table}`];
     if (own.length === 0) return empty;
-    const matches = own.map(({ service, ways }) => {
+    const matches = own.map(({ service, paths }) => {
       const { protocol, port, addresses } = service;
-      const places = ways.map((way) => `${way.ip} . ${way.port}`);
-      const from = `${family} saddr . ${protocol} sport { ${places.join(', ')} }`;
+      const endpoints = paths.map((path) => `${path.ip} . ${path.port}`);
+      const from = `${family} saddr . ${protocol} sport { ${endpoints.join(', ')} }`;
       return {
         from,
-        isEmpty: places.length === 0,
+        isEmpty: endpoints.length === 0,
         to: `${family} saddr set ${addresses[0]} ${protocol} sport set ${port}`,
       };
     });
@@ -27,7 +27,7 @@ export function answerRules(table: string, served: readonly ServedService[]): st
       `table ${family} ${table} {`,
       ' chain untracked {',
       '  type filter hook prerouting priority raw;',
-      // The way there does not pass this machine, or not its memory of connections: it would take answers for strays.
+      // Conntrack never sees the forward direction of these connections, so it would consider the responses invalid.
       ...rules.map(({ from }) => `  ${from} notrack`),
       ' }',
       ' chain answers {',

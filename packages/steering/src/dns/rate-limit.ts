@@ -1,36 +1,36 @@
 /**
- * Counts what client networks do, in a table of fixed size. Somebody who sends queries in the name of others must not make this
- * server flood them, so beyond its share a network is sent to TCP, where nobody can speak for others.
+ * Counts DNS queries per client network in a fixed-size table, for response rate limiting. This prevents reflection
+ * attacks with spoofed source addresses: a network above its limit is redirected to TCP, which cannot be spoofed.
  */
 import { randomInt } from 'node:crypto';
 import { addressBytes } from '@flotilla/shared/runtime';
 import { NETWORKS_COUNT } from './limits.ts';
 
 const SEED_MAX = 2 ** 31;
-/** A /56 is what one customer gets. */
+/** IPv6 clients are grouped by /56, the usual allocation for one customer. */
 const V6_NETWORK_BYTES = 7;
 const SECOND_MS = 1_000;
 
 export class NetworkCounts {
-  /** Nobody can tell who shares a counter with whom. */
+  /** A random seed, so that an attacker cannot predict which networks share a counter. */
   readonly #seed = randomInt(SEED_MAX);
   readonly #counts = new Uint32Array(NETWORKS_COUNT);
   #windowMs = 0;
 
-  /** Its number in this second, from 1. */
+  /** Counts a query, and returns the number of queries from its network in the current second. */
   count(address: string, nowMs: number): number {
     if (nowMs - this.#windowMs >= SECOND_MS) {
       this.#windowMs = nowMs;
       this.#counts.fill(0);
     }
-    const place = this.#place(address);
-    const count = (this.#counts[place] ?? 0) + 1;
-    this.#counts[place] = count;
+    const slot = this.#slotOf(address);
+    const count = (this.#counts[slot] ?? 0) + 1;
+    this.#counts[slot] = count;
     return count;
   }
 
-  /** FNV-1a. */
-  #place(address: string): number {
+  /** Hashes the client's network to a counter with FNV-1a. */
+  #slotOf(address: string): number {
     let hash = this.#seed;
     const mix = (value: number): void => {
       hash = Math.imul(hash ^ value, 0x01000193);

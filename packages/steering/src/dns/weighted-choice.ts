@@ -1,6 +1,7 @@
 /**
- * Chooses a few of many by weight. Clients take any address of an answer, so each must be in a share of the answers that its weight
- * says: the more weights differ, the fewer fit into one answer. Of 90 and 10, each answer has one.
+ * Selects the addresses of a DNS answer by weight. Clients use any address in an answer, so each address must appear in
+ * a share of the answers proportional to its weight. The more the weights differ, the fewer addresses an answer can
+ * hold: with weights 90 and 10, it holds one.
  */
 
 export interface Weighted<T> {
@@ -8,21 +9,21 @@ export interface Weighted<T> {
   readonly weight: number;
 }
 
-export class Choice<T> {
+export class WeightedChoice<T> {
   readonly #values: readonly T[];
-  /** Sums of the weights up to each value. */
+  /** The cumulative weight up to and including each value. */
   readonly #sums: readonly number[];
   readonly #total: number;
   readonly #count: number;
 
-  /** `items`: with weights above 0. `max`: how many at once. */
+  /** All weights in `items` must be positive. `max` limits the number of values per pick. */
   constructor(items: readonly Weighted<T>[], max: number) {
     this.#values = items.map(({ value }) => value);
     let sum = 0;
     this.#sums = items.map(({ weight }) => (sum += weight));
     this.#total = sum;
-    const most = items.reduce((heaviest, { weight }) => Math.max(heaviest, weight), 1);
-    this.#count = Math.min(max, Math.floor(sum / most));
+    const maxWeight = items.reduce((heaviest, { weight }) => Math.max(heaviest, weight), 1);
+    this.#count = Math.min(max, Math.floor(sum / maxWeight));
   }
 
   get size(): number {
@@ -33,11 +34,12 @@ export class Choice<T> {
     return this.#values;
   }
 
-  /** In changing order. `random`: from 0 up to 1. */
+  /** Picks distinct values in varying order. `random` returns a number in [0, 1). */
   pick(random: () => number): T[] {
     const count = this.#count;
     if (count === 0) return [];
-    // One throw for all: marks at equal distances, none of which is shorter than the heaviest is wide.
+    // Systematic sampling: evenly spaced points from one random offset. No weight exceeds the step,
+    // so no value repeats.
     const step = this.#total / count;
     const first = random() * step;
     const start = Math.floor(random() * count);
@@ -49,13 +51,13 @@ export class Choice<T> {
     return picked;
   }
 
-  /** The first whose sum is above the mark. */
-  #find(mark: number): number {
+  /** Returns the index of the first value whose cumulative weight exceeds `point`. */
+  #find(point: number): number {
     let low = 0;
     let high = this.#sums.length - 1;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#sums[middle] ?? 0) > mark) high = middle;
+      if ((this.#sums[middle] ?? 0) > point) high = middle;
       else low = middle + 1;
     }
     return low;

@@ -1,6 +1,6 @@
-/** Why BGP sessions end: the codes of NOTIFICATION messages (RFC 4271, 4486, 6608, 9003, 9384, 9687), and what they say to people. */
+/** The error codes of BGP NOTIFICATION messages (RFC 4271, 4486, 6608, 9003, 9384, 9687), and their descriptions. */
 
-export interface Fault {
+export interface BgpError {
   readonly code: number;
   readonly subcode: number;
   readonly data: Buffer;
@@ -63,20 +63,20 @@ const NAMES: Readonly<Record<number, readonly [name: string, ...subcodes: string
   8: ['send hold time expired'],
 };
 
-export function fault(code: number, subcode = 0, data = Buffer.alloc(0)): Fault {
+export function bgpError(code: number, subcode = 0, data = Buffer.alloc(0)): BgpError {
   return { code, subcode, data };
 }
 
-export function faultText({ code, subcode, data }: Fault): string {
+export function describeError({ code, subcode, data }: BgpError): string {
   const [name = `error ${code}`, ...subcodes] = NAMES[code] ?? [];
   const detail = subcode === 0 ? '' : `: ${subcodes[subcode - 1] ?? `code ${subcode}`}`;
-  const said = code === CEASE ? communication(data) : '';
-  return `${name}${detail}${said === '' ? '' : ` ("${said}")`}`;
+  const shutdownMessage = code === CEASE ? shutdownCommunication(data) : '';
+  return `${name}${detail}${shutdownMessage === '' ? '' : ` ("${shutdownMessage}")`}`;
 }
 
-/** What an operator wrote as the reason of a shutdown: a length and UTF-8 text (RFC 9003). */
-function communication(data: Buffer): string {
+/** Decodes the shutdown reason that an operator entered on the router: a length and UTF-8 text (RFC 9003). */
+function shutdownCommunication(data: Buffer): string {
   const text = data.subarray(1, 1 + (data[0] ?? 0)).toString('utf8');
-  // Control characters have no place in logs and on terminals.
+  // Strip control characters, because the text ends up in logs and terminals.
   return text.replace(/[\p{C}"\uFFFD]+/gu, ' ').trim();
 }

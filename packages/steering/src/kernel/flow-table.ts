@@ -1,0 +1,107 @@
+/**
+ * Encodes and decodes the flow table of a listener for transfer between nodes. Input from peers may be corrupt, so it
+ * is either accepted or rejected as a whole.
+ */
+import type { KernelMemory } from '@flotilla/shared';
+import { SYNCS_PER_IDLE_COUNT, BUCKETS_COUNT, FLOWS_MAX_COUNT } from './limits.ts';
+
+/**
+ * A listener's current and previous bucket tables, the time since they changed, and how long the node has tracked them.
+ */
+export interface History {
+  readonly fresh: Int32Array;
+  readonly previous: Int32Array;
+  readonly unchangedMs: number;
+  readonly followedMs: number;
+}
+
+export interface Flow {
+  /** The slot of the flow's backend. */
+  readonly slot: number;
+  /** The remaining lifetime as a fraction of the idle timeout, from 0 to `LIFE_PARTS`. */
+  readonly life: number;
+}
+
+/** Flows by client address and port, as encoded by `flowKey`. */
+export type Flows = ReadonlyMap<number, Flow>;
+
+/** The value of `life` that equals a full idle timeout. */
+export const LIFE_PARTS = 0xffff;
+const PORTS_COUNT = 0x1_0000;
+const FLOW_BYTES = 10;
+/** A bucket needs four bytes, because slots use all 16-bit values and -1 means no backend. */
+const BUCKET_BYTES = 4;
+
+/** Combines a client's IPv4 address, or the 4-byte hash of its IPv6 address, with its port. */
+export function flowKey(address: number, port: number): number {
+  return address * PORTS_COUNT + port;
+}
+
+export function parseFlowKey(key: number): { readonly address: number; readonly port: number } {
+  return { address: Math.floor(key / PORTS_COUNT), port: key % PORTS_COUNT };
+}
+
+/** Whether a flow that another node reports replaces this node's entry for the same client port. */
+export function isNewer({ slot, life }: Flow, known: Flow | undefined): boolean {
+  if (known === undefined) return true;
+  // The client has reused its port, and one of the two nodes has missed that:
+  // the more recent entry is the live connection.
+  if (slot !== known.slot) return life > known.life;
+  // Replace the entry only if the flow has been active since the last sync.
+  return life - known.life > LIFE_PARTS / SYNCS_PER_IDLE_COUNT / 2;
+}
+
+export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Flows): KernelMemory {
+  const bytes = Buffer.alloc(flows.size * FLOW_BYTES);
+  let at = 0;
+  for (const [key, { slot, life }] of flows) {
+    const { address, port } = parseFlowKey(key);
+    bytes.writeUInt32BE(address, at);
+    bytes.writeUInt16BE(port, at + 4);
+    bytes.writeUInt16BE(slot, at + 6);
+    at = bytes.writeUInt16BE(life, at + 8);
+  }
+  return { ...ages, fresh: packTable(fresh), former: packTable(previous), flows: bytes.toString('base64') };
+}
+
+/** Decodes a flow table from a peer. Returns null if the value is not a valid one. */
+export function decodeFlowTable(value: unknown): { readonly history: History; readonly flows: Flows } | null {
+  const fields = (value ?? {}) as Partial<Record<keyof KernelMemory, unknown>>;
+  const { unchangedMs, followedMs } = fields;
+  const fresh = readTable(fields.fresh);
+  const previous = readTable(fields.former);
+  const flows = readFlows(fields.flows);
+  if (fresh === null || previous === null || flows === null || !isAge(unchangedMs) || !isAge(followedMs)) return null;
+  return { history: { fresh, previous, unchangedMs, followedMs }, flows };
+}
+
+function readFlows(value: unknown): Flows | null {
+  const bytes = readBytes(value);
+  if (bytes === null || bytes.length % FLOW_BYTES !== 0 || bytes.length > FLOWS_MAX_COUNT * FLOW_BYTES) return null;
+  const flows = new Map<number, Flow>();
+  for (let at = 0; at < bytes.length; at += FLOW_BYTES) {
+    const key = flowKey(bytes.readUInt32BE(at), bytes.readUInt16BE(at + 4));
+    flows.set(key, { slot: bytes.readUInt16BE(at + 6), life: bytes.readUInt16BE(at + 8) });
+  }
+  return flows;
+}
+
+function packTable(table: Int32Array): string {
+  const bytes = Buffer.alloc(table.length * BUCKET_BYTES);
+  for (const [bucket, slot] of table.entries()) bytes.writeInt32BE(slot, bucket * BUCKET_BYTES);
+  return bytes.toString('base64');
+}
+
+function readTable(value: unknown): Int32Array | null {
+  const bytes = readBytes(value);
+  if (bytes?.length !== BUCKETS_COUNT * BUCKET_BYTES) return null;
+  return Int32Array.from({ length: BUCKETS_COUNT }, (_, bucket) => bytes.readInt32BE(bucket * BUCKET_BYTES));
+}
+
+function readBytes(value: unknown): Buffer | null {
+  return typeof value === 'string' ? Buffer.from(value, 'base64') : null;
+}
+
+function isAge(value: unknown): value is number {
+  return typeof value === 'number' && Number.isFinite(value) && value >= 0;
+}
