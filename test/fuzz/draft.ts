@@ -1,15 +1,13 @@
-/**
- * Messages before they are bytes: a start line, fields and a body, so that a mutation can say what it changes.
- */
-import type { Random } from './random.ts';
+/** Generates HTTP messages in structured form (start line, fields, body), so that a mutation can target one part. */
+import type { SeededRandom } from '../harness/random.ts';
 
 export interface Draft {
   startLine: string;
-  /** Each with its colon, without its end. */
+  /** Complete field lines without the line ending. */
   fields: string[];
-  /** Framed as the fields say. */
+  /** The body, including the framing that the fields declare. */
   body: string;
-  /** End of lines. */
+  /** The line ending. */
   eol: string;
 }
 
@@ -45,15 +43,15 @@ const STATUSES = [
   '500 ',
 ];
 
-/** A body of chunks with its last one and, at times, trailers. */
-function chunked(content: string, random: Random): string {
-  const at = random.below(content.length + 1);
+/** Encodes the content as chunks, including the last chunk and sometimes a trailer. */
+function chunked(content: string, random: SeededRandom): string {
+  const at = random.integer(0, content.length);
   const parts = [content.slice(0, at), content.slice(at)].filter((part) => part !== '');
   const chunks = parts.map((part) => `${part.length.toString(16)}\r\n${part}\r\n`).join('');
   return `${chunks}0\r\n${random.chance(0.3) ? 'X-Trailer: 1\r\n' : ''}\r\n`;
 }
 
-function withBody(draft: Draft, random: Random): Draft {
+function withBody(draft: Draft, random: SeededRandom): Draft {
   const content = random.pick([
     '',
     'x',
@@ -72,8 +70,8 @@ function withBody(draft: Draft, random: Random): Draft {
   return draft;
 }
 
-/** A request that every parser reads alike. */
-export function requestDraft(random: Random): Draft {
+/** Generates a valid, unambiguous request. */
+export function requestDraft(random: SeededRandom): Draft {
   const method = random.pick(METHODS);
   const absolute = random.chance(0.1) ? 'http://a.example' : '';
   const draft: Draft = {
@@ -82,15 +80,17 @@ export function requestDraft(random: Random): Draft {
     body: '',
     eol: '\r\n',
   };
-  for (let count = random.below(4); count > 0; count--) draft.fields.push(random.pick(FIELDS));
+  for (let count = random.integer(0, 3); count > 0; count--) draft.fields.push(random.pick(FIELDS));
   return ['POST', 'PUT', 'PATCH'].includes(method) ? withBody(draft, random) : draft;
 }
 
-/** An answer to a GET that every parser reads alike; without a length at times, so that its connection's end is its end. */
-export function responseDraft(random: Random): Draft {
+/**
+ * Generates a valid, unambiguous response to a GET. Some have no length and are delimited by closing the connection.
+ */
+export function responseDraft(random: SeededRandom): Draft {
   const status = random.pick(STATUSES);
   const draft: Draft = { startLine: `HTTP/1.1 ${status}`, fields: [], body: '', eol: '\r\n' };
-  for (let count = random.below(4); count > 0; count--) draft.fields.push(random.pick(FIELDS));
+  for (let count = random.integer(0, 3); count > 0; count--) draft.fields.push(random.pick(FIELDS));
   if (status.startsWith('204') || status.startsWith('304')) return draft;
   if (random.chance(0.2)) return { ...draft, body: 'until the end' };
   return withBody(draft, random);

@@ -1,4 +1,7 @@
-/** A few seconds of the fuzzer: proxy and reference agree, and every mutation was tried. `./scripts/with-node node test/fuzz/main.ts` runs longer. */
+/**
+ * Runs the fuzzer for a few seconds: the proxy and the reference must agree, and every mutation must be tried. For a
+ * longer run, use `./scripts/with-node node test/fuzz/main.ts`.
+ */
 import { expect, it } from 'vitest';
 import { fuzz } from './fuzz.ts';
 

@@ -1,21 +1,21 @@
 /**
- * Runs cases one after the other until a time or a count is reached, and keeps account: what was tried how often, what came
- * through, what was refused, and where proxy and reference part. A case is made from one number alone and can be told again.
+ * Runs fuzz cases until a time limit is reached. Counts how often each mutation was tried, forwarded and refused, and
+ * records disagreements between the proxy and the reference. Each case can be reproduced from its seed.
  */
 import { startHttp2Round } from './http2-round.ts';
 import { startPathRound } from './path-round.ts';
-import { Random } from './random.ts';
+import { SeededRandom } from '../harness/random.ts';
 import { startRequestRound } from './request-round.ts';
 import { startResponseRound } from './response-round.ts';
 import type { Outcome, Round } from './round.ts';
 
-/** A case that takes longer hangs. */
+/** A case that takes longer than this is considered hung. */
 const CASE_LIMIT_MS = 10_000;
 const PROGRESS_MS = 10_000;
-/** After so many disagreements the run ends: they will have one cause. */
+/** The run stops after this many disagreements, since they probably share one cause. */
 const DISAGREEMENTS_MAX_COUNT = 10;
 
-export interface Account {
+export interface MutationCounts {
   tried: number;
   forwarded: number;
   refused: number;
@@ -31,16 +31,16 @@ export interface Disagreement {
 export interface FuzzReport {
   readonly cases: number;
   readonly seconds: number;
-  /** By kind of case and mutation; mutations that were never tried are there with zeros. */
-  readonly coverage: ReadonlyMap<string, Account>;
+  /** Counts by round and mutation. Mutations that were never tried are included with zeros. */
+  readonly coverage: ReadonlyMap<string, MutationCounts>;
   readonly disagreements: readonly Disagreement[];
 }
 
 export interface FuzzOptions {
-  /** Of the first case; the next one has the next number. */
+  /** The seed of the first case. It is incremented for each further case. */
   readonly seed: number;
   readonly milliseconds: number;
-  /** One case only, however much time there is. */
+  /** Runs a single case, regardless of the time limit. */
   readonly once?: boolean;
   readonly progress?: (text: string) => void;
 }
@@ -57,7 +57,7 @@ export async function fuzz({
     await startHttp2Round(),
     await startPathRound(),
   ];
-  const coverage = new Map<string, Account>();
+  const coverage = new Map<string, MutationCounts>();
   for (const { name, mutations } of rounds)
     for (const mutation of mutations) coverage.set(`${name}: ${mutation}`, { tried: 0, forwarded: 0, refused: 0 });
   const disagreements: Disagreement[] = [];
@@ -67,9 +67,9 @@ export async function fuzz({
   try {
     do {
       const caseSeed = seed + cases;
-      const random = new Random(caseSeed);
-      const round = rounds[[0, 0, 1, 1, 2, 3][random.below(6)] ?? 0] as Round;
-      const outcome = await limited(round.run(random), `${round.name} case ${caseSeed}`);
+      const random = new SeededRandom(caseSeed);
+      const round = rounds[[0, 0, 1, 1, 2, 3][random.integer(0, 5)] ?? 0] as Round;
+      const outcome = await withTimeout(round.run(random), `${round.name} case ${caseSeed}`);
       cases++;
       count(coverage, round.name, outcome);
       const { mutations, disagreement } = outcome;
@@ -85,20 +85,20 @@ export async function fuzz({
   return { cases, seconds: (performance.now() - startedMs) / 1_000, coverage, disagreements };
 }
 
-function count(coverage: ReadonlyMap<string, Account>, round: string, { mutations, result }: Outcome): void {
+function count(coverage: ReadonlyMap<string, MutationCounts>, round: string, { mutations, result }: Outcome): void {
   for (const mutation of new Set(mutations)) {
-    const account = coverage.get(`${round}: ${mutation}`);
-    if (account === undefined) throw new Error(`an unknown mutation: ${mutation}`);
-    account.tried++;
-    if (result === 'forwarded') account.forwarded++;
-    if (result === 'refused') account.refused++;
+    const counts = coverage.get(`${round}: ${mutation}`);
+    if (counts === undefined) throw new Error(`unknown mutation: ${mutation}`);
+    counts.tried++;
+    if (result === 'forwarded') counts.forwarded++;
+    if (result === 'refused') counts.refused++;
   }
 }
 
-async function limited(outcome: Promise<Outcome>, what: string): Promise<Outcome> {
+async function withTimeout(outcome: Promise<Outcome>, what: string): Promise<Outcome> {
   let timer: NodeJS.Timeout | undefined;
   const limit = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new Error(`${what} does not come to an end`)), CASE_LIMIT_MS);
+    timer = setTimeout(() => reject(new Error(`${what} timed out`)), CASE_LIMIT_MS);
   });
   try {
     return await Promise.race([outcome, limit]);

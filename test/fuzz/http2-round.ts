@@ -1,12 +1,12 @@
 /**
- * HTTP/2 toward a backend of HTTP/1.1: whatever fields and frames say, the backend reads one request at most, with exactly the
- * method, target, fields and body that the stream had. Nothing in a field may become a line, a length or another request.
+ * Fuzzes HTTP/2 requests to an HTTP/1.1 backend. The backend must receive at most one request, with exactly the method,
+ * target, fields and body of the stream. No field content may turn into an extra line, a length or another request.
  */
 import { block, frame, RawHttp2 } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
-import type { Random } from './random.ts';
-import { ReferenceBed } from './reference-bed.ts';
-import type { Seen } from './reference.ts';
+import type { SeededRandom } from '../harness/random.ts';
+import { ReferenceFixture } from './reference-fixture.ts';
+import type { ParsedRequest } from './reference.ts';
 import { difference } from './round.ts';
 import type { Outcome, Round } from './round.ts';
 
@@ -35,24 +35,24 @@ const ODD = [
   ' HTTP/1.1',
   '\x7f',
 ];
-const change = (stream: Stream, random: Random, how: (field: Field) => Field): void => {
-  const at = random.below(stream.fields.length);
+const change = (stream: Stream, random: SeededRandom, how: (field: Field) => Field): void => {
+  const at = random.integer(0, stream.fields.length - 1);
   stream.fields[at] = how(stream.fields[at] as Field);
 };
-const add = (stream: Stream, random: Random, field: Field): void => {
-  stream.fields.splice(random.below(stream.fields.length + 1), 0, field);
+const add = (stream: Stream, random: SeededRandom, field: Field): void => {
+  stream.fields.splice(random.integer(0, stream.fields.length), 0, field);
 };
-const odd = (text: string, random: Random): string => {
-  const at = random.pick([0, text.length, random.below(text.length + 1)]);
+const odd = (text: string, random: SeededRandom): string => {
+  const at = random.pick([0, text.length, random.integer(0, text.length)]);
   return text.slice(0, at) + random.pick(ODD) + text.slice(at);
 };
 
-const MUTATIONS: Readonly<Record<string, (stream: Stream, random: Random) => void>> = {
+const MUTATIONS: Readonly<Record<string, (stream: Stream, random: SeededRandom) => void>> = {
   none: () => {},
   'bytes in a value': (stream, random) => change(stream, random, ([name, value]) => [name, odd(value, random)]),
   'bytes in a name': (stream, random) => change(stream, random, ([name, value]) => [odd(name, random), value]),
   'upper case': (stream, random) => change(stream, random, ([name, value]) => [name.toUpperCase(), value]),
-  'field of one hop': (stream, random) =>
+  'hop-by-hop field': (stream, random) =>
     add(
       stream,
       random,
@@ -85,7 +85,7 @@ const MUTATIONS: Readonly<Record<string, (stream: Stream, random: Random) => voi
         [':scheme', 'https'],
       ]),
     ),
-  'no pseudo-field': (stream, random) => void stream.fields.splice(random.below(4), 1),
+  'no pseudo-field': (stream, random) => void stream.fields.splice(random.integer(0, 3), 1),
   'other path': (stream, random) =>
     replace(stream, ':path', random.pick(['', '*', 'x', '/a b', '/\r\n', '/#f', 'http://b/', '//', '/\xe9', '/?q'])),
   'other method': (stream, random) =>
@@ -97,7 +97,7 @@ const MUTATIONS: Readonly<Record<string, (stream: Stream, random: Random) => voi
   'other authority': (stream, random) =>
     replace(stream, ':authority', random.pick(['', 'a/b', 'u@a', 'a:1', 'a\r\nx: y', 'a b', '[::1]'])),
   cookies: (stream, random) => {
-    for (let count = 1 + random.below(3); count > 0; count--)
+    for (let count = random.integer(1, 3); count > 0; count--)
       add(stream, random, ['cookie', `c${count}=${random.pick(['1', '', 'a; b'])}`]);
   },
   trailers: (stream, random) =>
@@ -118,17 +118,17 @@ function replace(stream: Stream, name: string, value: string): void {
 }
 
 export async function startHttp2Round(): Promise<Round> {
-  const bed = await ReferenceBed.start();
+  const fixture = await ReferenceFixture.start();
 
-  async function run(random: Random): Promise<Outcome> {
-    bed.reset();
+  async function run(random: SeededRandom): Promise<Outcome> {
+    fixture.reset();
     const stream = streamOf(random);
     const names = [
       random.pick(Object.keys(MUTATIONS)),
       ...(random.chance(0.2) ? [random.pick(Object.keys(MUTATIONS))] : []),
     ];
     for (const name of names) MUTATIONS[name]?.(stream, random);
-    const client = await RawHttp2.connect(bed.port);
+    const client = await RawHttp2.connect(fixture.port);
     client.send(...framesOf(stream, random));
     const ended = (): boolean =>
       client.peer.closed ||
@@ -141,23 +141,23 @@ export async function startHttp2Round(): Promise<Round> {
       );
     await waitFor('the end of the stream', ended, { everyMs: 1 });
     client.close();
-    const { seen, faults } = await bed.forwarded();
+    const { seen, errors } = await fixture.forwarded();
     const outcome = { mutations: names, result: seen.length > 0 ? 'forwarded' : 'refused' };
     const isPlain = names.every((name) => name === 'none');
-    const agrees = seen.length === 0 ? !isPlain : seen.length === 1 && isSame(stream, seen[0] as Seen);
-    if (agrees && faults.every((code) => code === 'HPE_INVALID_METHOD')) return { ...outcome, disagreement: '' };
-    return { ...outcome, disagreement: difference(JSON.stringify(stream), seen, faults) };
+    const agrees = seen.length === 0 ? !isPlain : seen.length === 1 && isSame(stream, seen[0] as ParsedRequest);
+    if (agrees && errors.every((code) => code === 'HPE_INVALID_METHOD')) return { ...outcome, disagreement: '' };
+    return { ...outcome, disagreement: difference(JSON.stringify(stream), seen, errors) };
   }
 
   return {
     name: 'http2',
     mutations: Object.keys(MUTATIONS),
     run,
-    close: () => bed.close(),
+    close: () => fixture.close(),
   };
 }
 
-function streamOf(random: Random): Stream {
+function streamOf(random: SeededRandom): Stream {
   const body = random.pick(['', '', 'x', 'hello', 'y'.repeat(20_000)]);
   const fields: Field[] = [
     [':method', body === '' ? 'GET' : 'POST'],
@@ -170,10 +170,10 @@ function streamOf(random: Random): Stream {
   return { fields, body, trailers: [] };
 }
 
-/** HEADERS in one frame or several, DATA in a few, trailers. */
-function framesOf({ fields, body, trailers }: Stream, random: Random): Buffer[] {
+/** Encodes the stream as frames: HEADERS with an optional CONTINUATION, then DATA, then trailers. */
+function framesOf({ fields, body, trailers }: Stream, random: SeededRandom): Buffer[] {
   const head = block(fields);
-  const cut = random.chance(0.3) ? random.below(head.length) : head.length;
+  const cut = random.chance(0.3) ? random.integer(0, head.length - 1) : head.length;
   const hasMore = body !== '' || trailers.length > 0;
   const flags = (hasMore ? 0 : END_STREAM) | (cut === head.length ? END_HEADERS : 0);
   const frames = [frame(TYPE.headers, flags, 1, head.subarray(0, cut))];
@@ -188,7 +188,7 @@ function framesOf({ fields, body, trailers }: Stream, random: Random): Buffer[] 
 
 const ADDED = /^(x-forwarded-.*|x-real-ip|x-request-id|via|host|transfer-encoding|connection|content-length|cookie)$/;
 
-function isSame({ fields, body }: Stream, got: Seen): boolean {
+function isSame({ fields, body }: Stream, got: ParsedRequest): boolean {
   const of = (name: string): string => fields.find((field) => field[0] === name)?.[1] ?? '';
   const sent = fields.map(([name, value]) => `${name}: ${value}`);
   const cookies = fields.filter(([name]) => name === 'cookie').map(([, value]) => value);

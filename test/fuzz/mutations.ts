@@ -1,25 +1,26 @@
 /**
- * What is done to a message to find out where two parsers part: by name, so that a report can say how often each was tried.
+ * Message mutations that may make two parsers disagree. They are named so that the report can show how often each was
+ * tried.
  */
 import type { Draft } from './draft.ts';
-import type { Random } from './random.ts';
+import type { SeededRandom } from '../harness/random.ts';
 
-/** Changes the draft, or takes its bytes and gives others. */
+/** A mutation changes either the structured draft or the serialized bytes. */
 interface Mutation {
-  readonly draft?: (draft: Draft, random: Random) => void;
-  readonly bytes?: (text: string, random: Random) => string;
+  readonly draft?: (draft: Draft, random: SeededRandom) => void;
+  readonly bytes?: (text: string, random: SeededRandom) => string;
 }
 
-const insert = (draft: Draft, random: Random, field: string): void => {
-  draft.fields.splice(random.below(draft.fields.length + 1), 0, field);
+const insert = (draft: Draft, random: SeededRandom, field: string): void => {
+  draft.fields.splice(random.integer(0, draft.fields.length), 0, field);
 };
-/** Changes one field, or adds it. */
-const vary = (draft: Draft, random: Random, change: (field: string) => string): void => {
-  const at = random.below(draft.fields.length);
+/** Changes a random field, or adds one if there are none. */
+const vary = (draft: Draft, random: SeededRandom, change: (field: string) => string): void => {
+  const at = random.integer(0, draft.fields.length - 1);
   draft.fields[at] = change(draft.fields[at] ?? 'X: y');
 };
-const middle = (text: string, random: Random, put: string): string => {
-  const at = random.below(text.length + 1);
+const middle = (text: string, random: SeededRandom, put: string): string => {
+  const at = random.integer(0, text.length);
   return text.slice(0, at) + put + text.slice(at);
 };
 const SMUGGLED = 'GET /smuggled HTTP/1.1\r\nHost: evil\r\n\r\n';
@@ -116,9 +117,9 @@ const ODD_BYTES = [
   ',',
 ];
 
-const withCoding = (name: string) => (draft: Draft, random: Random) =>
+const withCoding = (name: string) => (draft: Draft, random: SeededRandom) =>
   insert(draft, random, `${name}: ${random.pick(CODINGS)}`);
-const inBody = (change: (body: string, random: Random) => string) => (draft: Draft, random: Random) => {
+const inBody = (change: (body: string, random: SeededRandom) => string) => (draft: Draft, random: SeededRandom) => {
   draft.body = change(draft.body, random);
 };
 
@@ -169,8 +170,8 @@ const COMMON: Readonly<Record<string, Mutation>> = {
       body.replace(/\r\n0\r\n/, () => random.pick(['\n0\r\n', '0\r\n', '\r\n0\n', '\r\n00\r\n', '\r\n0\r\r\n'])),
     ),
   },
-  'body cut': { draft: inBody((body, random) => body.slice(0, random.below(body.length))) },
-  'surplus behind the body': {
+  'body cut': { draft: inBody((body, random) => body.slice(0, random.integer(0, body.length - 1))) },
+  'extra bytes after the body': {
     draft: inBody(
       (body, random) =>
         body + random.pick([SMUGGLED, '\r\n', '0\r\n\r\n', 'HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\nevil']),
@@ -227,23 +228,23 @@ const COMMON: Readonly<Record<string, Mutation>> = {
   'insert bytes': { bytes: (text, random) => middle(text, random, random.pick(ODD_BYTES)) },
   'drop a byte': {
     bytes: (text, random) => {
-      const at = random.below(text.length);
+      const at = random.integer(0, text.length - 1);
       return text.slice(0, at) + text.slice(at + 1);
     },
   },
   'replace a byte': {
     bytes: (text, random) => {
-      const at = random.below(text.length);
-      return text.slice(0, at) + String.fromCharCode(random.below(256)) + text.slice(at + 1);
+      const at = random.integer(0, text.length - 1);
+      return text.slice(0, at) + String.fromCharCode(random.integer(0, 255)) + text.slice(at + 1);
     },
   },
   'double a part': {
     bytes: (text, random) => {
-      const at = random.below(text.length);
-      return text.slice(0, at) + text.slice(at, at + random.below(40)) + text.slice(at);
+      const at = random.integer(0, text.length - 1);
+      return text.slice(0, at) + text.slice(at, at + random.integer(0, 39)) + text.slice(at);
     },
   },
-  'cut short': { bytes: (text, random) => text.slice(0, random.below(text.length)) },
+  'cut short': { bytes: (text, random) => text.slice(0, random.integer(0, text.length - 1)) },
 };
 
 export const REQUEST_MUTATIONS: Readonly<Record<string, Mutation>> = {
@@ -310,10 +311,10 @@ export const RESPONSE_MUTATIONS: Readonly<Record<string, Mutation>> = {
   'no reason': { draft: (draft) => void (draft.startLine = draft.startLine.slice(0, 12)) },
 };
 
-/** One mutation, and at times a second one on top. */
+/** Applies one random mutation, and sometimes a second one. */
 export function mutate(
   mutations: Readonly<Record<string, Mutation>>,
-  random: Random,
+  random: SeededRandom,
   render: (change: (draft: Draft) => void) => string,
 ): { readonly names: readonly string[]; readonly text: string } {
   const names = random.chance(0.2)
@@ -326,6 +327,6 @@ export function mutate(
   return { names, text };
 }
 
-function pickName(mutations: Readonly<Record<string, Mutation>>, random: Random): string {
+function pickName(mutations: Readonly<Record<string, Mutation>>, random: SeededRandom): string {
   return random.pick(Object.keys(mutations));
 }

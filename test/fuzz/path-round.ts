@@ -1,14 +1,14 @@
 /**
- * Paths and names of fields in every spelling, before routes that depend on them. The backend is judged as several servers at once
- * (those that decode `%2F`, turn backslashes, cut off parameters, merge slashes, or do not): for none of them may a request be in
- * another place than its route says, nor have a field that the route removes.
+ * Fuzzes the spelling of paths and field names against routes that depend on them. Each forwarded request is
+ * interpreted as different servers would: with or without decoding `%2F`, converting backslashes, stripping parameters
+ * and merging slashes. In no interpretation may it escape its route's path or carry a field that the route removes.
  */
 import { connect } from 'node:net';
 import { routeTo } from '@flotilla/dataplane/testing';
 import type { RouteSpec } from '@flotilla/shared';
-import type { Random } from './random.ts';
-import { ReferenceBed } from './reference-bed.ts';
-import type { Seen } from './reference.ts';
+import type { SeededRandom } from '../harness/random.ts';
+import { ReferenceFixture } from './reference-fixture.ts';
+import type { ParsedRequest } from './reference.ts';
 import { clientAddress, difference } from './round.ts';
 import type { Outcome, Round } from './round.ts';
 
@@ -21,7 +21,7 @@ const TOKENS: Readonly<Record<string, readonly string[]>> = {
   escapes: ['%61dmin', '%61pp', '%41', '%25', '%252e', '%00', '%', '%zz'],
   queries: ['?', '?/../admin'],
 };
-/** Client and route write these; the value says who. */
+/** Spellings of a field that both the client and the route set. Its value shows which of them did. */
 const SPELLINGS = ['X-Route', 'X_Route', 'x.route', 'x-ROUTE', 'X_route', 'X~Route'];
 
 function route(prefix: string | null, name: string, rewritten: string | null = null): RouteSpec {
@@ -33,27 +33,27 @@ function route(prefix: string | null, name: string, rewritten: string | null = n
 const ROUTES = [route('/app', 'app', '/tenant'), route('/admin', 'admin'), route(null, 'rest')];
 
 export async function startPathRound(): Promise<Round> {
-  const bed = await ReferenceBed.start({ routes: ROUTES });
+  const fixture = await ReferenceFixture.start({ routes: ROUTES });
 
-  async function run(random: Random): Promise<Outcome> {
-    bed.reset();
+  async function run(random: SeededRandom): Promise<Outcome> {
+    fixture.reset();
     const kinds = [random.pick(Object.keys(TOKENS)), random.pick(Object.keys(TOKENS))];
     const tokens = [...PLAIN, ...kinds.flatMap((kind) => TOKENS[kind] ?? [])];
-    const target = `/${Array.from({ length: 1 + random.below(9) }, () => random.pick(tokens)).join('')}`;
+    const target = `/${Array.from({ length: random.integer(1, 9) }, () => random.pick(tokens)).join('')}`;
     const text = `GET ${target} HTTP/1.1\r\nHost: a\r\n${random.pick(SPELLINGS)}: client\r\nConnection: close\r\n\r\n`;
-    await send(bed.port, text, random);
-    const { seen, faults } = await bed.forwarded();
+    await send(fixture.port, text, random);
+    const { seen, errors } = await fixture.forwarded();
     const result = seen.length > 0 ? 'forwarded' : 'refused';
-    const isRight = seen.length === 0 ? kinds.some((kind) => kind !== 'none') : seen.every(isInPlace);
+    const isRight = seen.length === 0 ? kinds.some((kind) => kind !== 'none') : seen.every(staysInRoute);
     const disagreement =
-      isRight && faults.length === 0 ? '' : difference(text, 'its route and place', { seen, faults });
+      isRight && errors.length === 0 ? '' : difference(text, 'a path within its route', { seen, errors });
     return { mutations: kinds, result, disagreement };
   }
 
-  return { name: 'path', mutations: Object.keys(TOKENS), run, close: () => bed.close() };
+  return { name: 'path', mutations: Object.keys(TOKENS), run, close: () => fixture.close() };
 }
 
-async function send(port: number, text: string, random: Random): Promise<void> {
+async function send(port: number, text: string, random: SeededRandom): Promise<void> {
   const socket = connect({ port, host: '127.0.0.1', localAddress: clientAddress(random) });
   socket.on('error', () => {});
   socket.end(text, 'latin1');
@@ -61,24 +61,24 @@ async function send(port: number, text: string, random: Random): Promise<void> {
   await new Promise<void>((resolve) => socket.once('close', () => resolve()));
 }
 
-function isInPlace({ target, fields }: Seen): boolean {
+function staysInRoute({ target, fields }: ParsedRequest): boolean {
   const routes: string[] = [];
   for (let at = 0; at + 1 < fields.length; at += 2)
     if (/^x[^a-z0-9]route$/i.test(fields[at] ?? '')) routes.push(fields[at + 1] ?? '');
   const [name = ''] = routes;
   if (routes.length !== 1 || name === 'client') return false;
-  const places = new Set(readings(target.split('?')[0] ?? ''));
-  if (name === 'rest') return !places.has('admin') && !places.has('app');
-  return places.size === 1 && places.has(name === 'app' ? 'tenant' : 'admin');
+  const segments = new Set(firstSegments(target.split('?')[0] ?? ''));
+  if (name === 'rest') return !segments.has('admin') && !segments.has('app');
+  return segments.size === 1 && segments.has(name === 'app' ? 'tenant' : 'admin');
 }
 
-/** The first segment of the path, as servers of different habits find it. */
-function readings(path: string): string[] {
+/** Returns the first path segment under each combination of the normalizations that servers apply. */
+function firstSegments(path: string): string[] {
   const found: string[] = [];
-  for (let habits = 0; habits < 8; habits++) {
-    let text = (habits & 1) === 0 ? path : path.replace(/%2f|%5c|\\/gi, '/');
-    if ((habits & 2) !== 0) text = text.replace(/;[^/]*/g, '');
-    if ((habits & 4) !== 0) text = text.replace(/\/+/g, '/');
+  for (let variant = 0; variant < 8; variant++) {
+    let text = (variant & 1) === 0 ? path : path.replace(/%2f|%5c|\\/gi, '/');
+    if ((variant & 2) !== 0) text = text.replace(/;[^/]*/g, '');
+    if ((variant & 4) !== 0) text = text.replace(/\/+/g, '/');
     const segments: string[] = [];
     for (const segment of text.split('/').slice(1)) {
       const decoded = segment.replace(/%([0-9a-f]{2})/gi, (_, hex: string) =>

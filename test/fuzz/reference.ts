@@ -1,52 +1,52 @@
 /**
- * The parser that judges: llhttp in its strict form, as Node's own server and client run it. It reads bytes without a network
- * between, or behind the proxy as the backend and before it as the client.
+ * The reference parser: llhttp in strict mode, as used by Node's HTTP server and client. It parses bytes directly, or
+ * acts as the proxy's backend or client.
  */
 import { createServer, request } from 'node:http';
 import type { ClientRequest, IncomingMessage, Server } from 'node:http';
 import { Duplex } from 'node:stream';
 import type { Readable } from 'node:stream';
 
-/** More than any generated head has, so that the reference never stops for size. */
+/** Larger than any generated head, so that the reference never rejects a message for its size. */
 const HEAD_MAX_BYTES = 262_144;
-/** Turns of the event loop without anything new after which the reference is done with what it was given. */
+/** The reference is considered finished after this many event loop turns without an event. */
 const QUIET_TURNS = 4;
 
-export interface Seen {
+export interface ParsedRequest {
   readonly method: string;
   readonly target: string;
   readonly version: string;
-  /** Names and values by turns, as they were written. */
+  /** Alternating names and values, as received. */
   readonly fields: readonly string[];
   readonly trailers: readonly string[];
   readonly body: string;
 }
 
-/** A server that tells `seen` of every whole request and `broken` of every message that is none. */
-export function referenceServer(seen: (request: Seen) => void, broken: (code: string) => void): Server {
-  const server = createServer({ maxHeaderSize: HEAD_MAX_BYTES, insecureHTTPParser: false }, (incoming, answer) => {
+/** Creates a server that calls `seen` for every complete request and `broken` for every client error. */
+export function referenceServer(seen: (request: ParsedRequest) => void, broken: (code: string) => void): Server {
+  const server = createServer({ maxHeaderSize: HEAD_MAX_BYTES, insecureHTTPParser: false }, (incoming, reply) => {
     const chunks: Buffer[] = [];
-    const told = (): void => {
+    const report = (): void => {
       if (!incoming.complete || !open.delete(incoming)) return;
-      seen(requestSeen(incoming, chunks));
-      answer.end('ok');
+      seen(toParsedRequest(incoming, chunks));
+      reply.end('ok');
     };
-    open.set(incoming, told);
+    open.set(incoming, report);
     incoming.on('data', (chunk: Buffer) => chunks.push(chunk));
     incoming.on('error', () => undefined);
     incoming.on('close', () => open.delete(incoming));
-    incoming.on('end', told);
+    incoming.on('end', report);
   });
   const open = new Map<IncomingMessage, () => void>();
   server.maxHeadersCount = 0;
   server.keepAliveTimeout = 60_000;
   server.requestTimeout = 0;
   server.on('clientError', (error: NodeJS.ErrnoException, socket) => {
-    // What was whole before the fault was read, though its turn to be told has not come.
-    for (const [incoming, told] of open) {
+    // Report requests that were complete before the error, even though their `end` event has not fired yet.
+    for (const [incoming, report] of open) {
       if (incoming.socket !== socket) continue;
-      readOn(incoming);
-      told();
+      flush(incoming);
+      report();
     }
     broken(error.code ?? error.message);
     socket.destroy();
@@ -54,12 +54,12 @@ export function referenceServer(seen: (request: Seen) => void, broken: (code: st
   return server;
 }
 
-/** What a stream holds goes to its listener now. */
-function readOn(stream: Readable): void {
+/** Flushes a stream's buffered data to its `data` listener. */
+function flush(stream: Readable): void {
   while (stream.read() !== null);
 }
 
-function requestSeen(incoming: IncomingMessage, chunks: readonly Buffer[]): Seen {
+function toParsedRequest(incoming: IncomingMessage, chunks: readonly Buffer[]): ParsedRequest {
   return {
     method: incoming.method ?? '',
     target: incoming.url ?? '',
@@ -71,19 +71,19 @@ function requestSeen(incoming: IncomingMessage, chunks: readonly Buffer[]): Seen
 }
 
 export interface RequestsRead {
-  readonly requests: readonly Seen[];
-  /** Why it read no further, '' where it did not stop. */
+  readonly requests: readonly ParsedRequest[];
+  /** The error that stopped the parser, or '' if there was none. */
   readonly error: string;
 }
 
-/** What the reference reads in these bytes when nobody stands before it. */
+/** Parses the bytes as requests with the reference alone, without a proxy. */
 export async function readRequests(text: string): Promise<RequestsRead> {
-  const requests: Seen[] = [];
+  const requests: ParsedRequest[] = [];
   let error = '';
   let events = 0;
   const server = referenceServer(
-    (one) => {
-      requests.push(one);
+    (parsed) => {
+      requests.push(parsed);
       events++;
     },
     (code) => {
@@ -99,7 +99,7 @@ export async function readRequests(text: string): Promise<RequestsRead> {
 }
 
 export interface ResponseRead {
-  /** 'whole', 'until-end' (the connection's end is its end), 'broken' or 'switched' (101). */
+  /** `until-end` means that closing the connection delimits the body. `switched` means status 101. */
   readonly kind: 'whole' | 'until-end' | 'broken' | 'switched';
   readonly status: number;
   readonly fields: readonly string[];
@@ -108,49 +108,49 @@ export interface ResponseRead {
 
 const BROKEN: ResponseRead = { kind: 'broken', status: 0, fields: [], body: '' };
 
-/** What the reference reads in these bytes as the answer to a request with this method. */
+/** Parses the bytes with the reference as the response to a request with this method. */
 export async function readResponse(text: string, method: string): Promise<ResponseRead> {
   let events = 0;
   const pipe = new BytePipe(text, () => events++);
-  const asked = request({ method, createConnection: () => pipe, maxHeaderSize: HEAD_MAX_BYTES });
-  const answer = new AnswerReader(asked, () => events++);
-  asked.end();
+  const outgoing = request({ method, createConnection: () => pipe, maxHeaderSize: HEAD_MAX_BYTES });
+  const reply = new ResponseReader(outgoing, () => events++);
+  outgoing.end();
   await quiet(() => events);
-  const first = answer.result;
+  const first = reply.result;
   if (first === null) {
     pipe.push(null);
     await quiet(() => events);
   }
-  const result = first ?? answer.result ?? BROKEN;
+  const result = first ?? reply.result ?? BROKEN;
   pipe.destroy();
   return first === null && result.kind === 'whole' ? { ...result, kind: 'until-end' } : result;
 }
 
-/** Reads the answer to one request to its end. */
-export class AnswerReader {
+/** Reads the complete response to one request. */
+export class ResponseReader {
   result: ResponseRead | null = null;
   readonly done: Promise<ResponseRead>;
 
-  constructor(asked: ClientRequest, event: () => void = () => undefined) {
+  constructor(outgoing: ClientRequest, event: () => void = () => undefined) {
     this.done = new Promise((resolve) => {
       let whole: (() => ResponseRead | null) | null = null;
-      // Surplus bytes behind a whole message break the connection, not the message.
+      // Extra bytes after a complete message invalidate the connection but not the message.
       const settle = (result: ResponseRead): void => {
         event();
         this.result ??= whole?.() ?? result;
         resolve(this.result);
       };
-      asked.on('error', () => settle(BROKEN));
-      asked.on('upgrade', (_response, socket) => {
+      outgoing.on('error', () => settle(BROKEN));
+      outgoing.on('upgrade', (_response, socket) => {
         socket.destroy();
         settle({ ...BROKEN, kind: 'switched', status: 101 });
       });
-      asked.on('response', (response) => {
+      outgoing.on('response', (response) => {
         event();
         const chunks: Buffer[] = [];
         whole = () => {
           if (!response.complete) return null;
-          readOn(response);
+          flush(response);
           const { statusCode = 0, rawHeaders } = response;
           return {
             kind: 'whole',
@@ -171,7 +171,7 @@ export class AnswerReader {
   }
 }
 
-/** One side of a connection without a network: gives the bytes once, takes and forgets what is written. */
+/** A fake socket that yields the given bytes once and discards all writes. */
 class BytePipe extends Duplex {
   readonly #wrote: () => void;
 
@@ -209,7 +209,10 @@ class BytePipe extends Duplex {
   }
 }
 
-/** Everything happens in this process: a few turns without an event mean that there will be none. */
+/**
+ * Waits until the event count stops changing. No real I/O is involved, so a few idle turns mean that no more events
+ * will come.
+ */
 async function quiet(events: () => number): Promise<void> {
   let last = events();
   for (let turns = 0; turns < QUIET_TURNS; turns++) {

@@ -1,31 +1,32 @@
 /**
- * One kind of case: makes it from chance, sends it through the proxy, and has the reference judge.
+ * A round is one kind of fuzz case. It generates a random message, sends it through the proxy, and compares the result
+ * with the reference parser.
  */
-import type { Random } from './random.ts';
+import type { SeededRandom } from '../harness/random.ts';
 
 export interface Outcome {
-  /** What was done to the message. */
+  /** The names of the mutations that were applied. */
   readonly mutations: readonly string[];
-  /** 'forwarded', 'refused', or why the case says nothing. */
+  /** 'forwarded', 'refused', or the reason why the case is inconclusive. */
   readonly result: string;
-  /** '' where proxy and reference agree; else what each of them read. */
+  /** What the proxy and the reference each parsed, or '' if they agree. */
   readonly disagreement: string;
 }
 
 export interface Round {
   readonly name: string;
-  /** All that it can do to a message. */
+  /** The names of all mutations that the round can apply. */
   readonly mutations: readonly string[];
-  run(random: Random): Promise<Outcome>;
+  run(random: SeededRandom): Promise<Outcome>;
   close(): Promise<void>;
 }
 
-/** Source addresses take turns, so that no run is short of ports. */
-export function clientAddress(random: Random): string {
-  return `127.0.${random.below(250)}.${1 + random.below(250)}`;
+/** Picks a random loopback source address, so that a run does not exhaust the ephemeral ports. */
+export function clientAddress(random: SeededRandom): string {
+  return `127.0.${random.integer(0, 249)}.${random.integer(1, 250)}`;
 }
 
-/** What a report shows of both sides. */
+/** Formats a disagreement for the report. */
 export function difference(sent: string, read: unknown, got: unknown): string {
   const shown = (value: unknown): string => JSON.stringify(value).slice(0, 1_500);
   return `sent ${shown(sent)}\n  reference reads ${shown(read)}\n  behind the proxy ${shown(got)}`;

@@ -1,5 +1,6 @@
 /**
- * The proxy before one backend that is the reference: what arrives there is what the proxy forwarded, as a reader apart from it reads it.
+ * A proxy whose only backend is the reference parser, which shows how an independent parser reads what the proxy
+ * forwards.
  */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
@@ -7,15 +8,17 @@ import { backendSpec, InProcessProxy, listenerSpec, poolSpec, routingSnapshot } 
 import type { ListenerSpec } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { referenceServer } from './reference.ts';
-import type { Seen } from './reference.ts';
+import type { ParsedRequest } from './reference.ts';
 
-/** The backend sees these when the proxy drops a request that turned out to be none: nothing was parsed wrongly. */
+/**
+ * Errors that the backend sees when the proxy aborts a request that turns out to be invalid. They are not parse errors.
+ */
 const CUT_OFF = new Set(['ECONNRESET', 'HPE_INVALID_EOF_STATE', 'EPIPE']);
 
-export class ReferenceBed {
+export class ReferenceFixture {
   readonly #backend;
   readonly #proxy: InProcessProxy;
-  #seen: Seen[] = [];
+  #seen: ParsedRequest[] = [];
   #broken: string[] = [];
 
   private constructor(backend: ReturnType<typeof referenceServer>, proxy: InProcessProxy) {
@@ -23,10 +26,10 @@ export class ReferenceBed {
     this.#proxy = proxy;
   }
 
-  static async start(listener: Partial<ListenerSpec> = {}): Promise<ReferenceBed> {
+  static async start(listener: Partial<ListenerSpec> = {}): Promise<ReferenceFixture> {
     const backend = referenceServer(
-      (request) => bed.#seen.push(request),
-      (code) => bed.#broken.push(code),
+      (request) => fixture.#seen.push(request),
+      (code) => fixture.#broken.push(code),
     );
     backend.listen(0, '127.0.0.1');
     await once(backend, 'listening');
@@ -35,26 +38,26 @@ export class ReferenceBed {
       listeners: [listenerSpec('web', listener)],
       pools: [poolSpec('app', { backends })],
     });
-    const bed: ReferenceBed = new ReferenceBed(backend, await new InProcessProxy(snapshot).listen());
-    return bed;
+    const fixture: ReferenceFixture = new ReferenceFixture(backend, await new InProcessProxy(snapshot).listen());
+    return fixture;
   }
 
-  /** Of the proxy. */
+  /** The port of the proxy. */
   get port(): number {
     return this.#proxy.port;
   }
 
-  /** Forgets the case before. */
+  /** Discards the results of the previous case. */
   reset(): void {
     this.#seen = [];
     this.#broken = [];
   }
 
-  /** All that the backend got since the reset: whole requests, and the codes of what it could not read. */
-  async forwarded(): Promise<{ readonly seen: readonly Seen[]; readonly faults: readonly string[] }> {
+  /** Returns the complete requests and the parse error codes that the backend has recorded since the last reset. */
+  async forwarded(): Promise<{ readonly seen: readonly ParsedRequest[]; readonly errors: readonly string[] }> {
     const { runtime } = this.#proxy.backend('app', 'b1');
     await waitFor('nothing in flight', () => runtime.inFlight() === 0, { everyMs: 1 });
-    return { seen: this.#seen, faults: this.#broken.filter((code) => !CUT_OFF.has(code)) };
+    return { seen: this.#seen, errors: this.#broken.filter((code) => !CUT_OFF.has(code)) };
   }
 
   async close(): Promise<void> {
