@@ -1,6 +1,7 @@
 /**
- * The faults that are done to a cluster: each is begun, and undone by what it answers. They overlap in combined runs, so none
- * assumes that the others are not there; what hits processes is told to whoever accounts for requests.
+ * The faults to inject into a cluster of processes. Each `begin` returns a function that undoes the fault. Faults
+ * overlap in combined runs, so none may assume that it is the only one. Faults that end a process notify the workload,
+ * which accounts for the aborted requests.
  */
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,80 +16,80 @@ const ERRNO_EIO = 5;
 const RECOVERY_MS = 60_000;
 const SUSPECTED_MS = 2_500;
 
-export interface Stage {
+export interface FaultContext {
   readonly faulty: FaultCluster;
   readonly random: SeededRandom;
-  /** The node's process is about to go; it is back when it is ready again. */
+  /** Called before the node's process ends. `onUp` is called when the node is ready again. */
   readonly onDown: (id: string) => void;
   readonly onUp: (id: string) => void;
-  /** Kills it, and accounts for what it takes with it. */
+  /** Kills the backend by calling `kill`, and accounts for the requests that this aborts. */
   readonly killBackend: (id: string, kill: () => Promise<unknown>) => Promise<void>;
-  /** Every node takes it for up again. */
+  /** Called when every node considers the backend up again. */
   readonly onBackendUp: (id: string) => void;
 }
 
-export type Fault = FaultOn<Stage, ClusterNode>;
+export type Fault = FaultOn<FaultContext, ClusterNode>;
 
-const others = (stage: Stage, node: ClusterNode): string[] =>
-  stage.faulty.cluster.nodes.filter((other) => other !== node).map(({ id }) => id);
+const others = (context: FaultContext, node: ClusterNode): string[] =>
+  context.faulty.cluster.nodes.filter((other) => other !== node).map(({ id }) => id);
 
-async function restart({ onUp }: Stage, node: ClusterNode): Promise<void> {
+async function restart({ onUp }: FaultContext, node: ClusterNode): Promise<void> {
   node.process.start();
   await node.waitReady(RECOVERY_MS);
   onUp(node.id);
 }
 
-const kill: Fault['begin'] = async (stage, node) => {
-  stage.onDown(node.id);
+const kill: Fault['begin'] = async (context, node) => {
+  context.onDown(node.id);
   await node.process.end('SIGKILL');
-  return () => restart(stage, node);
+  return () => restart(context, node);
 };
 
-/** As an operator stops it: it hands over what it leads and finishes what it has begun. */
-const stop: Fault['begin'] = async (stage, node) => {
-  stage.onDown(node.id);
+/** A graceful shutdown: the node transfers leadership and finishes its requests. */
+const stop: Fault['begin'] = async (context, node) => {
+  context.onDown(node.id);
   await node.process.end('SIGTERM');
-  return () => restart(stage, node);
+  return () => restart(context, node);
 };
 
-const killOthers: Fault['begin'] = async (stage, node) => {
-  const rest = stage.faulty.cluster.nodes.filter((other) => other !== node);
-  for (const other of rest) stage.onDown(other.id);
+const killOthers: Fault['begin'] = async (context, node) => {
+  const rest = context.faulty.cluster.nodes.filter((other) => other !== node);
+  for (const other of rest) context.onDown(other.id);
   await Promise.all(rest.map((other) => other.process.end('SIGKILL')));
   return async () => {
-    await Promise.all(rest.map((other) => restart(stage, other)));
+    await Promise.all(rest.map((other) => restart(context, other)));
   };
 };
 
-/** As when the power is cut; each comes back by itself, in whatever order. */
-const killAll: Fault['begin'] = async (stage) => {
-  const { nodes } = stage.faulty.cluster;
-  for (const { id } of nodes) stage.onDown(id);
+/** Simulates a power outage. The nodes restart independently, in any order. */
+const killAll: Fault['begin'] = async (context) => {
+  const { nodes } = context.faulty.cluster;
+  for (const { id } of nodes) context.onDown(id);
   await Promise.all(nodes.map((node) => node.process.end('SIGKILL')));
   return async () => {
-    await Promise.all(nodes.map((node) => restart(stage, node)));
+    await Promise.all(nodes.map((node) => restart(context, node)));
   };
 };
 
-const pause: Fault['begin'] = (_stage, node) => {
+const pause: Fault['begin'] = (_context, node) => {
   node.process.signal('SIGSTOP');
   return Promise.resolve(() => node.process.signal('SIGCONT'));
 };
 
-const isolate: Fault['begin'] = (stage, node) => {
-  const { network } = stage.faulty;
-  const rest = others(stage, node);
+const isolate: Fault['begin'] = (context, node) => {
+  const { network } = context.faulty;
+  const rest = others(context, node);
   network.partition([node.id], rest);
   return Promise.resolve(() => network.partition([node.id], rest, { kind: 'pass' }));
 };
 
-/** In one direction only: of bytes, whoever dialled. */
+/** Blocks the node's outgoing (`mute`) or incoming (`deaf`) bytes, regardless of which side opened the connection. */
 const oneWay =
   (direction: 'mute' | 'deaf'): Fault['begin'] =>
-  (stage, node) => {
-    const { network } = stage.faulty;
+  (context, node) => {
+    const { network } = context.faulty;
     const setAll = (kind: 'hold' | 'pass'): void => {
-      for (const other of others(stage, node)) {
+      for (const other of others(context, node)) {
         if (direction === 'mute') network.set(node.id, other, { kind });
         else network.set(other, node.id, { kind });
       }
@@ -97,24 +98,24 @@ const oneWay =
     return Promise.resolve(() => setAll('pass'));
   };
 
-const slowLinks: Fault['begin'] = (stage, node) => {
-  const { network } = stage.faulty;
-  const rest = others(stage, node);
-  network.partition([node.id], rest, { kind: 'delay', delayMs: stage.random.integer(20, 150) });
+const slowLinks: Fault['begin'] = (context, node) => {
+  const { network } = context.faulty;
+  const rest = others(context, node);
+  network.partition([node.id], rest, { kind: 'delay', delayMs: context.random.integer(20, 150) });
   return Promise.resolve(() => network.partition([node.id], rest, { kind: 'pass' }));
 };
 
-const breakLinks: Fault['begin'] = async (stage, node) => {
+const breakLinks: Fault['begin'] = async (context, node) => {
   for (let round = 0; round < 10; round += 1) {
-    for (const other of others(stage, node)) stage.faulty.network.reset(node.id, other);
-    await sleep(stage.random.integer(20, 200));
+    for (const other of others(context, node)) context.faulty.network.reset(node.id, other);
+    await sleep(context.random.integer(20, 200));
   }
   return () => undefined;
 };
 
-const transfer: Fault['begin'] = async (stage, node) => {
-  const to = stage.random.pick(others(stage, node));
-  // May be refused: in combined runs the target can be down.
+const transfer: Fault['begin'] = async (context, node) => {
+  const to = context.random.pick(others(context, node));
+  // The transfer may be rejected, because in combined runs the target can be down.
   await node.call('POST', '/v1/leader/transfer', { body: { to } }).catch(() => undefined);
   return () => undefined;
 };
@@ -124,59 +125,59 @@ interface Member {
   readonly voter: boolean;
 }
 
-/** The members as the cluster agrees on them, whoever can say. */
-async function members({ faulty }: Stage): Promise<readonly Member[]> {
+/** Returns the member list from the first node that can serve a consistent read. */
+async function members({ faulty }: FaultContext): Promise<readonly Member[]> {
   return waitFor(
     'the list of members',
     async () => {
       const running = faulty.cluster.nodes.filter(({ process }) => process.isRunning);
-      const answers = running.map((node) => node.call('GET', '/v1/members', { timeoutMs: 3_000 }));
-      const { body } = await Promise.any(answers.map(async (answer) => okOnly(await answer)));
+      const responses = running.map((node) => node.call('GET', '/v1/members', { timeoutMs: 3_000 }));
+      const { body } = await Promise.any(responses.map(async (response) => requireOk(await response)));
       return body.items as Member[];
     },
     { timeoutMs: RECOVERY_MS, everyMs: 100 },
   );
 }
 
-function okOnly(reply: ApiReply): ApiReply {
+function requireOk(reply: ApiReply): ApiReply {
   if (reply.status !== 200) throw new Error(`status ${reply.status}`);
   return reply;
 }
 
 /**
- * False where the removal was refused, as it should be where it would cost the quorum. What was asked for with an unknown
- * outcome may still happen later, so it is asked for again until it has.
+ * Removes the node from the cluster. Returns false if the removal is rejected, as it should be if it would cost the
+ * quorum. A request with an unknown outcome may still take effect later, so it is retried until it succeeds.
  */
-function removed({ faulty }: Stage, node: ClusterNode): Promise<boolean> {
-  let wasAsked = false;
-  const ask = async (): Promise<{ readonly removed: boolean } | null> => {
-    const other = faulty.cluster.nodes.find((one) => one !== node && one.process.isRunning);
+function removeMember({ faulty }: FaultContext, node: ClusterNode): Promise<boolean> {
+  let wasRequested = false;
+  const tryRemove = async (): Promise<{ readonly removed: boolean } | null> => {
+    const other = faulty.cluster.nodes.find((candidate) => candidate !== node && candidate.process.isRunning);
     const reply = await other?.call('DELETE', `/v1/members/${node.id}`).catch(() => null);
-    if (reply?.status === 409 && !wasAsked) return { removed: false };
-    wasAsked = true;
+    if (reply?.status === 409 && !wasRequested) return { removed: false };
+    wasRequested = true;
     return reply?.status === 404 || (reply?.status ?? 500) < 300 ? { removed: true } : null;
   };
   const options = { timeoutMs: RECOVERY_MS, everyMs: 200 };
-  return waitFor(`${node.id} to be removed`, ask, options).then((outcome) => outcome.removed);
+  return waitFor(`${node.id} to be removed`, tryRemove, options).then((outcome) => outcome.removed);
 }
 
-/** Removed from the group, its disk wiped, joined again as a new replica. */
-const replace: Fault['begin'] = async (stage, node) => {
-  const { faulty, onDown } = stage;
-  // Down from here on: who is no member any more refuses what it is asked.
+/** Removes the node, wipes its Raft data, and lets it rejoin as a new replica. */
+const replace: Fault['begin'] = async (context, node) => {
+  const { faulty, onDown } = context;
+  // The node counts as down from here on, because a removed member rejects requests.
   onDown(node.id);
-  if (!(await removed(stage, node))) {
-    stage.onUp(node.id);
+  if (!(await removeMember(context, node))) {
+    context.onUp(node.id);
     return () => undefined;
   }
   await node.process.end('SIGKILL');
   rmSync(`${faulty.dataOf(node)}/raft`, { recursive: true, force: true });
-  faulty.joinThrough(node, stage.random.pick(faulty.cluster.nodes.filter((one) => one !== node)));
+  faulty.joinThrough(node, context.random.pick(faulty.cluster.nodes.filter((candidate) => candidate !== node)));
   return async () => {
-    await restart(stage, node);
+    await restart(context, node);
     const hasVote = async (): Promise<boolean> =>
-      (await members(stage)).some(({ id, voter }) => id === node.id && voter);
-    await waitFor(`${node.id} to have its vote again`, hasVote, { timeoutMs: RECOVERY_MS, everyMs: 100 });
+      (await members(context)).some(({ id, voter }) => id === node.id && voter);
+    await waitFor(`${node.id} to be a voter again`, hasVote, { timeoutMs: RECOVERY_MS, everyMs: 100 });
   };
 };
 
@@ -196,18 +197,18 @@ const fillDisk: Fault['begin'] = async ({ faulty }, node) => {
   return () => faulty.machine.freeDisk(faulty.dataOf(node));
 };
 
-/** The node must end by itself: a disk that failed a sync cannot be trusted any more. */
-const failDisk: Fault['begin'] = async (stage, node) => {
-  stage.onDown(node.id);
-  stage.faulty.machine.failDisk(node.id, node.process.pid, 'posix/io/sync/fdatasync', ERRNO_EIO);
+/** Makes fdatasync fail. The node must exit, because a disk that has failed a sync cannot be trusted. */
+const failDisk: Fault['begin'] = async (context, node) => {
+  context.onDown(node.id);
+  context.faulty.machine.failDisk(node.id, node.process.pid, 'posix/io/sync/fdatasync', ERRNO_EIO);
   await node.process.waitForEnd();
-  return () => restart(stage, node);
+  return () => restart(context, node);
 };
 
-const killBackend: Fault['begin'] = async (stage) => {
-  const { nodes, backends } = stage.faulty.cluster;
-  const backend = stage.random.pick(backends.filter(({ isRunning }) => isRunning));
-  await stage.killBackend(backend.id, () => backend.kill());
+const killBackend: Fault['begin'] = async (context) => {
+  const { nodes, backends } = context.faulty.cluster;
+  const backend = context.random.pick(backends.filter(({ isRunning }) => isRunning));
+  await context.killBackend(backend.id, () => backend.kill());
   const isUp = async (node: ClusterNode): Promise<boolean> => {
     const { body } = await node.call('GET', '/v1/health?consistency=local', { timeoutMs: 3_000 });
     const items = body.items as { readonly backend: string; readonly verdict: string }[];
@@ -217,34 +218,34 @@ const killBackend: Fault['begin'] = async (stage) => {
     await backend.start();
     const isUpEverywhere = async (): Promise<boolean> => (await Promise.all(nodes.map(isUp))).every(Boolean);
     await waitFor(`${backend.id} to be up`, isUpEverywhere, { timeoutMs: RECOVERY_MS, everyMs: 50 });
-    // A proxy thread that failed to connect a moment ago goes round it for a little longer.
+    // A proxy thread that recently failed to connect avoids the backend for a little longer.
     await sleep(SUSPECTED_MS);
-    stage.onBackendUp(backend.id);
+    context.onBackendUp(backend.id);
   };
 };
 
-const hasClocks = ({ faulty }: Stage): boolean => faulty.machine.hasClocks;
-const hasSlowDisks = ({ faulty }: Stage): boolean => faulty.machine.hasSlowDisks;
-const hasFailingDisks = ({ faulty }: Stage): boolean => faulty.machine.hasFailingDisks;
-const hasSmallDisks = ({ faulty }: Stage): boolean => faulty.machine.hasSmallDisks;
+const hasClocks = ({ faulty }: FaultContext): boolean => faulty.machine.hasClocks;
+const hasSlowDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasSlowDisks;
+const hasFailingDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasFailingDisks;
+const hasSmallDisks = ({ faulty }: FaultContext): boolean => faulty.machine.hasSmallDisks;
 
 const SHORT: readonly [number, number] = [1_000, 3_000];
 
-/** In the order in which the report goes through them. */
+/** All faults, in the order of the report. */
 export const FAULTS: readonly Fault[] = [
   { name: 'leader killed', on: 'leader', lastsMs: SHORT, begin: kill },
   { name: 'follower killed', on: 'follower', lastsMs: SHORT, begin: kill },
   { name: 'both others killed', on: 'any', lastsMs: [2_000, 4_000], begin: killOthers, alone: true },
   { name: 'all killed at once', on: 'any', lastsMs: [0, 500], begin: killAll, alone: true },
-  { name: 'leader stopped in order', on: 'leader', lastsMs: SHORT, begin: stop },
+  { name: 'leader stopped gracefully', on: 'leader', lastsMs: SHORT, begin: stop },
   { name: 'leader paused', on: 'leader', lastsMs: SHORT, begin: pause },
   { name: 'follower paused', on: 'follower', lastsMs: SHORT, begin: pause },
   { name: 'leader cut off', on: 'leader', lastsMs: [2_000, 5_000], begin: isolate },
   { name: 'follower cut off', on: 'follower', lastsMs: [2_000, 5_000], begin: isolate },
-  { name: 'leader heard by nobody', on: 'leader', lastsMs: [2_000, 5_000], begin: oneWay('mute') },
-  { name: 'leader hears nobody', on: 'leader', lastsMs: [2_000, 5_000], begin: oneWay('deaf') },
+  { name: 'leader cannot send', on: 'leader', lastsMs: [2_000, 5_000], begin: oneWay('mute') },
+  { name: 'leader cannot receive', on: 'leader', lastsMs: [2_000, 5_000], begin: oneWay('deaf') },
   { name: 'links slow', on: 'any', lastsMs: [2_000, 4_000], begin: slowLinks },
-  { name: 'links break again and again', on: 'any', lastsMs: [0, 500], begin: breakLinks },
+  { name: 'links reset repeatedly', on: 'any', lastsMs: [0, 500], begin: breakLinks },
   { name: 'leadership handed over', on: 'leader', lastsMs: [200, 800], begin: transfer },
   { name: 'member removed, wiped, joined', on: 'follower', lastsMs: [500, 1_500], begin: replace },
   { name: 'clock steps', on: 'any', lastsMs: [2_000, 4_000], begin: stepClock, possible: hasClocks },

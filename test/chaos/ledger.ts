@@ -1,6 +1,6 @@
 /**
- * Writers whose promises are checked while they go on: every acknowledged revision must be in the history of the
- * configuration, with the change that was acknowledged. The history keeps a thousand revisions, so it is looked at often.
+ * Runs writers and verifies that every acknowledged revision appears in the configuration history with the acknowledged
+ * change. The history holds only 1,000 revisions, so it must be checked often.
  */
 import { waitFor } from '@flotilla/shared/testing';
 import type { FaultCluster } from '../harness/fault-cluster.ts';
@@ -20,7 +20,7 @@ export class Ledger {
   readonly #faulty: FaultCluster;
   readonly #writers: readonly { readonly backend: string; readonly writer: Writer }[];
   readonly #checked = new Map<string, number>();
-  readonly faults: string[] = [];
+  readonly errors: string[] = [];
   #acknowledged = 0;
   #lost = 0;
 
@@ -45,27 +45,30 @@ export class Ledger {
     return { acknowledged: this.#acknowledged, lost: this.#lost };
   }
 
-  /** Looks up what was acknowledged since the last time. */
+  /** Verifies the writes that were acknowledged since the previous check. */
   async check(): Promise<void> {
-    const promised = this.#writers.map(({ backend, writer }) => {
+    const unchecked = this.#writers.map(({ backend, writer }) => {
       const from = this.#checked.get(backend) ?? 0;
       const writes = writer.acknowledged.slice(from);
       this.#checked.set(backend, from + writes.length);
       return { backend, writes };
     });
     const history = await this.#history();
-    for (const { backend, writes } of promised) {
+    for (const { backend, writes } of unchecked) {
       for (const { revision, weight } of writes) {
         this.#acknowledged += 1;
         const summary = history.get(revision) ?? '';
         if (summary.includes(`api/${backend}: weight`) && summary.endsWith(`→ ${weight}`)) continue;
         this.#lost += 1;
-        this.faults.push(`revision ${revision}: ${backend} := ${weight} was acknowledged; found "${summary}"`);
+        this.errors.push(`revision ${revision}: ${backend} := ${weight} was acknowledged; found "${summary}"`);
       }
     }
   }
 
-  /** The last check, and what each node has by itself at the end. Nodes must have converged when `settled` resolves. */
+  /**
+   * Stops the writers, runs a final check, and verifies each node's local state. The nodes must have converged when
+   * `settled` resolves.
+   */
   async stop(settled: () => Promise<unknown>): Promise<readonly WriterReport[]> {
     const reports = await Promise.all(this.#writers.map(({ writer }) => writer.stop()));
     await settled();
@@ -75,7 +78,7 @@ export class Ledger {
         const { body } = await node.call('GET', `/v1/pools/api/backends/${backend}?consistency=local`);
         if (reports[at]?.possible.has(body.weight as number) === true) continue;
         this.#lost += 1;
-        this.faults.push(`${node.id}: weight of ${backend} is ${body.weight}`);
+        this.errors.push(`${node.id}: weight of ${backend} is ${body.weight}`);
       }
     }
     return reports;

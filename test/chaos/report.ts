@@ -1,31 +1,31 @@
-/** The table of the chaos report, in Markdown, so that it can be kept as it is printed. */
-import type { Sums } from './account.ts';
+/** Formats the chaos report as a Markdown table that can be pasted into the documentation. */
+import type { Totals } from './workload.ts';
 
 export interface Row {
   readonly name: string;
   readonly times: number;
-  readonly sums: Sums;
+  readonly totals: Totals;
 }
 
 const COLUMNS: readonly (readonly [string, (row: Row) => string])[] = [
   ['fault', ({ name }) => name],
   ['times', ({ times }) => String(times)],
-  ['requests sent', ({ sums }) => String(sums.sent)],
-  ['failed', ({ sums }) => String(sums.failed)],
-  ['wrong', ({ sums }) => String(sums.wrong)],
-  ['ended with their process', ({ sums }) => String(sums.withProcess)],
-  ['writes acknowledged', ({ sums }) => String(sums.acknowledged)],
-  ['lost', ({ sums }) => String(sums.lost)],
-  ['session requests', ({ sums }) => String(sums.sessionRequests)],
-  ['strayed', ({ sums }) => String(sums.strayed)],
-  ['ms without leader, each time', ({ sums, times }) => String(Math.round(sums.leaderlessMs / Math.max(1, times)))],
-  ['digests compared', ({ sums }) => String(sums.compared)],
-  ['divergences', ({ sums }) => String(sums.divergences)],
+  ['requests sent', ({ totals }) => String(totals.sent)],
+  ['failed', ({ totals }) => String(totals.failed)],
+  ['wrong', ({ totals }) => String(totals.wrong)],
+  ['ended with their process', ({ totals }) => String(totals.withProcess)],
+  ['writes acknowledged', ({ totals }) => String(totals.acknowledged)],
+  ['lost', ({ totals }) => String(totals.lost)],
+  ['session requests', ({ totals }) => String(totals.sessionRequests)],
+  ['strayed', ({ totals }) => String(totals.strayed)],
+  ['ms without leader, each time', ({ totals, times }) => String(Math.round(totals.leaderlessMs / Math.max(1, times)))],
+  ['digests compared', ({ totals }) => String(totals.compared)],
+  ['divergences', ({ totals }) => String(totals.divergences)],
 ];
 
-export function tableOf(rows: readonly Row[], total: Sums): string {
+export function formatTable(rows: readonly Row[], total: Totals): string {
   const times = rows.reduce((sum, row) => sum + row.times, 0);
-  const all = [...rows, { name: '**total**', times, sums: total }];
+  const all = [...rows, { name: '**total**', times, totals: total }];
   const cells = [COLUMNS.map(([title]) => title), ...all.map((row) => COLUMNS.map(([, text]) => text(row)))];
   const widths = COLUMNS.map((_, at) => Math.max(...cells.map((line) => line[at]?.length ?? 0)));
   const lines = cells.map((line) => `| ${line.map((cell, at) => pad(cell, widths[at] ?? 0, at)).join(' | ')} |`);

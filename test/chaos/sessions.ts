@@ -1,24 +1,26 @@
 /**
- * Sticky sessions that move between all nodes: each client keeps the cookie that it was given and sends every request
- * through another node. It must end at the backend that its cookie names, and be given no other, while that backend is up.
+ * Sticky sessions across nodes. Each client keeps its cookie and sends every request through a different node. While
+ * the backend named in the cookie is up, requests must reach it and the client must not get a cookie for another
+ * backend.
  */
 import { request as requestHttp } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { TrafficTarget } from '../harness/traffic.ts';
 
-const ANSWER_WITHIN_MS = 10_000;
-const FAULTS_KEPT = 10;
+const RESPONSE_TIMEOUT_MS = 10_000;
+const ERRORS_MAX_COUNT = 10;
 
 export interface SessionsOptions {
   readonly targets: readonly TrafficTarget[];
   readonly count: number;
   readonly pauseMs: number;
-  /** Nodes that a client would not ask now; how often they went down so far. */
+  /** Whether clients should avoid the node right now. */
   readonly isDown: (id: string) => boolean;
+  /** How many times the node has gone down so far. */
   readonly downCount: (id: string) => number;
-  /** From the moment it is killed until every node takes it for up again. */
+  /** True from the moment the backend is killed until every node considers it up again. */
   readonly isBackendDown: (id: string) => boolean;
-  /** How often backends were killed so far. */
+  /** The number of backend kills so far. */
   readonly killCount: () => number;
 }
 
@@ -32,7 +34,7 @@ export interface SessionCounts {
 export class Sessions {
   readonly #options: SessionsOptions;
   readonly #counts = { ok: 0, failed: 0, excused: 0, strayed: 0 };
-  readonly faults: string[] = [];
+  readonly errors: string[] = [];
   #running = true;
   #work: Promise<void>[] = [];
 
@@ -64,34 +66,34 @@ export class Sessions {
       const target = up[turn % Math.max(1, up.length)];
       if (target !== undefined) {
         const killsBefore = this.#options.killCount();
-        const answer = await this.#ask(target, cookie);
-        if (answer !== null) {
-          this.#judge(`session ${number} through ${target.id}`, { cookie, killsBefore, ...answer });
-          cookie = answer.given === '' ? cookie : answer.given;
+        const response = await this.#request(target, cookie);
+        if (response !== null) {
+          this.#check(`session ${number} through ${target.id}`, { cookie, killsBefore, ...response });
+          cookie = response.given === '' ? cookie : response.given;
         }
       }
       await sleep(pauseMs);
     }
   }
 
-  #judge(
-    who: string,
+  #check(
+    label: string,
     seen: { readonly cookie: string; readonly backend: string; readonly given: string; readonly killsBefore: number },
   ): void {
     const pinned = backendOf(seen.cookie);
-    const isTold = seen.given === '' || backendOf(seen.given) === pinned;
+    const isCookieUnchanged = seen.given === '' || backendOf(seen.given) === pinned;
     const { isBackendDown, killCount } = this.#options;
     const mayMove = pinned === '' || isBackendDown(pinned) || seen.killsBefore !== killCount();
-    if (mayMove || (seen.backend === pinned && isTold)) {
+    if (mayMove || (seen.backend === pinned && isCookieUnchanged)) {
       this.#counts.ok += 1;
       return;
     }
     this.#counts.strayed += 1;
-    this.#note(`${who}: pinned to ${pinned}, came to ${seen.backend}, was given "${seen.given}"`);
+    this.#recordError(`${label}: pinned to ${pinned}, reached ${seen.backend}, received the cookie "${seen.given}"`);
   }
 
-  /** Null where there was no answer. */
-  async #ask(
+  /** Sends one request. Returns null if it fails. */
+  async #request(
     target: TrafficTarget,
     cookie: string,
   ): Promise<{ readonly backend: string; readonly given: string } | null> {
@@ -103,17 +105,17 @@ export class Sessions {
     } catch (error) {
       const isExcused = isDown(target.id) || downBefore !== downCount(target.id) || killsBefore !== killCount();
       this.#counts[isExcused ? 'excused' : 'failed'] += 1;
-      if (!isExcused) this.#note(`session through ${target.id}: ${(error as Error).message}`);
+      if (!isExcused) this.#recordError(`session through ${target.id}: ${(error as Error).message}`);
       return null;
     }
   }
 
-  #note(fault: string): void {
-    if (this.faults.length < FAULTS_KEPT) this.faults.push(`${new Date().toISOString()} ${fault}`);
+  #recordError(message: string): void {
+    if (this.errors.length < ERRORS_MAX_COUNT) this.errors.push(`${new Date().toISOString()} ${message}`);
   }
 }
 
-/** `NAME=backend.expiry.signature` */
+/** Extracts the backend from a cookie of the form `NAME=backend.expiry.signature`. */
 const backendOf = (cookie: string): string => cookie.slice(cookie.indexOf('=') + 1).split('.')[0] ?? '';
 
 function get(target: TrafficTarget, cookie: string): Promise<{ readonly backend: string; readonly given: string }> {
@@ -121,7 +123,7 @@ function get(target: TrafficTarget, cookie: string): Promise<{ readonly backend:
     const { host, port } = target;
     const headers = cookie === '' ? {} : { cookie };
     const outgoing = requestHttp({ host, port, path: '/session', agent: false, headers });
-    outgoing.setTimeout(ANSWER_WITHIN_MS, () => outgoing.destroy(new Error('no answer in time')));
+    outgoing.setTimeout(RESPONSE_TIMEOUT_MS, () => outgoing.destroy(new Error('the request timed out')));
     outgoing.on('error', reject);
     outgoing.on('response', (incoming) => {
       let text = '';

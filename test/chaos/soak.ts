@@ -1,8 +1,7 @@
 /**
- * No false elections: a healthy leader keeps its office while its machine is worked hard. Proxy threads of all nodes are
- * saturated all the time; meanwhile, in turn, a configuration of 10 MB is written, a wiped node catches up, garbage arrives
- * at the Raft port as fast as it is taken, and the leader's process stands still for 300 ms. Prints one table; the exit code
- * is 1 where the leader or the term changed.
+ * Checks that overload causes no spurious elections. The proxy threads of all nodes are saturated throughout. In turn,
+ * a 10 MB configuration is written, a wiped node catches up, garbage floods the Raft port, and the leader's process is
+ * paused for 300 ms. Prints a table. Exits with 1 if the leader or the term changed.
  *
  *   ./scripts/with-node node test/chaos/soak.ts [--minutes 10]
  */
@@ -29,9 +28,9 @@ const BALLAST_TAGS = 20;
 const BALLAST_TAG_CHARS = 1_000;
 const WIPED_WITHIN_MS = 120_000;
 
-/** Keeps the proxy threads busy; answers how many requests were answered so far. */
+/** Keeps the proxy threads busy. `count` returns the number of responses so far. */
 function saturate(nodes: readonly ClusterNode[]): { readonly stop: () => void; readonly count: () => number } {
-  let answered = 0;
+  let responseCount = 0;
   let isRunning = true;
   for (const { webPort } of nodes) {
     const agent = new Agent({ keepAlive: true, maxSockets: CONNECTIONS_PER_NODE });
@@ -40,15 +39,15 @@ function saturate(nodes: readonly ClusterNode[]): { readonly stop: () => void; r
       const outgoing = request({ host: '127.0.0.1', port: webPort, path: '/', agent }, (incoming) => {
         incoming.resume();
         incoming.once('close', once);
-        answered += 1;
+        responseCount += 1;
       });
-      // The node may be the one that is wiped just now.
+      // The node may be down because it is being wiped.
       outgoing.once('error', () => void setTimeout(once, 200));
       outgoing.end();
     };
     for (let number = 0; number < CONNECTIONS_PER_NODE; number += 1) once();
   }
-  return { stop: () => void (isRunning = false), count: () => answered };
+  return { stop: () => void (isRunning = false), count: () => responseCount };
 }
 
 const ballast = (round: number): object => {
@@ -63,12 +62,12 @@ const ballast = (round: number): object => {
   return { name: 'ballast', health: { path: '/ready', intervalMs: 60_000, timeoutMs: 2_000 }, backends };
 };
 
-interface Strain {
+interface Stressor {
   readonly name: string;
   readonly run: (leader: ClusterNode, round: number) => Promise<string>;
 }
 
-const strainsOf = (faulty: FaultCluster): readonly Strain[] => [
+const stressorsOf = (faulty: FaultCluster): readonly Stressor[] => [
   { name: 'saturated proxy threads alone', run: async () => sleep(QUIET_MS, '') },
   {
     name: 'a configuration of 10 MB',
@@ -97,12 +96,12 @@ const strainsOf = (faulty: FaultCluster): readonly Strain[] => [
       const port = Number(settings.raftListen.split(':').at(-1));
       const endMs = performance.now() + GARBAGE_MS;
       let sentBytes = 0;
-      while (performance.now() < endMs) sentBytes += await throwGarbage(port);
+      while (performance.now() < endMs) sentBytes += await sendGarbage(port);
       return `${(sentBytes / 1e6 / (GARBAGE_MS / 1_000)).toFixed(0)} MB/s`;
     },
   },
   {
-    name: `the leader stands still for ${STALL_MS} ms`,
+    name: `the leader is paused for ${STALL_MS} ms`,
     run: async (leader) => {
       leader.process.signal('SIGSTOP');
       await sleep(STALL_MS);
@@ -112,8 +111,8 @@ const strainsOf = (faulty: FaultCluster): readonly Strain[] => [
   },
 ];
 
-/** One connection that sends noise until it is closed. */
-function throwGarbage(port: number): Promise<number> {
+/** Sends random bytes on one connection. Resolves with the number of bytes written once the connection closes. */
+function sendGarbage(port: number): Promise<number> {
   return new Promise((settle) => {
     const socket = connect({ host: '127.0.0.1', port });
     socket.on('error', () => undefined);
@@ -136,22 +135,22 @@ async function run(): Promise<boolean> {
   const startedMs = performance.now();
   try {
     for (let round = 0; performance.now() < untilMs || round === 0; round += 1) {
-      for (const strain of strainsOf(faulty)) {
+      for (const stressor of stressorsOf(faulty)) {
         const leader = await faulty.cluster.leader();
         const before = await termOf(leader);
-        const note = await strain.run(leader, round);
-        // Whatever it set off shows within an election timeout or two.
+        const note = await stressor.run(leader, round);
+        // If the load triggers an election, it does so within one or two election timeouts.
         await sleep(QUIET_MS);
         const after = await faulty.cluster.leader();
         const terms = (await termOf(after)) - before;
-        const row = rows.get(strain.name) ?? { times: 0, kept: 0, terms: 0, note: '' };
-        rows.set(strain.name, row);
+        const row = rows.get(stressor.name) ?? { times: 0, kept: 0, terms: 0, note: '' };
+        rows.set(stressor.name, row);
         row.times += 1;
         row.kept += after === leader && terms === 0 ? 1 : 0;
         row.terms += terms;
         row.note = note === '' ? row.note : note;
         console.log(
-          `${((performance.now() - startedMs) / 1_000).toFixed(0)} s  ${strain.name}: ${terms} elections ${note}`,
+          `${((performance.now() - startedMs) / 1_000).toFixed(0)} s  ${stressor.name}: ${terms} elections ${note}`,
         );
       }
     }
@@ -160,8 +159,8 @@ async function run(): Promise<boolean> {
     await faulty[Symbol.asyncDispose]();
   }
   const perSecond = load.count() / ((performance.now() - startedMs) / 1_000);
-  console.log(`\n${perSecond.toFixed(0)} requests/s through the proxies all the while\n`);
-  console.log('| strain | times | leader kept | elections | note |\n|---|---:|---:|---:|---|');
+  console.log(`\n${perSecond.toFixed(0)} requests/s through the proxies throughout the run\n`);
+  console.log('| stressor | times | leader kept | elections | note |\n|---|---:|---:|---:|---|');
   for (const [name, { times, kept, terms, note }] of rows)
     console.log(`| ${name} | ${times} | ${kept} | ${terms} | ${note} |`);
   return [...rows.values()].every(({ times, kept, terms }) => times === kept && terms === 0);

@@ -1,16 +1,17 @@
-/**
- * What can go wrong between nodes and the database that keeps their log, beside what goes wrong with the nodes themselves.
- */
+/** Faults of the external store that holds the log, and of the links between it and the nodes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdCluster } from '@flotilla/store/testing';
 import type { StoreLinks } from '../harness/store-links.ts';
 import { type Fault, FAULTS } from './faults.ts';
 
-/** Those that have nothing to do with the network between the nodes, which they do not use. */
-const OF_NODES = [
+/**
+ * The node faults that apply with an external store. Network faults between nodes do not, because the nodes do not use
+ * those links.
+ */
+const NODE_FAULTS = [
   'leader killed',
   'follower killed',
-  'leader stopped in order',
+  'leader stopped gracefully',
   'leader paused',
   'follower paused',
   'leadership handed over',
@@ -21,7 +22,7 @@ const OF_NODES = [
 
 export function storeFaults(etcd: EtcdCluster, links: StoreLinks): Fault[] {
   const rule = (kind: 'hold' | 'refuse', direction: 'both' | 'to' | 'from' = 'both'): Fault['begin'] => {
-    return (_stage, node) => {
+    return (_context, node) => {
       links.set(node.id, { kind }, direction);
       return Promise.resolve(() => links.set(node.id, { kind: 'pass' }, direction));
     };
@@ -56,10 +57,10 @@ export function storeFaults(etcd: EtcdCluster, links: StoreLinks): Fault[] {
   };
   const lasts = [1_500, 5_000] as const;
   return [
-    ...FAULTS.filter(({ name }) => OF_NODES.includes(name)),
+    ...FAULTS.filter(({ name }) => NODE_FAULTS.includes(name)),
     { name: 'cut off from the store', on: 'any', lastsMs: lasts, begin: rule('hold') },
     { name: 'refused by the store', on: 'any', lastsMs: lasts, begin: rule('refuse') },
-    { name: 'answers of the store lost', on: 'any', lastsMs: lasts, begin: rule('hold', 'from') },
+    { name: 'responses from the store lost', on: 'any', lastsMs: lasts, begin: rule('hold', 'from') },
     { name: 'store slow', on: 'any', lastsMs: lasts, begin: slow },
     { name: 'links to the store break', on: 'any', lastsMs: [0, 500], begin: breakLinks },
     { name: 'member of the store killed', on: 'any', lastsMs: lasts, begin: killMember },

@@ -1,6 +1,6 @@
 /**
- * Story: the cluster of docker-compose.yml loses its leader, a follower, a backend and the network, while traffic flows and
- * weights change. Shorter than the story with processes; what is required at the end is the same.
+ * The cluster of docker-compose.yml loses its leader, a follower, a backend and the network while traffic flows and
+ * weights change. This is a shorter version of the test with processes, with the same final checks.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { rounds, waitFor } from '@flotilla/shared/testing';
@@ -11,7 +11,7 @@ import { Writer } from '../harness/writer.ts';
 
 const LEADER_KILLS = rounds(2, 5);
 const command = composeCommand();
-if (command === null) console.log('no container engine answers here: the container suite is skipped');
+if (command === null) console.log('no container engine is available: skipping the container tests');
 
 describe.skipIf(command === null)('a cluster of containers', () => {
   let cluster: Compose;
@@ -40,10 +40,10 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     await cluster.waitReady([node]);
     node.isRunning = true;
     traffic.markUp(node.id);
-    noFaults();
+    expectNoErrors();
   }
 
-  function noFaults(): void {
+  function expectNoErrors(): void {
     const { failed, wrong, errors } = traffic.report();
     expect({ failed, wrong, errors }).toEqual({ failed: 0, wrong: 0, errors: [] });
   }
@@ -60,30 +60,30 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     return cluster.nodes.find((node) => node !== leader)!;
   };
 
-  it('asks for the token', async () => {
+  it('rejects an API request without the token', async () => {
     const response = await fetch(`http://127.0.0.1:${7401 + 5_000}/v1/members`);
     expect(response.status).toBe(401);
   });
 
-  it('goes on while the leader is killed, again and again', async () => {
+  it('keeps serving while the leader is killed repeatedly', async () => {
     for (let count = 0; count < LEADER_KILLS; count += 1) await kill(await cluster.leader());
   });
 
-  it('goes on while a follower is killed', async () => kill(await follower()));
+  it('keeps serving while a follower is killed', async () => kill(await follower()));
 
-  it('goes on while a node is cut off from the network, and takes it back', async () => {
+  it('keeps serving while a node is disconnected, and lets the node rejoin', async () => {
     const node = await follower();
     const cutOff = async (): Promise<void> => {
       await cluster.disconnect(node.id);
       const alone = async (): Promise<boolean> => (await cluster.inside(node.id, '/v1/status')).body.quorum === false;
-      await waitFor('the node to know that it is alone', alone, { timeoutMs: 30_000 });
+      await waitFor('the node to report the loss of quorum', alone, { timeoutMs: 30_000 });
       expect((await cluster.inside(node.id, '/v1/pools/api?consistency=local')).status).toBe(200);
       expect((await cluster.inside(node.id, '/v1/pools/api')).status).toBe(503);
     };
     await whileDown(node, cutOff, () => cluster.connect(node.id));
   });
 
-  it('goes on while a backend is killed and comes back', async () => {
+  it('keeps serving while a backend is killed and restarted', async () => {
     const verdict = async (): Promise<string> => {
       const { body } = await cluster.nodes[0]!.call('GET', '/v1/health');
       return body.items.find((item: { backend: string }) => item.backend === 'b3').verdict as string;
@@ -92,10 +92,10 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     await waitFor('the verdict down', async () => (await verdict()) === 'down', { timeoutMs: 40_000, everyMs: 100 });
     await cluster.compose('start', 'b3');
     await waitFor('the verdict up', async () => (await verdict()) === 'up', { timeoutMs: 40_000, everyMs: 100 });
-    noFaults();
+    expectNoErrors();
   });
 
-  it('has lost nothing and agrees at the end', async () => {
+  it('ends with no failed requests, no lost writes and equal digests', async () => {
     await waitFor('enough responses', () => traffic.okCount > 500);
     const { possible, acknowledged } = await writer.stop();
     const report = await traffic.stop();
@@ -106,10 +106,10 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     expect(report).toMatchObject({ failed: 0, wrong: 0, errors: [] });
     expect(report.ok).toBeGreaterThan(500);
     const digests = await waitFor('all nodes at one index', async () => {
-      const answers = await Promise.all(cluster.nodes.map((node) => node.call('GET', '/v1/status')));
-      if (answers.some(({ status }) => status !== 200)) return null;
-      const indexes = new Set(answers.map(({ body }) => body.appliedIndex as number));
-      return indexes.size === 1 ? new Set(answers.map(({ body }) => body.digest as string)) : null;
+      const responses = await Promise.all(cluster.nodes.map((node) => node.call('GET', '/v1/status')));
+      if (responses.some(({ status }) => status !== 200)) return null;
+      const indexes = new Set(responses.map(({ body }) => body.appliedIndex as number));
+      return indexes.size === 1 ? new Set(responses.map(({ body }) => body.digest as string)) : null;
     });
     expect(digests.size).toBe(1);
     for (const node of cluster.nodes) {
@@ -118,7 +118,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     }
   });
 
-  it('stops in order', async () => {
+  it('stops all containers on compose stop', async () => {
     await cluster.compose('stop');
     const states = await cluster.compose('ps');
     expect(states).not.toMatch(/\bUp\b|running/);

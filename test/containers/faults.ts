@@ -1,7 +1,7 @@
 /**
- * Faults done to containers, from the host: signals, packets that one container does not get from another (in its own network
- * namespace, so host ports stay open), wall clocks that step, disks that are slow or full. What this machine does not offer
- * is named in plain words and left out.
+ * Faults that the host injects into containers: signals, dropped packets, clock steps, and slow or full disks. Packets
+ * are dropped inside the container's network namespace, so host ports stay open. Faults that this machine does not
+ * support are reported and skipped.
  */
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
@@ -16,22 +16,22 @@ import type { SeededRandom } from '../harness/random.ts';
 
 const run = promisify(execFile);
 const RECOVERY_MS = 60_000;
-/** Starting a container and joining take some seconds. */
-const VISIT_BEGINS_MS = 30_000;
+/** Starting a container and joining the cluster takes several seconds. */
+const JOIN_TIMEOUT_MS = 30_000;
 const DISK_MIB = 448;
-/** Leaves less than a node wants to be free. */
+/** Less than the free space that a node requires. */
 const LEFT_WHEN_FULL_MIB = 64;
-/** User and group `node` of the image. */
+/** The `node` user and group of the image. */
 const OWNER = '1000:1000';
 const DATA = '/var/lib/flotilla';
 
-export interface ContainerStage {
+export interface ContainerFaultContext {
   readonly compose: Compose;
   readonly lab: ContainerLab;
   readonly random: SeededRandom;
 }
 
-/** What is made for the containers before they start. */
+/** The files and devices for fault injection, which must exist before the containers start. */
 export class ContainerLab {
   readonly missing: string[];
   readonly hasPackets: boolean;
@@ -40,11 +40,11 @@ export class ContainerLab {
   readonly #devices = new Map<string, string>();
 
   constructor() {
-    // The user of the image reads what is in it.
+    // The image's user must be able to read the directory.
     chmodSync(this.#directory, 0o755);
     this.#machine = new MachineFaults(this.#directory);
     this.missing = this.#machine.missing.filter((line) => !line.startsWith('failing disks'));
-    this.hasPackets = process.getuid?.() === 0 && ['nsenter', 'iptables'].every((tool) => isThere(tool));
+    this.hasPackets = process.getuid?.() === 0 && ['nsenter', 'iptables'].every((tool) => isInstalled(tool));
     if (!this.hasPackets) this.missing.push('partitions: nsenter and iptables are needed, as root');
   }
 
@@ -56,7 +56,7 @@ export class ContainerLab {
     return this.#devices.has(id);
   }
 
-  /** Clocks, syncs and disks of these nodes are in our hands. */
+  /** Changes the compose document so that the test controls the clocks, syncs and disks of these nodes. */
   prepare(document: ComposeDocument, ids: readonly string[]): void {
     for (const id of ids) {
       const service = document.services[id];
@@ -71,13 +71,15 @@ export class ContainerLab {
     }
   }
 
-  /** To be called when the containers and their volumes are gone. */
+  /** Call this after the containers and their volumes have been removed. */
   close(): void {
     for (const device of this.#devices.values()) spawnSync('losetup', ['--detach', device]);
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  /** A file system of a few hundred MB that outlives its container, where we may make one. */
+  /**
+   * Creates a small file system on a loop device, which outlives its container. Returns null if that is not permitted.
+   */
   #makeDisk(id: string): string | null {
     const file = join(this.#directory, `${id}.disk`);
     try {
@@ -92,32 +94,35 @@ export class ContainerLab {
   }
 }
 
-function isThere(tool: string): boolean {
+function isInstalled(tool: string): boolean {
   return spawnSync(tool, ['--version']).error === undefined;
 }
 
-async function inspect({ compose }: ContainerStage, id: string, format: string): Promise<string> {
+async function inspect({ compose }: ContainerFaultContext, id: string, format: string): Promise<string> {
   const { stdout } = await run('docker', ['inspect', '--format', format, await compose.container(id)]);
   return stdout.trim();
 }
 
-const addressOf = (stage: ContainerStage, id: string): Promise<string> =>
-  inspect(stage, id, '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}');
+const addressOf = (context: ContainerFaultContext, id: string): Promise<string> =>
+  inspect(context, id, '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}');
 
-/** `to` hears nothing that `from` sends; answers how to undo it. A container that was restarted meanwhile hears again. */
-async function deafen(stage: ContainerStage, to: string, from: string): Promise<() => Promise<void>> {
-  const pid = await inspect(stage, to, '{{.State.Pid}}');
-  const address = await addressOf(stage, from);
-  // One of the two is down: there is nothing to hear.
+/**
+ * Makes `to` drop all packets from `from`, and returns a function that undoes this. Restarting the container also
+ * removes the rule.
+ */
+async function dropPackets(context: ContainerFaultContext, to: string, from: string): Promise<() => Promise<void>> {
+  const pid = await inspect(context, to, '{{.State.Pid}}');
+  const address = await addressOf(context, from);
+  // One of the containers is down, so there are no packets to drop.
   if (pid === '0' || address === '') return () => Promise.resolve();
-  const rule = (what: string): Promise<unknown> =>
+  const rule = (action: string): Promise<unknown> =>
     run('nsenter', [
       '--target',
       pid,
       '--net',
       'iptables',
       '--wait',
-      what,
+      action,
       'INPUT',
       '--source',
       address,
@@ -127,7 +132,7 @@ async function deafen(stage: ContainerStage, to: string, from: string): Promise<
   try {
     await rule('--insert');
   } catch (error) {
-    // Another fault ended the container between the two questions: there is nothing to hear, either.
+    // Another fault may have stopped the container since its PID was read.
     if (!existsSync(`/proc/${pid}/ns/net`)) return () => Promise.resolve();
     throw error;
   }
@@ -136,17 +141,17 @@ async function deafen(stage: ContainerStage, to: string, from: string): Promise<
   };
 }
 
-const others = ({ compose }: ContainerStage, node: ComposeNode): ComposeNode[] =>
+const others = ({ compose }: ContainerFaultContext, node: ComposeNode): ComposeNode[] =>
   compose.nodes.filter((other) => other !== node);
 
-async function cut(stage: ContainerStage, pairs: readonly (readonly [to: string, from: string])[]) {
-  const undo = await Promise.all(pairs.map(([to, from]) => deafen(stage, to, from)));
+async function cut(context: ContainerFaultContext, pairs: readonly (readonly [to: string, from: string])[]) {
+  const undo = await Promise.all(pairs.map(([to, from]) => dropPackets(context, to, from)));
   return async (): Promise<void> => {
     await Promise.all(undo.map((each) => each()));
   };
 }
 
-type Begin = FaultOn<ContainerStage, ComposeNode>['begin'];
+type Begin = FaultOn<ContainerFaultContext, ComposeNode>['begin'];
 
 const kill: Begin = async ({ compose }, node) => {
   await compose.compose('kill', node.id);
@@ -161,22 +166,22 @@ const pause: Begin = async ({ compose }, node) => {
   return async () => void (await compose.compose('kill', '-s', 'SIGCONT', node.id));
 };
 
-const isolate: Begin = (stage, node) =>
+const isolate: Begin = (context, node) =>
   cut(
-    stage,
-    others(stage, node).flatMap(({ id }) => [[id, node.id] as const, [node.id, id] as const]),
+    context,
+    others(context, node).flatMap(({ id }) => [[id, node.id] as const, [node.id, id] as const]),
   );
 
-const mute: Begin = (stage, node) =>
+const mute: Begin = (context, node) =>
   cut(
-    stage,
-    others(stage, node).map(({ id }) => [id, node.id] as const),
+    context,
+    others(context, node).map(({ id }) => [id, node.id] as const),
   );
 
-const deaf: Begin = (stage, node) =>
+const deaf: Begin = (context, node) =>
   cut(
-    stage,
-    others(stage, node).map(({ id }) => [node.id, id] as const),
+    context,
+    others(context, node).map(({ id }) => [node.id, id] as const),
   );
 
 const stepClock: Begin = ({ lab, random }, { id }) => {
@@ -194,56 +199,62 @@ const fillDisk: Begin = async ({ compose }, { id }) => {
   const fill = `fallocate -l $(($(df --output=avail -m ${DATA} | tail -n 1) - ${LEFT_WHEN_FULL_MIB}))M ${filler}`;
   await compose.compose('exec', '-T', id, 'sh', '-c', fill);
   return async () => {
-    await waitFor('room to be made', () => compose.compose('exec', '-T', id, 'rm', '-f', filler).then(() => true), {
-      timeoutMs: RECOVERY_MS,
-      everyMs: 200,
-    });
+    await waitFor(
+      'the filler file to be removed',
+      () => compose.compose('exec', '-T', id, 'rm', '-f', filler).then(() => true),
+      {
+        timeoutMs: RECOVERY_MS,
+        everyMs: 200,
+      },
+    );
   };
 };
 
 async function isMember({ nodes }: Compose, id: string): Promise<boolean> {
-  const answers = nodes.map(async ({ call }) => {
+  const responses = nodes.map(async ({ call }) => {
     const { status, body } = await call('GET', '/v1/members', { timeoutMs: 3_000 });
     if (status !== 200) throw new Error(`status ${status}`);
     return (body.items as { readonly id: string }[]).some((item) => item.id === id);
   });
-  return Promise.any(answers);
+  return Promise.any(responses);
 }
 
-/** One member more, with a disk of its own, and away again. */
-const visitor: Begin = async ({ compose }) => {
-  await compose.compose('up', '--detach', VISITOR);
-  // Where other faults keep it out for longer, it leaves before it came.
-  await waitFor('the visitor to be a member', () => isMember(compose, VISITOR), {
-    timeoutMs: VISIT_BEGINS_MS,
+/** Adds a fourth member with its own disk, and later removes it. */
+const addExtraNode: Begin = async ({ compose }) => {
+  await compose.compose('up', '--detach', EXTRA_NODE);
+  // If other faults delay the join beyond the timeout, the node is removed without having joined.
+  await waitFor('the extra node to join', () => isMember(compose, EXTRA_NODE), {
+    timeoutMs: JOIN_TIMEOUT_MS,
     everyMs: 300,
   }).catch(() => undefined);
   return async () => {
     const remove = async (): Promise<boolean> => {
-      const answers = compose.nodes.map(({ call }) => call('DELETE', `/v1/members/${VISITOR}`, { timeoutMs: 5_000 }));
-      const found = await Promise.any(answers).catch(() => null);
+      const responses = compose.nodes.map(({ call }) =>
+        call('DELETE', `/v1/members/${EXTRA_NODE}`, { timeoutMs: 5_000 }),
+      );
+      const found = await Promise.any(responses).catch(() => null);
       return found !== null && [200, 404].includes(found.status);
     };
-    await waitFor('the visitor to be no member', remove, { timeoutMs: RECOVERY_MS, everyMs: 300 });
-    await compose.compose('rm', '--stop', '--force', '-v', VISITOR);
+    await waitFor('the extra node to be removed', remove, { timeoutMs: RECOVERY_MS, everyMs: 300 });
+    await compose.compose('rm', '--stop', '--force', '-v', EXTRA_NODE);
   };
 };
 
-/** Service that is not started with the others. */
-export const VISITOR = 'n4';
+/** The compose service of the extra node, which does not start with the others. */
+export const EXTRA_NODE = 'n4';
 
-const hasPackets = ({ lab }: ContainerStage): boolean => lab.hasPackets;
+const hasPackets = ({ lab }: ContainerFaultContext): boolean => lab.hasPackets;
 const SHORT: readonly [number, number] = [1_000, 3_000];
 
-export const CONTAINER_FAULTS: readonly FaultOn<ContainerStage, ComposeNode>[] = [
+export const CONTAINER_FAULTS: readonly FaultOn<ContainerFaultContext, ComposeNode>[] = [
   { name: 'leader killed', on: 'leader', lastsMs: SHORT, begin: kill },
   { name: 'follower killed', on: 'follower', lastsMs: SHORT, begin: kill },
   { name: 'leader paused', on: 'leader', lastsMs: SHORT, begin: pause },
   { name: 'follower paused', on: 'follower', lastsMs: SHORT, begin: pause },
   { name: 'leader cut off', on: 'leader', lastsMs: [2_000, 5_000], begin: isolate, possible: hasPackets },
   { name: 'follower cut off', on: 'follower', lastsMs: [2_000, 5_000], begin: isolate, possible: hasPackets },
-  { name: 'leader heard by nobody', on: 'leader', lastsMs: [2_000, 5_000], begin: mute, possible: hasPackets },
-  { name: 'leader hears nobody', on: 'leader', lastsMs: [2_000, 5_000], begin: deaf, possible: hasPackets },
+  { name: 'leader cannot send', on: 'leader', lastsMs: [2_000, 5_000], begin: mute, possible: hasPackets },
+  { name: 'leader cannot receive', on: 'leader', lastsMs: [2_000, 5_000], begin: deaf, possible: hasPackets },
   { name: 'clock steps', on: 'any', lastsMs: SHORT, begin: stepClock, possible: ({ lab }) => lab.machine.hasClocks },
   { name: 'slow disk', on: 'leader', lastsMs: SHORT, begin: slowDisk, possible: ({ lab }) => lab.machine.hasSlowDisks },
   {
@@ -253,5 +264,5 @@ export const CONTAINER_FAULTS: readonly FaultOn<ContainerStage, ComposeNode>[] =
     begin: fillDisk,
     possible: ({ lab }) => lab.hasSmallDisk('n1'),
   },
-  { name: 'a member comes and goes', on: 'follower', lastsMs: [1_000, 3_000], begin: visitor },
+  { name: 'a member joins and leaves', on: 'follower', lastsMs: [1_000, 3_000], begin: addExtraNode },
 ];

@@ -1,6 +1,6 @@
 /**
- * Story: the cluster of docker-compose.yml under faults that come upon each other, while clients read, write, compare-and-set
- * and count through any container. What they saw must be what one copy, changed by one client after the other, could answer.
+ * Injects overlapping faults into the cluster of docker-compose.yml while clients read, write, compare-and-set and
+ * increment through any container. The resulting history must be linearizable.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { FatalError, rounds, waitFor } from '@flotilla/shared/testing';
@@ -9,24 +9,24 @@ import { Compose, composeCommand } from '../harness/compose.ts';
 import type { ComposeDocument } from '../harness/compose.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { OPERATIONS_MIN, Story } from '../linearizability/story.ts';
-import { CONTAINER_FAULTS, ContainerLab, VISITOR } from './faults.ts';
+import { CONTAINER_FAULTS, ContainerLab, EXTRA_NODE } from './faults.ts';
 
 const FAULTS_COUNT = rounds(6, 30);
 
 const command = composeCommand();
-if (command === null) console.log('no container engine answers here: the container suite is skipped');
+if (command === null) console.log('no container engine is available: skipping the container tests');
 
-/** A fourth node that joins by itself when it is started. */
-function withVisitor({ services }: ComposeDocument): void {
+/** Adds a fourth node, which joins the cluster when it is started. */
+function addExtraService({ services }: ComposeDocument): void {
   const { environment, ...rest } = services['n3']!;
   const { FLOTILLA_PEERS: _peers, ...own } = environment ?? {};
   const joining = {
-    FLOTILLA_NODE_ID: VISITOR,
-    FLOTILLA_API_ADVERTISE: `${VISITOR}:7400`,
-    FLOTILLA_RAFT_ADVERTISE: `${VISITOR}:7500`,
+    FLOTILLA_NODE_ID: EXTRA_NODE,
+    FLOTILLA_API_ADVERTISE: `${EXTRA_NODE}:7400`,
+    FLOTILLA_RAFT_ADVERTISE: `${EXTRA_NODE}:7500`,
     FLOTILLA_JOIN: 'n1:7400',
   };
-  services[VISITOR] = { ...rest, ports: [], volumes: ['/var/lib/flotilla'], environment: { ...own, ...joining } };
+  services[EXTRA_NODE] = { ...rest, ports: [], volumes: ['/var/lib/flotilla'], environment: { ...own, ...joining } };
 }
 
 describe.skipIf(command === null)('a cluster of containers', () => {
@@ -36,7 +36,7 @@ describe.skipIf(command === null)('a cluster of containers', () => {
   beforeAll(async () => {
     lab = new ContainerLab();
     compose = new Compose(command ?? [], (document) => {
-      withVisitor(document);
+      addExtraService(document);
       lab.prepare(document, ['n1', 'n2', 'n3']);
     });
     await compose.compose('down', '--volumes', '--timeout', '1');
@@ -49,16 +49,16 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     lab?.close();
   });
 
-  it('is linearizable under combined faults', async () => {
-    const story = await Story.start(compose.nodes);
+  it('keeps a cluster of containers linearizable under combined faults', async () => {
+    const scenario = await Story.start(compose.nodes);
     const counts = await runCombined(
       { compose, lab, random: new SeededRandom() },
       { isDone: (count) => count === FAULTS_COUNT, atOnce: 2, nodes: compose.nodes, faults: CONTAINER_FAULTS },
     );
     await compose.waitReady();
-    const end = await story.end(counts, lab.missing);
+    const end = await scenario.end(counts, lab.missing);
     expect(end.faults).toEqual([]);
-    expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
+    expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
     expect(end.injected).toBe(FAULTS_COUNT);
     await waitFor(

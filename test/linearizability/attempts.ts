@@ -1,6 +1,6 @@
 /**
- * One change or read through the API as a history needs it: what surely happened, what surely did not, and what nobody can
- * tell. Takes the product by its word: 503 means that nothing was changed, 504 and a broken connection mean "may have".
+ * Performs one API read or write and classifies its outcome for the history. Relies on the API's contract: 503 means
+ * that nothing changed, while 504 or a broken connection means that the outcome is unknown.
  */
 import type { ApiCall, ApiSend } from '../harness/api.ts';
 import type { SeededRandom } from '../harness/random.ts';
@@ -12,14 +12,14 @@ export type Attempt =
   | { readonly kind: 'mismatch' }
   | { readonly kind: 'refused' }
   | { readonly kind: 'unknown' }
-  /** What a correct node would never answer. */
-  | { readonly kind: 'fault'; readonly text: string };
+  /** A response that a correct node never sends. */
+  | { readonly kind: 'error'; readonly text: string };
 
 export interface Change {
   readonly key: string;
   readonly weight: number;
   readonly ifMatch?: number;
-  /** Repeats of the change carry the same. */
+  /** Retries of a change use the same key. */
   readonly idempotencyKey: string;
 }
 
@@ -46,7 +46,7 @@ async function attempt(call: ApiCall, method: string, path: string, send: ApiSen
     if (status === 412) return { kind: 'mismatch' };
     if (status === 503) return { kind: 'refused' };
     if (status === 504) return { kind: 'unknown' };
-    return { kind: 'fault', text: `${method} ${path}: ${status} ${JSON.stringify(body)}` };
+    return { kind: 'error', text: `${method} ${path}: ${status} ${JSON.stringify(body)}` };
   } catch (error) {
     const { code } = ((error as Error).cause ?? {}) as { code?: string };
     return { kind: code === 'ECONNREFUSED' ? 'refused' : 'unknown' };
@@ -55,7 +55,7 @@ async function attempt(call: ApiCall, method: string, path: string, send: ApiSen
 
 const revisionOf = (headers: Headers): number => Number(/\d+/.exec(headers.get('etag') ?? '')?.[0]);
 
-/** Any node, also one that is down or cut off: clients cannot know. */
+/** Picks a random node, even one that is down or partitioned, since clients cannot know that. */
 export function anyNode(nodes: readonly { readonly call: ApiCall }[], random: SeededRandom): ApiCall {
   return random.pick(nodes).call;
 }

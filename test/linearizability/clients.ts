@@ -1,7 +1,7 @@
 /**
- * Clients that read, write, compare-and-set and count through any node, each on connections of its own, and write down what
- * they saw. Some repeat a change of unknown outcome under the same Idempotency-Key, through other nodes, until they know;
- * some leave it open.
+ * Clients that read, write, compare-and-set and increment through any node and record a history. Some changes with an
+ * unknown outcome are retried through other nodes with the same Idempotency-Key until the outcome is known. The rest
+ * stay indeterminate.
  */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -13,10 +13,10 @@ import type { Attempt, Change } from './attempts.ts';
 import type { DocumentInput, DocumentOutput } from './document-model.ts';
 
 const WEIGHT_MAX = 1_000;
-/** What is still unknown then stays so. */
+/** How long a change is retried before it is recorded as indeterminate. */
 const PERSIST_MS = 12_000;
 const RETRY_PAUSE_MS = 60;
-/** Of the clients' changes: repeated until the outcome is known. */
+/** The share of changes that are retried until their outcome is known. */
 const PERSISTENT_RATIO = 0.7;
 
 export type History = readonly Operation<DocumentInput, DocumentOutput>[];
@@ -33,8 +33,8 @@ export interface ClientsOptions {
 export class Clients {
   readonly #options: ClientsOptions;
   readonly #history: Operation<DocumentInput, DocumentOutput>[] = [];
-  readonly #faults: string[] = [];
-  /** The same for all clients, so that compare-and-sets meet. */
+  readonly #errors: string[] = [];
+  /** Shared by all clients, so that their compare-and-sets conflict. */
   #lastRevision = 0;
   readonly #nextWeights = new Map<string, number>();
   #running = true;
@@ -53,10 +53,10 @@ export class Clients {
     return this.#history.length;
   }
 
-  async stop(): Promise<{ readonly history: History; readonly faults: readonly string[] }> {
+  async stop(): Promise<{ readonly history: History; readonly errors: readonly string[] }> {
     this.#running = false;
     await Promise.all(this.#work);
-    return { history: this.#history, faults: this.#faults };
+    return { history: this.#history, errors: this.#errors };
   }
 
   async #run(client: number): Promise<void> {
@@ -75,7 +75,7 @@ export class Clients {
     }
   }
 
-  /** Each differs from the one before, so that no write is without effect. */
+  /** Returns a weight that differs from the key's previous one, so that no write is a no-op. */
   #weight(key: string): number {
     const weight = 1 + ((this.#nextWeights.get(key) ?? 0) % WEIGHT_MAX);
     this.#nextWeights.set(key, weight);
@@ -85,11 +85,11 @@ export class Clients {
   async #read(client: number, random: SeededRandom, key: string): Promise<void> {
     const calledAt = performance.now();
     const result = await readWeight(anyNode(this.#options.nodes, random), key);
-    if (result.kind === 'fault') this.#faults.push(result.text);
+    if (result.kind === 'error') this.#errors.push(result.text);
     if (result.kind !== 'done') return;
     this.#lastRevision = Math.max(this.#lastRevision, result.revision);
     const output = { value: result.weight, revision: result.revision };
-    this.#note({ client, input: { op: 'read', key }, output, calledAt, returnedAt: performance.now() });
+    this.#record({ client, input: { op: 'read', key }, output, calledAt, returnedAt: performance.now() });
   }
 
   async #change(
@@ -99,61 +99,64 @@ export class Clients {
   ): Promise<void> {
     const calledAt = performance.now();
     const condition = input.op === 'write' ? {} : { ifMatch: input.expected };
-    const result = await this.#persist(random, { key: input.key, weight: input.value, ...condition });
+    const result = await this.#sendChange(random, { key: input.key, weight: input.value, ...condition });
     const output = outputOf(result);
     if (output === undefined) return;
-    this.#note({ client, input, output, calledAt, returnedAt: output === null ? Infinity : performance.now() });
+    this.#record({ client, input, output, calledAt, returnedAt: output === null ? Infinity : performance.now() });
   }
 
-  /** Reads, adds one, and writes if nobody was faster; again until it is done. To its caller one operation. */
+  /**
+   * Increments the counter with a read and a compare-and-set, retrying on conflict. The history records this as one
+   * operation.
+   */
   async #add(client: number, random: SeededRandom): Promise<void> {
     const { counter: key, nodes } = this.#options;
     const calledAt = performance.now();
     while (this.#running) {
       const before = await readWeight(anyNode(nodes, random), key);
-      if (before.kind === 'fault') this.#faults.push(before.text);
+      if (before.kind === 'error') this.#errors.push(before.text);
       if (before.kind !== 'done') return;
-      // A weight has an end; the counter then has, too.
+      // The counter is stored as a weight, so it cannot exceed the maximum weight.
       if (before.weight >= WEIGHT_MAX) return;
       const weight = before.weight + 1;
-      const result = await this.#persist(random, { key, weight, ifMatch: before.revision });
+      const result = await this.#sendChange(random, { key, weight, ifMatch: before.revision });
       if (result.kind === 'mismatch') continue;
       if (result.kind === 'done') {
         const output = { value: weight, revision: result.revision };
-        this.#note({ client, input: { op: 'add', key }, output, calledAt, returnedAt: performance.now() });
+        this.#record({ client, input: { op: 'add', key }, output, calledAt, returnedAt: performance.now() });
       } else if (result.kind === 'unknown') {
-        // What may still happen is this one attempt, under its condition.
+        // Only this last conditional write may still take effect, so it is recorded instead of the increment.
         const input = { op: 'compare-and-set', key, expected: before.revision, value: weight } as const;
-        this.#note({ client, input, output: null, calledAt, returnedAt: Infinity });
+        this.#record({ client, input, output: null, calledAt, returnedAt: Infinity });
       }
       return;
     }
   }
 
-  /** Repeats until the outcome is known, if this client is of the patient kind this time. */
-  async #persist(random: SeededRandom, what: Omit<Change, 'idempotencyKey'>): Promise<Attempt> {
-    const isPatient = random.chance(PERSISTENT_RATIO);
+  /** Sends a change. With probability PERSISTENT_RATIO, retries it until the outcome is known. */
+  async #sendChange(random: SeededRandom, what: Omit<Change, 'idempotencyKey'>): Promise<Attempt> {
+    const shouldRetry = random.chance(PERSISTENT_RATIO);
     const deadlineMs = performance.now() + PERSIST_MS;
     const idempotencyKey = randomUUID();
-    let isOpen = false;
+    let isIndeterminate = false;
     for (;;) {
       const result = await change(anyNode(this.#options.nodes, random), { ...what, idempotencyKey });
-      if (result.kind === 'fault') this.#faults.push(result.text);
+      if (result.kind === 'error') this.#errors.push(result.text);
       if (result.kind === 'done') this.#lastRevision = Math.max(this.#lastRevision, result.revision);
       if (result.kind !== 'unknown' && result.kind !== 'refused') return result;
-      // Once an attempt is open, a refusal of a later one says nothing about the first.
-      isOpen ||= result.kind === 'unknown';
-      if (!isPatient || performance.now() > deadlineMs) return isOpen ? { kind: 'unknown' } : result;
+      // Once an attempt is indeterminate, a rejected retry does not prove that the change failed.
+      isIndeterminate ||= result.kind === 'unknown';
+      if (!shouldRetry || performance.now() > deadlineMs) return isIndeterminate ? { kind: 'unknown' } : result;
       await sleep(RETRY_PAUSE_MS);
     }
   }
 
-  #note(operation: Operation<DocumentInput, DocumentOutput>): void {
+  #record(operation: Operation<DocumentInput, DocumentOutput>): void {
     this.#history.push(operation);
   }
 }
 
-/** undefined: it did not happen. */
+/** Returns null if the outcome is unknown, and undefined if the change certainly did not happen. */
 function outputOf(result: Attempt): DocumentOutput | null | undefined {
   switch (result.kind) {
     case 'done':

@@ -1,9 +1,10 @@
 /**
- * The configuration as one object with one version: weights of several backends and the revision that all of them share. It
- * cannot be judged key by key: a write of one weight changes the revision that a compare-and-set of another was given.
+ * Models the configuration as one versioned object: the weights of several backends and their shared revision. It
+ * cannot be checked key by key, because writing one weight changes the revision that a compare-and-set on another
+ * expects.
  *
- * Each backend's weight is a register (`write`, `read`), all of them stand behind one compare-and-set (If-Match), and one
- * is a counter (`add`): not idempotent, so an addition that is taken twice, or answered as refused and taken, is seen.
+ * Each weight is a register (`write`, `read`) with compare-and-set (If-Match), and one is a counter (`add`). Increments
+ * are not idempotent, which exposes any that is applied twice, or applied although it was reported as rejected.
  */
 import type { Model } from '@flotilla/simulator';
 
@@ -13,7 +14,7 @@ export type DocumentInput =
   | { readonly op: 'compare-and-set'; readonly key: string; readonly expected: number; readonly value: number }
   | { readonly op: 'add'; readonly key: string };
 
-/** `mismatch`: the revision was another. `add` answers the value that it left. */
+/** `mismatch` means that the expected revision was not current. `add` returns the new value. */
 export type DocumentOutput =
   | { readonly value: number; readonly revision: number }
   | { readonly revision: number }
@@ -21,7 +22,7 @@ export type DocumentOutput =
 
 export interface DocumentState {
   readonly weights: Readonly<Record<string, number>>;
-  /** null: a write of unknown outcome took effect; the next answer tells the revision. */
+  /** Null after an indeterminate write has taken effect, until the next response reveals the revision. */
   readonly revision: number | null;
   /** Lower bound of the revision. */
   readonly floor: number;
@@ -46,7 +47,7 @@ function written(
   return { weights, revision: output.revision, floor: output.revision };
 }
 
-/** The document starts with these weights at this revision. */
+/** Creates the model with the given initial weights and revision. */
 export function documentModel(start: {
   readonly weights: Readonly<Record<string, number>>;
   readonly revision: number;

@@ -1,6 +1,6 @@
 /**
- * Story: clients read, write, compare-and-set and count through any node while faults come upon each other as a seed decides.
- * What they saw must be what one copy of the configuration, changed by one client after the other, could have answered.
+ * Clients read, write, compare-and-set and increment through any node while overlapping faults are injected from a
+ * seed. The resulting history must be linearizable.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { rounds } from '@flotilla/shared/testing';
@@ -18,9 +18,9 @@ beforeAll(async () => {
 });
 afterAll(() => faulty?.[Symbol.asyncDispose]());
 
-it('is linearizable under combined faults', async () => {
+it('keeps a cluster of processes linearizable under combined faults', async () => {
   const { nodes } = faulty.cluster;
-  const story = await Story.start(nodes);
+  const scenario = await Story.start(nodes);
   const counts = await runCombined(
     {
       faulty,
@@ -39,9 +39,9 @@ it('is linearizable under combined faults', async () => {
   );
   faulty.heal();
   await faulty.cluster.leader();
-  const end = await story.end(counts, faulty.machine.missing);
+  const end = await scenario.end(counts, faulty.machine.missing);
   expect(end.faults).toEqual([]);
-  expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
+  expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
   expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
   expect(end.injected).toBe(FAULTS_COUNT);
   await faulty.cluster.converge(30_000);

@@ -1,13 +1,13 @@
 /**
- * What the stories of processes and of containers have in common: clients on a document of two registers and a counter, and the
- * judgement of what they saw. Each story brings its cluster and its faults.
+ * The shared part of the linearizability tests: runs clients against two registers and a counter, and checks their
+ * history. Each test provides its own cluster and faults.
  */
 import { TEST_SEED } from '@flotilla/shared/testing';
 import type { ApiCall } from '../harness/api.ts';
 import { Clients } from './clients.ts';
 import { documentModel } from './document-model.ts';
-import { judge } from './judge.ts';
-import type { Judgement } from './judge.ts';
+import { checkDocumentHistory } from './check-history.ts';
+import type { HistoryCheck } from './check-history.ts';
 
 const REGISTERS = ['b1', 'b2'];
 const COUNTER = 'b3';
@@ -20,8 +20,8 @@ interface Document {
   readonly revision: number;
 }
 
-export interface StoryEnd extends Judgement {
-  /** Answers that no cluster may give, e.g. of another shape. */
+export interface ScenarioResult extends HistoryCheck {
+  /** Responses that a correct cluster never sends, such as an unexpected status. */
   readonly faults: readonly string[];
   readonly injected: number;
 }
@@ -35,7 +35,7 @@ export class Story {
     this.#clients = clients;
   }
 
-  /** The counter starts at zero. */
+  /** Resets the counter to zero and starts the clients. */
   static async start(nodes: readonly { readonly call: ApiCall }[]): Promise<Story> {
     const [first] = nodes;
     const zero = await first!.call('PATCH', `/v1/pools/api/backends/${COUNTER}`, { body: { weight: 0 } });
@@ -53,12 +53,19 @@ export class Story {
     return new Story({ weights, revision: zero.body.revision as number }, new Clients(options).start());
   }
 
-  /** `injected`: how often each fault was; `missing`: what this machine could not inject. All of it is printed. */
-  async end(injected: ReadonlyMap<string, number>, missing: readonly string[]): Promise<StoryEnd> {
-    const { history, faults } = await this.#clients.stop();
-    const judgement = judge(documentModel(this.#start), history);
-    console.log(`seed ${TEST_SEED}:`, JSON.stringify(judgement), JSON.stringify(Object.fromEntries(injected)));
-    for (const line of missing) console.log(`left out: ${line}`);
-    return { ...judgement, faults, injected: [...injected.values()].reduce((sum, count) => sum + count, 0) };
+  /**
+   * Stops the clients, checks the history and prints a summary. `injected` counts each fault, and `missing` lists the
+   * faults that this machine does not support.
+   */
+  async end(injected: ReadonlyMap<string, number>, missing: readonly string[]): Promise<ScenarioResult> {
+    const recorded = await this.#clients.stop();
+    const check = checkDocumentHistory(documentModel(this.#start), recorded.history);
+    console.log(`seed ${TEST_SEED}:`, JSON.stringify(check), JSON.stringify(Object.fromEntries(injected)));
+    for (const line of missing) console.log(`skipped: ${line}`);
+    return {
+      ...check,
+      faults: recorded.errors,
+      injected: [...injected.values()].reduce((sum, count) => sum + count, 0),
+    };
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Story: somebody who has Node.js 20 and npm installs Flotilla into an empty folder, runs the demo there, asks it, and builds
- * on the Raft library. What is installed is packed from the last commit.
+ * A user with Node.js 20 and npm installs Flotilla into an empty folder, runs and queries the demo, and uses the Raft
+ * library. The package is built from the last commit.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -38,11 +38,11 @@ function run(cwd: string, program: string, ...args: readonly string[]): string {
   return stdout;
 }
 
-/** npm answers from its cache too. */
+/** Whether npm can resolve packages, from a registry or from its cache. */
 function hasRegistry(): boolean {
   const flags = ['--prefer-offline', '--fetch-retries=0', '--fetch-timeout=10000'];
   const found = spawnSync('npm', ['view', 'fastify', 'version', ...flags], { env }).status === 0;
-  if (!found) console.log('no npm registry and nothing in the cache of npm: the installation is left out');
+  if (!found) console.log('no npm registry or cache is available: skipping the installation tests');
   return found;
 }
 
@@ -53,7 +53,7 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
   beforeAll(() => {
     const clone = join(directory, 'clone');
     run(directory, 'git', 'clone', '--quiet', REPOSITORY, clone);
-    // Its Node, which would only be the same one again.
+    // Reuse the repository's Node.js instead of downloading the same version again.
     symlinkSync(join(REPOSITORY, '.tools'), join(clone, '.tools'));
     const archive = run(clone, 'npm', 'pack', '--silent').trim().split('\n').at(-1) ?? '';
     mkdirSync(folder);
@@ -61,13 +61,13 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
   });
   afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-  it('has code that runs there and nothing else', () => {
+  it('installs compiled code without sources, tests or the simulator', () => {
     const files = readdirSync(join(folder, 'node_modules/flotilla/dist'), { recursive: true, encoding: 'utf8' });
     expect(files).toContain('packages/cli/src/main.js');
     expect(files.filter((file) => /\.ts$|\.test\.|testing|simulator/.test(file))).toEqual([]);
   });
 
-  it('runs the demo, which says how to ask it from there', async () => {
+  it('runs the demo, which prints a status command that works in the installation folder', async () => {
     const shift = await freeDemoShift();
     const demo = spawn('npx', ['flotilla', 'demo', '--port-shift', String(shift)], {
       cwd: folder,
@@ -85,7 +85,7 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
       expect(command, output).toBeDefined();
       expect(run(folder, 'npx', ...(command ?? '').split(' '))).toMatch(/n1[\s\S]+n2[\s\S]+n3/);
     } finally {
-      // As Ctrl-C does: to all that the terminal runs.
+      // Signal the whole process group, as Ctrl-C does.
       process.kill(-(demo.pid ?? 0), 'SIGINT');
     }
     await ended;
@@ -121,7 +121,7 @@ describe.skipIf(!hasRegistry())('an installation by npm', () => {
     expect(log.text).toMatch(/the fast socket path is disabled[^]*the safe retry of POST requests .* is disabled/);
   });
 
-  it('has @flotilla/raft for programs of the folder', async () => {
+  it('lets programs in the installation folder import @flotilla/raft', async () => {
     const { sums } = await runReadmeExample(folder, [join(folder, 'node_modules/.bin/with-node'), 'node']);
     expect(new Set(sums)).toEqual(new Set([1, 2, 3]));
   });
