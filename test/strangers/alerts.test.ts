@@ -1,6 +1,6 @@
 /**
- * The alert rules of examples/production under promtool: each fires when somebody has to do something, and stays silent in what looks
- * like it but is part of a normal day.
+ * Tests the alert rules of examples/production with promtool. Each must fire when an operator has to act, and must not
+ * fire in similar situations that are part of normal operation.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,20 +20,20 @@ interface Rule {
 type Labels = Readonly<Record<string, string>>;
 
 interface Case {
-  /** Metric with labels → values, one every 15 s, as promtool takes them. All are of the job `flotilla`. */
+  /** Values by series in promtool's notation, one every 15 s. All series get the job label `flotilla`. */
   readonly series: Readonly<Record<string, string>>;
   readonly at: string;
-  /** Labels of the alerts that fire then, without those of the rule. */
+  /** The labels of the alerts expected at that time, excluding the rule's own labels. */
   readonly fires: readonly Labels[];
 }
 
 const n1 = { instance: 'n1' };
-/** For two hours. */
+/** A series that is constant for two hours. */
 const always = (value: number): string => `${value}+0x480`;
 const rises = (step: number, from = 0): string => `${from}+${step}x480`;
 const silent = (at: string, series: Case['series']): Case => ({ series, at, fires: [] });
 
-/** One more each minute. */
+/** A counter that increases by one every minute. */
 const eachMinute = Array.from({ length: 80 }, (_, at) => Math.floor((at * EVERY_SECONDS) / 60)).join(' ');
 
 const DAY_SECONDS = 86_400;
@@ -54,7 +54,7 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       at: '1m',
       fires: [{}],
     },
-    // One that is cut off, and an election that a scrape has met.
+    // One node is partitioned, and one scrape of the other coincides with an election.
     silent('5m', {
       'flotilla_raft_has_leader{instance="n1"}': always(0),
       'flotilla_raft_has_leader{instance="n2"}': '1+0x8 0 1+0x20',
@@ -87,7 +87,7 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       at: '15m',
       fires: [{ pool: 'api' }],
     },
-    // At night, one request of five fails: one each minute.
+    // Low traffic: one request in five fails, but that is only one per minute.
     silent('15m', { [requests('api', '2xx')]: rises(1), [requests('api', '5xx')]: eachMinute }),
   ],
   FlotillaAddressWithoutHolder: [
@@ -124,14 +124,14 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       at: '10m',
       fires: [n1],
     },
-    // Thousands of entries a second: no scrape finds two nodes at one index.
+    // At thousands of entries per second, no scrape finds two nodes at the same index.
     silent('30m', {
       'flotilla_raft_applied_index{instance="n1"}': rises(60_000),
       'flotilla_raft_applied_index{instance="n2"}': rises(60_000, 9_000),
     }),
   ],
   FlotillaNodeFenced: [
-    // Healed within seconds, and told all the same.
+    // The alert fires even though the node recovers within seconds.
     { series: { 'flotilla_members_fenced{instance="n1"}': '0+0x4 1 0+0x100' }, at: '5m', fires: [{}] },
     silent('30m', { 'flotilla_members_fenced{instance="n1"}': always(0) }),
   ],
@@ -157,7 +157,7 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
       at: '16m',
       fires: [{ pool: 'api', backend: 'b1' }],
     },
-    // A deployment.
+    // The backend is down briefly for a deployment.
     silent('30m', { 'flotilla_backend_up{instance="n1",pool="api",backend="b1"}': '1 0+0x40 1+0x200' }),
   ],
   FlotillaDiscoveryFault: [
@@ -168,7 +168,7 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
     },
     silent('30m', { 'flotilla_discovery_fault{instance="n1",pool="api"}': '1+0x20 0+0x200' }),
   ],
-  // Time begins at 0 here.
+  // promtool's clock starts at 0.
   FlotillaCertificateEnds: [
     {
       series: {
@@ -197,8 +197,8 @@ const CASES: Readonly<Record<string, readonly Case[]>> = {
 const { groups } = parse(readFileSync(FILE, 'utf8')) as { groups: readonly { rules: readonly Rule[] }[] };
 const rules = groups.flatMap((group) => group.rules);
 
-/** As Prometheus fills them in. */
-const filled = (text: string, labels: Labels): string =>
+/** Expands label references in an annotation as Prometheus does. */
+const expandLabels = (text: string, labels: Labels): string =>
   text.replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, (_, name: string) => labels[name] ?? '');
 
 function promtoolTest({ alert, labels: own, annotations }: Rule, { series, at, fires }: Case): object {
@@ -215,7 +215,7 @@ function promtoolTest({ alert, labels: own, annotations }: Rule, { series, at, f
         exp_alerts: fires.map((labels) => ({
           exp_labels: { job: 'flotilla', ...labels, ...own },
           exp_annotations: Object.fromEntries(
-            Object.entries(annotations).map(([name, text]) => [name, filled(text, labels)]),
+            Object.entries(annotations).map(([name, text]) => [name, expandLabels(text, labels)]),
           ),
         })),
       },
@@ -227,7 +227,7 @@ describe.skipIf(!has('promtool'))('the alert rules', () => {
   const scratch = new Scratch();
   afterAll(() => scratch.remove());
 
-  it('are all tried here, say how urgent they are and what to do', () => {
+  it('gives every alert rule a test case, a severity, a summary and a description', () => {
     expect(rules.map(({ alert }) => alert)).toEqual(Object.keys(CASES));
     for (const { labels, annotations } of rules) {
       expect(['critical', 'warning']).toContain(labels['severity']);
@@ -238,7 +238,7 @@ describe.skipIf(!has('promtool'))('the alert rules', () => {
   it.each(rules.map((rule) => [rule.alert, rule] as const))(
     '%s fires when it should, and only then',
     async (name, rule) => {
-      const tests = (CASES[name] ?? []).map((one) => promtoolTest(rule, one));
+      const tests = (CASES[name] ?? []).map((testCase) => promtoolTest(rule, testCase));
       const document = { rule_files: [FILE], evaluation_interval: `${EVERY_SECONDS}s`, tests };
       const { code, stdout, stderr } = await run('promtool', [
         'test',

@@ -1,11 +1,14 @@
-/** Apache behind a node as behind HAProxy, with what speaks to it all day: git, Subversion, WebDAV, digest logins, and CGI scripts old and new. */
+/**
+ * Runs Apache behind a node and behind HAProxy, with typical workloads: git, Subversion, WebDAV, digest authentication
+ * and CGI scripts.
+ */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Beside, WEB_WAYS } from './beside.ts';
-import type { Way } from './beside.ts';
+import type { Variant } from './beside.ts';
 import { ForeignServer, has, run, Scratch } from './tools.ts';
 
 const MODULES = '/usr/lib/apache2/modules';
@@ -14,7 +17,7 @@ const LOADED =
     /\s+/,
   );
 
-/** `nph-old` writes its whole answer itself, in the way of scripts: lines end with LF alone. */
+/** CGI scripts. `nph-old` writes the whole response itself and, like many scripts, ends lines with a bare LF. */
 const SCRIPTS = {
   'nph-old': 'printf "HTTP/1.1 200 OK\\nContent-Type: text/plain\\nX-Long: one,\\n  two\\n\\nold\\n"',
   'nph-odd': 'printf "HTTP/1.1 999 Request denied\\r\\nContent-Type: text/plain\\r\\n\\r\\nno\\n"',
@@ -74,7 +77,7 @@ describe.skipIf(!programs)('Apache', () => {
   const large = scratch.file('large', Array.from({ length: 60_000 }, (_, at) => `${at} is no ${at + 1}\n`).join(''));
   const env = { HOME: directory, GIT_TERMINAL_PROMPT: '0' };
   let apache: ForeignServer;
-  let beside: Beside;
+  let proxies: Beside;
 
   beforeAll(async () => {
     for (const name of ['git', 'svn', 'files', 'locked', 'cgi']) mkdirSync(`${directory}/${name}`);
@@ -87,7 +90,7 @@ describe.skipIf(!programs)('Apache', () => {
       execFileSync('git', ['-C', repository, 'config', 'http.receivepack', 'true']);
       execFileSync('svnadmin', ['create', `${directory}/svn/${by}-${scheme}`]);
     }
-    // Apache's workers are somebody else, who has to write all of it.
+    // Apache's workers run as www-data and need write access to these directories.
     execFileSync('chown', [
       '-R',
       'www-data:',
@@ -97,23 +100,23 @@ describe.skipIf(!programs)('Apache', () => {
     const [port = 0] = await freePorts(1);
     const file = scratch.file('httpd.conf', configuration(directory, port));
     apache = await ForeignServer.start('apache2', ['-f', file, '-DFOREGROUND'], [port]);
-    beside = await Beside.start(scratch, { web: { port } });
+    proxies = await Beside.start(scratch, { web: { port } });
   });
   afterAll(async () => {
-    await beside?.[Symbol.asyncDispose]();
+    await proxies?.[Symbol.asyncDispose]();
     await apache?.end();
     scratch.remove();
   });
 
-  const curl = async (way: Way, path: string, ...args: string[]): Promise<string> => {
+  const curl = async (variant: Variant, path: string, ...args: string[]): Promise<string> => {
     const all = [
       '-sS',
       '--max-time',
       '20',
       '--cacert',
-      beside.authorityFile,
+      proxies.authorityFile,
       ...args,
-      `${beside.url('web', way)}${path}`,
+      `${proxies.url('web', variant)}${path}`,
     ];
     const { stdout, stderr } = await run('curl', all);
     return stdout + stderr;
@@ -125,8 +128,8 @@ describe.skipIf(!programs)('Apache', () => {
     return stdout;
   };
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: git pushes, clones and fetches', async (way) => {
-    const name = `${way.by}-${way.scheme}`;
+  it.concurrent.each(WEB_WAYS)('$by, $scheme: git pushes, clones and fetches', async (variant) => {
+    const name = `${variant.by}-${variant.scheme}`;
     const script = `
 export GIT_SSL_CAINFO="$3" GIT_AUTHOR_NAME=a GIT_AUTHOR_EMAIL=a@b GIT_COMMITTER_NAME=a GIT_COMMITTER_EMAIL=a@b
 mkdir "$1"; cd "$1"
@@ -136,39 +139,47 @@ git clone -q "$2" theirs; cmp mine/large theirs/large
 git clone -q --depth 1 "$2" shallow
 echo more > theirs/more; git -C theirs add .; git -C theirs commit -qm second; git -C theirs push -q
 git -C mine pull -q "$2" main; cat mine/more`;
-    const url = `${beside.url('web', way)}/git/${name}`;
-    expect(await sh(script, `${directory}/git-${name}`, url, beside.authorityFile, large)).toBe('more\n');
+    const url = `${proxies.url('web', variant)}/git/${name}`;
+    expect(await sh(script, `${directory}/git-${name}`, url, proxies.authorityFile, large)).toBe('more\n');
   });
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: Subversion commits, updates and reads its log', async (way) => {
-    const name = `${way.by}-${way.scheme}`;
+  it.concurrent.each(WEB_WAYS)('$by, $scheme: Subversion commits, updates and reads its log', async (variant) => {
+    const name = `${variant.by}-${variant.scheme}`;
     const script = `
 svn() { command svn --non-interactive --trust-server-cert-failures=unknown-ca --config-dir "$config" "$@"; }
 config="$1-config"; svn checkout -q "$2" "$1"; cd "$1"
 mkdir 'a b'; echo x > 'a b/c+d'; cp "$3" large; svn add -q *; svn commit -qm first
 svn checkout -q "$2" "$1-other"; cmp large "$1-other/large"; cat "$1-other/a b/c+d"
 svn log -q "$2" | grep -c ^r`;
-    expect(await sh(script, `${directory}/svn-${name}`, `${beside.url('web', way)}/svn/${name}`, large)).toBe('x\n1\n');
+    expect(await sh(script, `${directory}/svn-${name}`, `${proxies.url('web', variant)}/svn/${name}`, large)).toBe(
+      'x\n1\n',
+    );
   });
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: WebDAV and a digest login', async (way) => {
-    const at = `/shelf/${way.by}-${way.scheme}`;
-    expect(await curl(way, at, '-T', large, ...STATUS)).toBe('201');
-    expect(await curl(way, '/shelf/', '-X', 'PROPFIND', '-H', 'Depth: 1')).toContain(`<D:href>${at}</D:href>`);
-    expect(await curl(way, at, '-r', '0-4,10-14', ...STATUS)).toBe('206');
-    expect(await curl(way, at, '--compressed')).toBe(readFileSync(large, 'latin1'));
-    expect(await curl(way, at, '-X', 'DELETE', ...STATUS)).toBe('204');
-    // Over HTTP/2, HAProxy now and then resets the stream where Apache answers before the end of the body.
-    const version = way.by === 'haproxy' ? ['--http1.1'] : [];
-    const login = [...version, '--digest', '-u', 'alice:secret', '-X', 'PUT', '-d', 'x', ...STATUS];
-    expect(await curl(way, `/locked/${way.by}-${way.scheme}`, ...login)).toBe('201');
-  });
+  it.concurrent.each(WEB_WAYS)(
+    '$by, $scheme: serves WebDAV requests and accepts digest authentication',
+    async (variant) => {
+      const at = `/shelf/${variant.by}-${variant.scheme}`;
+      expect(await curl(variant, at, '-T', large, ...STATUS)).toBe('201');
+      expect(await curl(variant, '/shelf/', '-X', 'PROPFIND', '-H', 'Depth: 1')).toContain(`<D:href>${at}</D:href>`);
+      expect(await curl(variant, at, '-r', '0-4,10-14', ...STATUS)).toBe('206');
+      expect(await curl(variant, at, '--compressed')).toBe(readFileSync(large, 'latin1'));
+      expect(await curl(variant, at, '-X', 'DELETE', ...STATUS)).toBe('204');
+      // Over HTTP/2, HAProxy occasionally resets the stream if Apache responds before the end of the request body.
+      const version = variant.by === 'haproxy' ? ['--http1.1'] : [];
+      const login = [...version, '--digest', '-u', 'alice:secret', '-X', 'PUT', '-d', 'x', ...STATUS];
+      expect(await curl(variant, `/locked/${variant.by}-${variant.scheme}`, ...login)).toBe('201');
+    },
+  );
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: scripts that write their own head', async (way) => {
-    const old = await curl(way, '/cgi/nph-old', '-i');
-    expect(old).toMatch(/^HTTP\/\S+ 200 .*\r\n(?:.+\r\n)*\r\nold\n$/);
-    expect(old).toMatch(/\r\nx-long: one, +two\r\n/i);
-    expect(await curl(way, '/cgi/nph-odd', '-w', '%{http_code}')).toBe('no\n999');
-    expect(await curl(way, '/cgi/status/a%20b?x=%C3%BC', '-w', '%{http_code}')).toBe('x=%C3%BC /a b\n299');
-  });
+  it.concurrent.each(WEB_WAYS)(
+    '$by, $scheme: relays responses from CGI scripts that write their own status and headers',
+    async (variant) => {
+      const old = await curl(variant, '/cgi/nph-old', '-i');
+      expect(old).toMatch(/^HTTP\/\S+ 200 .*\r\n(?:.+\r\n)*\r\nold\n$/);
+      expect(old).toMatch(/\r\nx-long: one, +two\r\n/i);
+      expect(await curl(variant, '/cgi/nph-odd', '-w', '%{http_code}')).toBe('no\n999');
+      expect(await curl(variant, '/cgi/status/a%20b?x=%C3%BC', '-w', '%{http_code}')).toBe('x=%C3%BC /a b\n299');
+    },
+  );
 });

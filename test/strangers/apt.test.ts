@@ -1,16 +1,19 @@
-/** apt through a node as through HAProxy: from a mirror behind it, and by a pool of forward proxies behind it, which other programs use for TLS. */
+/**
+ * Runs apt through a node and through HAProxy, both to a mirror and to a pool of forward proxies. Also tests CONNECT
+ * tunnels through those proxies.
+ */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
-import { Beside, TCP_WAYS, WEB_WAYS } from './beside.ts';
+import { Beside, TCP_VARIANTS, WEB_WAYS } from './beside.ts';
 import { ForeignServer, has, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
 const PACKAGES = ['anchor', 'bollard', 'cleat'];
 const VERSION = '1.0+b1~x';
 
-/** All in one directory: the packages, and the list of them. */
+/** Creates a flat apt repository: the packages and their index in one directory. */
 function createRepository(directory: string): void {
   const list = PACKAGES.map((name) => {
     const control = `Package: ${name}\nVersion: ${VERSION}\nArchitecture: all\nMaintainer: a <a@b>\nDescription: ${name}\n`;
@@ -26,7 +29,10 @@ function createRepository(directory: string): void {
   writeFileSync(`${directory}/Packages`, list.join('\n'));
 }
 
-/** Reads the list twice, so that the second time says what it knows, and gets all packages; apt checks their sums. */
+/**
+ * Updates twice, so that the second request is conditional, and then downloads all packages. apt verifies their
+ * checksums.
+ */
 const SCRIPT = `
 mkdir -p "$1/etc/preferences.d" "$1/state/lists/partial" "$1/cache/archives/partial"; cd "$1"
 echo "deb [trusted=yes] $2 ./" > etc/sources.list
@@ -42,7 +48,7 @@ describe.skipIf(!programs)('apt', () => {
   const servers: ForeignServer[] = [];
   const withProxies = has('tinyproxy');
   let mirror = 0;
-  let beside: Beside;
+  let proxies: Beside;
 
   beforeAll(async () => {
     mkdirSync(`${directory}/mirror`);
@@ -53,10 +59,10 @@ describe.skipIf(!programs)('apt', () => {
     servers.push(await ForeignServer.start(PYTHON, args, [port]));
     const file = scratch.file('tinyproxy.conf', `Port ${proxy}\nListen 127.0.0.1\nAllow 127.0.0.1\nLogLevel Error\n`);
     if (withProxies) servers.push(await ForeignServer.start('tinyproxy', ['-d', '-c', file], [proxy]));
-    beside = await Beside.start(scratch, { mirror: { port }, proxies: { port: proxy, protocol: 'tcp' } });
+    proxies = await Beside.start(scratch, { mirror: { port }, proxies: { port: proxy, protocol: 'tcp' } });
   });
   afterAll(async () => {
-    await beside?.[Symbol.asyncDispose]();
+    await proxies?.[Symbol.asyncDispose]();
     for (const server of servers) await server.end();
     scratch.remove();
   });
@@ -64,28 +70,34 @@ describe.skipIf(!programs)('apt', () => {
   const install = async (name: string, url: string, proxy: string): Promise<void> => {
     const { code, stdout, stderr } = await run('sh', ['-ec', SCRIPT, 'sh', `${directory}/${name}`, url, proxy]);
     expect(code, stdout + stderr).toBe(0);
-    expect(stdout.trim().split('\n').slice(-3)).toEqual(PACKAGES.map((one) => `${one}_${VERSION}_all.deb`));
+    expect(stdout.trim().split('\n').slice(-3)).toEqual(
+      PACKAGES.map((packageName) => `${packageName}_${VERSION}_all.deb`),
+    );
   };
 
-  it.concurrent.each(WEB_WAYS.filter(({ scheme }) => scheme === 'http'))('$by: from a mirror', (way) =>
-    install(`mirror-${way.by}`, beside.url('mirror', way), 'DIRECT'),
+  it.concurrent.each(WEB_WAYS.filter(({ scheme }) => scheme === 'http'))(
+    '$by: apt downloads packages from a mirror',
+    (variant) => install(`mirror-${variant.by}`, proxies.url('mirror', variant), 'DIRECT'),
   );
 
-  it.skipIf(!withProxies).concurrent.each(TCP_WAYS)('$by: by a pool of proxies', async (way) => {
-    const proxy = `http://127.0.0.1:${beside.port('proxies', way)}`;
-    const url = `http://127.0.0.1:${mirror}`;
-    await install(`proxies-${way.by}`, url, proxy);
-    const tunnel = [
-      '-sS',
-      '-o',
-      '/dev/null',
-      '-w',
-      '%{http_connect} %{http_code}',
-      '-p',
-      '-x',
-      proxy,
-      `${url}/Packages`,
-    ];
-    expect((await run('curl', tunnel)).stdout).toBe('200 200');
-  });
+  it.skipIf(!withProxies).concurrent.each(TCP_VARIANTS)(
+    '$by: apt and curl download through a pool of forward proxies',
+    async (variant) => {
+      const proxy = `http://127.0.0.1:${proxies.port('proxies', variant)}`;
+      const url = `http://127.0.0.1:${mirror}`;
+      await install(`proxies-${variant.by}`, url, proxy);
+      const tunnel = [
+        '-sS',
+        '-o',
+        '/dev/null',
+        '-w',
+        '%{http_connect} %{http_code}',
+        '-p',
+        '-x',
+        proxy,
+        `${url}/Packages`,
+      ];
+      expect((await run('curl', tunnel)).stdout).toBe('200 200');
+    },
+  );
 });

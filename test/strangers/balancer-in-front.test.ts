@@ -9,9 +9,9 @@ import { flotilla, REPOSITORY } from '../harness/process.ts';
 
 const env = { PATH: `${process.env['PATH']}:/usr/sbin` };
 const hasHaproxy = spawnSync('haproxy', ['-v'], { env }).status === 0;
-if (!hasHaproxy) console.log('no haproxy here: the balancer in front is left out');
+if (!hasHaproxy) console.log('haproxy is not installed: skipping the tests that need it');
 
-it.runIf(hasHaproxy)('loses no request to a drain, and leaves a node that is silent', async () => {
+it.runIf(hasHaproxy)('behind HAProxy, a drain loses no requests and an unresponsive node is taken out', async () => {
   await using cluster = await Cluster.start({ backends: 1 });
   const [port] = await freePorts(1);
   const page = readFileSync(join(REPOSITORY, 'docs/steering.md'), 'utf8');
@@ -28,25 +28,25 @@ it.runIf(hasHaproxy)('loses no request to a drain, and leaves a node that is sil
   onTestFinished(() => void haproxy.kill('SIGKILL'));
   let log = '';
   haproxy.stderr.on('data', (text: Buffer) => (log += String(text)));
-  const ask = async (): Promise<number> => {
-    const answer = await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } });
-    await answer.arrayBuffer();
-    return answer.status;
+  const requestStatus = async (): Promise<number> => {
+    const response = await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } });
+    await response.arrayBuffer();
+    return response.status;
   };
-  await waitFor('HAProxy', async () => (await ask()) === 200);
+  await waitFor('HAProxy', async () => (await requestStatus()) === 200);
 
   await cluster.countedIn();
   const drain = flotilla(['drain', 'n2', '--wait', '--server', cluster.nodes[0]!.api]);
   const statuses = new Set<number>();
-  while ((await Promise.race([drain, Promise.resolve(null)])) === null) statuses.add(await ask());
+  while ((await Promise.race([drain, Promise.resolve(null)])) === null) statuses.add(await requestStatus());
   expect(await drain).toMatchObject({ code: 0 });
   expect([...statuses]).toEqual([200]);
   expect(log).toContain('flotilla/n2 is DOWN');
 
-  const silent = cluster.nodes[2]!.process;
+  const paused = cluster.nodes[2]!.process;
   const startMs = performance.now();
-  silent.signal('SIGSTOP');
-  await waitFor('HAProxy to notice', () => log.includes('flotilla/n3 is DOWN')).finally(() => silent.signal('SIGKILL'));
-  console.log(`a silent node was left after ${Math.round(performance.now() - startMs)} ms`);
-  expect(await ask()).toBe(200);
+  paused.signal('SIGSTOP');
+  await waitFor('HAProxy to notice', () => log.includes('flotilla/n3 is DOWN')).finally(() => paused.signal('SIGKILL'));
+  console.log(`HAProxy took out the unresponsive node after ${Math.round(performance.now() - startMs)} ms`);
+  expect(await requestStatus()).toBe(200);
 });

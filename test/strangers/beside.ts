@@ -1,6 +1,6 @@
 /**
- * Servers of others with a node and an HAProxy in front of them, both with the same settings: a program must see through the one what it sees
- * through the other. Without HAProxy only the node is tested, and the comparison is reported as skipped.
+ * Puts a node and HAProxy, with equivalent settings, in front of third-party servers. A client must get the same
+ * results through both. Without HAProxy only the node is tested, and the comparison is reported as skipped.
  */
 import { expect, it } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
@@ -11,37 +11,38 @@ import type { Scratch } from './tools.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** How a program gets to a server. */
-export interface Way {
+/** The proxy and scheme through which a client reaches a server. */
+export interface Variant {
   readonly by: 'flotilla' | 'haproxy';
-  /** `tcp`: a raw stream, whatever it carries. */
+  /** `tcp` is a raw stream with any payload. */
   readonly scheme: 'http' | 'https' | 'tcp';
 }
 
 const hasHaproxy = has('haproxy');
 
-// Registered in every test file that imports this module. Without HAProxy its cases are not generated, so nothing else counts as skipped.
+// Registered in every test file that imports this module. Without HAProxy its cases are not generated, so nothing else
+// counts as skipped.
 it.skipIf(!hasHaproxy)('HAProxy is available for comparison', async () => {
   const { code, stderr } = await run('haproxy', ['-v']);
   expect(code, stderr).toBe(0);
 });
 
-const FRONTS = hasHaproxy ? (['flotilla', 'haproxy'] as const) : (['flotilla'] as const);
-export const WEB_WAYS: readonly Way[] = FRONTS.flatMap((by) => [
+const PROXIES = hasHaproxy ? (['flotilla', 'haproxy'] as const) : (['flotilla'] as const);
+export const WEB_WAYS: readonly Variant[] = PROXIES.flatMap((by) => [
   { by, scheme: 'http' as const },
   { by, scheme: 'https' as const },
 ]);
-export const TCP_WAYS: readonly Way[] = FRONTS.map((by) => ({ by, scheme: 'tcp' as const }));
+export const TCP_VARIANTS: readonly Variant[] = PROXIES.map((by) => ({ by, scheme: 'tcp' as const }));
 
 export interface Site {
   readonly port: number;
   readonly protocol?: 'http' | 'tcp';
-  /** More of the node's pool, and of the server's line of HAProxy. */
+  /** Extra settings for the node's pool (`pool`) and for HAProxy's server line (`server`). */
   readonly pool?: Fields;
   readonly server?: string;
 }
 
-/** Both wait for a server that restarts, as HAProxy does by itself. */
+/** Makes the node wait for a restarting server, as HAProxy does by default. */
 const UPSTREAM = { reconnectMs: 3_000, queueTimeoutMs: 3_000 };
 const HAPROXY = `global
   maxconn 4000
@@ -58,7 +59,7 @@ defaults
 
 export class Beside {
   readonly edge: Edge;
-  /** Of the authority that signed the certificate of both, for `localhost`. */
+  /** The CA that signed the `localhost` certificate of both proxies. */
   readonly authorityFile: string;
   readonly #haproxy: ForeignServer | null;
   readonly #haproxyPorts: ReadonlyMap<string, number>;
@@ -92,15 +93,15 @@ export class Beside {
     return new Beside(edge, scratch.file('authority.pem', authority.certPem), haproxy);
   }
 
-  port(site: string, { by, scheme }: Way): number {
+  port(site: string, { by, scheme }: Variant): number {
     const name = `${site}-${scheme}`;
     const port = by === 'flotilla' ? this.edge.port(name) : this.#haproxyPorts.get(name);
-    if (port === undefined) throw new Error(`no ${name} here`);
+    if (port === undefined) throw new Error(`no listener ${name}`);
     return port;
   }
 
-  url(site: string, way: Way): string {
-    return `${way.scheme}://localhost:${this.port(site, way)}`;
+  url(site: string, variant: Variant): string {
+    return `${variant.scheme}://localhost:${this.port(site, variant)}`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,4 +1,7 @@
-/** Chromium through a real node: a page and its requests over HTTP/2, events, an upload, a WebSocket on the same connection. */
+/**
+ * Runs Chromium against a real node: a page and its requests over HTTP/2, server-sent events, an upload, and a
+ * WebSocket on the same connection.
+ */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import type { Page } from 'playwright-core';
@@ -9,7 +12,7 @@ import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
 
-if (!hasBrowser) console.log('no chromium here: what it would show is left out');
+if (!hasBrowser) console.log('chromium is not installed: skipping the tests that need it');
 
 describe.skipIf(!hasBrowser)('Chromium', () => {
   const closers: (() => unknown)[] = [];
@@ -60,8 +63,8 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
     await edge?.[Symbol.asyncDispose]();
   });
 
-  // The page's side travels as text: its types are the browser's, not ours.
-  it('loads a page and asks a hundred times at once, over HTTP/2', async () => {
+  // Browser code is passed as strings, because this project is not compiled with the DOM types.
+  it('loads a page and sends 100 concurrent requests over HTTP/2', async () => {
     expect(await page.title()).toBe('harbour');
     const urls = (await page.evaluate(
       `Promise.all(Array.from({ length: 100 }, (_, at) => fetch('/ask/' + at).then((r) => r.json()).then((told) => told.url)))`,
@@ -73,16 +76,16 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
     expect(protocols).toEqual(['h2']);
   });
 
-  it('uploads a body and reads one', async () => {
-    const told = await page.evaluate(
+  it('uploads and downloads a 1 MB body', async () => {
+    const uploadedBytes = await page.evaluate(
       `fetch('/up', { method: 'POST', body: new Blob([new Uint8Array(1_000_000)]) }).then((r) => r.json()).then((told) => told.bodyBytes)`,
     );
-    expect(told).toBe(1_000_000);
+    expect(uploadedBytes).toBe(1_000_000);
     const bytes = await page.evaluate(`fetch('/bytes/1000000').then((r) => r.blob()).then((blob) => blob.size)`);
     expect(bytes).toBe(1_000_000);
   });
 
-  it('reads events as they come', async () => {
+  it('receives server-sent events without buffering', async () => {
     // The origin sends the next event only after the previous one is acknowledged.
     const events = await page.evaluate(`new Promise((resolve, reject) => {
       const source = new EventSource('/events?id=chromium');
@@ -102,14 +105,15 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
     const handshakeStatus = new Promise<number>((resolve) => {
       devtools.once('Network.webSocketHandshakeResponseReceived', ({ response }) => resolve(response.status));
     });
-    const said = await page.evaluate(`new Promise((resolve, reject) => {
+    const reply = await page.evaluate(`new Promise((resolve, reject) => {
       const socket = new WebSocket('wss://' + location.host + '/chat');
       socket.onopen = () => socket.send('ahoy');
       socket.onmessage = (event) => { socket.close(); resolve(event.data); };
       socket.onerror = () => reject(new Error('socket'));
     })`);
-    expect(said).toBe('echo ahoy');
-    // Chromium uses extended CONNECT (RFC 8441, status 200) only on an existing connection. On a new one it upgrades HTTP/1.1 (status 101).
+    expect(reply).toBe('echo ahoy');
+    // Chromium uses extended CONNECT (RFC 8441, status 200) only on an existing connection. On a new one it upgrades
+    // HTTP/1.1 (status 101).
     expect(await handshakeStatus).toBe(200);
   });
 });

@@ -1,4 +1,7 @@
-/** curl against a real node: every version of HTTP it speaks, uploads that wait for 100, cookies, ranges, PROXY, WebSocket. */
+/**
+ * Runs curl against a real node: HTTP/1.0 to HTTP/2, uploads with 100 (Continue), cookies, the PROXY protocol and
+ * WebSocket.
+ */
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -9,7 +12,7 @@ import { WebSocketServer } from 'ws';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
-import type { Told } from './origin.ts';
+import type { EchoedRequest } from './origin.ts';
 import { has, run, Scratch } from './tools.ts';
 
 const BODY_BYTES = 3_000_000;
@@ -61,41 +64,41 @@ describe.skipIf(!has('curl'))('curl', () => {
     expect(code, stderr).toBe(0);
     return stdout;
   };
-  const told = async (...args: string[]): Promise<Told> => JSON.parse(await curl(...args)) as Told;
+  const echo = async (...args: string[]): Promise<EchoedRequest> => JSON.parse(await curl(...args)) as EchoedRequest;
 
   it.each([
     ['HTTP/1.0', () => ['--http1.0', plain], '1.1'],
     ['HTTP/1.1', () => ['--http1.1', plain], '1.1'],
     ['HTTP/2 by prior knowledge', () => ['--http2-prior-knowledge', plain], '2'],
-    ['an upgrade to h2c, which is passed over', () => ['--http2', plain], '1.1'],
+    ['an h2c upgrade, which it ignores', () => ['--http2', plain], '1.1'],
     ['HTTP/1.1 over TLS', () => ['--http1.1', secure], '1.1'],
     ['HTTP/2 over TLS', () => ['--http2', secure], '2'],
-  ])('%s', async (_, args, version) => {
+  ])('serves a request that uses %s', async (_, args, version) => {
     const out = await curl('-w', '%{http_version} %{http_code}', '-o', '/dev/null', ...args());
     expect(out).toBe(`${version} 200`);
   });
 
-  it.each(['--http1.1', '--http2-prior-knowledge'])('a head that is too large is 431, %s', async (version) => {
+  it.each(['--http1.1', '--http2-prior-knowledge'])('responds with 431 to oversized headers, %s', async (version) => {
     const field = `X-Large: ${'x'.repeat(40_000)}`;
     expect(await curl('-w', '%{http_code}', '-o', '/dev/null', version, '-H', field, plain)).toBe('431');
   });
 
   it.each([
-    ['a length, waiting for 100 (Continue)', ['--http1.1', '-H', 'Expect: 100-continue']],
-    ['chunks', ['--http1.1', '-H', 'Transfer-Encoding: chunked', '-H', 'Expect:']],
-    ['frames', ['--http2']],
-  ])('uploads 3 MB byte for byte, in %s', async (_, args) => {
+    ['Content-Length and 100 (Continue)', ['--http1.1', '-H', 'Expect: 100-continue']],
+    ['chunked encoding', ['--http1.1', '-H', 'Transfer-Encoding: chunked', '-H', 'Expect:']],
+    ['HTTP/2 frames', ['--http2']],
+  ])('uploads 3 MB intact with %s', async (_, args) => {
     const content = Buffer.alloc(BODY_BYTES, 'some text that repeats, and repeats; ');
     const file = scratch.file('upload', content.toString('latin1'));
-    const answer = await told(...args, '-T', file, `${secure}/put`);
-    expect(answer).toMatchObject({
+    const echoed = await echo(...args, '-T', file, `${secure}/put`);
+    expect(echoed).toMatchObject({
       method: 'PUT',
       bodyBytes: BODY_BYTES,
       bodySha256: createHash('sha256').update(content).digest('hex'),
     });
   });
 
-  it('downloads what was sent, many at once over one connection', async () => {
+  it('downloads eight bodies in parallel over one connection', async () => {
     const names = Array.from({ length: 8 }, (_, at) => join(scratch.directory, `down${at}`));
     const targets = names.flatMap((name) => ['-o', name, `${secure}/bytes/500000`]);
     const connects = await curl('--http2', '--parallel', '-w', '%{num_connects}\n', ...targets);
@@ -106,12 +109,12 @@ describe.skipIf(!has('curl'))('curl', () => {
     );
   });
 
-  it('asks with HEAD and waits for no body', async () => {
+  it('responds to HEAD with headers and no body', async () => {
     const head = await curl('-I', `${plain}/bytes/1234`);
     expect(head).toMatch(/^HTTP\/1\.1 200 OK\r\n[^]*content-type: application\/octet-stream\r\n[^]*\r\n\r\n$/i);
   });
 
-  it('reads events as they come', async () => {
+  it('delivers server-sent events without buffering', async () => {
     // The origin sends the next event only after the previous one is acknowledged.
     const script = `set -o pipefail
 curl -sSN --max-time 20 "$@" '${secure}/events?id=curl' | while read -r line; do
@@ -123,34 +126,35 @@ done`;
     expect(stdout).toBe('data: 1\n\ndata: 2\n\ndata: 3\n\n');
   });
 
-  it('keeps its session by the cookie that it was given', async () => {
+  it('keeps a client with an affinity cookie on the same backend', async () => {
     const jar = join(scratch.directory, 'jar');
     const url = `http://127.0.0.1:${edge.port('sticky')}/`;
-    const { name } = await told('-c', jar, url);
-    for (let turn = 0; turn < 6; turn++) expect((await told('-b', jar, url)).name).toBe(name);
-    const strangers = new Set(await Promise.all([1, 2, 3, 4, 5, 6].map(async () => (await told(url)).name)));
-    expect(strangers.size).toBeGreaterThan(1);
+    const { name } = await echo('-c', jar, url);
+    for (let turn = 0; turn < 6; turn++) expect((await echo('-b', jar, url)).name).toBe(name);
+    const withoutCookie = new Set(await Promise.all([1, 2, 3, 4, 5, 6].map(async () => (await echo(url)).name)));
+    expect(withoutCookie.size).toBeGreaterThan(1);
   });
 
-  it('introduces itself by a PROXY header', async () => {
-    const { headers } = await told('--haproxy-protocol', `http://127.0.0.1:${edge.port('proxied')}/`);
+  it('accepts a PROXY header and rejects connections without one', async () => {
+    const { headers } = await echo('--haproxy-protocol', `http://127.0.0.1:${edge.port('proxied')}/`);
     expect(headers['x-forwarded-for']).toBe('127.0.0.1');
     const without = await run('curl', ['-sS', `http://127.0.0.1:${edge.port('proxied')}/`]);
     expect(without.code).not.toBe(0);
   });
 
-  it('becomes a WebSocket and reads what comes in frames', async () => {
-    // Written by hand, since distributions leave ws:// out of curl; key and accepted key are those of RFC 6455, section 1.3.
+  it('upgrades to WebSocket and relays a frame', async () => {
+    // The handshake is written by hand, because distributions build curl without ws://. The key and accept value are
+    // from RFC 6455, section 1.3.
     const fields = ['Connection: Upgrade', 'Upgrade: websocket', 'Sec-WebSocket-Version: 13'];
     const key = 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==';
-    const asked = [...fields, key].flatMap((field) => ['-H', field]);
-    const out = await curl('--http1.1', '-i', '-N', ...asked, `http://127.0.0.1:${edge.port('chat')}/`);
+    const headerArgs = [...fields, key].flatMap((field) => ['-H', field]);
+    const out = await curl('--http1.1', '-i', '-N', ...headerArgs, `http://127.0.0.1:${edge.port('chat')}/`);
     expect(out).toMatch(/^HTTP\/1\.1 101 /);
     expect(out).toMatch(/\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK\+xOo=\r\n/i);
     expect(out).toMatch(/welcome$/);
   });
 
-  it('gets an answer of ours where the request is none', async () => {
+  it('responds with 400 to an invalid Host header', async () => {
     const out = await curl('-w', '%{http_code}', '-H', 'Host: a b', '--http1.1', plain);
     expect(out).toMatch(/bad-host[^]*400$/);
   });

@@ -8,15 +8,27 @@ import { Edge } from './edge.ts';
 import { has, run } from './tools.ts';
 
 const HEADER_BYTES = 12;
-const ANSWERED = 0x8580;
+const RESPONSE_FLAGS = 0x8580;
 const A_RECORD = [0xc0, 0x0c, 0, 1, 0, 1, 0, 0, 0, 60, 0, 4];
 
-/** Any question is answered with one address of one name server. */
+/** Builds a response that answers any query with one A record. */
 function answerTo(query: Buffer, address: readonly number[]): Buffer {
   let end = HEADER_BYTES;
   while ((query[end] ?? 0) !== 0) end += 1 + (query[end] ?? 0);
   const question = query.subarray(HEADER_BYTES, end + 5);
-  const header = Buffer.from([...query.subarray(0, 2), ANSWERED >> 8, ANSWERED & 0xff, 0, 1, 0, 1, 0, 0, 0, 0]);
+  const header = Buffer.from([
+    ...query.subarray(0, 2),
+    RESPONSE_FLAGS >> 8,
+    RESPONSE_FLAGS & 0xff,
+    0,
+    1,
+    0,
+    1,
+    0,
+    0,
+    0,
+    0,
+  ]);
   return Buffer.concat([header, question, Buffer.from([...A_RECORD, ...address])]);
 }
 
@@ -24,7 +36,7 @@ describe.skipIf(!has('dig'))('dig', () => {
   const closers: (() => unknown)[] = [];
   let edge: Edge;
 
-  /** A name server on one port for both; answers 192.0.2.`last`. */
+  /** Starts a name server on one UDP and TCP port. It always answers 192.0.2.`last`. */
   async function nameServer(last: number): Promise<number> {
     const tcp = createServer((socket) => {
       socket.on('error', () => socket.destroy());
@@ -70,20 +82,20 @@ describe.skipIf(!has('dig'))('dig', () => {
     return stdout.trim();
   }
 
-  it('is answered over UDP, by every backend in turn', async () => {
+  it('balances UDP queries across all backends', async () => {
     const answers = new Set<string>();
-    for (let asked = 0; asked < 6; asked++) answers.add(await dig('udp'));
+    for (let count = 0; count < 6; count++) answers.add(await dig('udp'));
     expect(answers).toEqual(new Set(['192.0.2.1', '192.0.2.2']));
   });
 
-  it('stays with one backend where its address is what counts', async () => {
+  it('sends all UDP queries to one backend with source IP affinity', async () => {
     const answers = new Set<string>();
-    for (let asked = 0; asked < 6; asked++) answers.add(await dig('sticky'));
+    for (let count = 0; count < 6; count++) answers.add(await dig('sticky'));
     expect(answers.size).toBe(1);
     expect([...answers][0]).toMatch(/^192\.0\.2\.[12]$/);
   });
 
-  it('is answered over TCP', async () => {
+  it('forwards a DNS query over TCP', async () => {
     expect(await dig('tcp', '+tcp')).toMatch(/^192\.0\.2\.[12]$/);
   });
 });

@@ -1,4 +1,7 @@
-/** Story: the nodes answer DNS queries of clients and resolvers, and a node that drains goes from the answers before it goes. */
+/**
+ * The nodes answer DNS queries from clients and resolvers, and a draining node is removed from the answers before it
+ * stops serving.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
@@ -10,10 +13,10 @@ import { has, Scratch } from './tools.ts';
 const ZONE = 'lb.example.com';
 const TTL_SECONDS = 2;
 const STOP_TTL_SECONDS = 15;
-/** Beside the port of the listener: nodes add the same offset. */
+/** Nodes add the same port offset to this as to the listener's port. */
 const DNS_PORT = 8082;
 const addressOf = (id: string): string => `127.0.1.${id.slice(1)}`;
-/** Longer than a UDP response. */
+/** Too long for a UDP response. */
 const LONG_TEXT = 'k'.repeat(1_500);
 const ALL = ['n1', 'n2', 'n3'].map(addressOf);
 
@@ -63,8 +66,8 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
         `${node.id} to answer`,
         async () => String(await lookUp(portOf(node), `www.${ZONE}`)) === String(ALL),
       );
-    const place = { zone: ZONE, servers: cluster.nodes.map(portOf), scratch };
-    resolvers.push(await startResolver('unbound', place), await startResolver('dnsmasq', place));
+    const options = { zone: ZONE, servers: cluster.nodes.map(portOf), scratch };
+    resolvers.push(await startResolver('unbound', options), await startResolver('dnsmasq', options));
   });
   afterAll(async () => {
     for (const { server } of resolvers) await server.end();
@@ -72,7 +75,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     await cluster?.[Symbol.asyncDispose]();
   });
 
-  it('answers over UDP and TCP, and says which node it is', async () => {
+  it('answers queries over UDP and TCP and identifies the node by NSID', async () => {
     const port = portOf(first);
     expect(await dig(port, `www.${ZONE}`, '+tcp')).toMatch(/flags: qr aa rd;.*ANSWER: 3,/);
     expect(await dig(port, `www.${ZONE}`, '+nsid')).toContain('NSID: 6e 31 ("n1")');
@@ -102,7 +105,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     expect(stdout).toMatch(/^shop\S+ +www\S+ +CNAME www\.lb\.example\.com/m);
   });
 
-  it('counts its responses, and explains a request from its name on', async () => {
+  it('counts DNS responses in metrics and includes the DNS step in explain', async () => {
     await waitFor('NXDOMAIN', async () => (await dig(portOf(first), `nobody.${ZONE}`)).includes('status: NXDOMAIN'));
     const metrics = async (): Promise<string> => (await first.call('GET', '/metrics')).body;
     await waitFor('the count', async () =>
@@ -120,15 +123,15 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     };
     const same = () =>
       waitFor('one serial', async () => {
-        const [one = 0, ...others] = await serials();
-        return others.every((other) => other === one) ? one : null;
+        const [serial = 0, ...others] = await serials();
+        return others.every((other) => other === serial) ? serial : null;
       });
     const before = await same();
     await first.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight: 50 } });
     await waitFor('a higher serial', async () => (await same()) > before);
   });
 
-  it('leaves out backends that are down, and keeps their names', async () => {
+  it('omits down backends from SRV answers but still resolves their names', async () => {
     const [down] = cluster.backends;
     const service = (): Promise<string[]> => lookUp(portOf(first), `_http._tcp.api.${ZONE}`, 'SRV');
     expect((await service()).length).toBe(2);
@@ -139,11 +142,11 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     await fetch(`http://127.0.0.1:${down?.port}/recover`, { method: 'POST' });
   });
 
-  it('drains a node only when resolvers have forgotten it', async () => {
+  it('continues a drain only after resolver caches have expired', async () => {
     const [, second] = cluster.nodes as [ClusterNode, ClusterNode];
     const rest = ALL.filter((address) => address !== addressOf('n2'));
-    const ask = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
-    await waitFor('resolvers to know all', async () => (await ask()).every((found) => found.length === 3));
+    const queryResolvers = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
+    await waitFor('resolvers to know all', async () => (await queryResolvers()).every((found) => found.length === 3));
     const drain = async (propagationMs: number): Promise<void> => {
       const { status, body } = await first.call('PUT', '/v1/members/n2/drain', {
         body: { propagationMs, deadlineMs: 1_000 },
@@ -161,10 +164,12 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     await drain(600_000);
     for (const node of cluster.nodes)
       await waitFor(
-        'the answers without it',
+        'answers without n2',
         async () => String(await lookUp(portOf(node), `www.${ZONE}`)) === String(rest),
       );
-    await waitFor('resolvers to forget it', async () => (await ask()).every((found) => String(found) === String(rest)));
+    await waitFor('resolvers to drop n2', async () =>
+      (await queryResolvers()).every((found) => String(found) === String(rest)),
+    );
     expect((await state()).phase).toBe('withdrawing');
     await drain(0);
     await waitFor('the next phase', async () => (await state()).phase !== 'withdrawing');
@@ -172,10 +177,10 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     const { since, resolversUntil } = await state();
     expect(new Date(since).getTime()).toBeGreaterThanOrEqual(new Date(resolversUntil).getTime());
     await first.call('DELETE', '/v1/members/n2/drain');
-    await waitFor('it to be back', async () => (await lookUp(portOf(first), `www.${ZONE}`)).length === 3);
+    await waitFor('n2 to return to the answers', async () => (await lookUp(portOf(first), `www.${ZONE}`)).length === 3);
   });
 
-  it('goes on without a node that died, also for resolvers that had asked it', async () => {
+  it('removes a dead node from its own answers and from those of resolvers', async () => {
     const [, , third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     const rest = ALL.filter((address) => address !== addressOf('n3'));
     await third.process.end('SIGKILL');
@@ -183,11 +188,11 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     await expect.poll(() => lookUp(portOf(first), `www.${ZONE}`), { timeout: 30_000 }).toEqual(rest);
     console.log(`a dead node left the answers after ${Math.round(performance.now() - startMs)} ms`);
     const ports = [portOf(first), ...resolvers.map(({ port }) => port)];
-    const ask = () => Promise.all(ports.map((port) => lookUp(port, `www.${ZONE}`)));
-    await expect.poll(ask, { timeout: 30_000 }).toEqual(ports.map(() => rest));
+    const queryResolvers = () => Promise.all(ports.map((port) => lookUp(port, `www.${ZONE}`)));
+    await expect.poll(queryResolvers, { timeout: 30_000 }).toEqual(ports.map(() => rest));
   });
 
-  it.runIf(hasBrowser)('shows on the dashboard what a name answers with, and what not', async () => {
+  it.runIf(hasBrowser)('shows on the dashboard which nodes a DNS name includes and omits', async () => {
     const browser = await openBrowser();
     try {
       const { page, errors } = await browser.open(`http://${first.api}/`);
@@ -205,7 +210,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     }
   });
 
-  it('stops a node only when resolvers have forgotten it, which leaves the other one without a quorum', async () => {
+  it('stops a node only after resolver caches have expired, even if that costs the quorum', async () => {
     const [, second] = cluster.nodes as [ClusterNode, ClusterNode];
     // A stopping node keeps serving for the TTL plus 5 s. Raising the TTL now leaves time for the lookups below,
     // while the entries that resolvers have already cached still expire after the short TTL.
@@ -228,8 +233,8 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
       // Querying the resolvers any earlier would make them cache n2 with the long TTL.
       for (const node of [first, second])
         await expect.poll(() => lookUp(portOf(node), `www.${ZONE}`), { timeout: 30_000 }).toEqual([addressOf('n1')]);
-      const ask = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
-      await expect.poll(ask, { timeout: 30_000 }).toEqual(resolvers.map(() => [addressOf('n1')]));
+      const queryResolvers = () => Promise.all(resolvers.map(({ port }) => lookUp(port, `www.${ZONE}`)));
+      await expect.poll(queryResolvers, { timeout: 30_000 }).toEqual(resolvers.map(() => [addressOf('n1')]));
       expect((await fetch(`http://127.0.0.1:${second.webPort}/`)).status).toBe(200);
       expect(await second.call('GET', '/ready')).toMatchObject({ status: 503, body: { reasons: ['stopping'] } });
       expect((await ended).code).toBe(0);
@@ -239,7 +244,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     }
   });
 
-  it('follows its own health checks without a quorum, denies no name, and can be stopped', async () => {
+  it('without a quorum, uses local health checks, returns SERVFAIL for unknown names and stops cleanly', async () => {
     const service = (): Promise<string[]> => lookUp(portOf(first), `_http._tcp.api.${ZONE}`, 'SRV');
     await waitFor('both backends', async () => (await service()).length === 2);
     await fetch(`http://127.0.0.1:${cluster.backends[1]?.port}/fail`, { method: 'POST' });

@@ -1,4 +1,4 @@
-/** Backends from the answers of dnsmasq: addresses that come later, more than fit into a datagram, and services. */
+/** Discovers backends through dnsmasq: addresses added later, answers too large for a datagram, and SRV records. */
 import { mkdirSync } from 'node:fs';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
@@ -63,16 +63,16 @@ describe.skipIf(!has('dnsmasq'))('dnsmasq', () => {
     return (body.items as unknown[]).length;
   };
 
-  it('has a backend for each address, however many there are', async () => {
-    await waitFor('all of them', async () => (await countOf('many')) === MANY);
-    await waitFor('the one', async () => (await countOf('one')) === 1);
+  it('discovers a backend for each address, including 1,000 at once and one added later', async () => {
+    await waitFor('all backends of the large pool', async () => (await countOf('many')) === MANY);
+    await waitFor('the first backend', async () => (await countOf('one')) === 1);
     scratch.file('hosts/one-more', '127.0.0.2 one.test\n');
-    await waitFor('another one', async () => (await countOf('one')) === 2);
+    await waitFor('the second backend', async () => (await countOf('one')) === 2);
   });
 
-  it('sends requests to the host and port of a service', async () => {
+  it('sends requests to the host and port of an SRV record', async () => {
     await waitFor('the service', async () => (await countOf('srv')) === 1);
-    const answer = await fetch(`http://127.0.0.1:${edge.port('web')}/hello`);
-    expect(await answer.json()).toMatchObject({ name: 'origin', url: '/hello' });
+    const response = await fetch(`http://127.0.0.1:${edge.port('web')}/hello`);
+    expect(await response.json()).toMatchObject({ name: 'origin', url: '/hello' });
   });
 });

@@ -1,5 +1,6 @@
 /**
- * One real node for strangers to talk to: listeners on ports of this machine, pools that lead to whatever a test has started.
+ * A single real node for interoperability tests, with listeners on free local ports and pools of servers that the test
+ * has started.
  */
 import { freePorts } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
@@ -8,9 +9,9 @@ import type { ClusterNode } from '../harness/cluster.ts';
 type Fields = Readonly<Record<string, unknown>>;
 
 export interface EdgeOptions {
-  /** By name: everything but the name and the port. A listener without routes leads to the first pool. */
+  /** Listener settings by name, without `name` and `port`. A listener without routes uses the first pool. */
   readonly listeners: Readonly<Record<string, Fields>>;
-  /** By name: the ports of its backends, named b1, b2 …, and the rest of the pool. */
+  /** Pools by name: the ports of the backends, which are named b1, b2 and so on, and any other pool settings. */
   readonly pools: Readonly<Record<string, { readonly ports: readonly number[]; readonly pool?: Fields }>>;
   readonly env?: Readonly<Record<string, string>>;
   readonly certificates?: readonly { readonly name: string; readonly certPem: string; readonly keyPem?: string }[];
@@ -25,7 +26,7 @@ export class Edge {
     this.#cluster = cluster;
     this.#ports = ports;
     const [node] = cluster.nodes;
-    if (node === undefined) throw new Error('a cluster without a node');
+    if (node === undefined) throw new Error('the cluster has no node');
     this.node = node;
   }
 
@@ -59,7 +60,7 @@ export class Edge {
     return port;
   }
 
-  /** Counters of the node whose name and labels contain all of `parts`, added up. */
+  /** Sums the node's metrics whose name and labels contain all of `parts`. */
   async metric(...parts: readonly string[]): Promise<number> {
     const { body } = await this.node.call('GET', '/metrics');
     const lines = String(body)

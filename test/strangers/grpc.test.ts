@@ -1,4 +1,7 @@
-/** grpc-js on both sides of a real node, with TLS toward the client: the four kinds of calls, a deadline, a cancellation, an end. */
+/**
+ * Runs grpc-js on both sides of a real node, with TLS to the client: the four call types, deadlines, cancellation and
+ * draining.
+ */
 import { EventEmitter, once } from 'node:events';
 import {
   connectivityState,
@@ -31,10 +34,10 @@ import { Edge } from './edge.ts';
 const MESSAGES = 50;
 const DEADLINE_MS = 300_000;
 
-/** Messages are their own bytes: what is under test is the way, not the cargo. */
+/** Messages are raw bytes, because only the transport is under test. */
 const same = (value: Buffer): Buffer => value;
 const method = (name: string, requestStream: boolean, responseStream: boolean) => ({
-  path: `/strangers.Echo/${name}`,
+  path: `/interop.Echo/${name}`,
   requestStream,
   responseStream,
   requestSerialize: same,
@@ -49,10 +52,10 @@ const service: ServiceDefinition = {
   chat: method('Chat', true, true),
 };
 
-type Answer = (error: ServiceError | null, value?: Buffer) => void;
+type Callback = (error: ServiceError | null, value?: Buffer) => void;
 interface Echo extends Client {
-  unary(value: Buffer, metadata: Metadata, options: { deadline?: number }, answer: Answer): unknown;
-  upload(answer: Answer): ClientWritableStream<Buffer>;
+  unary(value: Buffer, metadata: Metadata, options: { deadline?: number }, reply: Callback): unknown;
+  upload(reply: Callback): ClientWritableStream<Buffer>;
   download(value: Buffer): ClientReadableStream<Buffer>;
   chat(): ClientDuplexStream<Buffer, Buffer>;
 }
@@ -67,16 +70,16 @@ const stalled = new EventEmitter<{ call: [ServerUnaryCall<Buffer, Buffer>] }>();
 beforeAll(async () => {
   server = new Server();
   server.addService(service, {
-    unary: (call: ServerUnaryCall<Buffer, Buffer>, answer: sendUnaryData<Buffer>) => {
+    unary: (call: ServerUnaryCall<Buffer, Buffer>, reply: sendUnaryData<Buffer>) => {
       const text = call.request.toString();
       if (text === 'never') stalled.emit('call', call);
-      else if (text === 'refuse') answer({ code: status.FAILED_PRECONDITION, details: 'not today' });
-      else answer(null, Buffer.from(`${text}, ${String(call.metadata.get('x-who')[0])}`));
+      else if (text === 'refuse') reply({ code: status.FAILED_PRECONDITION, details: 'not today' });
+      else reply(null, Buffer.from(`${text}, ${String(call.metadata.get('x-who')[0])}`));
     },
-    upload: (call: ServerReadableStream<Buffer, Buffer>, answer: sendUnaryData<Buffer>) => {
+    upload: (call: ServerReadableStream<Buffer, Buffer>, reply: sendUnaryData<Buffer>) => {
       let bytes = 0;
       call.on('data', (part: Buffer) => (bytes += part.length));
-      call.on('end', () => answer(null, Buffer.from(String(bytes))));
+      call.on('end', () => reply(null, Buffer.from(String(bytes))));
     },
     download: (call: ServerWritableStream<Buffer, Buffer>) => {
       call.on('cancelled', () => cancelled++);
@@ -115,7 +118,7 @@ afterAll(async () => {
 
 function unary(text: string, options: { deadline?: number } = {}): Promise<string> {
   const metadata = new Metadata();
-  metadata.set('x-who', 'stranger');
+  metadata.set('x-who', 'client');
   return new Promise((resolve, reject) => {
     client.unary(Buffer.from(text), metadata, options, (error, value) =>
       error === null ? resolve(String(value)) : reject(error),
@@ -123,12 +126,12 @@ function unary(text: string, options: { deadline?: number } = {}): Promise<strin
   });
 }
 
-it('unary: an answer, and an error with its code and words', async () => {
-  expect(await unary('hello')).toBe('hello, stranger');
+it('relays a unary response, and an error with its code and details', async () => {
+  expect(await unary('hello')).toBe('hello, client');
   await expect(unary('refuse')).rejects.toMatchObject({ code: status.FAILED_PRECONDITION, details: 'not today' });
 });
 
-it('client streaming: all of it arrives', async () => {
+it('delivers all messages of a client stream', async () => {
   const bytes = await new Promise<string>((resolve, reject) => {
     const call = client.upload((error, value) => (error === null ? resolve(String(value)) : reject(error)));
     for (let count = 0; count < MESSAGES; count++) call.write(Buffer.alloc(20_000));
@@ -137,7 +140,7 @@ it('client streaming: all of it arrives', async () => {
   expect(Number(bytes)).toBe(MESSAGES * 20_000);
 });
 
-it('server streaming: every message, in order, and the status after them', async () => {
+it('delivers the messages of a server stream in order, followed by the status', async () => {
   const call = client.download(Buffer.from('all'));
   const seen: number[] = [];
   const ended = new Promise<number>((resolve) => call.on('status', ({ code }) => resolve(code)));
@@ -146,12 +149,12 @@ it('server streaming: every message, in order, and the status after them', async
   expect(seen).toEqual(Array.from({ length: MESSAGES }, (_, count) => count));
 });
 
-it('both ways at once: an answer to each message before the next is sent', async () => {
+it('relays each reply of a bidirectional stream before the next message is sent', async () => {
   const call = client.chat();
   for (const word of ['one', 'two', 'three']) {
-    const answer = new Promise<Buffer>((resolve) => call.once('data', resolve));
+    const reply = new Promise<Buffer>((resolve) => call.once('data', resolve));
     call.write(Buffer.from(word));
-    expect(String(await answer)).toBe(word.toUpperCase());
+    expect(String(await reply)).toBe(word.toUpperCase());
   }
   const ended = new Promise<number>((resolve) => call.on('status', ({ code }) => resolve(code)));
   call.resume();
@@ -159,7 +162,7 @@ it('both ways at once: an answer to each message before the next is sent', async
   expect(await ended).toBe(status.OK);
 });
 
-it('a deadline ends the call here and at the backend', async () => {
+it('ends a call at the client and at the backend when its deadline expires', async () => {
   // With fake timers the deadline expires only after the backend has received the call.
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
@@ -181,10 +184,10 @@ it('a cancelled stream is cancelled at the backend', async () => {
   await new Promise((resolve) => call.once('data', resolve));
   call.cancel();
   expect(await code).toBe(status.CANCELLED);
-  await waitFor('the backend to be told', () => cancelled > before);
+  await waitFor('the cancellation at the backend', () => cancelled > before);
 });
 
-it('while the node drains: GOAWAY, and what is under way is finished', async () => {
+it('sends GOAWAY during a drain and lets open calls finish', async () => {
   const call = client.chat();
   const next = () => new Promise<Buffer>((resolve) => call.once('data', resolve));
   const first = next();

@@ -1,14 +1,17 @@
-/** HAProxy before and behind a real node: PROXY headers of both versions in and out, forwarding fields, HTTP/2 between them. */
+/**
+ * Runs HAProxy in front of and behind a real node: PROXY protocol v1 and v2 in both directions, forwarding headers, and
+ * HTTP/2.
+ */
 import { connect } from 'node:net';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
-import type { Told } from './origin.ts';
+import type { EchoedRequest } from './origin.ts';
 import { ForeignServer, has, Scratch } from './tools.ts';
 
-/** What HAProxy says of itself, so that its answers are told from ours. */
+/** Makes HAProxy respond with the client address, HTTP version and path that it saw. */
 const BEHIND =
   'http-request return status 200 content-type text/plain lf-string "%[src]:%[src_port] %[req.ver] %[path]"';
 
@@ -16,12 +19,12 @@ describe.skipIf(!has('haproxy'))('HAProxy', () => {
   const scratch = new Scratch();
   const servers: ForeignServer[] = [];
   let edge: Edge;
-  let before: Record<'v1' | 'v2' | 'h2' | 'tcp', number>;
+  let frontPorts: Record<'v1' | 'v2' | 'h2' | 'tcp', number>;
 
   beforeAll(async () => {
     const origin = await startOrigin('origin');
     const [plain = 0, accepts = 0, v1 = 0, v2 = 0, h2 = 0, tcp = 0] = await freePorts(6);
-    before = { v1, v2, h2, tcp };
+    frontPorts = { v1, v2, h2, tcp };
     const behind = scratch.file(
       'behind.cfg',
       `defaults
@@ -95,17 +98,17 @@ listen tcp
   const text = async (port: number, path = '/x'): Promise<string> =>
     (await fetch(`http://127.0.0.1:${port}${path}`)).text();
 
-  it.each(['v1', 'v2'] as const)('before us, introducing the client by PROXY %s', async (version) => {
-    const told = JSON.parse(await text(before[version])) as Told;
-    expect(told.headers['x-forwarded-for']).toBe('127.0.0.1, 127.0.0.1');
-    expect(told.headers['via']).toBe('1.1 flotilla');
+  it.each(['v1', 'v2'] as const)('accepts a PROXY %s header from HAProxy', async (version) => {
+    const echoed = JSON.parse(await text(frontPorts[version])) as EchoedRequest;
+    expect(echoed.headers['x-forwarded-for']).toBe('127.0.0.1, 127.0.0.1');
+    expect(echoed.headers['via']).toBe('1.1 flotilla');
   });
 
-  it('before us, over HTTP/2', async () => {
-    const told = JSON.parse(await text(before.h2, '/bytes?x=1')) as Told;
-    expect(told).toMatchObject({ method: 'GET', url: '/bytes?x=1' });
-    expect(told.headers['x-forwarded-for']).toMatch(/^127\.0\.0\.1, 127\.0\.0\.1$/);
-    expect((await text(before.h2, '/bytes/1000000')).length).toBe(1_000_000);
+  it('accepts HTTP/2 requests from HAProxy', async () => {
+    const echoed = JSON.parse(await text(frontPorts.h2, '/bytes?x=1')) as EchoedRequest;
+    expect(echoed).toMatchObject({ method: 'GET', url: '/bytes?x=1' });
+    expect(echoed.headers['x-forwarded-for']).toMatch(/^127\.0\.0\.1, 127\.0\.0\.1$/);
+    expect((await text(frontPorts.h2, '/bytes/1000000')).length).toBe(1_000_000);
   });
 
   it.each([
@@ -113,11 +116,11 @@ listen tcp
     ['v1', 'PROXY version 1', '1\\.1'],
     ['v2', 'PROXY version 2', '1\\.1'],
     ['h2c', 'HTTP/2', '2\\.0'],
-  ])('behind us, reached by listener %s with %s', async (listener, _, version) => {
+  ])('forwards requests from listener %s to HAProxy with %s', async (listener, _, version) => {
     expect(await text(edge.port(listener))).toMatch(new RegExp(`^127\\.0\\.0\\.1:\\d+ ${version} /x$`));
   });
 
-  it.each(['raw-v1', 'raw-v2'])('behind us on a raw stream, told who the client is: %s', async (listener) => {
+  it.each(['raw-v1', 'raw-v2'])('passes the client address to HAProxy on a TCP listener: %s', async (listener) => {
     const socket = connect(edge.port(listener), '127.0.0.1');
     await once(socket, 'connect');
     socket.end('GET /raw HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
@@ -128,8 +131,8 @@ listen tcp
     expect(Buffer.concat(chunks).toString()).toContain(`\r\n\r\n127.0.0.1:${localPort} 1.1 /raw`);
   });
 
-  it('on both sides: the last one sees the client of the first, extensions and all', async () => {
-    const socket = connect(before.tcp, '127.0.0.1');
+  it('preserves the client address between two HAProxy instances, with PROXY extensions present', async () => {
+    const socket = connect(frontPorts.tcp, '127.0.0.1');
     await once(socket, 'connect');
     socket.end('GET /both HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n');
     const chunks: Buffer[] = [];

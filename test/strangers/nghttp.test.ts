@@ -1,12 +1,12 @@
-/** nghttp2's own client and load generator against a real node: HTTP/2 with and without TLS, uploads, trailers, many streams. */
+/** Runs nghttp and h2load against a real node: HTTP/2 with and without TLS, uploads, trailers and many streams. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
-import type { Told } from './origin.ts';
+import type { EchoedRequest } from './origin.ts';
 import { has, run, Scratch } from './tools.ts';
 
-const here = has('nghttp') && has('h2load');
+const isInstalled = has('nghttp') && has('h2load');
 
 /** Total length of the DATA frames in the verbose output of nghttp. */
 function dataBytes(output: string, direction: 'send' | 'recv'): number {
@@ -14,7 +14,7 @@ function dataBytes(output: string, direction: 'send' | 'recv'): number {
   return [...frames].reduce((sum, [, length]) => sum + Number(length), 0);
 }
 
-describe.skipIf(!here)('nghttp2', () => {
+describe.skipIf(!isInstalled)('nghttp2', () => {
   const scratch = new Scratch();
   let edge: Edge;
   let plain = '';
@@ -41,17 +41,17 @@ describe.skipIf(!here)('nghttp2', () => {
   });
 
   it.each([
-    ['by prior knowledge', () => plain],
-    ['by ALPN', () => secure],
-  ])('asks and is answered, %s', async (_, base) => {
+    ['with prior knowledge', () => plain],
+    ['with ALPN', () => secure],
+  ])('serves an HTTP/2 request %s', async (_, base) => {
     const { code, stdout } = await run('nghttp', ['-y', '-H', 'x-mine: 1', `${base()}/hello?a=1`]);
     expect(code).toBe(0);
-    const told = JSON.parse(stdout) as Told;
-    expect(told).toMatchObject({ method: 'GET', url: '/hello?a=1', headers: { 'x-mine': '1' } });
-    expect(told.headers['via']).toMatch(/flotilla/);
+    const echoed = JSON.parse(stdout) as EchoedRequest;
+    expect(echoed).toMatchObject({ method: 'GET', url: '/hello?a=1', headers: { 'x-mine': '1' } });
+    expect(echoed.headers['via']).toMatch(/flotilla/);
   });
 
-  it('uploads with trailers', async () => {
+  it('forwards an upload with trailers', async () => {
     const body = scratch.file('body', 'x'.repeat(300_000));
     const { stdout } = await run('nghttp', [
       '-y',
@@ -65,7 +65,7 @@ describe.skipIf(!here)('nghttp2', () => {
     expect(JSON.parse(stdout)).toMatchObject({ method: 'POST', bodyBytes: 300_000, trailers: { 'x-sum': '7' } });
   });
 
-  it('sees no violation of the protocol in large bodies, and windows that grow', async () => {
+  it('sends a large body within the flow control window and without protocol errors', async () => {
     const { code, stdout, stderr } = await run('nghttp', ['-nv', '-w', '16', `${secure}/bytes/3000000`]);
     expect(code, stderr).toBe(0);
     expect(stdout).toMatch(/:status: 200/);

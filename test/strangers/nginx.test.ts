@@ -1,4 +1,7 @@
-/** nginx before and behind a real node: kept connections, buffered and streamed bodies, PROXY headers, WebSocket upgrades. */
+/**
+ * Runs nginx in front of and behind a real node: keep-alive connections, buffered and streamed bodies, PROXY headers
+ * and WebSocket upgrades.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { connect, createServer } from 'node:net';
@@ -8,16 +11,16 @@ import { chmodSync, existsSync } from 'node:fs';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
-import type { Told } from './origin.ts';
+import type { EchoedRequest } from './origin.ts';
 import { ForeignServer, has, Scratch } from './tools.ts';
 
 const REQUESTS = 200;
 /** Size of nginx's pool of keep-alive connections to the node. */
 const KEEPALIVE = 8;
-/** A package of its own in Debian (libnginx-mod-stream): without it nginx cannot send PROXY headers. */
+/** nginx needs this module to send PROXY headers. Debian packages it separately as libnginx-mod-stream. */
 const STREAM_MODULE = '/usr/lib/nginx/modules/ngx_stream_module.so';
 const canStream = existsSync(STREAM_MODULE);
-if (!canStream) console.log(`no ${STREAM_MODULE} here: PROXY headers from nginx are left out`);
+if (!canStream) console.log(`${STREAM_MODULE} does not exist: skipping the tests that need it`);
 
 const streamBlock = (from: number, to: number): string => `stream {
   server { listen 127.0.0.1:${from}; proxy_pass 127.0.0.1:${to}; proxy_protocol on; proxy_bind 127.0.0.2; }
@@ -52,7 +55,7 @@ describe.skipIf(!has('nginx'))('nginx', () => {
           routes: [{ match: { pathPrefix: '/chat' }, pool: 'chat' }, { pool: 'app' }],
         },
         counted: { protocol: 'http', routes: [{ pool: 'app' }] },
-        told: { protocol: 'http', proxyProtocol: { accept: true, trusted: ['127.0.0.2/32'] } },
+        proxied: { protocol: 'http', proxyProtocol: { accept: true, trusted: ['127.0.0.2/32'] } },
         behind: { protocol: 'http', routes: [{ pool: 'plain' }] },
         v1: { protocol: 'http', routes: [{ pool: 'v1' }] },
         v2: { protocol: 'http', routes: [{ pool: 'v2' }] },
@@ -83,7 +86,7 @@ describe.skipIf(!has('nginx'))('nginx', () => {
     await once(relay.listen(0, '127.0.0.1'), 'listening');
     closers.push(() => relay.close());
     const { directory } = scratch;
-    // Started as root its workers are somebody else.
+    // If nginx starts as root, its workers run as another user.
     chmodSync(directory, 0o777);
     const certificate = scratch.file('cert.pem', CERTIFICATE_ONE.certPem);
     const key = scratch.file('key.pem', CERTIFICATE_ONE.keyPem);
@@ -97,7 +100,7 @@ pid ${directory}/pid;
 error_log stderr;
 worker_processes 1;
 events { worker_connections 512; }
-${canStream ? streamBlock(frontOfTcp, edge.port('told')) : ''}
+${canStream ? streamBlock(frontOfTcp, edge.port('proxied')) : ''}
 http {
   access_log off;
   client_body_temp_path ${directory}/body;
@@ -151,7 +154,7 @@ http {
     scratch.file('large.bin', 'nginx '.repeat(500_000));
     const server = await ForeignServer.start('nginx', ['-c', configuration, '-p', directory], [front, plain]);
     closers.push(() => server.end());
-    // The node was there first, and has found its backends down.
+    // The node started before nginx, so it has marked these backends down.
     await waitFor('nginx to pass the checks', async () => /^up(,up)*$/.test(await verdicts()));
   });
   afterAll(async () => {
@@ -160,17 +163,17 @@ http {
     scratch.remove();
   });
 
-  it('before us: what a trusted proxy says of its client is kept and continued', async () => {
-    const told = (await (await fetch(`http://127.0.0.1:${inFront}/hello?a=1`)).json()) as Told;
-    expect(told).toMatchObject({ method: 'GET', url: '/hello?a=1' });
-    expect(told.headers).toMatchObject({
+  it('keeps and extends the forwarding headers from a trusted nginx', async () => {
+    const echoed = (await (await fetch(`http://127.0.0.1:${inFront}/hello?a=1`)).json()) as EchoedRequest;
+    expect(echoed).toMatchObject({ method: 'GET', url: '/hello?a=1' });
+    expect(echoed.headers).toMatchObject({
       host: 'shop.example.com',
       'x-forwarded-for': '127.0.0.1, 127.0.0.1',
       'x-request-id': 'from-nginx',
     });
   });
 
-  it('before us: many requests over few kept connections, none lost', async () => {
+  it('serves many requests from nginx over a few keep-alive connections without losing any', async () => {
     const post = async (at: number): Promise<void> => {
       const url = `/counted/${at}`;
       const response = await fetch(`http://127.0.0.1:${inFront}${url}`, { method: 'POST', body: 'x'.repeat(at * 50) });
@@ -187,26 +190,23 @@ http {
     await expect.poll(successes, { timeout: 30_000 }).toBe(2 * REQUESTS);
   });
 
-  it('before us: an upgrade passes both', async () => {
+  it('passes a WebSocket upgrade through nginx and the node', async () => {
     const socket = new WebSocket(`ws://127.0.0.1:${inFront}/chat`);
     await once(socket, 'open');
-    const answer = once(socket, 'message');
+    const reply = once(socket, 'message');
     socket.send('through two proxies');
-    expect(String((await answer)[0])).toBe('through two proxies');
+    expect(String((await reply)[0])).toBe('through two proxies');
     socket.close();
   });
 
-  it.skipIf(!canStream)(
-    'before us: its PROXY header is believed from the address that is trusted, and from no other',
-    async () => {
-      const told = (await (await fetch(`http://127.0.0.1:${inFrontOfTcp}/`)).json()) as Told;
-      expect(told.headers['x-forwarded-for']).toBe('127.0.0.1');
-      // To a stranger the header is what it looks like: no request line.
-      expect((await fetch(`http://127.0.0.3:${inFrontOfTcp}/`)).status).toBe(400);
-    },
-  );
+  it.skipIf(!canStream)('accepts a PROXY header from nginx only if it comes from a trusted address', async () => {
+    const echoed = (await (await fetch(`http://127.0.0.1:${inFrontOfTcp}/`)).json()) as EchoedRequest;
+    expect(echoed.headers['x-forwarded-for']).toBe('127.0.0.1');
+    // From an untrusted address, the PROXY header is parsed as an invalid request line.
+    expect((await fetch(`http://127.0.0.3:${inFrontOfTcp}/`)).status).toBe(400);
+  });
 
-  it('behind us: files whole and in ranges, conditions, errors of its own', async () => {
+  it('relays full, partial, conditional and error responses from nginx', async () => {
     const at = `http://127.0.0.1:${edge.port('behind')}`;
     const whole = await fetch(`${at}/large.bin`);
     expect((await whole.text()).length).toBe(3_000_000);
@@ -219,20 +219,20 @@ http {
     expect(await (await fetch(`${at}/who`)).text()).toBe('127.0.0.1 127.0.0.1 GET');
   });
 
-  it.each(['v1', 'v2'])('behind us: PROXY %s tells it who asks', async (version) => {
-    const said = await (await fetch(`http://127.0.0.1:${edge.port(version)}/who`)).text();
-    expect(said).toMatch(new RegExp(`^127\\.0\\.0\\.1 \\d+ ${edge.port(version)}$`));
+  it.each(['v1', 'v2'])('passes the client address to nginx with PROXY %s', async (version) => {
+    const body = await (await fetch(`http://127.0.0.1:${edge.port(version)}/who`)).text();
+    expect(body).toMatch(new RegExp(`^127\\.0\\.0\\.1 \\d+ ${edge.port(version)}$`));
   });
 
   it.each(['secure-v1', 'secure-v2', 'secure-h2', 'secure-raw'])(
-    'behind us with TLS: the PROXY header goes before the handshake, %s',
+    'sends the PROXY header to nginx before the TLS handshake, %s',
     async (listener) => {
-      const said = await (await fetch(`http://127.0.0.1:${edge.port(listener)}/who`)).text();
-      expect(said).toMatch(new RegExp(`^127\\.0\\.0\\.1 \\d+ ${edge.port(listener)}$`));
+      const body = await (await fetch(`http://127.0.0.1:${edge.port(listener)}/who`)).text();
+      expect(body).toMatch(new RegExp(`^127\\.0\\.0\\.1 \\d+ ${edge.port(listener)}$`));
     },
   );
 
-  it('behind us with TLS and PROXY headers it is healthy', async () => {
+  it('passes health checks against nginx with TLS and PROXY headers', async () => {
     expect(await verdicts()).toMatch(/^up(,up)*$/);
   });
 

@@ -1,4 +1,4 @@
-/** openssl s_client against a real node: certificates by server name, protocols, ciphers, resumption, client certificates. */
+/** Runs openssl s_client against a real node: SNI, protocols, ciphers, session resumption and client certificates. */
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
@@ -12,20 +12,20 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
   const env = { OPENSSL_CONF: scratch.file('openssl.cnf', '') };
   let edge: Edge;
   let ca = '';
-  let ours: string[] = [];
-  let foreign: string[] = [];
+  let trusted: string[] = [];
+  let untrusted: string[] = [];
 
   beforeAll(async () => {
     const origin = await startOrigin('origin');
     const authority = await TestAuthority.create();
-    const strangers = await TestAuthority.create('Somebody else');
+    const otherAuthority = await TestAuthority.create('Untrusted CA');
     ca = scratch.file('ca.pem', authority.certPem);
     const certificate = async (name: string, from: TestAuthority): Promise<string[]> => {
       const { certPem, keyPem } = await from.issue(name);
       return ['-cert', scratch.file(`${name}.pem`, certPem), '-key', scratch.file(`${name}-key.pem`, keyPem)];
     };
-    ours = await certificate('alice', authority);
-    foreign = await certificate('mallory', strangers);
+    trusted = await certificate('alice', authority);
+    untrusted = await certificate('mallory', otherAuthority);
     edge = await Edge.start({
       listeners: {
         web: { protocol: 'https', tls: { certificates: ['one', 'two'] } },
@@ -46,7 +46,7 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
     scratch.remove();
   });
 
-  /** Everything that s_client says, and what came back where it asked something. */
+  /** Runs s_client and returns all its output, including the response to `input`. */
   async function client(listener: string, args: readonly string[], input = ''): Promise<string> {
     const quiet = input === '' ? [] : ['-ign_eof'];
     const target = ['s_client', '-connect', `127.0.0.1:${edge.port(listener)}`, '-CAfile', ca];
@@ -59,21 +59,21 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
     ['one.example.com', 'one.example.com'],
     ['a.two.example.com', '\\*.two.example.com'],
     ['unknown.example.org', 'one.example.com'],
-  ])('by server name %s the certificate of %s', async (name, subject) => {
-    const said = await client('web', ['-servername', name, '-verify_return_error']);
-    expect(said).toMatch(new RegExp(`subject=CN ?= ?${subject}\n`));
-    expect(said).toContain('Verify return code: 0 (ok)');
+  ])('responds to server name %s with the certificate of %s', async (name, subject) => {
+    const output = await client('web', ['-servername', name, '-verify_return_error']);
+    expect(output).toMatch(new RegExp(`subject=CN ?= ?${subject}\n`));
+    expect(output).toContain('Verify return code: 0 (ok)');
   });
 
   it.each([
     ['h2,http/1.1', 'h2'],
     ['http/1.1', 'http/1.1'],
     ['h2', 'h2'],
-  ])('offered %s it speaks %s', async (offered, chosen) => {
+  ])('responds to the ALPN offer %s by selecting %s', async (offered, chosen) => {
     expect(await client('web', ['-alpn', offered])).toContain(`ALPN protocol: ${chosen}`);
   });
 
-  it('refuses a protocol that it does not speak, old versions, and ciphers without forward secrecy', async () => {
+  it('rejects unknown ALPN protocols, old TLS versions and ciphers without forward secrecy', async () => {
     expect(await client('web', ['-alpn', 'spdy/3'])).toMatch(/no application protocol/i);
     expect(await client('web', ['-tls1_1', '-cipher', 'ALL:@SECLEVEL=0'])).toMatch(/alert protocol version/i);
     expect(await client('web', ['-tls1_2', '-cipher', 'AES128-GCM-SHA256:AES256-SHA'])).toMatch(/handshake failure/i);
@@ -90,17 +90,17 @@ describe.skipIf(!has('openssl'))('openssl s_client', () => {
     expect(again).toContain('HTTP/1.1 200 OK');
   });
 
-  it('asks for a client certificate, takes ours and tells the backend whose it is, and no other', async () => {
-    const known = await client('mutual', ours, request);
+  it('requires a trusted client certificate and forwards its identity to the backend', async () => {
+    const known = await client('mutual', trusted, request);
     expect(known).toContain('HTTP/1.1 200 OK');
     expect(known).toMatch(/"x-forwarded-client-cert":"Hash=[0-9a-f]{64};Subject=\\"CN=alice\\""/);
     expect(await client('mutual', [], request)).toMatch(/alert (certificate required|handshake failure)/i);
-    const stranger = await client('mutual', foreign, request);
-    expect(stranger).toMatch(/alert|read:errno=104|unexpected eof/i);
-    expect(stranger).not.toContain('HTTP/1.1 ');
+    const rejected = await client('mutual', untrusted, request);
+    expect(rejected).toMatch(/alert|read:errno=104|unexpected eof/i);
+    expect(rejected).not.toContain('HTTP/1.1 ');
   });
 
-  it('ends with close_notify, so that a cut is told from an end', async () => {
+  it('sends close_notify before closing, so that clients can detect truncation', async () => {
     const output = await client('web', ['-tls1_2', '-msg'], request);
     expect(output).toContain('HTTP/1.1 200 OK');
     // `<<<` marks a message received from the server.

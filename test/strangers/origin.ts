@@ -1,12 +1,10 @@
-/**
- * An HTTP backend of Node's own for strangers' requests: says what it was sent, and answers with bodies of any size.
- */
+/** An HTTP backend for interoperability tests. It echoes requests as JSON and serves bodies of any size. */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { startHttpBackend } from '@flotilla/dataplane/testing';
 import type { TestBackend } from '@flotilla/dataplane/testing';
 
-export interface Told {
+export interface EchoedRequest {
   readonly name: string;
   readonly method: string;
   readonly url: string;
@@ -16,13 +14,17 @@ export interface Told {
   readonly bodySha256: string;
 }
 
-/** Sends the next event of an open stream, by stream ID. Shared, because an acknowledgement may reach another origin of the pool. */
+/**
+ * Sends the next event of an open stream, by stream ID. Shared, because an acknowledgement may reach another origin of
+ * the pool.
+ */
 const eventStreams = new Map<string, () => void>();
 
 /**
  * - `/bytes/N`: N bytes.
- * - `/events?id=ID`: three events. Each but the first waits for a request to `/ack?id=ID`, so a proxy that buffers stalls the stream.
- * - Anything else: {@link Told} as JSON.
+ * - `/events?id=ID`: three events. Each but the first waits for a request to `/ack?id=ID`, so a proxy that buffers
+ *   stalls the stream.
+ * - Anything else: {@link EchoedRequest} as JSON.
  */
 export function startOrigin(name: string): Promise<TestBackend> {
   return startHttpBackend(name, (request, response) => {
@@ -31,7 +33,7 @@ export function startOrigin(name: string): Promise<TestBackend> {
     if (pathname.startsWith('/bytes/')) bytes(response, Number(pathname.slice('/bytes/'.length)));
     else if (pathname === '/events') events(id, response);
     else if (pathname === '/ack') acknowledge(id, response);
-    else tell(name, request, response);
+    else echo(name, request, response);
   });
 }
 
@@ -58,7 +60,7 @@ function acknowledge(id: string, response: ServerResponse): void {
   response.end();
 }
 
-function tell(name: string, request: IncomingMessage, response: ServerResponse): void {
+function echo(name: string, request: IncomingMessage, response: ServerResponse): void {
   const hash = createHash('sha256');
   let bodyBytes = 0;
   request.on('data', (chunk: Buffer) => {
@@ -66,7 +68,7 @@ function tell(name: string, request: IncomingMessage, response: ServerResponse):
     hash.update(chunk);
   });
   request.on('end', () => {
-    const told = {
+    const echoed = {
       name,
       method: request.method,
       url: request.url,
@@ -76,6 +78,6 @@ function tell(name: string, request: IncomingMessage, response: ServerResponse):
       bodySha256: hash.digest('hex'),
     };
     response.setHeader('content-type', 'application/json');
-    response.end(`${JSON.stringify(told)}\n`);
+    response.end(`${JSON.stringify(echoed)}\n`);
   });
 }

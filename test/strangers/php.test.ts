@@ -1,16 +1,19 @@
-/** PHP-FPM behind nginx, as most weblogs run, through a node as through HAProxy: uploads, sessions, redirects, paths of posts, output as it is made. */
+/**
+ * Runs PHP-FPM behind nginx, a typical blog setup, through a node and through HAProxy: uploads, sessions, redirects,
+ * permalinks and streamed output.
+ */
 import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Beside, WEB_WAYS } from './beside.ts';
-import type { Way } from './beside.ts';
+import type { Variant } from './beside.ts';
 import { ForeignServer, has, run, Scratch } from './tools.ts';
 
-/** Debian names it by its version. */
+/** Finds the PHP-FPM binary, whose name includes the version on Debian. */
 function findFpm(): string | null {
   const found = readdirSync('/usr/sbin').find((name) => name.startsWith('php-fpm'));
-  if (found === undefined) console.log('no php-fpm here: what it would show is left out');
+  if (found === undefined) console.log('php-fpm is not installed: skipping the tests that need it');
   return found ?? null;
 }
 
@@ -34,11 +37,11 @@ describe.skipIf(fpm === null || !has('nginx') || !has('curl'))('PHP', () => {
   const photo = scratch.file('photo.jpg', content);
   const photoMd5 = createHash('md5').update(content).digest('hex');
   const servers: ForeignServer[] = [];
-  let beside: Beside;
+  let proxies: Beside;
 
   beforeAll(async () => {
     const [fpmPort = 0, port = 0] = await freePorts(2);
-    // Their workers are somebody else.
+    // The workers of nginx and PHP-FPM run as another user.
     chmodSync(directory, 0o777);
     mkdirSync(`${directory}/site/wp-admin`, { recursive: true });
     for (const [name, code] of Object.entries(PAGES)) writeFileSync(`${directory}/site/${name}.php`, `<?php ${code}`);
@@ -88,61 +91,61 @@ http {
     );
     servers.push(await ForeignServer.start(fpm ?? '', ['-F', '-y', fpmFile], [fpmPort]));
     servers.push(await ForeignServer.start('nginx', ['-c', nginxFile, '-p', directory], [port]));
-    beside = await Beside.start(scratch, { site: { port } });
+    proxies = await Beside.start(scratch, { site: { port } });
   });
   afterAll(async () => {
-    await beside?.[Symbol.asyncDispose]();
+    await proxies?.[Symbol.asyncDispose]();
     for (const server of servers) await server.end();
     scratch.remove();
   });
 
-  const curl = async (way: Way, path: string, ...args: string[]): Promise<string> => {
-    const all = ['-sS', '--max-time', '20', '--cacert', beside.authorityFile, ...args];
-    const { stdout, stderr } = await run('curl', [...all, `${beside.url('site', way)}${path}`]);
+  const curl = async (variant: Variant, path: string, ...args: string[]): Promise<string> => {
+    const all = ['-sS', '--max-time', '20', '--cacert', proxies.authorityFile, ...args];
+    const { stdout, stderr } = await run('curl', [...all, `${proxies.url('site', variant)}${path}`]);
     return stdout + stderr;
   };
 
   it.concurrent.each(WEB_WAYS)(
-    '$by, $scheme: a photo of 9 MB, with and without waiting for 100; one that is too large',
-    async (way) => {
+    '$by, $scheme: uploads 9 MB with and without 100 (Continue), and gets 413 for a larger upload',
+    async (variant) => {
       const form = ['-F', `async-upload=@${photo};filename=Sömmer.jpg`, '-F', 'name=x'];
       for (const expectation of ['Expect:', 'Expect: 100-continue'])
-        expect(await curl(way, '/upload.php', ...form, '-H', expectation)).toBe(
+        expect(await curl(variant, '/upload.php', ...form, '-H', expectation)).toBe(
           `[{"name":"x"},"S\\u00f6mmer.jpg",9000000,"${photoMd5}"]`,
         );
       const two = [...form, '-F', `more=@${photo}`, '-o', '/dev/null', '-w', '%{http_code}'];
-      expect(await curl(way, '/upload.php', ...two)).toBe('413');
+      expect(await curl(variant, '/upload.php', ...two)).toBe('413');
     },
   );
 
   it.concurrent.each(WEB_WAYS)(
-    '$by, $scheme: sessions, a login that redirects, paths of posts, a page that breaks',
-    async (way) => {
-      // For this test alone: each curl writes the file anew when it ends.
-      const jar = `${directory}/jar-${way.by}-${way.scheme}`;
+    '$by, $scheme: relays PHP sessions, redirects, permalinks and error pages',
+    async (variant) => {
+      // Each test needs its own cookie jar, because curl rewrites the file when it exits.
+      const jar = `${directory}/jar-${variant.by}-${variant.scheme}`;
       const cookies = ['-b', jar, '-c', jar];
-      for (const count of ['1', '2', '3']) expect(await curl(way, '/visits.php', ...cookies)).toBe(count);
-      expect(await curl(way, '/login.php', ...cookies, '-L', '-d', 'user=alice')).toBe(
+      for (const count of ['1', '2', '3']) expect(await curl(variant, '/visits.php', ...cookies)).toBe(count);
+      expect(await curl(variant, '/login.php', ...cookies, '-L', '-d', 'user=alice')).toBe(
         Buffer.from('alice|b%7C;é').toString('latin1'),
       );
       const post = '/2024/06/h%C3%A9llo/?p=1&tags[]=b';
-      expect(await curl(way, post, '-g')).toBe(`${post} {"p":"1","tags":["b"]} 127.0.0.1`);
-      const moved = await curl(way, '/wp-admin', '-o', '/dev/null', '-w', '%{http_code} %{redirect_url}');
+      expect(await curl(variant, post, '-g')).toBe(`${post} {"p":"1","tags":["b"]} 127.0.0.1`);
+      const moved = await curl(variant, '/wp-admin', '-o', '/dev/null', '-w', '%{http_code} %{redirect_url}');
       expect(moved).toMatch(/^301 http:\/\/localhost:\d+\/wp-admin\/$/);
-      expect(await curl(way, '/broken.php', '-o', '/dev/null', '-w', '%{http_code}')).toBe('500');
+      expect(await curl(variant, '/broken.php', '-o', '/dev/null', '-w', '%{http_code}')).toBe('500');
     },
   );
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: output arrives as it is made', async (way) => {
-    const seen = `${way.by}-${way.scheme}`;
-    const url = `${beside.url('site', way)}/live.php?by=${seen}`;
-    // The page goes on only when its first line has arrived.
+  it.concurrent.each(WEB_WAYS)('$by, $scheme: streams PHP output without buffering', async (variant) => {
+    const seen = `${variant.by}-${variant.scheme}`;
+    const url = `${proxies.url('site', variant)}/live.php?by=${seen}`;
+    // The script continues only after the client has received its first line.
     const script = 'curl -sSN --max-time 20 --cacert "$1" "$2" | while read -r line; do echo "$line"; touch "$3"; done';
     const { stdout } = await run('sh', [
       '-c',
       script,
       'sh',
-      beside.authorityFile,
+      proxies.authorityFile,
       url,
       `${directory}/site/seen-${seen}`,
     ]);

@@ -1,6 +1,6 @@
 /**
- * A real Prometheus scrapes a real node: every panel of the example dashboard shows something, every metric and label that alerts and
- * panels name is there, and a healthy cluster wakes nobody.
+ * A real Prometheus scrapes a real node. Every panel of the example dashboard must have data, every metric and label
+ * used by alerts and panels must exist, and no alert may fire on a healthy cluster.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,26 +13,26 @@ import { REPOSITORY } from '../harness/process.ts';
 import { ForeignServer, has, Scratch } from './tools.ts';
 
 const EXAMPLE = join(REPOSITORY, 'examples/production');
-/** Nodes on loopback hold no addresses: `test/long/steering.test.ts` looks after this one. */
-const ELSEWHERE = 'flotilla_steering_address_held';
+/** Nodes on loopback hold no addresses, so `test/long/steering.test.ts` covers this metric. */
+const TESTED_ELSEWHERE = 'flotilla_steering_address_held';
 
 interface Query {
   readonly where: string;
   readonly expr: string;
   readonly legend: string;
 }
-interface Asking {
+interface HasDataSource {
   readonly datasource?: object;
 }
 interface Dashboard {
-  readonly panels: readonly (Asking & {
+  readonly panels: readonly (HasDataSource & {
     id: number;
     type: string;
     title: string;
-    targets?: readonly (Asking & { expr: string; legendFormat: string })[];
+    targets?: readonly (HasDataSource & { expr: string; legendFormat: string })[];
   })[];
-  readonly annotations: { readonly list: readonly (Asking & { name: string; expr: string })[] };
-  readonly templating: { readonly list: readonly (Asking & { name: string; type: string; query: string })[] };
+  readonly annotations: { readonly list: readonly (HasDataSource & { name: string; expr: string })[] };
+  readonly templating: { readonly list: readonly (HasDataSource & { name: string; type: string; query: string })[] };
 }
 type Labels = Readonly<Record<string, string>>;
 
@@ -41,26 +41,30 @@ const alerts = parse(readFileSync(join(EXAMPLE, 'alerts.yaml'), 'utf8')) as {
   readonly groups: readonly { readonly rules: readonly { alert: string; expr: string }[] }[];
 };
 
-/** As Grafana does before it asks. */
-const filled = (expr: string): string =>
+/** Substitutes dashboard variables as Grafana does. */
+const substitute = (expr: string): string =>
   expr.replaceAll('$__rate_interval', '1m').replaceAll('$job', 'flotilla').replaceAll('$pool', '.*');
 const panels: readonly Query[] = dashboard.panels.flatMap(({ title, targets = [] }) =>
-  targets.map(({ expr, legendFormat }) => ({ where: title, expr: filled(expr), legend: legendFormat })),
+  targets.map(({ expr, legendFormat }) => ({ where: title, expr: substitute(expr), legend: legendFormat })),
 );
-const events = dashboard.annotations.list.map(({ name, expr }) => ({ where: name, expr: filled(expr), legend: '' }));
+const events = dashboard.annotations.list.map(({ name, expr }) => ({
+  where: name,
+  expr: substitute(expr),
+  legend: '',
+}));
 const rules = alerts.groups.flatMap((group) =>
   group.rules.map(({ alert, expr }) => ({ where: alert, expr, legend: '' })),
 );
 
-const matches = (text: string, pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, one = '']) => one);
+const matches = (text: string, pattern: RegExp): string[] => [...text.matchAll(pattern)].map(([, item = '']) => item);
 
-it('the dashboard is imported without questions: whatever it asks goes to the data source in its menu', () => {
+it('uses the selected data source for every dashboard query, so that the import needs no input', () => {
   const { templating, annotations } = dashboard;
   const shown = dashboard.panels.filter(({ type }) => type !== 'row');
   const variables = templating.list.filter(({ type }) => type === 'query');
-  const asking = [...shown, ...shown.flatMap(({ targets = [] }) => targets), ...annotations.list, ...variables];
+  const queries = [...shown, ...shown.flatMap(({ targets = [] }) => targets), ...annotations.list, ...variables];
   const chosen = { type: 'prometheus', uid: `$\{${templating.list.find(({ type }) => type === 'datasource')?.name}}` };
-  expect(asking.map(({ datasource }) => datasource)).toEqual(asking.map(() => chosen));
+  expect(queries.map(({ datasource }) => datasource)).toEqual(queries.map(() => chosen));
   expect(new Set(dashboard.panels.map(({ id }) => id)).size).toBe(dashboard.panels.length);
 });
 
@@ -71,14 +75,14 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
   let prometheus: ForeignServer;
   let url = '';
 
-  async function ask<T>(path: string, parameters: Labels = {}): Promise<T> {
+  async function callApi<T>(path: string, parameters: Labels = {}): Promise<T> {
     const response = await fetch(`${url}/api/v1/${path}?${new URLSearchParams(parameters).toString()}`);
     const { status, data, error } = (await response.json()) as { status: string; data: T; error?: string };
     expect(status, `${error}: ${JSON.stringify(parameters)}`).toBe('success');
     return data;
   }
   const query = async (expr: string): Promise<Labels[]> =>
-    (await ask<{ result: { metric: Labels }[] }>('query', { query: expr })).result.map(({ metric }) => metric);
+    (await callApi<{ result: { metric: Labels }[] }>('query', { query: expr })).result.map(({ metric }) => metric);
 
   beforeAll(async () => {
     names = await NameServer.start();
@@ -126,8 +130,8 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
     ];
     url = `http://127.0.0.1:${port}`;
     prometheus = await ForeignServer.start('prometheus', [...files, `--web.listen-address=127.0.0.1:${port}`], [port]);
-    const get = (path: string) => fetch(`http://127.0.0.1:${node?.webPort}${path}`).then((answer) => answer.text());
-    // A counter that was never there does not rise: it must be seen twice.
+    const get = (path: string) => fetch(`http://127.0.0.1:${node?.webPort}${path}`).then((response) => response.text());
+    // rate() needs at least two samples of a counter.
     const rises = async () => {
       await Promise.all([get('/'), get('/down')]);
       const rates = ['requests_total{code_class="5xx"}', 'errors_total', 'retries_total'];
@@ -143,7 +147,7 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
     scratch.remove();
   });
 
-  it.each(panels.filter(({ expr }) => !expr.includes(ELSEWHERE)))(
+  it.each(panels.filter(({ expr }) => !expr.includes(TESTED_ELSEWHERE)))(
     'has data for the panel $where: $legend',
     async ({ expr, legend }) => {
       const results = await query(expr);
@@ -153,33 +157,33 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
     },
   );
 
-  it.each([...panels, ...events, ...rules])('knows every metric and label of $where', async ({ expr }) => {
+  it.each([...panels, ...events, ...rules])('exports every metric and label used by $where', async ({ expr }) => {
     const selectors = matches(expr, /\b((?:flotilla|process)_\w+(?:\{[^}]*\})?|up\{[^}]*\})/g);
     const labels = matches(expr, /\b(?:by|on) \(([^)]*)\)/g).flatMap((list) => list.split(', '));
     expect(selectors).not.toEqual([]);
-    for (const selector of selectors.filter((one) => !one.startsWith(ELSEWHERE))) {
+    for (const selector of selectors.filter((item) => !item.startsWith(TESTED_ELSEWHERE))) {
       const [series = {}] = await query(selector);
       expect(Object.keys(series), selector).toEqual(expect.arrayContaining(['__name__', ...labels]));
     }
   });
 
-  it('fills the menus of the dashboard', async () => {
-    const lists = dashboard.templating.list.flatMap((one) => matches(one.query, /^label_values\((.*)\)$/g));
+  it('provides values for the dashboard variables', async () => {
+    const lists = dashboard.templating.list.flatMap((item) => matches(item.query, /^label_values\((.*)\)$/g));
     expect(lists).toHaveLength(2);
     for (const list of lists) {
       const [, selector = '', label = ''] = /^(.*), (\w+)$/.exec(list) ?? [];
-      expect(Object.keys((await query(filled(selector)))[0] ?? {}), list).toContain(label);
+      expect(Object.keys((await query(substitute(selector)))[0] ?? {}), list).toContain(label);
     }
   });
 
-  it('can evaluate every alert, and none fires', async () => {
+  it('evaluates every alert rule and fires none on a healthy cluster', async () => {
     interface Evaluated {
       readonly name: string;
       readonly health: string;
       readonly alerts: readonly { readonly state: string }[];
     }
     const all = async () =>
-      (await ask<{ groups: { rules: Evaluated[] }[] }>('rules')).groups.flatMap((one) => one.rules);
+      (await callApi<{ groups: { rules: Evaluated[] }[] }>('rules')).groups.flatMap((item) => item.rules);
     await waitFor('all rules to be evaluated', async () => (await all()).every(({ health }) => health !== 'unknown'));
     const evaluated = await all();
     expect(evaluated.map(({ name, health }) => [name, health])).toEqual(rules.map(({ where }) => [where, 'ok']));

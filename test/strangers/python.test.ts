@@ -1,10 +1,13 @@
-/** Python's clients before an aiohttp server: requests, httpx over HTTP/1.1 and HTTP/2, aiohttp and WebSocket, through a node as through HAProxy. */
+/**
+ * Runs Python clients (requests, httpx over HTTP/1.1 and HTTP/2, aiohttp, WebSocket) against an aiohttp server, through
+ * a node and through HAProxy.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Beside, WEB_WAYS } from './beside.ts';
 import { ForeignServer, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
-/** Closes connections after a second without a request. */
+/** An aiohttp server that closes connections after one idle second. */
 const SERVER = `
 import asyncio, collections, sys
 from aiohttp import web
@@ -57,7 +60,7 @@ app.add_routes([
 web.run_app(app, host='127.0.0.1', port=int(sys.argv[1]), print=None, keepalive_timeout=1)
 `;
 
-/** Prints what each step gave, by client. */
+/** A script that runs every client and prints the result of each step. */
 const CLIENT = `
 import asyncio, json, ssl, sys, time
 import aiohttp, httpx, requests, websocket
@@ -128,33 +131,36 @@ const EACH = {
 describe.skipIf(!hasPython('aiohttp', 'httpx', 'h2', 'requests', 'websocket'))('Python', () => {
   const scratch = new Scratch();
   let server: ForeignServer;
-  let beside: Beside;
+  let proxies: Beside;
 
   beforeAll(async () => {
     const [port = 0] = await freePorts(1);
     const files = [scratch.file('server.py', SERVER), String(port), scratch.file('file', 'abcdefghij')];
     server = await ForeignServer.start(PYTHON, files, [port]);
-    beside = await Beside.start(scratch, { app: { port } });
+    proxies = await Beside.start(scratch, { app: { port } });
   });
   afterAll(async () => {
-    await beside?.[Symbol.asyncDispose]();
+    await proxies?.[Symbol.asyncDispose]();
     await server?.end();
     scratch.remove();
   });
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: every step gives what it should', async (way) => {
-    // These make POSTs meet the server's idle timeout.
-    const pauses = [0.97, 1, 1.03];
-    const parameters = [beside.url('app', way), beside.authorityFile, JSON.stringify(pauses)];
-    const { stdout, stderr } = await run(PYTHON, ['-c', CLIENT, ...parameters]);
-    expect(JSON.parse(stdout === '' ? '{}' : stdout), stderr).toEqual({
-      requests: EACH,
-      httpx: EACH,
-      idle: Array(2 * pauses.length).fill(200),
-      version: way.scheme === 'https' ? 'HTTP/2' : 'HTTP/1.1',
-      events: ['data: 1', 'data: 2'],
-      chat: ['AHÖY', 'chat'],
-      many: [4_950, 100_000],
-    });
-  });
+  it.concurrent.each(WEB_WAYS)(
+    '$by, $scheme: Python clients get the expected uploads, ranges, events and WebSocket messages',
+    async (variant) => {
+      // These pauses make POST requests race with the server's idle timeout.
+      const pauses = [0.97, 1, 1.03];
+      const parameters = [proxies.url('app', variant), proxies.authorityFile, JSON.stringify(pauses)];
+      const { stdout, stderr } = await run(PYTHON, ['-c', CLIENT, ...parameters]);
+      expect(JSON.parse(stdout === '' ? '{}' : stdout), stderr).toEqual({
+        requests: EACH,
+        httpx: EACH,
+        idle: Array(2 * pauses.length).fill(200),
+        version: variant.scheme === 'https' ? 'HTTP/2' : 'HTTP/1.1',
+        events: ['data: 1', 'data: 2'],
+        chat: ['AHÖY', 'chat'],
+        many: [4_950, 100_000],
+      });
+    },
+  );
 });

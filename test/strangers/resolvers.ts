@@ -1,14 +1,16 @@
-/** Resolvers of others, each for one zone whose servers are on this machine, and a client to ask them. */
+/** Starts third-party resolvers for one zone whose servers are on this machine, and queries them with dig. */
 import { freePorts } from '@flotilla/shared/testing';
 import { ForeignServer, run, type Scratch } from './tools.ts';
 
-/** What `dig` prints for this port of 127.0.0.1. Like all clients, it asks again after a timeout. */
+/**
+ * Queries this port of 127.0.0.1 with `dig` and returns the output. Like any DNS client, it retries after a timeout.
+ */
 export async function dig(port: number, ...args: readonly string[]): Promise<string> {
   const { stdout } = await run('dig', ['@127.0.0.1', '-p', String(port), '+tries=3', '+time=1', ...args]);
   return stdout;
 }
 
-/** The data alone, sorted. */
+/** Returns the record data of the answer, sorted. */
 export async function lookUp(port: number, name: string, type = 'A'): Promise<string[]> {
   const lines = (await dig(port, '+short', name, type)).split('\n');
   return lines.filter((line) => line !== '' && !line.startsWith(';')).sort();
@@ -19,7 +21,7 @@ export interface Resolver {
   readonly server: ForeignServer;
 }
 
-/** `servers`: ports of 127.0.0.1. */
+/** Starts a resolver that sends queries for `zone` to the `servers` ports on 127.0.0.1. */
 export async function startResolver(
   program: 'unbound' | 'dnsmasq',
   { zone, servers, scratch }: { readonly zone: string; readonly servers: readonly number[]; readonly scratch: Scratch },
@@ -31,7 +33,7 @@ export async function startResolver(
   return { port, server: await ForeignServer.start(program, args, [port]) };
 }
 
-/** With random case in its questions, which answers must repeat. */
+/** Configures Unbound to randomize the case of query names, which responses must preserve. */
 function unboundLines(port: number, zone: string, servers: readonly number[]): string[] {
   return [
     'server:',
@@ -60,7 +62,7 @@ function dnsmasqLines(port: number, zone: string, servers: readonly number[]): s
     'bind-interfaces',
     'no-resolv',
     'no-hosts',
-    // Otherwise it stays with a dead server for as long as clients keep repeating the question.
+    // Without this, dnsmasq stays with a dead server for as long as clients keep retrying.
     'all-servers',
     'user=root',
     'pid-file=',

@@ -1,6 +1,4 @@
-/**
- * Programs of others: found or not, run to their end, or kept running for a test.
- */
+/** Helpers to detect third-party programs, run them to completion, or keep them running as servers during a test. */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -10,17 +8,17 @@ import { waitFor } from '@flotilla/shared/testing';
 
 /** Four Java clients at once take more than 30 s on a busy machine. */
 const RUN_LIMIT_MS = 120_000;
-/** Where Debian keeps servers, which is not on everybody's path. */
+/** Includes the directories in which Debian installs servers, which are not on every user's PATH. */
 const PATH = [process.env.PATH ?? '', '/usr/sbin', '/usr/local/sbin'].join(delimiter);
 
-/** Whether the program is there; where not, one line says what is left out. */
+/** Whether the program is installed. If not, logs that its tests are skipped. */
 export function has(program: string): boolean {
   const found = spawnSync('sh', ['-c', 'command -v "$0"', program], { env: { ...process.env, PATH } }).status === 0;
-  if (!found) console.log(`no ${program} here: what it would show is left out`);
+  if (!found) console.log(`${program} is not installed: skipping the tests that need it`);
   return found;
 }
 
-/** Debian's own, which finds the modules of Debian's packages; there may be others before it. */
+/** Debian's Python, which finds the modules of Debian packages. Another Python may come first on the PATH. */
 export const PYTHON = '/usr/bin/python3';
 
 /** Whether Python has all these modules. */
@@ -30,23 +28,23 @@ export function hasPython(...modules: readonly string[]): boolean {
       spawnSync(PYTHON, ['-c', `import importlib.util as u, sys; sys.exit(u.find_spec("${module}") is None)`])
         .status !== 0,
   );
-  if (missing.length > 0) console.log(`no Python with ${missing.join(', ')} here: what it would show is left out`);
+  if (missing.length > 0) console.log(`Python lacks ${missing.join(', ')}: skipping the tests that need it`);
   return missing.length === 0;
 }
 
-export interface Ran {
+export interface RunResult {
   readonly code: number | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-/** Runs a program to its end; one that takes too long is killed. */
+/** Runs a program to completion, and kills it if it takes too long. */
 export async function run(
   program: string,
   args: readonly string[],
   input: string | Buffer = '',
   env: Readonly<Record<string, string>> = {},
-): Promise<Ran> {
+): Promise<RunResult> {
   const child = spawn(program, args, { stdio: 'pipe', env: { ...process.env, PATH, ...env }, timeout: RUN_LIMIT_MS });
   child.stdin.on('error', () => undefined);
   child.stdin.end(input);
@@ -61,9 +59,9 @@ export async function run(
   return { code, stdout: Buffer.concat(stdout).toString('latin1'), stderr: Buffer.concat(stderr).toString('latin1') };
 }
 
-/** A directory of one test file, with its files, gone at its end. */
+/** A temporary directory for one test file. */
 export class Scratch {
-  readonly directory = mkdtempSync(join(tmpdir(), 'flotilla-strangers-'));
+  readonly directory = mkdtempSync(join(tmpdir(), 'flotilla-interop-'));
 
   file(name: string, content: string): string {
     const path = join(this.directory, name);
@@ -76,7 +74,7 @@ export class Scratch {
   }
 }
 
-/** A server that runs in the foreground until it is ended. */
+/** A third-party server that runs in the foreground until the test stops it. */
 export class ForeignServer {
   readonly #child;
   #output = '';
@@ -90,13 +88,13 @@ export class ForeignServer {
     this.#child.stderr.on('data', keep);
   }
 
-  /** Resolves when all its ports answer. */
+  /** Starts the server and resolves when all its ports accept connections. */
   static async start(program: string, args: readonly string[], ports: readonly number[]): Promise<ForeignServer> {
     const server = new ForeignServer(program, args);
     try {
       for (const port of ports) {
-        await waitFor(`${program} on port ${port}`, async () => server.#hasEnded || (await answers(port)));
-        if (server.#hasEnded) throw new Error(`${program} ended by itself`);
+        await waitFor(`${program} on port ${port}`, async () => server.#hasEnded || (await acceptsConnections(port)));
+        if (server.#hasEnded) throw new Error(`${program} exited unexpectedly`);
       }
     } catch (error) {
       await server.end();
@@ -109,7 +107,7 @@ export class ForeignServer {
     return this.#child.exitCode !== null || this.#child.signalCode !== null;
   }
 
-  /** By the signal that nearly all of them take for it. */
+  /** Sends SIGHUP, which makes most servers reload. */
   reload(): void {
     this.#child.kill('SIGHUP');
   }
@@ -122,7 +120,7 @@ export class ForeignServer {
   }
 }
 
-function answers(port: number): Promise<boolean> {
+function acceptsConnections(port: number): Promise<boolean> {
   return new Promise((settle) => {
     const socket = connect({ port, host: '127.0.0.1' });
     socket.once('connect', () => {

@@ -1,4 +1,7 @@
-/** The `ws` library on both sides of a real node: messages of all sizes, fragments, compression, pings, codes of the end. */
+/**
+ * Runs the `ws` library on both sides of a real node: messages of all sizes, fragments, compression, pings and close
+ * codes.
+ */
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -46,34 +49,34 @@ async function open(scheme: 'ws' | 'wss'): Promise<WebSocket> {
   return socket;
 }
 
-async function ask(socket: WebSocket, message: string | Buffer): Promise<Buffer> {
-  const answer = once(socket, 'message');
+async function roundTrip(socket: WebSocket, message: string | Buffer): Promise<Buffer> {
+  const reply = once(socket, 'message');
   socket.send(message);
-  return (await answer)[0] as Buffer;
+  return (await reply)[0] as Buffer;
 }
 
 describe.each(['ws', 'wss'] as const)('%s', (scheme) => {
-  it('agrees on protocol and compression, and knows who asks', async () => {
+  it('negotiates the subprotocol and compression, and forwards the client address', async () => {
     const socket = await open(scheme);
     expect(socket.protocol).toBe('v2');
     expect(socket.extensions).toContain('permessage-deflate');
-    expect(String(await ask(socket, 'who'))).toBe('127.0.0.1');
+    expect(String(await roundTrip(socket, 'who'))).toBe('127.0.0.1');
     socket.close();
   });
 
-  it('carries messages of every size, and fragments', async () => {
+  it('relays WebSocket messages of all sizes and fragmented messages', async () => {
     const socket = await open(scheme);
     for (const bytes of [0, 1, 125, 126, 65_535, 65_536, BIG_BYTES]) {
       const message = Buffer.alloc(bytes, 'ahoy, fleet ');
-      expect((await ask(socket, message)).equals(message), `${bytes} bytes`).toBe(true);
+      expect((await roundTrip(socket, message)).equals(message), `${bytes} bytes`).toBe(true);
     }
-    const answer = once(socket, 'message');
+    const reply = once(socket, 'message');
     for (const part of ['in', ' three', ' parts']) socket.send(part, { fin: part === ' parts' });
-    expect(String((await answer)[0])).toBe('in three parts');
+    expect(String((await reply)[0])).toBe('in three parts');
     socket.close();
   });
 
-  it('passes pings, and the code and words of the end, both ways', async () => {
+  it('relays pings, and close codes and reasons in both directions', async () => {
     const socket = await open(scheme);
     const pong = once(socket, 'pong');
     socket.ping('are you there');
@@ -86,13 +89,13 @@ describe.each(['ws', 'wss'] as const)('%s', (scheme) => {
     const [peer] = [...server.clients].slice(-1);
     const left = once(peer as WebSocket, 'close');
     other.close(4_000, 'mine');
-    const [leftCode, words] = (await left) as [number, Buffer];
-    expect([leftCode, String(words)]).toEqual([4_000, 'mine']);
+    const [leftCode, leftReason] = (await left) as [number, Buffer];
+    expect([leftCode, String(leftReason)]).toEqual([4_000, 'mine']);
   });
 
-  it('a client that is gone takes its connection to the backend along', async () => {
+  it('closes the backend connection when the client disconnects', async () => {
     const socket = await open(scheme);
-    await ask(socket, 'hello');
+    await roundTrip(socket, 'hello');
     const [peer] = [...server.clients].slice(-1);
     const left = once(peer as WebSocket, 'close');
     socket.terminate();

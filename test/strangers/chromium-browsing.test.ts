@@ -1,4 +1,7 @@
-/** What a browser does all day, through a node as through HAProxy: forms with files, downloads, cookies, known pages, beacons, and leaving in the middle. */
+/**
+ * Typical browser activity through a node and through HAProxy: file uploads, downloads, cookies, cache revalidation,
+ * beacons and aborted requests.
+ */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { statSync } from 'node:fs';
 import type { Page } from 'playwright-core';
@@ -9,19 +12,19 @@ import { waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
 import { Beside, WEB_WAYS } from './beside.ts';
-import type { Way } from './beside.ts';
+import type { Variant } from './beside.ts';
 import { Scratch } from './tools.ts';
 
 const FILE_BYTES = 3_000_000;
 const FORM = `<!doctype html><title>desk</title><link rel=stylesheet href=/style>
 <form method=post action=/form enctype=multipart/form-data><input type=file name=f></form>`;
 
-class Desk {
-  left = 0;
-  known = 0;
+class TestSite {
+  abortedCount = 0;
+  revalidatedCount = 0;
   beaconBytes = 0;
 
-  readonly answer = (request: IncomingMessage, response: ServerResponse): void => {
+  readonly handle = (request: IncomingMessage, response: ServerResponse): void => {
     const { pathname, search } = new URL(request.url ?? '/', 'http://desk');
     let bytes = 0;
     request.on('data', (chunk: Buffer) => (bytes += chunk.length));
@@ -50,7 +53,7 @@ class Desk {
   #style(request: IncomingMessage, response: ServerResponse): void {
     const headers = { etag: '"1"', 'cache-control': 'no-cache', 'content-type': 'text/css' };
     if (request.headers['if-none-match'] === '"1"') {
-      this.known++;
+      this.revalidatedCount++;
       response.writeHead(304, headers).end();
     } else response.writeHead(200, headers).end('body { color: rgb(1, 2, 3) }');
   }
@@ -59,56 +62,59 @@ class Desk {
     const timer = setInterval(() => response.write('more'), 10);
     response.on('close', () => {
       clearInterval(timer);
-      this.left++;
+      this.abortedCount++;
     });
   }
 }
 
 describe.skipIf(!hasBrowser)('Chromium', () => {
   const scratch = new Scratch();
-  const desk = new Desk();
+  const site = new TestSite();
   let backend: TestBackend;
-  let beside: Beside;
+  let proxies: Beside;
   let browser: OpenBrowser;
 
   beforeAll(async () => {
-    backend = await startHttpBackend('desk', desk.answer);
-    beside = await Beside.start(scratch, { desk: { port: backend.port } });
+    backend = await startHttpBackend('desk', site.handle);
+    proxies = await Beside.start(scratch, { desk: { port: backend.port } });
     browser = await openBrowser();
   });
   afterAll(async () => {
     await browser?.close();
-    await beside?.[Symbol.asyncDispose]();
+    await proxies?.[Symbol.asyncDispose]();
     await backend?.close();
     scratch.remove();
   });
 
   const color = (page: Page): Promise<unknown> => page.evaluate('getComputedStyle(document.body).color');
 
-  it.each(WEB_WAYS)('$by, $scheme: a day at the desk', async (way: Way) => {
-    const page = await browser.context.newPage();
-    const { known, left, beaconBytes } = desk;
-    await page.goto(beside.url('desk', way));
-    await page.reload();
-    expect([await color(page), desk.known - known]).toEqual(['rgb(1, 2, 3)', 1]);
-    await page.evaluate(`fetch('/login')`);
-    const download = page.waitForEvent('download');
-    await page.evaluate(`location.href = '/file'`);
-    const file = await download;
-    expect([file.suggestedFilename(), statSync(await file.path()).size]).toEqual(['ü.bin', FILE_BYTES]);
-    await page.evaluate(`navigator.sendBeacon('/beacon', 'x'.repeat(1000))`);
-    await waitFor('the beacon', () => desk.beaconBytes === beaconBytes + 1_000);
-    await page.evaluate(`(async () => {
+  it.each(WEB_WAYS)(
+    '$by, $scheme: Chromium revalidates, downloads, sends a beacon, aborts a request and submits a form',
+    async (variant: Variant) => {
+      const page = await browser.context.newPage();
+      const { revalidatedCount, abortedCount, beaconBytes } = site;
+      await page.goto(proxies.url('desk', variant));
+      await page.reload();
+      expect([await color(page), site.revalidatedCount - revalidatedCount]).toEqual(['rgb(1, 2, 3)', 1]);
+      await page.evaluate(`fetch('/login')`);
+      const download = page.waitForEvent('download');
+      await page.evaluate(`location.href = '/file'`);
+      const file = await download;
+      expect([file.suggestedFilename(), statSync(await file.path()).size]).toEqual(['ü.bin', FILE_BYTES]);
+      await page.evaluate(`navigator.sendBeacon('/beacon', 'x'.repeat(1000))`);
+      await waitFor('the beacon', () => site.beaconBytes === beaconBytes + 1_000);
+      await page.evaluate(`(async () => {
       const leave = new AbortController();
       const answer = await fetch('/endless', { signal: leave.signal });
       await answer.body.getReader().read();
       leave.abort();
     })()`);
-    await waitFor('the backend to see that nobody reads', () => desk.left === left + 1);
-    await page.setInputFiles('input', { name: 'ü', mimeType: 'a/b', buffer: Buffer.alloc(FILE_BYTES) });
-    await Promise.all([page.waitForURL('**/done*'), page.evaluate('document.forms[0].submit()')]);
-    expect(await page.title()).toBe('?whole=true a=1; b="2|"');
-    await page.close();
-    await browser.context.clearCookies();
-  });
+      await waitFor('the backend to see the abort', () => site.abortedCount === abortedCount + 1);
+      await page.setInputFiles('input', { name: 'ü', mimeType: 'a/b', buffer: Buffer.alloc(FILE_BYTES) });
+      await Promise.all([page.waitForURL('**/done*'), page.evaluate('document.forms[0].submit()')]);
+      expect(await page.title()).toBe('?whole=true a=1; b="2|"');
+      await page.close();
+      await browser.context.clearCookies();
+    },
+  );
 });

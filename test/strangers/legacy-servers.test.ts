@@ -1,4 +1,7 @@
-/** Servers of older habits behind a node: WSGI, where two spellings are one field, over HTTP/1.0; and logins of Windows by curl. */
+/**
+ * Legacy servers behind a node: an HTTP/1.0 WSGI server, which treats `-` and `_` in field names as equal, and NTLM
+ * authentication with curl.
+ */
 import http from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -19,7 +22,7 @@ def answer(environ, start_response):
 make_server('127.0.0.1', int(sys.argv[1]), answer).serve_forever()
 `;
 
-/** The second message of NTLM, by which a server challenges. */
+/** An NTLM challenge (type 2 message). */
 const CHALLENGE = Buffer.alloc(56);
 CHALLENGE.write('NTLMSSP\0', 0, 'latin1');
 for (const [value, at] of [
@@ -30,7 +33,9 @@ for (const [value, at] of [
 ] as const)
   CHALLENGE.writeUInt32LE(value, at);
 
-/** Believes whatever name comes after its challenge: it is the connection that counts. */
+/**
+ * A fake NTLM server. It accepts any user name after its challenge and authenticates the connection, not the request.
+ */
 function windowsServer(): http.Server {
   const users = new WeakMap<Socket, string>();
   return http.createServer(({ socket, headers }, response) => {
@@ -80,7 +85,7 @@ describe.skipIf(!has('curl') || !has('python3'))('old servers', () => {
   const curl = async (...args: string[]): Promise<string> =>
     (await run('curl', ['-sS', '--max-time', '20', '--path-as-is', '-w', ' %{http_code}', ...args])).stdout;
 
-  it('see the fields and the path that the route gives them', async () => {
+  it('gives a WSGI server only the header and path that the route sets', async () => {
     const url = `http://127.0.0.1:${edge.port('wsgi')}`;
     const claims = ['-H', 'X_Tenant: theirs', '-H', 'X-Tenant: theirs'];
     expect(await curl(...claims, `${url}/app/x`)).toContain('{"tenant": "ours", "path": "/tenant/x"');
@@ -88,17 +93,17 @@ describe.skipIf(!has('curl') || !has('python3'))('old servers', () => {
     expect(await curl(`${url}/app/..%2fother`)).toMatch(/ambiguous-path[^]* 400$/);
   });
 
-  it('get uploads with a length, or none', async () => {
+  it('sends uploads with a length to an HTTP/1.0 server and rejects chunked ones with 411', async () => {
     const url = `http://127.0.0.1:${edge.port('wsgi')}/upload`;
     const file = scratch.file('upload.txt', 'hello');
     expect(await curl('-T', file, url)).toMatch(/"length": 5} 200$/);
-    // So much that curl waits for 100 (Continue).
+    // Large enough that curl waits for 100 (Continue).
     const large = scratch.file('large.txt', 'a'.repeat(3_000_000));
     for (let count = 0; count < 3; count++) expect(await curl('-T', large, url)).toMatch(/"length": 3000000} 200$/);
     expect(await curl('-T', file, '-H', 'Transfer-Encoding: chunked', '-H', 'Expect:', url)).toMatch(/ 411$/);
   });
 
-  it('know by NTLM who logged in, and nobody else as them', async () => {
+  it('supports NTLM without sharing the authenticated connection with other clients', async () => {
     const url = `http://127.0.0.1:${edge.port('windows')}/`;
     expect(await curl('--ntlm', '-u', 'alice:secret', url)).toBe('you are alice 200');
     expect(await curl(url)).toBe(' 401');

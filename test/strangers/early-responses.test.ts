@@ -1,4 +1,7 @@
-/** Answers that overtake a large upload reach the client: of backends that answer by the head alone and close, and of the node itself. */
+/**
+ * A response that is sent before a large upload has finished must reach the client. It may come from a backend that
+ * responds after the headers and closes, or from the node itself.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { startHttpBackend, TestAuthority } from '@flotilla/dataplane/testing';
 import type { TestBackend } from '@flotilla/dataplane/testing';
@@ -9,7 +12,7 @@ import { ForeignServer, has, run, Scratch } from './tools.ts';
 const UPLOAD_BYTES = 5_000_000;
 const RUNS = 12;
 
-/** Closes with the body unread, which its system turns into a reset. With a certificate it speaks TLS. */
+/** A server that closes without reading the body, so the kernel sends a reset. It uses TLS if given a certificate. */
 const PYTHON = `
 import ssl, sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -31,7 +34,7 @@ if len(sys.argv) > 2:
 server.serve_forever()
 `;
 
-/** Looks for an answer only when all of its body is sent. */
+/** A client that reads the response only after sending the whole body. */
 const PYTHON_CLIENT = `
 import http.client, sys
 for run in range(int(sys.argv[2])):
@@ -45,7 +48,7 @@ for run in range(int(sys.argv[2])):
         print(type(error).__name__)
 `;
 
-describe.skipIf(!has('curl') || !has('python3'))('an answer that overtakes an upload', () => {
+describe.skipIf(!has('curl') || !has('python3'))('a response sent before the upload ends', () => {
   const scratch = new Scratch();
   const upload = scratch.file('upload', 'a'.repeat(UPLOAD_BYTES));
   let python: ForeignServer;
@@ -96,7 +99,7 @@ describe.skipIf(!has('curl') || !has('python3'))('an answer that overtakes an up
   ] as const;
 
   it.each(CASES.flatMap(([name, status]) => ['--http1.1', '--http2-prior-knowledge'].map((v) => [name, status, v])))(
-    '%s: curl sees %i, %s',
+    '%s: curl receives the early %i response, %s',
     async (name, status, version) => {
       const seen: string[] = [];
       const args = ['-s', '-o', '/dev/null', '-w', '%{http_code}', '--max-time', '20', '-H', 'Expect:'];
@@ -107,8 +110,11 @@ describe.skipIf(!has('curl') || !has('python3'))('an answer that overtakes an up
     },
   );
 
-  it.each(CASES)('%s: a client that sends everything first sees %i', async (name, status) => {
-    const args = ['-c', PYTHON_CLIENT, String(edge.port(name)), String(RUNS), String(UPLOAD_BYTES)];
-    expect((await run('python3', args)).stdout.trim().split('\n')).toEqual(Array(RUNS).fill(String(status)));
-  });
+  it.each(CASES)(
+    '%s: a client that sends the whole body first receives the early %i response',
+    async (name, status) => {
+      const args = ['-c', PYTHON_CLIENT, String(edge.port(name)), String(RUNS), String(UPLOAD_BYTES)];
+      expect((await run('python3', args)).stdout.trim().split('\n')).toEqual(Array(RUNS).fill(String(status)));
+    },
+  );
 });
