@@ -1,6 +1,4 @@
-/**
- * A failure that the user is told in one sentence, with the exit code that scripts are told.
- */
+/** An expected failure, with a message for the user and an exit code for scripts. */
 export class CliError extends Error {
   readonly exitCode: number;
 

@@ -1,22 +1,22 @@
 /**
- * How people called this program and where they stand, for lines that they paste: `./flotilla` in a clone, `npx flotilla` where
- * npm installed it into a folder, `flotilla` where it is a command of the system.
+ * Determines how the program was invoked, so that printed commands can be pasted: `./flotilla` in a clone, `npx
+ * flotilla` in a local npm install, and `flotilla` otherwise.
  */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** Sources run in a clone alone. */
+/** Only a clone runs the TypeScript sources directly. */
 const isClone = import.meta.url.endsWith('.ts');
-/** As it was called: see `flotilla`, the script. */
+/** The path of the `flotilla` launcher script, which sets this variable. */
 const launcher = process.env['FLOTILLA_LAUNCHER'] ?? '';
 
 const installed = launcher.includes('/node_modules/.bin/') ? 'npx flotilla' : 'flotilla';
 export const FLOTILLA = isClone ? './flotilla' : installed;
 
-/** With a slash at its end. */
+/** The root of the clone, or else the current directory. Ends with a slash. */
 export const HERE = isClone ? fileURLToPath(new URL('../../../', import.meta.url)) : join(process.cwd(), '/');
 
-/** Examples at the end of `--help`. */
+/** Formats the examples section of a `--help` text. */
 export function examples(...lines: readonly string[]): string {
   return `\nExamples:\n${lines.map((line) => `  $ ${FLOTILLA} ${line}`).join('\n')}\n`;
 }

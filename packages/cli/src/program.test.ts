@@ -1,4 +1,4 @@
-/** The whole command line: every command teaches by example, under a name that completion knows. */
+/** Tests properties that all commands share. */
 import type { Command } from 'commander';
 import { expect, it } from 'vitest';
 import { buildProgram } from './program.ts';
@@ -11,26 +11,26 @@ function helpOf(command: Command): string {
 
 const all = (command: Command): Command[] => [command, ...command.commands.flatMap(all)];
 
-it('has an example in every help', () => {
-  const silent = all(buildProgram()).filter((command) => !helpOf(command).includes('$ ./flotilla'));
-  expect(silent.map((command) => command.name())).toEqual([]);
+it('includes an example in the help of every command', () => {
+  const withoutExample = all(buildProgram()).filter((command) => !helpOf(command).includes('$ ./flotilla'));
+  expect(withoutExample.map((command) => command.name())).toEqual([]);
 });
 
-it('says after each error which help shows how it is done', async () => {
+it("points to the command's help after a usage error", async () => {
   for (const [args, help] of [
     [['weight', 'api'], './flotilla weight --help'],
     [['members', 'remove'], './flotilla members remove --help'],
     [['nonsense'], './flotilla --help'],
   ] as const) {
     const program = buildProgram();
-    let told = '';
-    for (const command of all(program)) command.configureOutput({ writeErr: (part) => void (told += part) });
+    let stderr = '';
+    for (const command of all(program)) command.configureOutput({ writeErr: (part) => void (stderr += part) });
     await expect(program.parseAsync(['node', 'flotilla', ...args])).rejects.toThrow();
-    expect(told).toContain(help);
+    expect(stderr).toContain(help);
   }
 });
 
-it('has every command of the contract', () => {
+it('registers every documented command', () => {
   const names = buildProgram().commands.map((command) => command.name());
   const wanted =
     'status members leader get apply diff delete weight drain undrain watch health sessions explain history rollback ' +

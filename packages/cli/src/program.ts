@@ -1,4 +1,4 @@
-/** All commands, in the order of the help. */
+/** Registers all commands, in the order in which the help lists them. */
 import type { Command } from 'commander';
 import { registerBackendSetup } from './commands/backend-setup.ts';
 import { registerCerts } from './commands/certs.ts';

@@ -1,4 +1,4 @@
-/** What is true of every command: strict arguments, help that teaches, errors as exceptions. */
+/** Builds the root command and applies the help and error handling that all commands share. */
 import { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
 import { examples, FLOTILLA } from './invocation.ts';
@@ -7,7 +7,7 @@ export function rootCommand(groups: readonly ((program: Command) => void)[]): Co
   const program = new Command('flotilla')
     .description('Run and manage a cluster of load balancers.')
     .version(VERSION, '-V, --version')
-    // Options belong to the command that they follow: `members remove` has its own --server.
+    // Options belong to the command that they follow, so `members remove` has its own --server.
     .enablePositionalOptions()
     .addHelpText(
       'after',
@@ -31,8 +31,8 @@ Environment: FLOTILLA_SERVER, FLOTILLA_TOKEN, FLOTILLA_CA; for node settings see
   return program;
 }
 
-/** The command and all below it, each with how it is called. */
-function forEach(command: Command, act: (command: Command, path: string) => void, path = FLOTILLA): void {
-  act(command, path);
-  for (const below of command.commands) forEach(below, act, `${path} ${below.name()}`);
+/** Visits a command and all its subcommands, passing the full command path of each. */
+function forEach(command: Command, visit: (command: Command, path: string) => void, path = FLOTILLA): void {
+  visit(command, path);
+  for (const subcommand of command.commands) forEach(subcommand, visit, `${path} ${subcommand.name()}`);
 }

@@ -1,6 +1,4 @@
-/**
- * What the sample backend answers: a mirror of the request, so that whoever sent it can see what arrived here.
- */
+/** Request handler of the sample backend. By default it echoes the request, so that the client can see what arrived. */
 import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -26,13 +24,13 @@ export async function respond(state: SampleState, request: IncomingMessage, resp
       if (request.method === 'POST') state.failing = path === '/fail';
       break;
     case '/slow':
-      await sleep(numberIn(url, 'ms', SAMPLE_WAIT_MAX_MS));
+      await sleep(numberParameter(url, 'ms', SAMPLE_WAIT_MAX_MS));
       break;
     case '/bytes':
-      return sendBytes(response, numberIn(url, 'n', SAMPLE_BYTES_MAX));
+      return sendBytes(response, numberParameter(url, 'n', SAMPLE_BYTES_MAX));
     default:
   }
-  return mirror(state, request, response);
+  return sendEcho(state, request, response);
 }
 
 function sendReady(state: SampleState, response: ServerResponse): void {
@@ -40,14 +38,14 @@ function sendReady(state: SampleState, response: ServerResponse): void {
   response.writeHead(state.failing ? 503 : 200, { 'content-type': 'application/json' }).end(body);
 }
 
-function numberIn(url: string, name: string, max: number): number {
+function numberParameter(url: string, name: string, max: number): number {
   const value = Number(new URL(url, 'http://localhost').searchParams.get(name) ?? '0');
   return Number.isFinite(value) ? Math.min(Math.max(0, Math.trunc(value)), max) : 0;
 }
 
-async function mirror(state: SampleState, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function sendEcho(state: SampleState, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { method, url, headers, socket } = request;
-  const answer = {
+  const echo = {
     backend: state.id,
     method,
     path: url,
@@ -55,11 +53,11 @@ async function mirror(state: SampleState, request: IncomingMessage, response: Se
     remote: `${socket.remoteAddress}:${socket.remotePort}`,
   };
   const hasBody = headers['content-length'] !== undefined || headers['transfer-encoding'] !== undefined;
-  const body = JSON.stringify(hasBody ? { ...answer, body: await digestOf(request) } : answer);
+  const body = JSON.stringify(hasBody ? { ...echo, body: await digestOf(request) } : echo);
   response.writeHead(200, { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) }).end(body);
 }
 
-/** Length and hash of the body that arrived: the proof that none of it was lost or changed on the way. */
+/** Returns the length and hash of the request body, so that the client can verify that it arrived intact. */
 async function digestOf(request: IncomingMessage): Promise<{ bytes: number; sha256: string }> {
   const hash = createHash('sha256');
   let bytes = 0;
@@ -75,16 +73,16 @@ async function sendBytes(response: ServerResponse, count: number): Promise<void>
   response.writeHead(200, { 'content-type': 'application/octet-stream', 'content-length': count });
   for (let left = count; left > 0 && !response.destroyed; left -= CHUNK.length) {
     const chunk = left >= CHUNK.length ? CHUNK : CHUNK.subarray(0, left);
-    if (!response.write(chunk)) await new Promise<void>((go) => onceDrained(response, go));
+    if (!response.write(chunk)) await new Promise<void>((resolve) => onceDrained(response, resolve));
   }
   response.end();
 }
 
-function onceDrained(response: ServerResponse, go: () => void): void {
+function onceDrained(response: ServerResponse, resolve: () => void): void {
   const done = (): void => {
     response.off('drain', done);
     response.off('close', done);
-    go();
+    resolve();
   };
   response.on('drain', done);
   response.on('close', done);

@@ -1,5 +1,5 @@
 /**
- * The sample backend: something to balance for demos, tests and first experiments. Its answers are in `respond.ts`.
+ * A small HTTP server to use as a backend in demos, tests and first experiments. See `respond.ts` for its endpoints.
  */
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
@@ -11,16 +11,16 @@ export interface SampleBackend {
   readonly id: string;
   readonly host: string;
   readonly port: number;
-  /** Requests answered or begun so far. */
+  /** Number of requests received so far. */
   readonly requestCount: number;
-  /** Lets requests under way finish for a moment, then closes every connection. */
+  /** Gives in-flight requests a moment to finish, then closes all connections. */
   close(): Promise<void>;
 }
 
 export async function startSampleBackend(options: {
   readonly id: string;
   readonly host: string;
-  /** 0: any free port. */
+  /** Use 0 to pick a free port. */
   readonly port: number;
 }): Promise<SampleBackend> {
   const state = { id: options.id, failing: false };
@@ -30,9 +30,9 @@ export async function startSampleBackend(options: {
     respond(state, request, response).catch((error: unknown) => response.destroy(error as Error));
   });
   server.maxRequestsPerSocket = 0;
-  await new Promise<void>((settle, reject) => {
+  await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
-    server.listen({ host: options.host, port: options.port, backlog: 4096 }, settle);
+    server.listen({ host: options.host, port: options.port, backlog: 4096 }, resolve);
   });
   const { port } = server.address() as AddressInfo;
   return {
@@ -47,11 +47,11 @@ export async function startSampleBackend(options: {
 }
 
 function closeServer(server: Server): Promise<void> {
-  return new Promise((settle) => {
+  return new Promise((resolve) => {
     const limit = setTimeout(() => server.closeAllConnections(), SAMPLE_STOP_MS);
     server.close(() => {
       clearTimeout(limit);
-      settle();
+      resolve();
     });
     server.closeIdleConnections();
   });

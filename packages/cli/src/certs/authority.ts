@@ -1,6 +1,6 @@
 /**
- * A private certificate authority for the nodes of one cluster: makes the CA, issues certificates that name a node, reads
- * both back. Texts in, texts out; where they are kept is in `files.ts`.
+ * A private certificate authority for the nodes of a cluster. Creates the CA, issues node certificates and parses
+ * certificates. Works on PEM strings only; `files.ts` does the file I/O.
  */
 import 'reflect-metadata';
 import { createPrivateKey, createPublicKey, randomBytes, X509Certificate as NodeCertificate } from 'node:crypto';
@@ -20,12 +20,12 @@ import {
   X509CertificateGenerator,
 } from '@peculiar/x509';
 
-/** Node's own type of the keys of Web Crypto. */
+/** The Web Crypto key pair type, as Node declares it. */
 type KeyPair = Awaited<ReturnType<typeof generateKeys>>;
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 const DAY_MS = 86_400_000;
-/** Clocks of nodes may be this far behind that of the authority. */
+/** Certificates are backdated by this much, to tolerate nodes whose clocks are behind. */
 const BACKDATED_MS = 3_600_000;
 const SERIAL_BYTES = 16;
 
@@ -34,9 +34,9 @@ export interface PemPair {
   readonly keyPem: string;
 }
 
-export interface Issue {
+export interface IssueRequest {
   readonly nodeId: string;
-  /** Names and addresses under which the node is reached, beside its id. */
+  /** Host names and IP addresses of the node, in addition to its id. */
   readonly hosts: readonly string[];
   readonly days: number;
 }
@@ -52,7 +52,7 @@ export async function createAuthority(name: string, days: number): Promise<PemPa
     signingAlgorithm: ALGORITHM,
     keys,
     extensions: [
-      // No further authority below this one.
+      // A path length of 0 forbids intermediate CAs.
       new BasicConstraintsExtension(true, 0, true),
       new KeyUsagesExtension(KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign, true),
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
@@ -61,8 +61,8 @@ export async function createAuthority(name: string, days: number): Promise<PemPa
   return { certPem: pem(certificate), keyPem: await exportKey(keys) };
 }
 
-/** Throws where the authority's key is not that of its certificate. */
-export async function issueCertificate(authority: PemPair, { nodeId, hosts, days }: Issue): Promise<PemPair> {
+/** Throws if the CA key does not match the CA certificate. */
+export async function issueCertificate(authority: PemPair, { nodeId, hosts, days }: IssueRequest): Promise<PemPair> {
   const issuer = new X509Certificate(authority.certPem);
   if (!new NodeCertificate(authority.certPem).checkPrivateKey(createPrivateKey(authority.keyPem)))
     throw new Error('the CA key does not match the CA certificate');
@@ -82,7 +82,7 @@ export async function issueCertificate(authority: PemPair, { nodeId, hosts, days
     extensions: [
       new BasicConstraintsExtension(false, undefined, true),
       new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
-      // Nodes dial one another, so each is client and server.
+      // Nodes connect to each other, so each one is both a TLS client and a TLS server.
       new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
       new SubjectAlternativeNameExtension([...new Set([nodeId, ...hosts])].map(alternativeName)),
       await SubjectKeyIdentifierExtension.create(keys.publicKey),
@@ -92,7 +92,7 @@ export async function issueCertificate(authority: PemPair, { nodeId, hosts, days
   return { certPem: pem(certificate), keyPem: await exportKey(keys) };
 }
 
-/** What `certs show` tells of a certificate. */
+/** The certificate details that `certs show` prints. */
 export interface CertificateView {
   readonly subject: string;
   readonly issuer: string;
@@ -103,25 +103,25 @@ export interface CertificateView {
   readonly isAuthority: boolean;
   readonly serialNumber: string;
   readonly fingerprint: string;
-  /** Signed by the authority that was given; null: none was given, or it is the authority itself. */
+  /** Whether the given CA signed the certificate. Null if no CA was given or the certificate is itself a CA. */
   readonly trusted: boolean | null;
 }
 
-/** Throws where the text is no certificate. */
+/** Throws if `certPem` is not a certificate. */
 export function viewCertificate(certPem: string, caPem: string | null): CertificateView {
-  const one = new NodeCertificate(certPem);
-  const endMs = Date.parse(one.validTo);
+  const certificate = new NodeCertificate(certPem);
+  const endMs = Date.parse(certificate.validTo);
   return {
-    subject: one.subject.replaceAll('\n', ', '),
-    issuer: one.issuer.replaceAll('\n', ', '),
-    names: one.subjectAltName ?? '',
-    validFrom: new Date(one.validFrom).toISOString(),
+    subject: certificate.subject.replaceAll('\n', ', '),
+    issuer: certificate.issuer.replaceAll('\n', ', '),
+    names: certificate.subjectAltName ?? '',
+    validFrom: new Date(certificate.validFrom).toISOString(),
     validTo: new Date(endMs).toISOString(),
     daysLeft: Math.floor((endMs - Date.now()) / DAY_MS),
-    isAuthority: one.ca,
-    serialNumber: one.serialNumber,
-    fingerprint: one.fingerprint256,
-    trusted: caPem === null || one.ca ? null : isSignedBy(one, new NodeCertificate(caPem)),
+    isAuthority: certificate.ca,
+    serialNumber: certificate.serialNumber,
+    fingerprint: certificate.fingerprint256,
+    trusted: caPem === null || certificate.ca ? null : isSignedBy(certificate, new NodeCertificate(caPem)),
   };
 }
 
@@ -133,7 +133,7 @@ function alternativeName(name: string): JsonGeneralName {
   return { type: isIP(name) === 0 ? 'dns' : 'ip', value: name };
 }
 
-/** Positive, and random as CAs have to make them. */
+/** Returns a random serial number. RFC 5280 requires it to be positive. */
 function serialNumber(): string {
   const bytes = randomBytes(SERIAL_BYTES);
   bytes[0] = (bytes[0] ?? 0) & 0x7f || 1;

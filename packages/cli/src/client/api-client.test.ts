@@ -1,4 +1,4 @@
-/** The client fails over, waits for a leader, and repeats a write only where it certainly changed nothing. */
+/** Tests that the client fails over, waits for a leader, and retries a write only if it cannot have taken effect. */
 import { createServer } from 'node:http';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -16,41 +16,42 @@ afterEach(() => {
   }
 });
 
-/** What says of itself that it is a node, as nodes do, and answers the rest by `handler`. */
+/** Starts a server that responds to `/live` like a node and passes all other requests to `handler`. */
 const serve = (handler: Handler): Promise<string> =>
-  listen((request, response) => (request.url === '/live' ? answer(200, { live: true }) : handler)(request, response));
+  listen((request, response) => (request.url === '/live' ? respond(200, { live: true }) : handler)(request, response));
 
 async function listen(handler: Handler): Promise<string> {
   const server = createServer(handler);
   servers.push(server);
-  await new Promise<void>((settle) => server.listen(0, '127.0.0.1', settle));
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   return `127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 
 const client = (list: readonly string[], retryForMs = 0): ApiClient =>
   new ApiClient({ servers: parseServers(list.join(',')), token: 'secret', retryForMs });
 
-const answer =
+const respond =
   (status: number, body: object, headers: Record<string, string> = {}): Handler =>
   (_request, response) =>
     response.writeHead(status, { 'content-type': 'application/json', ...headers }).end(JSON.stringify(body));
 
-const refuse = (code: string): Handler => answer(503, { error: { code, message: code, hint: 'wait', retry: 'after' } });
-const NOBODY = '127.0.0.1:9';
+const refuse = (code: string): Handler =>
+  respond(503, { error: { code, message: code, hint: 'wait', retry: 'after' } });
+const CLOSED_PORT = '127.0.0.1:9';
 
 describe('reads', () => {
-  it('asks the next server where one does not answer, and remembers which did', async () => {
-    let asked = 0;
+  it('fails over to the next server and tries the working one first next time', async () => {
+    let requests = 0;
     const good = await serve((request, response) => {
-      asked += 1;
-      answer(200, { n: asked, auth: request.headers.authorization }, { etag: '"17"' })(request, response);
+      requests += 1;
+      respond(200, { n: requests, auth: request.headers.authorization }, { etag: '"17"' })(request, response);
     });
     let failures = 0;
     const broken = await serve((request) => {
       failures += 1;
       request.socket.destroy();
     });
-    const api = client([NOBODY, broken, good]);
+    const api = client([CLOSED_PORT, broken, good]);
     const first = await api.call<{ auth: string }>({ path: '/v1/config' });
     expect(first.revision).toBe('17');
     expect(first.body.auth).toBe('Bearer secret');
@@ -58,88 +59,88 @@ describe('reads', () => {
     expect(failures).toBe(1);
   });
 
-  it('says which servers it tried', async () => {
-    const error = await client([NOBODY])
+  it('lists the servers it tried when none is reachable', async () => {
+    const error = await client([CLOSED_PORT])
       .get('/v1/status')
-      .catch((fault: unknown) => fault);
+      .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(UnreachableError);
-    expect((error as Error).message).toContain(NOBODY);
+    expect((error as Error).message).toContain(CLOSED_PORT);
   });
 });
 
 describe('writes', () => {
   const write = { method: 'PATCH', path: '/v1/pools/api/backends/b1', body: { weight: 1 } };
 
-  it('goes to another server where one has no quorum', async () => {
-    const alone = await serve(refuse('NO_QUORUM'));
-    const good = await serve(answer(200, { revision: 5 }));
-    expect((await client([alone, good]).call<{ revision: number }>(write)).body.revision).toBe(5);
+  it('sends a write to the next server if the first has no quorum', async () => {
+    const isolated = await serve(refuse('NO_QUORUM'));
+    const good = await serve(respond(200, { revision: 5 }));
+    expect((await client([isolated, good]).call<{ revision: number }>(write)).body.revision).toBe(5);
   });
 
-  it('waits for a leader', async () => {
-    let asked = 0;
+  it('retries a write until a leader is elected', async () => {
+    let requests = 0;
     const electing = await serve((request, response) => {
-      asked += 1;
-      (asked < 3 ? refuse('NO_LEADER') : answer(200, { revision: 6 }))(request, response);
+      requests += 1;
+      (requests < 3 ? refuse('NO_LEADER') : respond(200, { revision: 6 }))(request, response);
     });
     expect((await client([electing], 5_000).call<{ revision: number }>(write)).body.revision).toBe(6);
-    expect(asked).toBe(3);
+    expect(requests).toBe(3);
   });
 
-  it('gives up with the words of the API', async () => {
-    const alone = await serve(refuse('NO_QUORUM'));
-    const error = await client([alone])
+  it('throws the last API error when it gives up', async () => {
+    const isolated = await serve(refuse('NO_QUORUM'));
+    const error = await client([isolated])
       .call(write)
-      .catch((fault: unknown) => fault);
+      .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(ApiError);
     expect(error).toMatchObject({ code: 'NO_QUORUM', status: 503, hint: 'wait' });
   });
 
-  it('is not repeated where it may have arrived', async () => {
+  it('does not retry a write that may have reached the server', async () => {
     let second = 0;
-    const breaksOff = await serve((request) => request.socket.destroy());
+    const disconnecting = await serve((request) => request.socket.destroy());
     const other = await serve((request, response) => {
       second += 1;
-      answer(200, { revision: 7 })(request, response);
+      respond(200, { revision: 7 })(request, response);
     });
-    const error = await client([breaksOff, other], 1_000)
+    const error = await client([disconnecting, other], 1_000)
       .call(write)
-      .catch((fault: unknown) => fault);
+      .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(UnknownOutcomeError);
-    expect((error as Error).message).toContain('may have been made');
+    expect((error as Error).message).toContain('may have been applied');
     expect(second).toBe(0);
   });
 
-  it('is not sent to a stranger, whose answer would pass for success', async () => {
+  it('does not send a write to a server that is not a Flotilla node', async () => {
     const changes: string[] = [];
-    const stranger = await listen((request, response) => {
+    const unrelated = await listen((request, response) => {
       if (request.method !== 'GET') changes.push(request.url ?? '');
-      answer(200, { backend: 'b1', path: request.url })(request, response);
+      respond(200, { backend: 'b1', path: request.url })(request, response);
     });
-    await expect(client([stranger]).call(write)).rejects.toThrow(`${stranger}: is not the API of a Flotilla node`);
-    const good = await serve(answer(200, { revision: 8 }));
-    expect((await client([stranger, good]).call<{ revision: number }>(write)).body.revision).toBe(8);
+    await expect(client([unrelated]).call(write)).rejects.toThrow(`${unrelated}: is not the API of a Flotilla node`);
+    const good = await serve(respond(200, { revision: 8 }));
+    expect((await client([unrelated, good]).call<{ revision: number }>(write)).body.revision).toBe(8);
     expect(changes).toEqual([]);
   });
 
-  it('says where TLS is spoken to one that does not', async () => {
-    const plain = await serve(answer(200, { revision: 9 }));
+  it('reports an https URL that points to a plain HTTP server', async () => {
+    const plain = await serve(respond(200, { revision: 9 }));
     await expect(client([`https://${plain}`]).call(write)).rejects.toThrow('does not use TLS; try http://');
   });
 });
 
-it('reads server-sent events across chunk borders', async () => {
+it('parses server-sent events that span chunk boundaries', async () => {
   const parts = ['id: 1\nevent: config\nda', 'ta: {"a":1}\n\n: comment\n\nid: 2\ndata: x\n', '\nid: 3\n: idle\n\n'];
-  const asked: unknown[] = [];
+  const requests: unknown[] = [];
   const server = await serve((request, response) => {
-    asked.push(request.headers['last-event-id']);
+    requests.push(request.headers['last-event-id']);
     response.writeHead(200, { 'content-type': 'text/event-stream' });
     for (const part of parts) response.write(part);
     response.end();
   });
   const { signal } = new AbortController();
   const events = await Array.fromAsync(client([server]).events('/v1/watch', signal, '0.1.ab'));
-  expect(asked).toContain('0.1.ab');
+  expect(requests).toContain('0.1.ab');
   expect(events).toEqual([
     { id: '1', event: 'config', data: '{"a":1}' },
     { id: '2', event: 'message', data: 'x' },
@@ -147,7 +148,7 @@ it('reads server-sent events across chunk borders', async () => {
   ]);
 });
 
-it('understands addresses and refuses what is none', () => {
+it('parses server addresses and rejects invalid ones', () => {
   expect(parseServers('h:1, https://x:2 ').map((url) => url.origin)).toEqual(['http://h:1', 'https://x:2']);
   expect(() => parseServers('ftp://x')).toThrow('ftp://x');
   expect(() => parseServers(' , ')).toThrow('at least one server');

@@ -1,48 +1,48 @@
 /**
- * A client of the API with the rights of any other: several servers with failover between them, and patience while an
- * election is under way. A write is repeated only if it certainly changed nothing, or if the caller says that this is safe.
+ * An API client that fails over between servers and retries during leader elections. A write is retried only if it
+ * cannot have taken effect, or if the caller marks it as safe to repeat.
  */
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
-  ANSWER_TIMEOUT_MS,
+  RESPONSE_TIMEOUT_MS,
   DOCUMENT_CHARS_PER_MS,
-  INTRODUCTION_TIMEOUT_MS,
+  VERIFY_TIMEOUT_MS,
   RETRY_FOR_DEFAULT_MS,
   RETRY_PAUSE_MS,
 } from '../limits.ts';
 import { exchange, ExchangeError, open } from './exchange.ts';
-import type { ExchangeAnswer, ExchangeRequest } from './exchange.ts';
+import type { ExchangeResponse, ExchangeRequest } from './exchange.ts';
 
 export interface ApiClientOptions {
   readonly servers: readonly URL[];
   readonly token?: string | null;
   readonly ca?: string | null;
-  /** How long to go on asking while nobody answers or there is no leader; 0: ask each server once. */
+  /** How long to retry while no server is reachable or there is no leader. With 0, each server is tried once. */
   readonly retryForMs?: number;
 }
 
 export interface ApiCall {
   readonly method?: string;
   readonly path: string;
-  /** Sent as JSON. */
+  /** Request body to serialize as JSON. */
   readonly body?: unknown;
-  /** Sent as it is. */
+  /** Request body in YAML, sent unchanged. */
   readonly yaml?: string;
   /** Revision for If-Match. */
   readonly ifMatch?: string;
-  /** Shorter patience than that of the client. */
+  /** Lowers the client's `retryForMs` for this call. */
   readonly retryForMs?: number;
-  /** For a write that is safe to repeat: without a definite response within this time, the next server is asked. */
+  /** Marks a write as safe to repeat. If there is no definite response within this time, the next server is tried. */
   readonly repeatAfterMs?: number;
 }
 
-export interface ApiAnswer<T> {
+export interface ApiResponse<T> {
   readonly status: number;
   readonly body: T;
-  /** Revision from ETag, without quotes; null where there is none. */
+  /** The revision from the ETag header, without quotes, or null if the header is missing. */
   readonly revision: string | null;
-  /** Age of what a node said without asking others; null where it does not say. */
+  /** Staleness of a local read, or null if the node does not report it. */
   readonly staleMs: number | null;
   readonly server: string;
 }
@@ -53,7 +53,7 @@ export interface ServerEvent {
   readonly id: string;
 }
 
-/** What the API refused, in its words. */
+/** An error response from the API. */
 export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
@@ -61,40 +61,40 @@ export class ApiError extends Error {
   readonly details: readonly { readonly path: string; readonly message: string }[];
 
   constructor(status: number, text: string) {
-    const error = errorIn(text);
+    const error = parseError(text);
     super(String(error.message ?? `HTTP ${status}`));
     this.name = 'ApiError';
     this.status = status;
     this.code = String(error.code ?? `HTTP_${status}`);
     this.hint = String(error.hint ?? '');
     this.details = Array.isArray(error.details)
-      ? error.details.map((one) => ({ path: String(one?.path ?? ''), message: String(one?.message ?? '') }))
+      ? error.details.map((detail) => ({ path: String(detail?.path ?? ''), message: String(detail?.message ?? '') }))
       : [];
   }
 }
 
-/** No server could be asked. */
+/** None of the servers could be reached. */
 export class UnreachableError extends Error {
-  constructor(faults: readonly string[]) {
-    super(`no server responds:\n${[...new Set(faults)].map((fault) => `  ${fault}`).join('\n')}`);
+  constructor(errors: readonly string[]) {
+    super(`no server is reachable:\n${[...new Set(errors)].map((message) => `  ${message}`).join('\n')}`);
     this.name = 'UnreachableError';
   }
 }
 
-/** A change was sent, and no answer came. */
+/** A write was sent but no response arrived, so it may or may not have taken effect. */
 export class UnknownOutcomeError extends Error {
-  constructor(fault: string) {
-    super(`${fault}; the change may have been made: check before you repeat it`);
+  constructor(message: string) {
+    super(`${message}; the change may have been applied, so check before you retry`);
     this.name = 'UnknownOutcomeError';
   }
 }
 
 export class ApiClient {
   readonly #options: ApiClientOptions;
-  /** The server that answered last is asked first. */
+  /** Servers in the order to try them. The one that responded last comes first. */
   #servers: readonly URL[];
-  /** Those that are known to be nodes. */
-  readonly #introduced = new Set<URL>();
+  /** Servers that have been verified to be Flotilla nodes. */
+  readonly #verified = new Set<URL>();
 
   constructor(options: ApiClientOptions) {
     this.#options = options;
@@ -105,44 +105,44 @@ export class ApiClient {
     return (await this.call<T>({ path })).body;
   }
 
-  /** One round over the servers, no patience: for what is asked again soon anyway. */
+  /** Tries each server once, without retries. For callers that poll anyway. */
   async once<T>(path: string): Promise<T> {
-    const outcome = await this.#round({ path });
+    const outcome = await this.#tryServers({ path });
     if ('failure' in outcome) throw outcome.failure;
-    return toAnswer<T>(outcome.answer, outcome.server).body;
+    return toResponse<T>(outcome.response, outcome.server).body;
   }
 
-  /** An answer that is not JSON. */
+  /** Fetches a plain text response. Tries each server once. */
   async text(path: string): Promise<string> {
-    const outcome = await this.#round({ path });
+    const outcome = await this.#tryServers({ path });
     if ('failure' in outcome) throw outcome.failure;
-    if (outcome.answer.status !== 200) throw new ApiError(outcome.answer.status, outcome.answer.text);
-    return outcome.answer.text;
+    if (outcome.response.status !== 200) throw new ApiError(outcome.response.status, outcome.response.text);
+    return outcome.response.text;
   }
 
-  /** Throws {@link ApiError} for any answer that is not 2xx, {@link UnreachableError} where there is none. */
-  async call<T>(call: ApiCall): Promise<ApiAnswer<T>> {
+  /** Throws {@link ApiError} if the status is not 2xx, and {@link UnreachableError} if no server responds. */
+  async call<T>(call: ApiCall): Promise<ApiResponse<T>> {
     const { retryForMs = RETRY_FOR_DEFAULT_MS } = this.#options;
     const deadlineMs = performance.now() + Math.min(retryForMs, call.retryForMs ?? Infinity);
     for (;;) {
-      const outcome = await this.#round(call);
-      if ('answer' in outcome) return toAnswer<T>(outcome.answer, outcome.server);
+      const outcome = await this.#tryServers(call);
+      if ('response' in outcome) return toResponse<T>(outcome.response, outcome.server);
       if (performance.now() + RETRY_PAUSE_MS > deadlineMs) throw outcome.failure;
       await sleep(RETRY_PAUSE_MS);
     }
   }
 
   /**
-   * Server-sent events of one server, after the one with `lastId` where it is given; ends with the connection. Where `data` is empty,
-   * the server only told the id to come back with.
+   * Streams server-sent events from the first reachable server until the connection ends, resuming after `lastId` if
+   * given. An event with empty `data` only carries a new id to resume from.
    */
   async *events(path: string, signal: AbortSignal, lastId?: string): AsyncGenerator<ServerEvent> {
     const headers = { accept: 'text/event-stream', ...(lastId === undefined ? {} : { 'last-event-id': lastId }) };
-    const faults: string[] = [];
+    const errors: string[] = [];
     for (const server of this.#servers) {
       let incoming: IncomingMessage;
       try {
-        await this.#introduce(server);
+        await this.#verifyNode(server);
         incoming = await open(server, this.#request({ path }, headers), signal);
         if (incoming.statusCode !== 200) {
           const chunks = await incoming.toArray();
@@ -151,61 +151,61 @@ export class ApiClient {
       } catch (error) {
         if (signal.aborted) return;
         if (!(error instanceof ExchangeError)) throw error;
-        faults.push(error.message);
+        errors.push(error.message);
         continue;
       }
       try {
         yield* parseEvents(incoming.setEncoding('utf8') as AsyncIterable<string>);
       } catch {
-        // A connection that breaks is the end of what it told, as one that is closed.
+        // A broken connection ends the stream just like a clean close.
       }
       return;
     }
-    throw new UnreachableError(faults);
+    throw new UnreachableError(errors);
   }
 
-  /** Asks one server after the other until one gives an answer that another could not better. */
-  async #round(call: ApiCall): Promise<{ answer: ExchangeAnswer; server: URL } | { failure: Error }> {
-    const faults: string[] = [];
+  /** Tries the servers in order until one returns a definite response. */
+  async #tryServers(call: ApiCall): Promise<{ response: ExchangeResponse; server: URL } | { failure: Error }> {
+    const errors: string[] = [];
     const isRepeatable = call.repeatAfterMs !== undefined;
-    let refusal: ApiError | null = null;
+    let apiError: ApiError | null = null;
     for (const server of this.#servers) {
       try {
-        await this.#introduce(server);
-        const answer = await exchange(server, this.#request(call), call.repeatAfterMs ?? timeoutMs(call));
-        if (!isPassing(answer) && !(isRepeatable && answer.status === 504)) {
+        await this.#verifyNode(server);
+        const response = await exchange(server, this.#request(call), call.repeatAfterMs ?? timeoutMs(call));
+        if (!isRetryable(response) && !(isRepeatable && response.status === 504)) {
           this.#servers = [server, ...this.#options.servers.filter((other) => other !== server)];
-          return { answer, server };
+          return { response, server };
         }
-        refusal = new ApiError(answer.status, answer.text);
+        apiError = new ApiError(response.status, response.text);
       } catch (error) {
         if (!(error instanceof ExchangeError)) throw error;
         if (error.wasSent && (call.method ?? 'GET') !== 'GET' && !isRepeatable) {
           throw new UnknownOutcomeError(error.message);
         }
-        faults.push(error.message);
+        errors.push(error.message);
       }
     }
-    return { failure: refusal ?? new UnreachableError(faults) };
+    return { failure: apiError ?? new UnreachableError(errors) };
   }
 
   /**
-   * Whoever is asked for the first time is asked whether it is a node: a listener or a stranger answers too, and what it says to
-   * a change would pass for success. A node that stands still is passed over before anything was sent to it.
+   * Checks once per server that it is a Flotilla node. A proxy listener or an unrelated server could also return 200
+   * for a write, which would look like success. The check also skips a hung node before a write is sent to it.
    */
-  async #introduce(server: URL): Promise<void> {
-    if (this.#introduced.has(server)) return;
+  async #verifyNode(server: URL): Promise<void> {
+    if (this.#verified.has(server)) return;
     const headers = { accept: 'application/json' };
     const request = { method: 'GET', path: '/live', headers, body: null, ca: this.#options.ca ?? null };
-    const { text } = await exchange(server, request, INTRODUCTION_TIMEOUT_MS).catch((error: unknown) => {
+    const { text } = await exchange(server, request, VERIFY_TIMEOUT_MS).catch((error: unknown) => {
       throw error instanceof ExchangeError ? new ExchangeError(error.message, false) : error;
     });
     if (!isNode(text)) throw new ExchangeError(`${server.host}: is not the API of a Flotilla node`, false);
-    this.#introduced.add(server);
+    this.#verified.add(server);
   }
 
-  #request(call: ApiCall, more: Record<string, string> = {}): ExchangeRequest {
-    const headers: Record<string, string> = { accept: 'application/json', ...more };
+  #request(call: ApiCall, extraHeaders: Record<string, string> = {}): ExchangeRequest {
+    const headers: Record<string, string> = { accept: 'application/json', ...extraHeaders };
     if (this.#options.token) headers.authorization = `Bearer ${this.#options.token}`;
     if (call.ifMatch !== undefined) headers['if-match'] = `"${call.ifMatch}"`;
     if (call.yaml !== undefined) headers['content-type'] = 'application/yaml';
@@ -215,27 +215,28 @@ export class ApiClient {
   }
 }
 
-/** The server may check each of thousands of certificates. */
-const timeoutMs = ({ yaml = '' }: ApiCall): number => ANSWER_TIMEOUT_MS + yaml.length / DOCUMENT_CHARS_PER_MS;
+/** Large documents get a longer timeout, because the server may have to check thousands of certificates. */
+const timeoutMs = ({ yaml = '' }: ApiCall): number => RESPONSE_TIMEOUT_MS + yaml.length / DOCUMENT_CHARS_PER_MS;
 
-/** 503 by the contract means that nothing was changed: another server, or the same one later, may do better. */
-const isPassing = (answer: ExchangeAnswer): boolean => answer.status === 503 && errorIn(answer.text).code !== undefined;
+/** A 503 from the API guarantees that nothing changed, so the request can be retried on any server. */
+const isRetryable = (response: ExchangeResponse): boolean =>
+  response.status === 503 && parseError(response.text).code !== undefined;
 
-function toAnswer<T>(answer: ExchangeAnswer, server: URL): ApiAnswer<T> {
-  if (answer.status < 200 || answer.status > 299) throw new ApiError(answer.status, answer.text);
-  const { etag, 'x-flotilla-stale-ms': stale } = answer.headers;
+function toResponse<T>(response: ExchangeResponse, server: URL): ApiResponse<T> {
+  if (response.status < 200 || response.status > 299) throw new ApiError(response.status, response.text);
+  const { etag, 'x-flotilla-stale-ms': stale } = response.headers;
   return {
-    status: answer.status,
-    body: (answer.text === '' ? {} : JSON.parse(answer.text)) as T,
+    status: response.status,
+    body: (response.text === '' ? {} : JSON.parse(response.text)) as T,
     staleMs: stale === undefined || stale === '' ? null : Number(stale),
     revision: etag === undefined ? null : etag.replace(/^W\//, '').replaceAll('"', ''),
     server: server.host,
   };
 }
 
-/** What `GET /live` of a node says, or a refusal in the words of the API. */
+/** Returns true if the text is a node's response to `GET /live`, or an error in the API's format. */
 function isNode(text: string): boolean {
-  if (errorIn(text).code !== undefined) return true;
+  if (parseError(text).code !== undefined) return true;
   try {
     return (JSON.parse(text) as { live?: unknown } | null)?.live === true;
   } catch {
@@ -250,7 +251,7 @@ interface ErrorBody {
   readonly details?: readonly { readonly path: string; readonly message: string }[];
 }
 
-function errorIn(text: string): ErrorBody {
+function parseError(text: string): ErrorBody {
   try {
     return (JSON.parse(text) as { error?: ErrorBody } | null)?.error ?? {};
   } catch {

@@ -1,30 +1,30 @@
 /**
- * One HTTP exchange with one server. Tells failures before the request could have arrived from later ones, because only
- * the former may be repeated elsewhere without a thought.
+ * Sends one HTTP request to one server. Errors record whether the request may have reached the server, which decides
+ * whether it is safe to retry.
  */
 import { request as requestHttp } from 'node:http';
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
-import { ANSWER_TIMEOUT_MS, CONNECT_TIMEOUT_MS } from '../limits.ts';
+import { RESPONSE_TIMEOUT_MS, CONNECT_TIMEOUT_MS } from '../limits.ts';
 
 export interface ExchangeRequest {
   readonly method: string;
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
-  /** PEM of the CA to trust for https; null: the system's. */
+  /** PEM certificate of the CA to trust for HTTPS, or null to use the system's trust store. */
   readonly ca: string | null;
 }
 
-export interface ExchangeAnswer {
+export interface ExchangeResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly text: string;
 }
 
-/** The server could not be asked, or did not answer. */
+/** The connection failed, or the server did not send a complete response. */
 export class ExchangeError extends Error {
-  /** False: the request never left. */
+  /** False if the request cannot have reached the server. */
   readonly wasSent: boolean;
 
   constructor(message: string, wasSent: boolean) {
@@ -34,15 +34,15 @@ export class ExchangeError extends Error {
   }
 }
 
-/** Resolves with the answer when its head is there; the body is still to be read. */
+/** Resolves as soon as the response headers arrive. The caller must read the body. */
 export function open(
   server: URL,
   request: ExchangeRequest,
   signal?: AbortSignal,
-  timeoutMs = ANSWER_TIMEOUT_MS,
+  timeoutMs = RESPONSE_TIMEOUT_MS,
 ): Promise<IncomingMessage> {
   const send = server.protocol === 'https:' ? requestHttps : requestHttp;
-  return new Promise((settle, reject) => {
+  return new Promise((resolve, reject) => {
     let connected = false;
     const outgoing = send(new URL(request.path, server), {
       method: request.method,
@@ -65,14 +65,14 @@ export function open(
     outgoing.on('timeout', () => outgoing.destroy(new Error('response timed out')));
     outgoing.on('error', (error) => {
       clearTimeout(limit);
-      reject(new ExchangeError(`${server.host}: ${wordsOf(error, server.protocol)}`, connected));
+      reject(new ExchangeError(`${server.host}: ${describeError(error, server.protocol)}`, connected));
     });
-    outgoing.on('response', settle);
+    outgoing.on('response', resolve);
     outgoing.end(request.body ?? undefined);
   });
 }
 
-/** Of OpenSSL, where nobody who is trusted signed a certificate. */
+/** OpenSSL error codes for a certificate that no trusted CA has signed. */
 const UNTRUSTED_CODES = [
   'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
   'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
@@ -80,8 +80,8 @@ const UNTRUSTED_CODES = [
   'DEPTH_ZERO_SELF_SIGNED_CERT',
 ];
 
-/** Who speaks TLS to one that does not, or the other way round, is told so instead of what the library makes of it. */
-function wordsOf(error: NodeJS.ErrnoException, protocol: string): string {
+/** Translates common TLS errors, such as the wrong URL scheme, into actionable messages. */
+function describeError(error: NodeJS.ErrnoException, protocol: string): string {
   const code = error.code ?? '';
   if (protocol === 'https:' && code === 'EPROTO') return 'does not use TLS; try http:// instead of https://';
   if (protocol === 'http:' && (code === 'ECONNRESET' || code.startsWith('HPE_')))
@@ -90,12 +90,12 @@ function wordsOf(error: NodeJS.ErrnoException, protocol: string): string {
   return error.message || code;
 }
 
-/** `timeoutMs`: the longest silence. */
+/** Sends the request and reads the whole response. `timeoutMs` is an idle timeout. */
 export async function exchange(
   server: URL,
   request: ExchangeRequest,
-  timeoutMs = ANSWER_TIMEOUT_MS,
-): Promise<ExchangeAnswer> {
+  timeoutMs = RESPONSE_TIMEOUT_MS,
+): Promise<ExchangeResponse> {
   const incoming = await open(server, request, undefined, timeoutMs);
   try {
     const chunks: Buffer[] = [];

@@ -1,11 +1,9 @@
-/**
- * The addresses that `--server` may give: `host:port` or a URL, several with commas.
- */
+/** Parses the value of `--server`: a comma-separated list of `host:port` pairs or URLs. */
 
-/** Where a node alone and the nodes of the demo and of compose listen. */
+/** The API addresses of a standalone node and of the demo and Compose clusters. */
 export const DEFAULT_SERVERS = '127.0.0.1:7400,127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403';
 
-/** Throws a plain Error where one of them cannot be understood. */
+/** Throws if the list is empty or contains an invalid address. */
 export function parseServers(text: string): URL[] {
   const servers = text
     .split(',')

@@ -1,6 +1,4 @@
-/**
- * What all commands that talk with a cluster share: their options, the client, the way results are shown.
- */
+/** Options, client setup and output helpers shared by all commands that call the API. */
 import { X509Certificate } from 'node:crypto';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
@@ -24,11 +22,11 @@ interface ApiOptions {
 
 export interface ApiContext {
   readonly client: ApiClient;
-  /** Of one node alone, by the address that the cluster knows of its API. */
+  /** Returns a client that talks only to the node with the given API address. */
   readonly clientOf: (api: string) => ApiClient;
   readonly servers: readonly URL[];
   readonly format: OutputFormat;
-  /** How long to go on asking while nobody answers. */
+  /** How long to retry while no server is reachable. */
   readonly retryForMs: number;
 }
 
@@ -37,13 +35,13 @@ export function apiCommand(name: string, description: string): Command {
   return new Command(name)
     .description(description)
     .addOption(
-      new Option('-s, --server <list>', 'API addresses; tried in order')
+      new Option('-s, --server <list>', 'comma-separated API addresses, tried in order')
         .env('FLOTILLA_SERVER')
         .default(parseServers(DEFAULT_SERVERS), DEFAULT_SERVERS)
         .argParser(serversOrUsage),
     )
     .addOption(
-      new Option('-t, --token <token>', 'API token; safer in the environment, where other users cannot see it').env(
+      new Option('-t, --token <token>', 'API token; prefer the environment variable, which other users cannot see').env(
         'FLOTILLA_TOKEN',
       ),
     )
@@ -56,11 +54,11 @@ export function apiCommand(name: string, description: string): Command {
     );
 }
 
-/** The client and the format that the options of this invocation ask for. */
+/** Creates the API client and output settings from the command's options. */
 export function apiContext(command: Command): ApiContext {
   const options = command.opts<ApiOptions>();
   const { server: servers, token = null, retryFor: retryForMs } = options;
-  // Not by an argument parser: commander repeats what it refuses, and this is a secret.
+  // Not checked in an argument parser, because commander would print the rejected token.
   if (token !== null && !/^[\x21-\x7e]*$/.test(token))
     throw new CliError(
       EXIT.usage,
@@ -76,9 +74,9 @@ export function apiContext(command: Command): ApiContext {
 
 function readCa(file: string): string {
   try {
-    // Between certificates there may be remarks in any code page.
+    // No encoding check: comments between the certificates may use any encoding.
     const { text } = readTextFile(file);
-    // What holds no certificate would trust nobody, without a word.
+    // Fail early. TLS would silently accept a file without certificates and then trust no server.
     void new X509Certificate(text);
     return text;
   } catch (error) {
@@ -91,17 +89,17 @@ export function wholeNumber(text: string): number {
   return Number(text);
 }
 
-/** How far a change must have come before the command ends. */
+/** The `--wait` option: how far a change must propagate before the command returns. */
 export function waitOption(): Option {
   return new Option(
-    '--wait <what>',
+    '--wait <stage>',
     'wait until the change is committed, active on one node (applied), or active on all nodes (all)',
   )
     .choices(['commit', 'applied', 'all'])
     .default('all');
 }
 
-/** Parses a whole number of a range. */
+/** Returns a parser for an integer between `min` and `max`, inclusive. */
 export function numberBetween(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = wholeNumber(text);
@@ -123,12 +121,12 @@ export function show(text: string): void {
   writeOut(`${text}\n`);
 }
 
-/** Writes what a change came to: a sentence for people, the answer of the API for programs. */
+/** Prints the outcome of a command: `sentence` in table format, `value` in JSON or YAML. */
 export function showDone(format: OutputFormat, sentence: string, value: unknown): void {
   show(format === 'table' ? sentence : renderValue(format, value));
 }
 
-/** One of several steps of a command: a line for people; a line of JSON, or a document of YAML, for programs. */
+/** Prints one step of a multi-step command: as a sentence, a line of JSON or a YAML document. */
 export function showStep(format: OutputFormat, sentence: string, value: unknown): void {
   if (format === 'table') show(sentence);
   else show(format === 'json' ? jsonText(value) : `---\n${renderValue(format, value)}`);

@@ -1,6 +1,6 @@
 /**
- * `apply` and `diff`: a configuration from a file. What others have changed since the file was saved is shown, and not undone
- * unless somebody wants that.
+ * The `apply` and `diff` commands. Changes made in the cluster since the file was saved are shown, and are reverted
+ * only on request.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
@@ -10,7 +10,7 @@ import { examples, FLOTILLA } from '../invocation.ts';
 import { type ApiClient, ApiError } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
 import { readDocument } from '../document/document-file.ts';
-import type { HistoryItem, Others } from '../document/others.ts';
+import type { HistoryItem, ConcurrentChanges } from '../document/concurrent-changes.ts';
 import { originOf, renewOrigin } from '../document/revision-line.ts';
 import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../limits.ts';
 import type { ConfigDiff } from '../output/diff.ts';
@@ -20,12 +20,12 @@ import { colors, oneLine, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show, showDone, waitOption } from './api-command.ts';
 import { confirm } from './confirm.ts';
 
-export interface Written {
+export interface WriteResult {
   readonly revision: number | string;
   readonly diff?: ConfigDiff;
   /** Only in a dry run: the paths that keep their current value, although the document differs. */
   readonly kept?: readonly string[];
-  /** Of a dry run: allowed, but worth a look. */
+  /** Only in a dry run: settings that are valid but probably unintended. */
   readonly warnings?: readonly { readonly path: string; readonly message: string }[];
 }
 
@@ -39,19 +39,19 @@ interface ApplyOptions {
   readonly wait: string;
 }
 
-/** The query by which the server keeps renewed certificates and the states of backends. */
-async function keepQuery(client: ApiClient, text: string, others: Others | null): Promise<string> {
-  const { findBase } = await import('../document/others.ts');
+/** Returns the query parameters that make the server keep renewed certificates and backend states. */
+async function keepQuery(client: ApiClient, text: string, others: ConcurrentChanges | null): Promise<string> {
+  const { findBase } = await import('../document/concurrent-changes.ts');
   // A merged document has the current values, except where the file changes them.
   if (others?.merged) return '';
   const base = await findBase(client, text);
   return `&keep=certificates,states${base === null ? '' : `&base=${base}`}`;
 }
 
-/** What a document would change, found by the cluster itself; nothing is changed. */
-async function dryRun(client: ApiClient, yaml: string, query: string): Promise<Dry> {
+/** Asks the cluster what the document would change, without applying it. */
+async function dryRun(client: ApiClient, yaml: string, query: string): Promise<DryRunResult> {
   const call = { method: 'PUT', path: `/v1/config?dryRun=true${query}`, yaml };
-  const answer = await client.call<Written>(call).catch((error: unknown) => {
+  const response = await client.call<WriteResult>(call).catch((error: unknown) => {
     const isTooOld =
       error instanceof ApiError &&
       error.code === 'BAD_REQUEST' &&
@@ -59,48 +59,52 @@ async function dryRun(client: ApiClient, yaml: string, query: string): Promise<D
     if (!isTooOld || !query.includes('&keep=')) throw error;
     return null;
   });
-  if (answer === null) {
-    remark('This node runs an older version, which also replaces renewed certificates and the states of backends.');
+  if (response === null) {
+    remark('This node runs an older version, which also replaces renewed certificates and backend states.');
     return dryRun(client, yaml, query.replace(/&keep=.*/, ''));
   }
-  const { kept = [] } = answer.body;
+  const { kept = [] } = response.body;
   if (kept.length > 0)
-    remark(`Kept as they are now (to replace them too, add --exact):\n${kept.map((path) => `  ${path}`).join('\n')}`);
-  for (const { path, message } of answer.body.warnings ?? []) remark(oneLine(`warning: ${path}: ${message}`));
+    remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
+  for (const { path, message } of response.body.warnings ?? []) remark(oneLine(`warning: ${path}: ${message}`));
   const { renderDiff } = await import('../output/diff.ts');
-  return { changes: renderDiff(answer.body.diff), body: answer.body, revision: String(answer.body.revision), query };
+  return {
+    changes: renderDiff(response.body.diff),
+    body: response.body,
+    revision: String(response.body.revision),
+    query,
+  };
 }
 
-interface Dry {
-  /** '' where nothing differs. */
+interface DryRunResult {
+  /** The rendered diff, or '' if nothing changes. */
   readonly changes: string;
-  readonly body: Written;
+  readonly body: WriteResult;
   readonly revision: string;
-  /** As the server has accepted it. */
+  /** The query parameters that the server accepted. */
   readonly query: string;
 }
 
 export function applyCommand(): Command {
-  return apiCommand('apply', 'Replace the configuration; shows the changes and asks first')
-    .argument('<file>', 'YAML or JSON file; - for standard input')
+  return apiCommand('apply', 'Replace the configuration with a file, after showing the changes')
+    .argument('<file>', 'YAML or JSON file, or - for standard input')
     .option('-y, --yes', 'do not ask for confirmation')
-    .option('--dry-run', 'only show the changes')
-    .option(
-      '--merge',
-      'keep what others have changed since the file was saved; where both changed a field, the file wins',
+    .option('--dry-run', 'show the changes without applying them')
+    .option('--merge', 'keep changes made in the cluster since the file was saved; the file wins conflicts')
+    .addOption(
+      new Option('--overwrite', 'discard changes made in the cluster since the file was saved').conflicts('merge'),
     )
-    .addOption(new Option('--overwrite', 'undo what others have changed since the file was saved').conflicts('merge'))
-    .option('--exact', 'also replace renewed certificates, and which backends are drained or in maintenance')
-    .option('--force', 'apply it even if a port is in use on a node, or steering.bgp names a node that has not joined')
+    .option('--exact', 'also replace renewed certificates and backend states (draining, maintenance)')
+    .option('--force', 'apply even if a port is in use on a node, or steering.bgp names a node that has not joined')
     .addOption(waitOption())
     .action(async (file: string, options: ApplyOptions, command: Command) => {
       const { client, format } = apiContext(command);
       const text = readDocument(file);
-      const { findOthers } = await import('../document/others.ts');
-      const others = options.overwrite === true ? null : await findOthers(client, text);
-      // For programs it is in the answer; whoever is asked wants to see it before.
-      const tell = format === 'table' ? show : remark;
-      if (others !== null) await tellOthers(others, tell);
+      const { findConcurrentChanges } = await import('../document/concurrent-changes.ts');
+      const others = options.overwrite === true ? null : await findConcurrentChanges(client, text);
+      // Keep stdout clean for JSON and YAML. A user who is prompted still sees the changes on stderr.
+      const print = format === 'table' ? show : remark;
+      if (others !== null) await printConcurrentChanges(others, print);
       const yaml = others?.merged ?? text;
       const forceQuery = options.force === true ? '&force=true' : '';
       const keep = options.exact === true ? '' : await keepQuery(client, text, others);
@@ -108,35 +112,35 @@ export function applyCommand(): Command {
       // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;
       if (changes !== '' && (format === 'table' || options.yes !== true))
-        tell(others === null ? changes : `Changes of this file:\n${changes}`);
-      if (others !== null) refuseUnasked(file, others, options);
+        print(others === null ? changes : `Changes in this file:\n${changes}`);
+      if (others !== null) rejectUnconfirmedMerge(file, others, options);
       if (options.dryRun === true) return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', body);
       if (changes === '') {
-        if (isSame) await renew(client, file, text);
+        if (isSame) await updateRevisionComment(client, file, text);
         return showDone(format, 'no changes', body);
       }
       const question =
-        others === null ? 'Apply these changes?' : 'Apply the changes of this file, and keep those of others?';
+        others === null ? 'Apply these changes?' : 'Apply the changes in this file and keep the other changes?';
       if (options.yes !== true && !(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
-      // If-Match: what was shown is what is done, or nothing.
+      // If-Match ensures that exactly the previewed changes are applied, or none.
       const path = `/v1/config?wait=${encodeURIComponent(options.wait)}${query}`;
-      const written = await client.call<Written>({ method: 'PUT', path, yaml, ifMatch: revision });
+      const written = await client.call<WriteResult>({ method: 'PUT', path, yaml, ifMatch: revision });
       showDone(format, `revision ${written.body.revision}`, { ...written.body, diff: body.diff });
       if (options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);
-      if (isSame) return renew(client, file, text);
-      return remark(`${file} lacks the changes of others. Before you edit it again: ${FLOTILLA} get config > ${file}`);
+      if (isSame) return updateRevisionComment(client, file, text);
+      return remark(`${file} is now out of date. Before you edit it again, run: ${FLOTILLA} get config > ${file}`);
     })
     .addHelpText(
       'after',
       `${examples('apply cluster.yaml', 'apply --yes - < cluster.yaml')}
-A file from \`get config\` names its revision. If others have changed the configuration since, apply shows their changes
-and yours, and offers to keep both. With --yes it refuses, unless you add --merge or --overwrite.
-Renewed certificates and drained backends stay as they are now, unless you have edited them in the file or add --exact.
+A file saved with \`get config\` records its revision. If the configuration has changed since then, apply shows both
+sets of changes and offers to merge them. With --yes it fails instead, unless you add --merge or --overwrite.
+Renewed certificates and backend states keep their current values, unless you edit them in the file or add --exact.
 `,
     );
 }
 
-/** A configuration can be valid and serve nobody: at once, since the first health checks take a moment. */
+/** Warns about pools without a healthy backend. Waits briefly for the first health checks of the changed pools. */
 async function warnOfPoolsDown(client: ApiClient, diff: ConfigDiff | undefined): Promise<void> {
   const changed = new Set(
     diff?.changes.flatMap(({ path }) => (path.startsWith('pools.') ? [path.split('.')[1] ?? ''] : [])),
@@ -150,61 +154,65 @@ async function warnOfPoolsDown(client: ApiClient, diff: ConfigDiff | undefined):
     }
     for (const warning of await describePoolsDown(client, down)) remark(colors.yellow(oneLine(`warning: ${warning}`)));
   } catch (error) {
-    // The change is made, whatever happens to those who report.
-    remark(`cannot tell which backends are up: ${errorText(error)}`);
+    // The change is already applied, so a failed health query must not fail the command.
+    remark(`cannot read backend health: ${errorText(error)}`);
   }
 }
 
-async function tellOthers(
-  { revision, items, changed, conflicts }: Others,
-  tell: (text: string) => void,
+async function printConcurrentChanges(
+  { revision, items, changed, conflicts }: ConcurrentChanges,
+  print: (text: string) => void,
 ): Promise<void> {
   const authors = [...new Set(items.map(({ author }) => author || 'anonymous'))].reverse().map(oneLine).join(', ');
   if (changed === null) return;
   const { renderBetween } = await import('../output/diff.ts');
-  tell(`Changed since revision ${revision} by ${authors}:\n${renderBetween(changed.before, changed.after)}\n`);
+  print(`Changed since revision ${revision} by ${authors}:\n${renderBetween(changed.before, changed.after)}\n`);
   if (conflicts.length > 0)
-    tell(colors.bold(`Changed by both; the file wins:\n${conflicts.map((path) => `  ${path}`).join('\n')}\n`));
+    print(colors.bold(`Conflicts (the file wins):\n${conflicts.map((path) => `  ${path}`).join('\n')}\n`));
 }
 
-/** Nobody sees what is shown, or there is nothing to show. */
-function refuseUnasked(file: string, { revision, changed, conflicts }: Others, options: ApplyOptions): void {
+/** Throws if the file is out of date and either the user will not be prompted or the other changes are unknown. */
+function rejectUnconfirmedMerge(
+  file: string,
+  { revision, changed, conflicts }: ConcurrentChanges,
+  options: ApplyOptions,
+): void {
   if (options.dryRun === true || (changed !== null && (options.yes !== true || options.merge === true))) return;
   const message =
     changed === null
-      ? `${file} is from revision ${revision}, which is no longer stored: what has changed since is not known`
-      : `others have changed the configuration since revision ${revision}, from which ${file} is`;
-  const merging = changed === null ? '' : 'To keep their changes, add --merge. ';
+      ? `${file} is based on revision ${revision}, which is no longer stored, so later changes cannot be merged`
+      : `${file} is based on revision ${revision}, but the configuration has changed since then`;
+  const merging = changed === null ? '' : 'To keep those changes, add --merge. ';
   throw new FlotillaError('REVISION_MISMATCH', `${message}; nothing was changed`, {
-    details: conflicts.map((path) => ({ path, message: 'was changed by both' })),
-    hint: `${merging}To replace the configuration by the file, add --overwrite. A file that is always applied as a whole, as from version control, needs no revision: delete its first line.`,
+    details: conflicts.map((path) => ({ path, message: 'changed in both the file and the cluster' })),
+    hint: `${merging}To replace the configuration with the file, add --overwrite. If the file is the source of truth, for example in version control, delete the revision comment on its first line.`,
   });
 }
 
-/** What comes next is compared with the revision that the file now is. */
-async function renew(client: ApiClient, file: string, text: string): Promise<void> {
+/** Updates the revision comment in the file, so that the next `apply` compares against the current revision. */
+async function updateRevisionComment(client: ApiClient, file: string, text: string): Promise<void> {
   const origin = originOf(text);
   if (origin === null || file === '-') return;
   const { items } = await client.get<{ items: HistoryItem[] }>('/v1/config/history?limit=1');
   const [newest] = items;
   if (newest === undefined || newest.revision === origin.revision) return;
-  const fault = renewOrigin(file, text, newest);
-  if (fault !== null) remark(`${file} still names revision ${origin.revision}, not ${newest.revision}: ${fault}`);
+  const error = renewOrigin(file, text, newest);
+  if (error !== null) remark(`cannot update the revision comment in ${file} to ${newest.revision}: ${error}`);
 }
 
 export function diffCommand(): Command {
-  return apiCommand('diff', 'Show what apply would change; the exit code is 1 if there are changes')
-    .argument('<file>', 'YAML or JSON file; - for standard input')
+  return apiCommand('diff', 'Show what apply would change; exits with 1 if there are changes')
+    .argument('<file>', 'YAML or JSON file, or - for standard input')
     .action(async (file: string, _options, command: Command) => {
       const { client, format } = apiContext(command);
       const text = readDocument(file);
-      const { findOthers } = await import('../document/others.ts');
-      const others = await findOthers(client, text);
-      if (others !== null) await tellOthers(others, format === 'table' ? show : remark);
+      const { findConcurrentChanges } = await import('../document/concurrent-changes.ts');
+      const others = await findConcurrentChanges(client, text);
+      if (others !== null) await printConcurrentChanges(others, format === 'table' ? show : remark);
       const { changes, body } = await dryRun(client, others?.merged ?? text, await keepQuery(client, text, others));
       if (format !== 'table') show(renderValue(format, body.diff));
       if (changes === '') return;
-      if (format === 'table') show(others === null ? changes : `Changes of this file:\n${changes}`);
+      if (format === 'table') show(others === null ? changes : `Changes in this file:\n${changes}`);
       process.exitCode = EXIT.failure;
     })
     .addHelpText('after', examples('diff cluster.yaml'));

@@ -1,6 +1,6 @@
 /**
- * `flotilla backend-setup`: what a backend needs that the kernel engine sends connections to. It has the virtual addresses on its
- * loopback interface, so that it takes their packets and answers clients itself, and keeps that from its neighbours.
+ * `flotilla backend-setup`: prepares a backend for direct server return with the kernel engine. The backend gets the
+ * virtual addresses on its loopback interface, so that it accepts their packets, but must not announce them with ARP.
  */
 import { spawnSync } from 'node:child_process';
 import { type Command, InvalidArgumentError } from 'commander';
@@ -10,28 +10,28 @@ import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show } from './api-command.ts';
 
-/** In this order: a machine that has an address before it knows to be silent about it would draw clients to itself. */
+/** Applied before the addresses are added. Otherwise the backend would briefly answer ARP requests for them. */
 const SETTINGS = [
-  ['net.ipv4.conf.all.arp_ignore=1', 'answer ARP only for addresses of the interface that is asked'],
-  ['net.ipv4.conf.all.arp_announce=2', 'and never name the others in own questions'],
-  ['net.ipv4.tcp_mtu_probing=1', 'find the packet size without ICMP messages, which balancers get instead'],
+  ['net.ipv4.conf.all.arp_ignore=1', 'reply to ARP only for addresses of the receiving interface'],
+  ['net.ipv4.conf.all.arp_announce=2', 'never use a virtual address as the source of ARP requests'],
+  ['net.ipv4.tcp_mtu_probing=1', 'probe the path MTU, because ICMP errors go to the balancers'],
 ] as const;
 
 export function registerBackendSetup(program: Command): void {
   program.addCommand(
-    apiCommand('backend-setup', 'Show or run the commands that a backend of the kernel engine needs')
-      .argument('[address...]', 'virtual addresses (default: those of the cluster)', addAddress)
-      .option('--apply', 'run the commands on this machine; needs root')
+    apiCommand('backend-setup', 'Print or run the commands that prepare a backend for the kernel engine')
+      .argument('[address...]', 'virtual addresses (default: all virtual addresses of the cluster)', addAddress)
+      .option('--apply', 'run the commands on this machine (requires root)')
       .action(async (given: readonly string[], { apply }: { readonly apply?: boolean }, command: Command) => {
         const addresses = given.length > 0 ? given : await clusterAddresses(command);
         if (apply !== true) {
           show(script(addresses).join('\n'));
-          remark('Run this as root on each backend, also after each restart of the machine.');
+          remark('Run this as root on each backend, and again after every reboot.');
           return;
         }
         const { status } = spawnSync('sh', ['-ec', script(addresses).join('\n')], { stdio: 'inherit' });
-        if (status !== 0) throw new CliError(EXIT.failure, 'this machine is not set up completely; are you root?');
-        show(`this machine answers clients of ${addresses.join(', ')}`);
+        if (status !== 0) throw new CliError(EXIT.failure, 'setup did not complete; run this command as root');
+        show(`this machine now accepts traffic for ${addresses.join(', ')}`);
       })
       .addHelpText('after', examples('backend-setup', 'backend-setup --apply 10.0.0.100')),
   );
@@ -53,6 +53,6 @@ async function clusterAddresses(command: Command): Promise<string[]> {
 }
 
 function script(addresses: readonly string[]): string[] {
-  const settings = SETTINGS.map(([setting, why]) => `sysctl -qw ${setting}  # ${why}`);
+  const settings = SETTINGS.map(([setting, comment]) => `sysctl -qw ${setting}  # ${comment}`);
   return [...settings, ...addresses.map((ip) => `ip addr replace ${ip}/${isIpv6(ip) ? 128 : 32} dev lo`)];
 }

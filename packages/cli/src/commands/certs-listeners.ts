@@ -1,7 +1,4 @@
-/**
- * `flotilla certs put` and `certs list`: the certificates of listeners, from the files in which an authority delivers them, and when
- * each ends.
- */
+/** `flotilla certs put` and `certs list`: upload listener certificates from PEM files, and show when they expire. */
 import type { X509Certificate } from 'node:crypto';
 import type { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
@@ -21,7 +18,7 @@ const DAY_MS = 86_400_000;
 interface Certificate {
   readonly name: string;
   readonly certPem: string;
-  /** '' where it is an authority. */
+  /** Empty for a CA certificate. */
   readonly keyPem: string;
 }
 
@@ -31,10 +28,10 @@ interface Listener {
 }
 
 export function putCommand(): Command {
-  return apiCommand('put', 'Add or renew a certificate of listeners; takes effect on all nodes at once')
-    .argument('<name>', 'its name in the configuration')
+  return apiCommand('put', 'Add or renew a listener certificate on all nodes')
+    .argument('<name>', 'name of the certificate in the configuration')
     .argument('<files...>', 'PEM files, in any order: certificate, intermediate certificates, private key')
-    .option('--authority', 'a CA certificate without a key, for client certificates or backends')
+    .option('--authority', 'upload a CA certificate without a key, to verify clients or backends')
     .addOption(waitOption())
     .action(async (name: string, files: string[], options: { authority?: boolean; wait: string }, command: Command) => {
       const { client, format } = apiContext(command);
@@ -47,8 +44,8 @@ export function putCommand(): Command {
         body: { name, certPem, keyPem },
       });
       showDone(format, `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`, body);
-      if (options.authority === true || (await usersOf(client)).has(name)) return;
-      remark(`No listener uses it yet: add ${name} to tls.certificates of one.`);
+      if (options.authority === true || (await listenersByCertificate(client)).has(name)) return;
+      remark(`No listener uses this certificate yet. Add ${name} to a listener's tls.certificates.`);
     })
     .addHelpText(
       'after',
@@ -56,7 +53,7 @@ export function putCommand(): Command {
     );
 }
 
-/** One text of all files, the server's own certificate first: authorities deliver them in any number of files. */
+/** Combines the PEM files into one chain and one key. CAs deliver them in any number of files. */
 function assemble(name: string, files: readonly string[], isAuthority: boolean): Certificate {
   const text = files.map((file) => readText(file, 'specify PEM files')).join('\n');
   const certificates = certificatesOf(text);
@@ -64,7 +61,7 @@ function assemble(name: string, files: readonly string[], isAuthority: boolean):
   const keyPem = isAuthority ? '' : (PRIVATE_KEY.exec(text)?.[0] ?? null);
   if (keyPem === null)
     throw new CliError(EXIT.usage, 'no PEM private key found; add its file, or use --authority for a CA certificate');
-  const certPem = inOrder(certificates).map(String).join('');
+  const certPem = sortChain(certificates).map(String).join('');
   const { faults, warnings } = checkCertificates([{ name, certPem, keyPem }], Date.now());
   if (faults.length > 0)
     throw new CliError(
@@ -75,21 +72,21 @@ function assemble(name: string, files: readonly string[], isAuthority: boolean):
   return { name, certPem, keyPem };
 }
 
-/** Each before its issuer, as TLS sends them. What belongs to no chain keeps its place behind. */
-function inOrder(certificates: readonly X509Certificate[]): X509Certificate[] {
-  const leaf = certificates.find((one) => !one.ca) ?? certificates[0];
+/** Sorts certificates into TLS chain order, leaf first. Certificates that are not part of the chain go last. */
+function sortChain(certificates: readonly X509Certificate[]): X509Certificate[] {
+  const leaf = certificates.find((certificate) => !certificate.ca) ?? certificates[0];
   const rest = new Set(certificates);
   const chain: X509Certificate[] = [];
   for (let next = leaf; next !== undefined; ) {
-    const one: X509Certificate = next;
-    rest.delete(one);
-    chain.push(one);
-    next = [...rest].find((issuer) => one.checkIssued(issuer));
+    const certificate: X509Certificate = next;
+    rest.delete(certificate);
+    chain.push(certificate);
+    next = [...rest].find((issuer) => certificate.checkIssued(issuer));
   }
   return [...chain, ...rest];
 }
 
-async function usersOf(client: ApiClient): Promise<ReadonlyMap<string, readonly string[]>> {
+async function listenersByCertificate(client: ApiClient): Promise<ReadonlyMap<string, readonly string[]>> {
   const { items } = await client.get<{ items: readonly Listener[] }>('/v1/listeners');
   const users = new Map<string, string[]>();
   for (const { name, tls } of items)
@@ -99,18 +96,18 @@ async function usersOf(client: ApiClient): Promise<ReadonlyMap<string, readonly 
 }
 
 export function listCommand(): Command {
-  return apiCommand('list', 'Show the certificates of the configuration, and when each ends')
+  return apiCommand('list', 'List the configured certificates and their expiry dates')
     .action(async (_options, command: Command) => {
       const { client, format } = apiContext(command);
       const { items } = await client.get<{ items: readonly Certificate[] }>('/v1/certificates');
-      const users = await usersOf(client);
+      const users = await listenersByCertificate(client);
       const rows = viewsOf(items, users).sort((a, b) => a.daysLeft - b.daysLeft);
       const columns = [
-        { title: 'name', of: ({ name }: View) => name },
-        { title: 'for', of: ({ names }: View) => names },
-        { title: 'ends', of: ({ validTo }: View) => validTo },
-        { title: 'days left', of: ({ daysLeft }: View) => daysLeft },
-        { title: 'listeners', of: ({ listeners }: View) => listeners.join(', ') || '-' },
+        { title: 'name', get: ({ name }: View) => name },
+        { title: 'domains', get: ({ names }: View) => names },
+        { title: 'expires', get: ({ validTo }: View) => validTo },
+        { title: 'days left', get: ({ daysLeft }: View) => daysLeft },
+        { title: 'listeners', get: ({ listeners }: View) => listeners.join(', ') || '-' },
       ];
       show(renderList(format, { value: { items: rows }, rows, columns }));
       for (const { name, missingIssuer: missing } of format === 'table' ? rows : [])
@@ -122,7 +119,7 @@ export function listCommand(): Command {
 interface View {
   readonly name: string;
   readonly names: string;
-  /** The first end in its chain. */
+  /** The earliest expiry date in the chain. */
   readonly validTo: string;
   readonly daysLeft: number;
   readonly listeners: readonly string[];

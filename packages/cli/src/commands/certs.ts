@@ -1,6 +1,6 @@
 /**
- * `flotilla certs`: a private authority for the nodes of a cluster, certificates from it, the key that certificates are
- * encrypted with at rest. Works on files and asks no cluster, `reseal` excepted.
+ * `flotilla certs`: manages the cluster's private CA, node certificates, and the key that encrypts private keys at
+ * rest. Only `put`, `list` and `reseal` call the API; the other subcommands work on local files.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
 import { examples, FLOTILLA } from '../invocation.ts';
 import type { CertificateView } from '../certs/authority.ts';
-import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writePair, writeWhole } from '../certs/files.ts';
+import { filesOf, readText, refuseToOverwrite, SECRET_MODE, writePair, writeAtomically } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import { type OutputFormat, OUTPUT_FORMATS, renderList, renderRecord } from '../output/render.ts';
 import { remark } from '../output/terminal.ts';
@@ -41,7 +41,7 @@ interface IssueOptions {
 
 export function registerCerts(program: Command): void {
   const certs = new Command('certs')
-    .description('Create and show the certificates and keys of a cluster')
+    .description('Manage certificates and keys')
     .addCommand(initCommand())
     .addCommand(issueCommand())
     .addCommand(showCommand())
@@ -62,14 +62,13 @@ export function registerCerts(program: Command): void {
   program.addCommand(certs);
 }
 
-/** The X.509 library takes a while to load, which no other command should wait for. */
+/** Loaded lazily, because the X.509 library would slow down the start of every other command. */
 const loadAuthority = () => import('../certs/authority.ts');
 
-const directoryOption = (): Option =>
-  new Option('-d, --dir <dir>', 'directory of the certificates').default(DIRECTORY_DEFAULT);
+const directoryOption = (): Option => new Option('-d, --dir <dir>', 'certificate directory').default(DIRECTORY_DEFAULT);
 
-const daysOption = (standard: number): Option =>
-  new Option('--days <n>', 'days until it expires').default(standard).argParser((text: string) => {
+const daysOption = (defaultDays: number): Option =>
+  new Option('--days <n>', 'validity period in days').default(defaultDays).argParser((text: string) => {
     const days = wholeNumber(text);
     if (days < 1 || days > DAYS_MAX) throw new InvalidArgumentError(`must be between 1 and ${DAYS_MAX}`);
     return days;
@@ -77,7 +76,7 @@ const daysOption = (standard: number): Option =>
 
 function initCommand(): Command {
   return new Command('init')
-    .description('Create a certificate authority: ca.pem for all nodes, and its private key ca-key.pem')
+    .description('Create a certificate authority for the cluster (ca.pem and ca-key.pem)')
     .addOption(directoryOption())
     .option('--name <name>', 'name of the CA', 'flotilla cluster CA')
     .addOption(daysOption(AUTHORITY_DAYS))
@@ -99,7 +98,7 @@ function initCommand(): Command {
 
 function issueCommand(): Command {
   return new Command('issue')
-    .description('Create the certificate of a node, for its API and for connections to other nodes')
+    .description('Issue a node certificate for the API and for connections between nodes')
     .argument('<node>', 'node id, used as the common name', nodeId)
     .addOption(directoryOption())
     .option('--host <name>', 'host name or IP address of the node; can be repeated', addHost, [])
@@ -108,8 +107,8 @@ function issueCommand(): Command {
     .action(async (node: string, { dir, host, days, force }: IssueOptions) => {
       const ca = filesOf(dir, 'ca');
       const files = filesOf(dir, node);
-      const missing = `create a CA first: ${FLOTILLA} certs init${inDirectory(dir)}`;
-      const authority = { certPem: readText(ca.cert, missing), keyPem: readText(ca.key, missing) };
+      const hint = `create a CA first: ${FLOTILLA} certs init${inDirectory(dir)}`;
+      const authority = { certPem: readText(ca.cert, hint), keyPem: readText(ca.key, hint) };
       refuseToOverwrite([files.cert, files.key], force === true);
       const { issueCertificate } = await loadAuthority();
       try {
@@ -137,14 +136,14 @@ interface ShowOptions {
 
 function showCommand(): Command {
   return new Command('show')
-    .description('Show names, expiry and issuer of certificates')
+    .description('Show the names, expiry date and issuer of certificate files')
     .argument('[files...]', 'PEM files (default: all in the directory)')
     .addOption(directoryOption())
     .addOption(new Option('-o, --output <format>', 'output format').choices(OUTPUT_FORMATS).default('table'))
     .action(async (files: string[], { dir, output }: ShowOptions) => {
       const ca = filesOf(dir, 'ca').cert;
       const paths = files.length > 0 ? files : certificatesIn(dir);
-      const caPem = certificatesIn(dir).includes(ca) ? readText(ca, 'it was there a moment ago') : null;
+      const caPem = certificatesIn(dir).includes(ca) ? readText(ca, 'check its permissions') : null;
       const { viewCertificate } = await loadAuthority();
       const views = paths.map((path) => ({ file: path, ...view(path, (text) => viewCertificate(text, caPem)) }));
       show(
@@ -152,12 +151,12 @@ function showCommand(): Command {
           value: { items: views },
           rows: views,
           columns: [
-            { title: 'file', of: ({ file }) => file },
-            { title: 'subject', of: ({ subject }) => subject },
-            { title: 'names', of: ({ names }) => names },
-            { title: 'valid to', of: ({ validTo }) => validTo },
-            { title: 'days left', of: ({ daysLeft }) => daysLeft },
-            { title: 'type', of: standing },
+            { title: 'file', get: ({ file }) => file },
+            { title: 'subject', get: ({ subject }) => subject },
+            { title: 'names', get: ({ names }) => names },
+            { title: 'valid to', get: ({ validTo }) => validTo },
+            { title: 'days left', get: ({ daysLeft }) => daysLeft },
+            { title: 'type', get: certificateStatus },
           ],
         }),
       );
@@ -165,7 +164,7 @@ function showCommand(): Command {
     .addHelpText('after', examples('certs show', 'certs show certs/n1.pem --output json'));
 }
 
-function standing({ isAuthority, trusted, daysLeft }: CertificateView): string {
+function certificateStatus({ isAuthority, trusted, daysLeft }: CertificateView): string {
   if (daysLeft < 0) return 'expired';
   if (isAuthority) return 'CA';
   if (trusted === null) return 'certificate';
@@ -176,22 +175,22 @@ function keyCommand(): Command {
   return new Command('key')
     .description('Create a key that encrypts stored private keys (FLOTILLA_KEY_FILE)')
     .argument('<file>', 'key file to create')
-    .option('--rotate', 'add a new key to an existing file; the old keys can still decrypt')
+    .option('--rotate', 'add a new key to an existing file; the old keys are kept for decryption')
     .action((file: string, { rotate }: { readonly rotate?: boolean }) => {
       const old = rotate === true ? readText(file, 'there is no key to rotate') : '';
       if (rotate !== true && existsSync(file))
         throw new CliError(EXIT.failure, `${file} already exists; use --rotate to add a new key to it`);
-      writeWhole(file, `${randomBytes(KEY_BYTES).toString('base64')}\n${old}`, SECRET_MODE);
+      writeAtomically(file, `${randomBytes(KEY_BYTES).toString('base64')}\n${old}`, SECRET_MODE);
       show(`FLOTILLA_KEY_FILE=${resolve(file)}`);
       remark(
-        `Next, copy this file to every node and restart the nodes one by one. Keep another copy apart from backups. After a rotation, run: ${FLOTILLA} certs reseal`,
+        `Next, copy this file to every node and restart the nodes one by one. Keep a spare copy, separate from your backups. After a rotation, run: ${FLOTILLA} certs reseal`,
       );
     })
     .addHelpText('after', examples('certs key /etc/flotilla/key.txt', 'certs key /etc/flotilla/key.txt --rotate'));
 }
 
 function resealCommand(): Command {
-  return apiCommand('reseal', 'Encrypt all private keys in the cluster with the newest key')
+  return apiCommand('reseal', 'Re-encrypt all private keys in the cluster with the newest key')
     .action(async (_options, command: Command) => {
       const { client, format } = apiContext(command);
       const call = { method: 'POST', path: '/v1/certificates/reseal' };

@@ -1,6 +1,4 @@
-/**
- * Commands that show the cluster: status, members, leader, health, sessions, digest.
- */
+/** Commands that show the state of the cluster: `status`, `members`, `leader`, `health` and `sessions`. */
 import type { Command } from 'commander';
 import { describePoolsDown, findPoolsDown } from '../output/pools-down.ts';
 import { duration, renderList, renderRecord } from '../output/render.ts';
@@ -15,25 +13,25 @@ interface Items {
 
 type Row = Record<string, unknown>;
 
-const column = (title: string, of: (row: Row) => unknown): Column<Row> => ({ title, of });
+const column = (title: string, get: (row: Row) => unknown): Column<Row> => ({ title, get });
 const field = (title: string, name = title): Column<Row> => column(title, (row) => row[name]);
 
 const MEMBER_COLUMNS = [
   field('id'),
   field('role'),
   field('voter'),
-  { title: 'witness', of: (row: Row) => (row.witness === true ? true : null), isOptional: true },
+  { title: 'witness', get: (row: Row) => (row.witness === true ? true : null), isOptional: true },
   field('alive'),
   field('ready'),
   field('api'),
   field('raft'),
   field('match', 'matchIndex'),
-  column('heard', (row) => (typeof row.lagMs === 'number' ? `${duration(row.lagMs)} ago` : null)),
+  column('last seen', (row) => (typeof row.lagMs === 'number' ? `${duration(row.lagMs)} ago` : null)),
   column('drain', (row) => phaseOf(row.drain)),
   field('version'),
   {
     title: 'not ready because',
-    of: (row: Row) => (row.reasons as string[] | undefined)?.join('; ') || null,
+    get: (row: Row) => (row.reasons as string[] | undefined)?.join('; ') || null,
     isOptional: true,
   },
 ];
@@ -42,10 +40,10 @@ const HEALTH_COLUMNS = [
   field('pool'),
   field('backend'),
   field('verdict'),
-  { title: 'state', of: (row: Row) => (row.state === 'enabled' ? null : (row.state ?? null)), isOptional: true },
+  { title: 'state', get: (row: Row) => (row.state === 'enabled' ? null : (row.state ?? null)), isOptional: true },
   column('since', (row) => new Date(row.since as number | string).toISOString()),
   field('reason'),
-  { title: 'here', of: (row: Row) => (row.avoidedHere === true ? 'avoided: no quorum' : null), isOptional: true },
+  { title: 'here', get: (row: Row) => (row.avoidedHere === true ? 'avoided: no quorum' : null), isOptional: true },
   column('observers', (row) =>
     (row.observers as { node: string; ok: boolean }[]).map(({ node, ok }) => `${node} ${ok ? '✓' : '✗'}`).join('  '),
   ),
@@ -61,7 +59,7 @@ function phaseOf(drain: unknown): unknown {
 export function registerCluster(program: Command): void {
   program.addCommand(statusCommand());
   program.addCommand(
-    apiCommand('leader', 'Show the leader')
+    apiCommand('leader', 'Show the current leader')
       .action(async (_options, command: Command) => {
         const { client, format } = apiContext(command);
         const leader = await client.get<Row>('/v1/leader');
@@ -82,7 +80,7 @@ export function registerCluster(program: Command): void {
     );
   };
   list('members', 'List the nodes of the cluster', '/v1/members', MEMBER_COLUMNS);
-  list('health', 'Show which backends are up, and the result of each node', '/v1/health', HEALTH_COLUMNS);
+  list('health', 'Show backend health and the check results from each node', '/v1/health', HEALTH_COLUMNS);
   program.addCommand(sessionsCommand());
 }
 
@@ -91,9 +89,9 @@ interface StoreView {
   readonly fault: string | null;
 }
 
-/** Nothing where the nodes keep the log themselves, as those of an older version always do. */
+/** Returns the table row for an external log store, or no row if the nodes store the log themselves. */
 function storeRow(store: StoreView | null | undefined): [string, unknown][] {
-  return store ? [['log', store.fault === null ? `in ${store.name}` : `in ${store.name}, which cannot be used`]] : [];
+  return store ? [['log', store.fault === null ? `in ${store.name}` : `in ${store.name} (unavailable)`]] : [];
 }
 
 function statusCommand(): Command {
@@ -128,14 +126,14 @@ function statusCommand(): Command {
     .addHelpText('after', examples('status', 'status --server 127.0.0.1:7402', 'status --output json | jq .digest'));
 }
 
-/** Of one page: what the API takes. */
+/** Maximum page size of the API. */
 const SESSIONS_MAX = 10_000;
 
 function sessionsCommand(): Command {
   return apiCommand('sessions', 'List sticky sessions')
-    .option('--pool <name>', 'only sessions of this pool')
+    .option('--pool <name>', 'show only sessions in this pool')
     .option('--limit <n>', 'maximum number of results', numberBetween(1, SESSIONS_MAX), 100)
-    .option('--cursor <cursor>', 'continue a previous list')
+    .option('--cursor <cursor>', 'cursor from the previous page of results')
     .action(async (options: { pool?: string; limit: number; cursor?: string }, command: Command) => {
       const { client, format } = apiContext(command);
       const query = new URLSearchParams({ limit: String(options.limit) });

@@ -1,4 +1,4 @@
-/** The completion script works in a real shell. */
+/** Runs the completion script in a real shell. */
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { buildProgram } from '../program.ts';
@@ -20,7 +20,7 @@ it('completes commands and their options', () => {
   expect(complete('node', '--raft-')).toEqual(['--raft-listen', '--raft-advertise']);
 });
 
-it('completes subcommands, what they take, and the values of options', () => {
+it('completes subcommands, arguments and option values', () => {
   expect(complete('certs', 'i')).toEqual(['init', 'issue']);
   expect(complete('certs', 'issue', '--ho')).toEqual(['--host']);
   expect(complete('members', 'rem')).toEqual(['remove']);

@@ -1,7 +1,4 @@
-/**
- * `flotilla completion`: a script for bash or zsh that completes commands, their subcommands, options and the values of
- * options that have a fixed set, made from the commands themselves.
- */
+/** `flotilla completion`: generates a bash or zsh completion script from the command definitions. */
 import { Argument, Command } from 'commander';
 import { examples } from '../invocation.ts';
 import { show } from './api-command.ts';
@@ -9,8 +6,8 @@ import { show } from './api-command.ts';
 export function registerCompletion(program: Command): void {
   program.addCommand(
     new Command('completion')
-      .description('Print a completion script for the shell')
-      .addArgument(new Argument('<shell>', 'shell').choices(['bash', 'zsh']))
+      .description('Print a shell completion script')
+      .addArgument(new Argument('<shell>', 'shell to generate the script for').choices(['bash', 'zsh']))
       .action((shell: 'bash' | 'zsh') => show(completionScript(program, shell)))
       .addHelpText(
         'after',
@@ -22,7 +19,7 @@ export function registerCompletion(program: Command): void {
   );
 }
 
-/** zsh reads the bash script through its own emulation. */
+/** zsh runs the bash script through `bashcompinit`. */
 export function completionScript(program: Command, shell: 'bash' | 'zsh'): string {
   const bash = `_flotilla() {
   local current=\${COMP_WORDS[COMP_CWORD]} previous=\${COMP_WORDS[COMP_CWORD-1]} words
@@ -40,7 +37,7 @@ complete -o default -F _flotilla flotilla ./flotilla`;
   return shell === 'bash' ? bash : `autoload -U +X bashcompinit && bashcompinit\n${bash}`;
 }
 
-/** Subcommands first: the first pattern that fits counts. */
+/** Returns the `case` branches for a command. Subcommands come first, because the first matching pattern wins. */
 function casesOf(command: Command): string[] {
   const name = command.name();
   const below = command.commands.map((sub) => `    "${name} ${sub.name()}") words="${wordsOf(sub)}" ;;`);
@@ -57,7 +54,7 @@ const wordsOf = (command: Command): string =>
     .filter(Boolean)
     .join(' ');
 
-/** Options with a fixed set of values mean the same wherever they stand. */
+/** Returns the `case` branches for options with fixed choices. An option has the same choices in every command. */
 function valuesOf(program: Command): string {
   const commands = program.commands.flatMap((command) => [command, ...command.commands]);
   const sets = new Map<string, string>();

@@ -1,24 +1,24 @@
 /**
- * Commands for parts of the configuration: get, delete, weight. Whole documents are in apply.ts, former ones in history.ts.
+ * The `get`, `delete` and `weight` commands. See `apply.ts` for whole documents and `history.ts` for earlier revisions.
  */
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import type { ApiClient } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
-import type { HistoryItem } from '../document/others.ts';
+import type { HistoryItem } from '../document/concurrent-changes.ts';
 import { revisionLine } from '../document/revision-line.ts';
 import { renderValue } from '../output/render.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, numberBetween, show, showDone, waitOption, wholeNumber } from './api-command.ts';
-import { applyCommand, diffCommand, type Written } from './apply.ts';
+import { applyCommand, diffCommand, type WriteResult } from './apply.ts';
 import { confirmOnTerminal } from './confirm.ts';
 import { registerHistory } from './history.ts';
 import { rollbackCommand } from './rollback.ts';
 import { EXIT, KIND_OF, LIST_NAMES } from '@flotilla/shared';
 
 const WEIGHT_MAX = 1_000;
-/** As the API has them: what is none must not become part of a path. */
+/** The API's name syntax. Names are checked here because they become part of a URL path. */
 const NAME = /^[a-z0-9][a-z0-9-]{0,62}$/;
 
 export function registerConfig(program: Command): void {
@@ -31,14 +31,14 @@ export function registerConfig(program: Command): void {
   program.addCommand(rollbackCommand());
 }
 
-/** `pools/api`, `pools api`, `backends api/b1`, `pools/api/backends/b1` → API path. */
+/** Converts `pools/api`, `pools api`, `backends api/b1` or `pools/api/backends/b1` to an API path. */
 export function resourcePath(kind: string, name: string | undefined): string {
   const [first = '', ...rest] = [...kind.split('/'), ...(name?.split('/') ?? [])].filter((part) => part !== '');
-  const strange = rest.find((part) => !NAME.test(part));
-  if (strange !== undefined)
+  const invalid = rest.find((part) => !NAME.test(part));
+  if (invalid !== undefined)
     throw new CliError(
       EXIT.usage,
-      `"${strange}" is not a valid name: use up to 63 lowercase letters, digits and dashes`,
+      `"${invalid}" is not a valid name: use up to 63 lowercase letters, digits and dashes`,
     );
   const encoded = rest.map(encodeURIComponent);
   if (first === 'config' && rest.length === 0) return '/v1/config';
@@ -54,23 +54,24 @@ export function resourcePath(kind: string, name: string | undefined): string {
 function getCommand(): Command {
   return apiCommand('get', 'Show the configuration or part of it')
     .argument('<kind>', 'config, listeners, pools, backends or certificates')
-    .argument('[name]', 'name; for backends POOL or POOL/ID')
+    .argument('[name]', 'resource name; for backends, POOL or POOL/ID')
     .option('--local', 'show the local state of the queried node, without asking the leader')
-    .option('--revision <number>', 'config: an earlier revision from `flotilla history`', wholeNumber)
+    .option('--revision <number>', 'show an earlier revision from `flotilla history` (config only)', wholeNumber)
     .action(async (kind: string, name: string | undefined, options: GetOptions, command: Command) => {
       const { client, format } = apiContext(command);
       const path = resourcePath(kind, name);
       const query = options.local === true ? '?consistency=local' : '';
-      const isWhole = path === '/v1/config';
+      const isFullConfig = path === '/v1/config';
       if (options.revision !== undefined) {
-        if (!isWhole) throw new CliError(EXIT.usage, '--revision is for `get config` only');
-        const former = await client.get<{ config: unknown }>(`/v1/config/history/${options.revision}${query}`);
-        return show(renderValue(format === 'table' ? 'yaml' : format, former.config));
+        if (!isFullConfig) throw new CliError(EXIT.usage, '--revision is for `get config` only');
+        const previous = await client.get<{ config: unknown }>(`/v1/config/history/${options.revision}${query}`);
+        return show(renderValue(format === 'table' ? 'yaml' : format, previous.config));
       }
-      const answer = await client.call<unknown>({ path: `${path}${query}` });
-      if (isWhole && format !== 'json') await showOrigin(client, answer.revision, query);
-      show(renderValue(format === 'table' ? 'yaml' : format, answer.body));
-      if (!isWhole && answer.revision !== null && process.stderr.isTTY) remark(`# revision ${answer.revision}`);
+      const response = await client.call<unknown>({ path: `${path}${query}` });
+      if (isFullConfig && format !== 'json') await showOrigin(client, response.revision, query);
+      show(renderValue(format === 'table' ? 'yaml' : format, response.body));
+      if (!isFullConfig && response.revision !== null && process.stderr.isTTY)
+        remark(`# revision ${response.revision}`);
     })
     .addHelpText(
       'after',
@@ -88,24 +89,24 @@ interface GetOptions {
   readonly revision?: number;
 }
 
-/** As the first line, a comment by which `apply` knows what others have changed since. */
+/** Prints the revision comment that `apply` uses to detect later changes. */
 async function showOrigin(client: ApiClient, revision: string | null, query: string): Promise<void> {
   const { items } = await client.get<{ items: HistoryItem[] }>(`/v1/config/history${query}`);
-  const item = items.find((one) => one.revision === Number(revision));
+  const item = items.find((entry) => entry.revision === Number(revision));
   if (item !== undefined) show(revisionLine(item));
 }
 
 function deleteCommand(): Command {
   return apiCommand('delete', 'Delete a listener, pool, backend or certificate')
     .argument('<kind>', 'listeners, pools, backends or certificates')
-    .argument('<name>', 'name; for backends POOL/ID')
-    .option('-y, --yes', 'do not ask for confirmation; without a terminal it never asks')
+    .argument('<name>', 'resource name; for backends, POOL/ID')
+    .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .action(async (kind: string, name: string, options: { yes?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       if (kind === 'backends') poolAndBackend(name);
       const path = resourcePath(kind, name);
       await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
-      const { body } = await client.call<Written>({ method: 'DELETE', path });
+      const { body } = await client.call<WriteResult>({ method: 'DELETE', path });
       showDone(format, `revision ${body.revision}`, body);
     })
     .addHelpText('after', examples('delete backends api/b3', 'delete listeners web'));
@@ -119,13 +120,13 @@ function weightCommand(): Command {
     .action(async (target: string, weight: number, options: { wait: string }, command: Command) => {
       const { client, format } = apiContext(command);
       const path = `${resourcePath('backends', target)}?wait=${encodeURIComponent(options.wait)}`;
-      const { body } = await client.call<Written>({ method: 'PATCH', path, body: { weight } });
+      const { body } = await client.call<WriteResult>({ method: 'PATCH', path, body: { weight } });
       showDone(format, `revision ${body.revision}: ${target} has weight ${weight}`, body);
     })
     .addHelpText('after', examples('weight api/b1 50', 'weight api/b1 0   # no new requests to b1'));
 }
 
-/** Also used by drain: anything with a slash is a backend. */
+/** Argument parser that requires the form POOL/BACKEND. */
 export function poolAndBackend(text: string): string {
   if (!/^[^/]+\/[^/]+$/.test(text)) throw new InvalidArgumentError('must be POOL/BACKEND, e.g. api/b1');
   return text;

@@ -1,12 +1,10 @@
-/**
- * A question at the terminal before something is changed.
- */
+/** Confirmation prompts for commands that change the cluster. */
 import { createInterface } from 'node:readline/promises';
 import { EXIT } from '@flotilla/shared';
 import { CliError } from '../cli-error.ts';
 import { writeError } from '../output/terminal.ts';
 
-/** For commands that programs have always run without a question: asks only on a terminal, and throws unless the answer is yes. */
+/** Prompts only on a terminal, so that existing scripts keep working. Throws if the user declines. */
 export async function confirmOnTerminal(question: string, { yes }: { readonly yes?: boolean }): Promise<void> {
   if (yes === true || !process.stdin.isTTY || !process.stderr.isTTY) return;
   if (!(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
@@ -15,7 +13,7 @@ export async function confirmOnTerminal(question: string, { yes }: { readonly ye
 export async function confirm(question: string): Promise<boolean> {
   if (!process.stdin.isTTY) throw new CliError(EXIT.usage, 'cannot ask for confirmation without a terminal; use --yes');
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  // Ctrl-C and Ctrl-D are a no.
+  // Treat Ctrl-C and Ctrl-D as "no".
   const { promise: left, resolve } = Promise.withResolvers<string>();
   const leave = (): void => {
     writeError('\n');

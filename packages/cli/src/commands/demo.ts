@@ -1,6 +1,4 @@
-/**
- * `flotilla demo`: three nodes and three sample backends on this machine, until Ctrl-C.
- */
+/** `flotilla demo`: runs three nodes and three sample backends on this machine until Ctrl-C. */
 import { join, resolve } from 'node:path';
 import { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
@@ -9,17 +7,17 @@ import { planDemo } from '../demo/plan.ts';
 import { examples, HERE } from '../invocation.ts';
 import { numberBetween, show } from './api-command.ts';
 
-/** The highest port of the demo, that of backend b3, stays one. */
+/** Keeps the highest demo port, that of backend b3, within the valid range. */
 const PORT_SHIFT_MAX = 65_535 - 9_103;
 
 export function registerDemo(program: Command): void {
   program.addCommand(
     new Command('demo')
       .description('Run three nodes and three sample backends on this machine until Ctrl-C')
-      .option('--data <dir>', 'data directory (default .flotilla)')
+      .option('--data <dir>', 'data directory (default: .flotilla)')
       .option(
         '--port-shift <n>',
-        'number added to every port, to run a second demo',
+        'offset added to every port, for running a second demo',
         numberBetween(0, PORT_SHIFT_MAX),
         0,
       )

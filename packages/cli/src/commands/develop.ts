@@ -1,5 +1,6 @@
 /**
- * `flotilla sim` and `flotilla bench`: what a clone can prove about itself, as the scripts that do it. The arguments are theirs.
+ * `flotilla sim` and `flotilla bench`: run the simulator and the benchmarks from a clone of the repository. Arguments
+ * are passed through.
  */
 import { spawn } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -22,14 +23,14 @@ export function registerDevelop(program: Command): void {
       .argument('[arguments...]', '--seeds N, --seed S, --time 30s, --trace LINES, --plan, --shrink')
       .allowUnknownOption()
       .helpOption('-h, --help')
-      .action((args: string[]) => become([SIMULATOR, ...args]))
+      .action((args: string[]) => runScript([SIMULATOR, ...args]))
       .addHelpText('after', examples('sim --seeds 200', 'sim --seed 43 --trace 200', 'sim --seed 43 --plan')),
   );
   program.addCommand(
     new Command('bench')
       .description('List or run benchmarks (for development)')
-      .argument('[name]', 'benchmark')
-      .argument('[arguments...]', 'arguments of the benchmark')
+      .argument('[name]', 'benchmark to run; omit it to list all benchmarks')
+      .argument('[arguments...]', 'arguments passed to the benchmark')
       .allowUnknownOption()
       .action((name: string | undefined, args: string[]) => {
         if (name === undefined) return show(listBenches());
@@ -37,7 +38,7 @@ export function registerDevelop(program: Command): void {
         if (!/^[\w-]+$/.test(name) || !existsSync(file)) {
           throw new CliError(EXIT.usage, `unknown benchmark ${name}; available:\n${listBenches()}`);
         }
-        return become([file, ...args]);
+        return runScript([file, ...args]);
       })
       .addHelpText('after', examples('bench', 'bench raft-commit')),
   );
@@ -48,25 +49,25 @@ function listBenches(): string {
   const names = readdirSync(BENCHES).filter((file) => file.endsWith('.ts') && !file.endsWith('.test.ts'));
   return names
     .sort()
-    .map((file) => `${file.slice(0, -3).padEnd(16)} ${purposeOf(join(BENCHES, file))}`)
+    .map((file) => `${file.slice(0, -3).padEnd(16)} ${summaryOf(join(BENCHES, file))}`)
     .join('\n');
 }
 
-/** First sentence of the comment that a file opens with. */
-function purposeOf(file: string): string {
+/** Returns the first sentence of the file's header comment. */
+function summaryOf(file: string): string {
   const comment = /\/\*\*([\s\S]*?)\*\//.exec(readFileSync(file, 'utf8'))?.[1] ?? '';
   const text = comment.replaceAll(/\s*\n\s*\*?\s*/g, ' ').trim();
   return (/^.*?[.:](?=\s|$)/.exec(text)?.[0] ?? text).replace(/:$/, '.');
 }
 
-/** Runs it in place of this command, as far as one process can: same terminal, same signals, same exit code. */
-async function become(args: readonly string[]): Promise<void> {
+/** Runs a script as a child process that shares the terminal, receives our signals and sets our exit code. */
+async function runScript(args: readonly string[]): Promise<void> {
   if (!existsSync(args[0] ?? '')) throw new CliError(EXIT.failure, 'this command needs a clone of the repository');
   const child = spawn(process.execPath, args, { stdio: 'inherit' });
-  // Ctrl-C reaches both; the child decides.
+  // Forward signals and let the child decide when to exit.
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => child.kill(signal));
-  process.exitCode = await new Promise<number>((settle, reject) => {
+  process.exitCode = await new Promise<number>((resolve, reject) => {
     child.once('error', reject);
-    child.once('close', (code) => settle(code ?? EXIT.internal));
+    child.once('close', (code) => resolve(code ?? EXIT.internal));
   });
 }

@@ -1,13 +1,13 @@
-/** Options that take a duration. */
+/** Tests the parser for duration options. */
 import { expect, it } from 'vitest';
 import { duration } from './duration.ts';
 
-it('reads units, and a bare number in the unit that the option has always had', () => {
+it("parses durations with a unit, and bare numbers in the option's default unit", () => {
   expect(['30s', '1m', '30000', '0'].map(duration())).toEqual([30_000, 60_000, 30_000, 0]);
   expect(['30', '500ms'].map(duration({ unitMs: 1_000 }))).toEqual([30_000, 500]);
 });
 
-it('says what is allowed', () => {
+it('rejects invalid and out-of-range durations with a helpful message', () => {
   expect(() => duration()('soon')).toThrow('must be a duration such as 500ms, 30s or 5m');
   expect(() => duration({ maxMs: 3_600_000 })('2h')).toThrow('must be between 0ms and 1h');
 });

@@ -1,4 +1,4 @@
-/** Options that take a duration. A bare number keeps the unit that the option has always had. */
+/** Parses duration options. For compatibility, a number without a suffix is read in the option's original unit. */
 import { InvalidArgumentError } from 'commander';
 import { parseDurationMs } from '@flotilla/shared';
 import { colors, remark } from '../output/terminal.ts';

@@ -1,6 +1,4 @@
-/**
- * `flotilla explain`: where a request would go and why, as the cluster itself decides it.
- */
+/** `flotilla explain`: asks the cluster where it would send a request, and why. */
 import type { Command } from 'commander';
 import { canonicalIp, EXIT, targetText } from '@flotilla/shared';
 import type { ApiClient } from '../client/api-client.ts';
@@ -8,7 +6,7 @@ import { CliError } from '../cli-error.ts';
 import { renderList, renderValue } from '../output/render.ts';
 import { examples } from '../invocation.ts';
 import { apiCommand, apiContext, show } from './api-command.ts';
-import { readAnyway } from './stale-read.ts';
+import { readWithLocalFallback } from './stale-read.ts';
 
 interface Options {
   readonly listener: string;
@@ -26,26 +24,26 @@ interface Listener {
   readonly addresses?: readonly string[];
 }
 
-/** By the port and address of the URL, else `web`, else the only one that there is. */
+/** Picks the listener that matches the port and address of the URL. Falls back to `web`, then to the only listener. */
 async function listenerFor(client: ApiClient, url: string): Promise<string> {
   const { items } = await client.get<{ items: Listener[] }>('/v1/listeners?consistency=local');
   const all = items.filter(({ protocol }) => protocol === 'http' || protocol === 'https');
   const [, scheme = 'http', port] = /^(?:(https?):\/\/)?(?:[^/?#]*:(\d+)(?=$|[/?#]))?/i.exec(url) ?? [];
-  const asked = Number(port ?? (scheme.toLowerCase() === 'https' ? 443 : 80));
-  const onPort = url.startsWith('/') ? [] : all.filter((one) => one.port === asked);
+  const urlPort = Number(port ?? (scheme.toLowerCase() === 'https' ? 443 : 80));
+  const onPort = url.startsWith('/') ? [] : all.filter((entry) => entry.port === urlPort);
   if (onPort.some(({ addresses = [] }) => addresses.length > 0)) return listenerByAddress(client, url, onPort);
-  const fitting = onPort[0] ?? all.find(({ name }) => name === 'web');
-  if (fitting !== undefined) return fitting.name;
+  const candidate = onPort[0] ?? all.find(({ name }) => name === 'web');
+  if (candidate !== undefined) return candidate.name;
   const [only, ...others] = all;
   if (only !== undefined && others.length === 0) return only.name;
   const names = all.map(({ name }) => name).join(', ');
   throw new CliError(
     EXIT.usage,
-    all.length === 0 ? 'there is no http or https listener' : `add --listener with one of: ${names}`,
+    all.length === 0 ? 'there is no http or https listener' : `add --listener with one get: ${names}`,
   );
 }
 
-/** A host name does not tell which address a client uses. */
+/** Picks among listeners that share a port. This needs an IP address in the URL, unless there is only one. */
 async function listenerByAddress(client: ApiClient, url: string, onPort: readonly Listener[]): Promise<string> {
   const host = URL.parse(`http://${targetOf(url).host}`)?.hostname ?? '';
   const ip = canonicalIp(host.replace(/^\[|\]$/g, ''));
@@ -54,7 +52,7 @@ async function listenerByAddress(client: ApiClient, url: string, onPort: readonl
     if (onPort.length === 1) return names;
     throw new CliError(
       EXIT.usage,
-      `the listener depends on the address of ${host}: add --listener with one of: ${names}`,
+      `the listener depends on the address of ${host}: add --listener with one get: ${names}`,
     );
   }
   const steering = await client.get<{ addresses: { name: string; address: string }[] }>(
@@ -62,10 +60,14 @@ async function listenerByAddress(client: ApiClient, url: string, onPort: readonl
   );
   const virtual = steering.addresses.find(({ address }) => canonicalIp(address.split('/')[0] ?? '') === ip);
   const found =
-    onPort.find(({ addresses = [] }) => addresses.some((one) => one === virtual?.name || canonicalIp(one) === ip)) ??
-    onPort.find(({ addresses = [] }) => addresses.length === 0);
+    onPort.find(({ addresses = [] }) =>
+      addresses.some((entry) => entry === virtual?.name || canonicalIp(entry) === ip),
+    ) ?? onPort.find(({ addresses = [] }) => addresses.length === 0);
   if (found !== undefined) return found.name;
-  throw new CliError(EXIT.usage, `no listener accepts on ${host} at this port; these have other addresses: ${names}`);
+  throw new CliError(
+    EXIT.usage,
+    `no listener is bound to ${host} on this port; listeners on other addresses: ${names}`,
+  );
 }
 
 interface Candidate {
@@ -79,13 +81,13 @@ interface Candidate {
 
 interface Explanation {
   readonly revision: number;
-  /** The cluster's own DNS record for the host; nodes of before do not say it. */
+  /** The cluster's own DNS record for the host. Absent in older versions. */
   readonly resolvedBy?: { readonly name: string; readonly answers: readonly string[] } | null;
-  /** Virtual addresses and who has them; nodes of before do not say it. */
+  /** The virtual addresses and the nodes that hold them. Absent in older versions. */
   readonly reachedBy?: readonly { readonly address: string; readonly holders: readonly string[] }[];
-  /** -1: no route takes it. */
+  /** Index of the matching route, or -1 if none matches. */
   readonly route: number;
-  /** Why none does; nodes of before do not say it. */
+  /** Why no route matches. Absent in older versions. */
   readonly refusal?: string;
   readonly match: Readonly<Record<string, unknown>> | null;
   readonly action: { readonly type: string } | null;
@@ -103,7 +105,11 @@ export function registerExplain(program: Command): void {
   program.addCommand(
     apiCommand('explain', 'Show where a request would be sent, and why')
       .argument('<url>', 'URL or path, e.g. http://example.com/api or /api')
-      .option('--listener <name>', 'listener that receives the request; without it, the one that fits the URL', 'web')
+      .option(
+        '--listener <name>',
+        'listener that receives the request; if omitted, one that matches the URL is preferred',
+        'web',
+      )
       .option('--local', 'use the state of the queried node, without asking the leader')
       .option('--method <method>', 'request method', 'GET')
       .option('--client-ip <ip>', 'client address')
@@ -117,8 +123,12 @@ export function registerExplain(program: Command): void {
         if (host !== '') query.set('host', host);
         if (options.clientIp !== undefined) query.set('clientIp', options.clientIp);
         for (const header of options.header) query.append('header', header);
-        const explanation = await readAnyway<Explanation>(client, `/v1/explain?${query}`, options.local === true);
-        const text = [...waysOf(explanation), picture(listener, explanation)].join('\n');
+        const explanation = await readWithLocalFallback<Explanation>(
+          client,
+          `/v1/explain?${query}`,
+          options.local === true,
+        );
+        const text = [...steeringLines(explanation), renderExplanation(listener, explanation)].join('\n');
         show(format === 'table' ? text : renderValue(format, explanation));
       })
       .addHelpText(
@@ -132,7 +142,7 @@ export function registerExplain(program: Command): void {
   );
 }
 
-/** A path alone names no host. Either goes on as it was typed: resolved here, it would be another request. */
+/** Splits a URL or path into host and path. The path is not normalized, because that could change the route. */
 function targetOf(text: string): { readonly host: string; readonly path: string } {
   const isPath = text.startsWith('/');
   const [, authority = '', target = ''] = /^(?:https?:\/\/)?([^/?#]*)([^#]*)/i.exec(text) ?? [];
@@ -141,14 +151,16 @@ function targetOf(text: string): { readonly host: string; readonly path: string 
   return { host: isPath ? '' : authority, path: targetText(target.startsWith('/') ? target : `/${target}`) };
 }
 
-function waysOf({ resolvedBy: dns = null, reachedBy = [] }: Explanation): string[] {
+function steeringLines({ resolvedBy: dns = null, reachedBy = [] }: Explanation): string[] {
   return [
-    ...(dns === null ? [] : [`DNS answers ${dns.name} with ${dns.answers.join(', ') || 'nothing'}`]),
-    ...reachedBy.map(({ address, holders }) => `${address.split('/')[0]} leads to ${holders.join(', ') || 'no node'}`),
+    ...(dns === null ? [] : [`${dns.name} resolves to ${dns.answers.join(', ') || 'nothing'}`]),
+    ...reachedBy.map(
+      ({ address, holders }) => `${address.split('/')[0]} is held by ${holders.join(', ') || 'no node'}`,
+    ),
   ];
 }
 
-function picture(listener: string, { route, refusal, match, action, pools }: Explanation): string {
+function renderExplanation(listener: string, { route, refusal, match, action, pools }: Explanation): string {
   if (refusal === 'ambiguous-path')
     return `the path is ambiguous, and routes of listener ${listener} depend on it: the response is 400`;
   if (route < 0) return `no route of listener ${listener} matches: the response is 503`;
@@ -166,12 +178,12 @@ function picture(listener: string, { route, refusal, match, action, pools }: Exp
 }
 
 const COLUMNS = [
-  { title: 'backend', of: (row: Candidate) => row.backend },
-  { title: 'verdict', of: (row: Candidate) => row.verdict },
-  { title: 'state', of: (row: Candidate) => row.state },
-  { title: 'weight', of: (row: Candidate) => row.weight },
-  { title: 'share', of: (row: Candidate) => percent(row.shareRatio) },
-  { title: 'not chosen because', of: (row: Candidate) => row.reason || null, isOptional: true },
+  { title: 'backend', get: (row: Candidate) => row.backend },
+  { title: 'verdict', get: (row: Candidate) => row.verdict },
+  { title: 'state', get: (row: Candidate) => row.state },
+  { title: 'weight', get: (row: Candidate) => row.weight },
+  { title: 'share', get: (row: Candidate) => percent(row.shareRatio) },
+  { title: 'not chosen because', get: (row: Candidate) => row.reason || null, isOptional: true },
 ];
 
 const percent = (ratio: number): string => `${Math.round(ratio * 1_000) / 10} %`;

@@ -17,12 +17,12 @@ export function registerFailures(program: Command): void {
   program.addCommand(
     apiCommand('failures', 'Search recent requests that ended with a 5xx status, on all nodes')
       .argument('[request-id]', 'X-Request-Id of the request or its response')
-      .option('--client <address>', 'IP address of the client')
-      .option('--host <host>', 'Host header')
-      .option('--path <prefix>', 'what the path begins with')
-      .option('--pool <name>', 'pool')
-      .option('--backend <id>', 'backend')
-      .option('--status <code>', 'status', numberBetween(500, 999))
+      .option('--client <address>', 'filter by client IP address')
+      .option('--host <host>', 'filter by Host header')
+      .option('--path <prefix>', 'filter by path prefix')
+      .option('--pool <name>', 'filter by pool')
+      .option('--backend <id>', 'filter by backend')
+      .option('--status <code>', 'filter by status code', numberBetween(500, 999))
       .option('--limit <n>', 'maximum number of results (default: 100)', numberBetween(1, 1_000))
       .action(async (requestId: string | undefined, options: Record<string, unknown>, command: Command) => {
         const { client, format } = apiContext(command);
@@ -32,7 +32,8 @@ export function registerFailures(program: Command): void {
         for (const { id, error } of found.nodes)
           if (error !== null) remark(colors.yellow(`${id} was not searched: ${error}`));
         if (format !== 'table') return show(renderValue(format, found));
-        if (found.items.length === 0) return remark('none found; each node keeps its last 10,000 until it restarts');
+        if (found.items.length === 0)
+          return remark('none found; each node keeps its last 10,000 failures until it restarts');
         return show(found.items.toReversed().map(describeRequest).join('\n'));
       })
       .addHelpText(

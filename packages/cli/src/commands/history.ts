@@ -1,9 +1,10 @@
 /**
- * Who changed what, and when: `history` of the configuration, and `audit` of everything. Both by person and time.
+ * `flotilla history` lists configuration revisions and `flotilla audit` lists all changes. Both filter by author and
+ * time.
  */
 import type { Command } from 'commander';
 import { examples, FLOTILLA } from '../invocation.ts';
-import type { HistoryItem } from '../document/others.ts';
+import type { HistoryItem } from '../document/concurrent-changes.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
 import type { ConfigDiff } from '../output/diff.ts';
 import { type Column, renderList, renderRecord, renderValue } from '../output/render.ts';
@@ -25,9 +26,9 @@ interface JournalOptions {
 
 function journalCommand(name: string, description: string): Command {
   return apiCommand(name, description)
-    .option('--by <name>', 'only changes by this person: name of the token, e.g. alice')
-    .option('--since <time>', 'only changes since then, e.g. 2h, 7d or 2026-01-31T09:00Z', parseWhen)
-    .option('--until <time>', 'only changes before then', parseWhen)
+    .option('--by <name>', 'show only changes made with this token name, e.g. alice')
+    .option('--since <time>', 'show only changes since this time, e.g. 2h, 7d or 2026-01-31T09:00Z', parseWhen)
+    .option('--until <time>', 'show only changes before this time', parseWhen)
     .option('--limit <n>', 'maximum number of results (default: 100)', numberBetween(1, HISTORY_MAX_COUNT))
     .option('--local', 'show the local state of the queried node, without asking the leader');
 }
@@ -41,14 +42,14 @@ function pathOf(path: string, { by, since, until, limit, local }: JournalOptions
 const time = (ms: number): string => new Date(ms).toISOString();
 
 const HISTORY_COLUMNS: readonly Column<HistoryItem>[] = [
-  { title: 'revision', of: (row) => row.revision },
-  { title: 'at', of: (row) => time(row.at) },
-  { title: 'who', of: (row) => row.author },
-  { title: 'what', of: (row) => row.summary },
+  { title: 'revision', get: (row) => row.revision },
+  { title: 'at', get: (row) => time(row.at) },
+  { title: 'who', get: (row) => row.author },
+  { title: 'what', get: (row) => row.summary },
 ];
 
 function historyCommand(): Command {
-  return journalCommand('history', 'List configuration revisions, or show what one changed')
+  return journalCommand('history', 'List configuration revisions, or show the changes in one revision')
     .argument('[revision]', 'revision to show', wholeNumber)
     .action(async (revision: number | undefined, options: JournalOptions, command: Command) => {
       const { client, format } = apiContext(command);
@@ -57,20 +58,23 @@ function historyCommand(): Command {
         return show(renderList(format, { value, rows: value.items, columns: HISTORY_COLUMNS }));
       }
       const { local } = options;
-      const one = await client.get<Partial<HistoryItem> & { readonly diff: ConfigDiff | null }>(
+      const details = await client.get<Partial<HistoryItem> & { readonly diff: ConfigDiff | null }>(
         pathOf(`/v1/config/history/${revision}`, local === undefined ? {} : { local }),
       );
-      if (format !== 'table') return show(renderValue(format, one));
-      const facts = [
+      if (format !== 'table') return show(renderValue(format, details));
+      const fields = [
         ['revision', revision],
-        ['at', one.at === undefined ? null : time(one.at)],
-        ['who', one.author],
-        ['what', one.summary],
+        ['at', details.at === undefined ? null : time(details.at)],
+        ['who', details.author],
+        ['what', details.summary],
       ] as const;
       const { renderDiff } = await import('../output/diff.ts');
-      const changes = one.diff === null ? 'its changes are no longer stored' : renderDiff(one.diff) || 'no changes';
+      const changes =
+        details.diff === null
+          ? 'the changes in this revision are no longer stored'
+          : renderDiff(details.diff) || 'no changes';
       return show(
-        `${renderRecord(format, one, facts)}\n\n${changes}\n\nThe whole configuration: ${FLOTILLA} get config --revision ${revision}`,
+        `${renderRecord(format, details, fields)}\n\n${changes}\n\nTo see the full configuration: ${FLOTILLA} get config --revision ${revision}`,
       );
     })
     .addHelpText('after', examples('history', 'history --by alice --since 2h', 'history 42'));
@@ -88,17 +92,17 @@ interface AuditItem {
 }
 
 const AUDIT_COLUMNS: readonly Column<AuditItem>[] = [
-  { title: 'index', of: (row) => row.index },
-  { title: 'at', of: (row) => time(row.timeMs) },
-  { title: 'who', of: (row) => row.author || null },
-  { title: 'from', of: (row) => row.source || null },
-  { title: 'action', of: (row) => row.action },
-  { title: 'what', of: (row) => whatOf(row) },
-  { title: 'revision', of: (row) => row.revision },
+  { title: 'index', get: (row) => row.index },
+  { title: 'at', get: (row) => time(row.timeMs) },
+  { title: 'who', get: (row) => row.author || null },
+  { title: 'from', get: (row) => row.source || null },
+  { title: 'action', get: (row) => row.action },
+  { title: 'what', get: (row) => describeChange(row) },
+  { title: 'revision', get: (row) => row.revision },
 ];
 
-/** What was changed, where the summary does not name it. */
-function whatOf({ target, summary }: AuditItem): string {
+/** Returns the summary, prefixed with the target unless the summary already mentions it. */
+function describeChange({ target, summary }: AuditItem): string {
   return summary === '' || target === '' || summary.includes(target) ? summary || target : `${target}: ${summary}`;
 }
 

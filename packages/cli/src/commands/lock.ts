@@ -1,6 +1,6 @@
 /**
- * `flotilla lock`: runs a command on one machine at a time. The lease behind it ends by itself, so the command is ended before that
- * when the lease cannot be renewed.
+ * `flotilla lock`: runs a command on one machine at a time, under a lease. If the lease cannot be renewed, the command
+ * is stopped before the lease expires.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { hostname } from 'node:os';
@@ -22,50 +22,50 @@ interface LockOptions {
 
 interface Lease {
   readonly token: number;
-  /** When it was asked for: it lasts from then on, by this machine's clock. */
+  /** Local time at which the lease was requested. The TTL is counted from here, to be safe. */
   readonly atMs: number;
 }
 
-/** Of the time that a lease lasts: when it is renewed, when the command is asked to end, and when it is killed. */
+/** Fractions of the TTL at which the lease is renewed, the command gets SIGTERM, and the command gets SIGKILL. */
 const RENEW_AT = 1 / 4;
-const END_AT = 2 / 3;
+const TERMINATE_AT = 2 / 3;
 const KILL_AT = 9 / 10;
-/** What a shell answers for a command that a signal ended. */
+/** Shells report death by a signal as this value plus the signal number. */
 const SIGNALLED = 128;
 
 export function registerLock(program: Command): void {
   program.addCommand(
-    apiCommand('lock', 'Run a command while no other machine runs it under the same lock')
+    apiCommand('lock', 'Run a command while holding a cluster-wide lock')
       .argument('<name>', 'name of the lock')
-      .argument('<command...>', 'command with its arguments, after --')
+      .argument('<command...>', 'command and its arguments, after --')
       .option(
         '--ttl <time>',
-        'time until another machine can take over after this one failed',
+        'how long the lock stays held after this machine fails',
         duration({ minMs: 1_500, maxMs: 3_600_000 }),
         10_000,
       )
-      .option('--no-wait', 'exit with 1 if another machine has the lock')
+      .option('--no-wait', 'exit with 1 if another machine holds the lock')
       .action(async (name: string, args: string[], options: LockOptions, command: Command) => {
         const { client } = apiContext(command);
         const path = `/v1/leases/${encodeURIComponent(name)}`;
-        const lease = await take(client, path, options);
-        // At once: what was asked of a node that does not answer must not hold up whoever waits for the command.
+        const lease = await acquire(client, path, options);
+        // Exit immediately, so that a pending request to an unresponsive node does not delay the caller.
         process.exit(await runWith(client, { path, lease, ttlMs: options.ttl, name }, args));
       })
       .addHelpText(
         'after',
         `${examples('lock nightly-report -- /usr/local/bin/report', 'lock importer --ttl 30s -- ./import.sh')}
 The environment variable FLOTILLA_LOCK_TOKEN contains the fencing token. It increases each time the lock changes hands, so that
-storage can reject writes of a former holder.
+storage can reject writes of a previous holder.
 `,
       ),
   );
 }
 
 /** A grant whose response was lost expires by itself, so a waiting caller can safely ask again. */
-async function take(client: ApiClient, path: string, { ttl, wait }: LockOptions): Promise<Lease> {
+async function acquire(client: ApiClient, path: string, { ttl, wait }: LockOptions): Promise<Lease> {
   const body = { holder: `${hostname()}/${process.pid}`, ttlMs: ttl };
-  const call = { method: 'POST', path, body, ...(wait && { repeatAfterMs: ttl * END_AT }) };
+  const call = { method: 'POST', path, body, ...(wait && { repeatAfterMs: ttl * TERMINATE_AT }) };
   let reason: 'held' | 'unavailable' | null = null;
   for (;;) {
     const atMs = performance.now();
@@ -73,7 +73,7 @@ async function take(client: ApiClient, path: string, { ttl, wait }: LockOptions)
       const { body: lease } = await client.call<{ token: number }>(call);
       return { token: lease.token, atMs };
     } catch (error) {
-      // An outage ends only the first attempt, where it may be a wrong address.
+      // Wait through outages, except on the first attempt, when the server address may simply be wrong.
       if (!wait || !(isHeld(error) || (reason !== null && isOutage(error)))) throw error;
       const next = isHeld(error) ? 'held' : 'unavailable';
       if (next !== reason) remark(`waiting: ${errorText(error)}`);
@@ -106,8 +106,8 @@ async function runWith(client: ApiClient, held: Held, args: readonly string[]): 
   let isLost = false;
   const guard = setInterval(() => {
     const ageMs = performance.now() - heldMs;
-    if (!isLost && ageMs < ttlMs * END_AT) return;
-    signalAll(child, ageMs < ttlMs * KILL_AT && !isLost ? 'SIGTERM' : 'SIGKILL');
+    if (!isLost && ageMs < ttlMs * TERMINATE_AT) return;
+    signalGroup(child, ageMs < ttlMs * KILL_AT && !isLost ? 'SIGTERM' : 'SIGKILL');
   }, ttlMs / 50);
   const renewing = setInterval(() => {
     const atMs = performance.now();
@@ -116,46 +116,49 @@ async function runWith(client: ApiClient, held: Held, args: readonly string[]): 
       .then(() => (heldMs = Math.max(heldMs, atMs)))
       .catch((error: unknown) => (isLost ||= isHeld(error)));
   }, ttlMs * RENEW_AT);
-  const code = await ended(child);
-  const isOver = (): boolean => isLost || performance.now() - heldMs >= ttlMs * END_AT;
-  // What the command started goes on with its work, unless it is ended, too.
-  while (isOver() && performance.now() - heldMs < ttlMs && signalAll(child, 0)) await sleep(ttlMs / 50);
+  const code = await waitForExit(child);
+  const isExpiring = (): boolean => isLost || performance.now() - heldMs >= ttlMs * TERMINATE_AT;
+  // If the lock is lost, keep the guard running until the command's child processes have exited too.
+  while (isExpiring() && performance.now() - heldMs < ttlMs && signalGroup(child, 0)) await sleep(ttlMs / 50);
   clearInterval(guard);
   clearInterval(renewing);
-  if (isOver()) {
-    remark(`flotilla: the lock ${name} could not be kept; the command was ended`);
+  if (isExpiring()) {
+    remark(`flotilla: lost the lock ${name}; the command was terminated`);
     return EXIT.unavailable;
   }
   await client
     .call({ method: 'DELETE', path: `${path}?token=${lease.token}`, repeatAfterMs })
     .catch((error: unknown) => {
-      remark(`the lock is free in ${ttlMs} ms: it could not be released: ${errorText(error)}`);
+      remark(`cannot release the lock, which expires within ${ttlMs} ms: ${errorText(error)}`);
     });
   return code;
 }
 
-/** Ends with this process, where the system offers it: a command that nobody watches would outlive its lock. */
-function start(args: readonly string[], more: Readonly<Record<string, string>>): ChildProcess {
+/**
+ * Starts the command. If `setpriv` is available, the command dies with this process, so that it cannot outlive the
+ * lock.
+ */
+function start(args: readonly string[], extraEnv: Readonly<Record<string, string>>): ChildProcess {
   const bound = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true'], { stdio: 'ignore' }).status === 0;
   const [program = '', ...rest] = bound ? ['setpriv', '--pdeathsig', 'KILL', '--', ...args] : args;
-  // In a group of its own, so that what it starts can be ended with it.
-  const child = spawn(program, rest, { stdio: 'inherit', env: { ...process.env, ...more }, detached: true });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => signalAll(child, signal));
+  // Use a separate process group, so that signals also reach the command's children.
+  const child = spawn(program, rest, { stdio: 'inherit', env: { ...process.env, ...extraEnv }, detached: true });
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => signalGroup(child, signal));
   return child;
 }
 
-/** To the command and all that it started; false where nothing of it is left. */
-function signalAll({ pid }: ChildProcess, signal: NodeJS.Signals | 0): boolean {
+/** Signals the command's process group. Returns false if no process is left in it. */
+function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals | 0): boolean {
   if (pid === undefined) return false;
   try {
     return process.kill(-pid, signal);
   } catch {
-    // Nobody is there any more.
+    // The process group no longer exists.
     return false;
   }
 }
 
-function ended(child: ChildProcess): Promise<number> {
+function waitForExit(child: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
     child.on('error', (error) => reject(new CliError(EXIT.usage, `cannot run the command: ${error.message}`)));
     child.on('close', (code, signal) => resolve(code ?? SIGNALLED + (signal === 'SIGKILL' ? 9 : 15)));

@@ -1,6 +1,6 @@
 /**
- * `flotilla log`: what a stopped node has on its disk, an entry a line. It reads files and asks no cluster; what a running one was told is
- * in `flotilla audit` and `history`.
+ * `flotilla log`: prints the Raft log from the disk of a stopped node, one entry per line. For a running cluster, use
+ * `flotilla audit` or `flotilla history`.
  */
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
@@ -34,7 +34,7 @@ export function registerLog(program: Command): void {
         new Option('--to <index>', 'last entry to print').default(Infinity, 'the last on disk').argParser(wholeNumber),
       )
       .addOption(
-        new Option('--last <count>', 'print only the latest entries of this range')
+        new Option('--last <count>', 'print only this many entries from the end of the range')
           .default(Infinity, 'all')
           .argParser(wholeNumber),
       )
@@ -64,7 +64,7 @@ async function log({ data, from, to, last, json = false }: LogOptions): Promise<
   throw new CliError(EXIT.disk, `the store is damaged, ${readable}: ${faults.join('; ')}\n${hint}`);
 }
 
-/** The snapshot where there is one, then the entries: all of one shape. */
+/** Prints the snapshot, if any, and then the entries, all with the same top-level fields. */
 function showJson({ snapshot, entries }: StoredLog): void {
   if (snapshot !== null) {
     const { index, term, timeMs, ...content } = snapshot;

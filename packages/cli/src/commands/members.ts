@@ -1,23 +1,24 @@
-/**
- * `flotilla members remove`: a node leaves the cluster for good, alive or dead.
- */
+/** `flotilla members remove`: permanently removes a running or dead node from the cluster. */
 import type { Command } from 'commander';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, showDone } from './api-command.ts';
 import { confirmOnTerminal } from './confirm.ts';
 
-/** Below `members`, which lists them. */
+/** Adds `remove` as a subcommand of `members`, which must already be registered. */
 export function registerMembers(program: Command): void {
   const members = program.commands.find((command) => command.name() === 'members');
   const remove = apiCommand('remove', 'Remove a running or dead node from the cluster')
     .argument('<node>', 'node id')
     .option('--force', 'remove it even if the remaining nodes have no quorum')
-    .option('-y, --yes', 'do not ask for confirmation; without a terminal it never asks')
+    .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .action(async (node: string, options: { force?: boolean; yes?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       const path = `/v1/members/${encodeURIComponent(node)}`;
-      await confirmOnTerminal(`Remove ${node} from the cluster? It can only return with an empty disk.`, options);
+      await confirmOnTerminal(
+        `Remove ${node} from the cluster? It can only rejoin with an empty data directory.`,
+        options,
+      );
       const { body } = await client.call({ method: 'DELETE', path: options.force ? `${path}?force=true` : path });
       showDone(format, `${node} was removed from the cluster`, body);
       remark(
@@ -26,6 +27,6 @@ export function registerMembers(program: Command): void {
       );
     })
     .addHelpText('after', examples(`drain n3 --wait && ${FLOTILLA} members remove n3`, 'members remove n3 --force'));
-  // Options after `remove` are its own, not those of the list.
+  // Options after `remove` belong to `remove`, not to `members`.
   members?.enablePositionalOptions().addCommand(remove);
 }

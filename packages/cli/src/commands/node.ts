@@ -1,6 +1,4 @@
-/**
- * `flotilla node` and `flotilla backend`: the commands that become a long-running process.
- */
+/** `flotilla node` and `flotilla backend`: the commands that run a server. */
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
 import {
@@ -30,7 +28,7 @@ function nodeCommand(): Command {
   const command = new Command('node').description(
     'Run a node. Flags override environment variables, which override flotilla.yaml.',
   );
-  command.option('--config <file>', 'settings file (default flotilla.yaml if it exists)');
+  command.option('--config <file>', 'settings file (default: flotilla.yaml, if it exists)');
   for (const key of SETTING_KEYS) {
     const { help } = SETTINGS[key];
     const flag = isSwitch(key) ? flagName(key) : `${flagName(key)} <${placeholder(key)}>`;
@@ -87,14 +85,14 @@ interface BackendOptions {
 
 function backendCommand(): Command {
   return new Command('backend')
-    .description('Run a sample backend for tests: it returns the request; POST /fail makes its health check fail')
-    .option('--id <id>', 'name in its responses', 'b1')
+    .description('Run a sample backend that echoes requests; POST /fail makes its health check fail')
+    .option('--id <id>', 'backend name to include in responses', 'b1')
     .addOption(
-      new Option('--listen <host:port>', 'address')
+      new Option('--listen <host:port>', 'address to listen on')
         .default(listenAddress(BACKEND_LISTEN), BACKEND_LISTEN)
         .argParser(listenAddress),
     )
-    .option('--pid-file <file>', 'file for the process id')
+    .option('--pid-file <file>', 'file to write the process id to')
     .option('--stop-on-stdin-close', 'stop when standard input closes')
     .action(runBackend)
     .addHelpText('after', examples('backend --id b1 --listen 127.0.0.1:9101'));
@@ -102,13 +100,13 @@ function backendCommand(): Command {
 
 async function runBackend(options: BackendOptions): Promise<void> {
   const { host, port } = options.listen;
-  // The main thread of a node needs no HTTP.
+  // Imported lazily, so that the main thread of `flotilla node` does not load the HTTP module.
   const { startSampleBackend } = await import('../backend/sample-backend.ts');
   const backend = await startSampleBackend({ id: options.id, host, port }).catch((error: unknown) => {
     throw new CliError(EXIT.unavailable, `cannot listen on ${host}:${port}: ${errorText(error)}`);
   });
   if (options.pidFile !== undefined) writePidFile(options.pidFile);
-  remark(`backend ${options.id} listens on ${host}:${backend.port}`);
+  remark(`backend ${options.id} is listening on ${host}:${backend.port}`);
   let stopping = false;
   const stop = (): void => {
     if (stopping) process.exit(EXIT.clean);

@@ -1,6 +1,4 @@
-/**
- * Commands that act on the running cluster: drain, undrain, maintenance, transfer, backup.
- */
+/** Commands that operate a running cluster: `drain`, `undrain`, `maintenance`, `transfer` and `backup`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
@@ -14,7 +12,7 @@ import type { OutputFormat } from '../output/render.ts';
 import { apiCommand, apiContext, show, showDone, showStep } from './api-command.ts';
 import { poolAndBackend, resourcePath } from './config.ts';
 import { duration } from './duration.ts';
-import { readAnyway } from './stale-read.ts';
+import { readWithLocalFallback } from './stale-read.ts';
 import { colors, remark, writeOut } from '../output/terminal.ts';
 
 export function registerOperate(program: Command): void {
@@ -25,7 +23,7 @@ export function registerOperate(program: Command): void {
   program.addCommand(backupCommand());
 }
 
-/** As the API takes it: up to a day. */
+/** Parses a drain duration. The API accepts up to one day. */
 export const drainMs = duration({ maxMs: 86_400_000, plausibleMinMs: 1_000 });
 
 function drainCommand(): Command {
@@ -33,22 +31,26 @@ function drainCommand(): Command {
     .argument('<target>', 'node (n1) or backend (api/b1)')
     .option(
       '--propagation <time>',
-      'node: time for the load balancer or DNS in front to react (default: drainPropagationMs)',
+      'time for upstream load balancers or DNS to react (nodes only; default: drainPropagationMs)',
       drainMs,
     )
-    .option('--deadline <time>', 'node: time after which remaining connections are closed (default: 30s)', drainMs)
-    .option('--reason <text>', 'node: reason, shown to other operators')
-    .option('--force', 'node: drain it even if no ready node, no quorum or no BGP route remains')
-    .option('--wait', 'node: show progress until it is drained')
-    .option('--then-stop', 'node: show progress, then stop the process')
+    .option(
+      '--deadline <time>',
+      'time after which remaining connections are closed (nodes only; default: 30s)',
+      drainMs,
+    )
+    .option('--reason <text>', 'reason to show to other operators (nodes only)')
+    .option('--force', 'drain even if that leaves no ready node, no quorum or no BGP route (nodes only)')
+    .option('--wait', 'show progress until the node is drained (nodes only)')
+    .option('--then-stop', 'wait until the node is drained, then stop it (nodes only)')
     .action(async (target: string, options: DrainOptions, command: Command) => {
       const { client, format } = apiContext(command);
       if (target.includes('/')) {
         const path = resourcePath('backends', poolAndBackend(target));
-        const answer = await client.call({ method: 'PATCH', path, body: { state: 'draining' } });
+        const response = await client.call({ method: 'PATCH', path, body: { state: 'draining' } });
         if (options.deadline !== undefined)
           remark(colors.yellow('--deadline is for nodes; for backends, set drainDeadlineMs of the pool'));
-        return showDone(format, `${target} gets no new sessions`, answer.body);
+        return showDone(format, `${target} gets no new sessions`, response.body);
       }
       const path = `/v1/members/${encodeURIComponent(target)}/drain`;
       const body = {
@@ -56,8 +58,8 @@ function drainCommand(): Command {
         ...(options.deadline !== undefined && { deadlineMs: options.deadline }),
         ...(options.reason !== undefined && { reason: options.reason }),
       };
-      const begun = await client.call({ method: 'PUT', path: options.force ? `${path}?force=true` : path, body });
-      showStep(format, `draining ${target}; to cancel: ${FLOTILLA} undrain ${target}`, begun.body);
+      const started = await client.call({ method: 'PUT', path: options.force ? `${path}?force=true` : path, body });
+      showStep(format, `draining ${target}; to cancel: ${FLOTILLA} undrain ${target}`, started.body);
       if (options.wait || options.thenStop) await followDrain(client, path, format);
       if (options.thenStop !== true) return;
       const stop = await client.call({ method: 'POST', path: `/v1/members/${encodeURIComponent(target)}/stop` });
@@ -67,7 +69,7 @@ function drainCommand(): Command {
     .addHelpText('after', examples('drain n2 --wait --reason "kernel update"', 'drain n2 --then-stop', 'drain api/b1'));
 }
 
-/** Prints each phase and what is left of the connections, until the node is drained. */
+/** Prints the drain phase and the number of remaining connections until the node is drained. */
 async function followDrain(client: ApiClient, path: string, format: OutputFormat): Promise<void> {
   let shown = '';
   for (;;) {
@@ -82,10 +84,10 @@ async function followDrain(client: ApiClient, path: string, format: OutputFormat
 
 function progressText({ phase, connections, waitsFor, addresses = [] }: DrainProgress): string {
   const layers: Readonly<Record<string, string>> = {
-    addresses: `waiting for other nodes to take ${addresses.join(', ')}`,
+    addresses: `waiting for other nodes to take over ${addresses.join(', ')}`,
     routers: 'waiting for routers to use other nodes',
-    resolvers: 'waiting until resolvers have forgotten the node',
-    balancers: 'waiting for load balancers in front to notice',
+    resolvers: 'waiting for cached DNS answers to expire',
+    balancers: 'waiting for upstream load balancers to notice',
   };
   const left = connections === null ? undefined : `${connections} connections left`;
   const text = layers[waitsFor ?? ''] ?? left;
@@ -95,7 +97,7 @@ function progressText({ phase, connections, waitsFor, addresses = [] }: DrainPro
 interface DrainProgress {
   readonly phase: string;
   readonly connections: number | null;
-  /** Not told by nodes of the first release. */
+  /** Absent in version 0.1.0. */
   readonly addresses?: readonly string[];
   readonly waitsFor?: string | null;
 }
@@ -124,9 +126,9 @@ function undrainCommand(): Command {
 }
 
 function maintenanceCommand(): Command {
-  return apiCommand('maintenance', 'Send no requests to a backend, not even of existing sessions; or end that')
+  return apiCommand('maintenance', 'Stop all requests to a backend, including those of sticky sessions')
     .argument('<pool/backend>', 'backend, e.g. api/b1', poolAndBackend)
-    .option('--end', 'return it to service')
+    .option('--end', 'return the backend to service')
     .action(async (target: string, options: { end?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       const state = options.end === true ? 'enabled' : 'maintenance';
@@ -161,13 +163,17 @@ function backupCommand(): Command {
     'backup',
     'Save the state of the cluster: configuration, history, sessions, backend health, audit trail',
   )
-    .argument('<file>', 'file to write; - for standard output')
+    .argument('<file>', 'file to write, or - for standard output')
     .option('--secrets', 'include private keys; keep the file secret')
     .option('--local', 'save the state of the queried node, without asking the leader')
     .action(async (file: string, options: { secrets?: boolean; local?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       const path = options.secrets === true ? '/v1/backup?secrets=true' : '/v1/backup';
-      const body = await readAnyway<{ keysLeftOut: number; revision: number }>(client, path, options.local === true);
+      const body = await readWithLocalFallback<{ keysLeftOut: number; revision: number }>(
+        client,
+        path,
+        options.local === true,
+      );
       const text = `${jsonText(body)}\n`;
       if (file === '-') return writeOut(text);
       try {
@@ -179,7 +185,7 @@ function backupCommand(): Command {
         show(renderValue(format, { file, revision: body.revision, keysLeftOut: body.keysLeftOut }));
       if (body.keysLeftOut === 0) return remark(`saved to ${file}; to restore it: ${FLOTILLA} restore ${file}`);
       const keys = body.keysLeftOut === 1 ? 'the private key' : `the ${body.keysLeftOut} private keys`;
-      const remedy = `to save one that can be: ${FLOTILLA} backup ${file} --secrets`;
+      const remedy = `for a restorable backup, run: ${FLOTILLA} backup ${file} --secrets`;
       return remark(colors.yellow(`saved to ${file} without ${keys}, so it cannot be restored; ${remedy}`));
     })
     .addHelpText('after', examples('backup flotilla-backup.json', 'backup --secrets - | gpg -c > backup.gpg'));

@@ -1,6 +1,6 @@
 /**
- * `flotilla recover`: the explicit way out when a majority of disks is lost for good. It works on files of a stopped node and
- * asks no cluster, because there is none that could answer.
+ * `flotilla recover`: the last resort after a majority of disks is permanently lost. Works offline, on the data
+ * directory of a stopped node.
  */
 import { resolve } from 'node:path';
 import { Command } from 'commander';

@@ -1,6 +1,6 @@
 /**
- * `flotilla restore`: makes the data directory of a new cluster out of a backup. The node that starts with it is a cluster of one
- * with the whole state of the backup; nothing of the old cluster's log or membership survives, on purpose. The others join it.
+ * `flotilla restore`: creates a data directory from a backup. A node started on it forms a new single-node cluster that
+ * other nodes can join. The old cluster's log and membership are deliberately discarded.
  */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
@@ -63,7 +63,7 @@ async function restore(file: string, options: { data?: string; config?: string }
   if (backup.keysLeftOut > 0) {
     throw new CliError(
       EXIT.configuration,
-      `${file} lacks the private keys of its certificates; create the backup with --secrets`,
+      `${file} does not contain the private keys of its certificates; create the backup with --secrets`,
     );
   }
   try {
@@ -74,10 +74,12 @@ async function restore(file: string, options: { data?: string; config?: string }
   show(`Restored revision ${backup.revision} to ${data}.`);
   if (statSync(data).uid === 0)
     remark(colors.yellow(`The files belong to root. If the node runs as another user, run: chown -R USER ${data}`));
-  for (const text of cautions(backup)) remark(colors.yellow(text));
+  for (const text of restoreWarnings(backup)) remark(colors.yellow(text));
   if (configured !== null && configured.path !== data)
     remark(
-      colors.yellow(`The node on this machine would not find it: it uses ${configured.path} (${configured.origin}).`),
+      colors.yellow(
+        `The node on this machine is configured to use a different directory: ${configured.path} (${configured.origin}).`,
+      ),
     );
   const start = configured?.path === data ? 'as usual' : `with: ${FLOTILLA} node --node-id n1 --data-dir ${data}`;
   show(`Start the first node of the new cluster ${start}`);
@@ -86,8 +88,8 @@ async function restore(file: string, options: { data?: string; config?: string }
   );
 }
 
-/** What would surprise whoever starts a node with this state. */
-function cautions({ config, tables }: Backup): string[] {
+/** Returns warnings that the operator should read before starting a node from this backup. */
+function restoreWarnings({ config, tables }: Backup): string[] {
   const found: string[] = [];
   if (JSON.stringify(tables.certificates ?? []).includes(SEALED_KEY))
     found.push('Private keys are encrypted. Set FLOTILLA_KEY_FILE, or the cluster secret, as in the old cluster.');
@@ -95,8 +97,8 @@ function cautions({ config, tables }: Backup): string[] {
   const addresses = (steering?.addresses ?? []).map(({ address }) => address.replace(/\/.*/, ''));
   if (addresses.length > 0)
     found.push(
-      `The new cluster takes the virtual addresses ${addresses.join(', ')}, also from the old one if that still runs. ` +
-        'To try the backup beside it, start the node with --port-offset 20000: then it holds none.',
+      `The new cluster will claim the virtual addresses ${addresses.join(', ')}, even if the old cluster is still running. ` +
+        'To test the backup without claiming them, start the node with --port-offset 20000.',
     );
   return found;
 }

@@ -1,6 +1,4 @@
-/**
- * `flotilla rollback`: an earlier revision of the configuration, after showing what that changes.
- */
+/** `flotilla rollback`: previews and restores an earlier revision of the configuration. */
 import type { Command } from 'commander';
 import { EXIT } from '@flotilla/shared';
 import { type ApiClient, ApiError } from '../client/api-client.ts';
@@ -8,7 +6,7 @@ import { CliError } from '../cli-error.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show, showDone, wholeNumber } from './api-command.ts';
-import { type Written } from './apply.ts';
+import { type WriteResult } from './apply.ts';
 import { confirm } from './confirm.ts';
 
 const PATH = '/v1/config/rollback';
@@ -25,54 +23,54 @@ interface Body {
 }
 
 export function rollbackCommand(): Command {
-  return apiCommand('rollback', 'Restore an earlier revision of the configuration; shows the changes and asks first')
+  return apiCommand('rollback', 'Restore an earlier revision of the configuration, after showing the changes')
     .argument('<revision>', 'revision from `flotilla history`', wholeNumber)
-    .option('-y, --yes', 'do not ask for confirmation; without a terminal it never asks')
-    .option('--dry-run', 'only show the changes')
-    .option('--exact', 'also restore certificates, and which backends were drained or in maintenance')
+    .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
+    .option('--dry-run', 'show the changes without applying them')
+    .option('--exact', 'also restore certificates and backend states (draining, maintenance)')
     .action(async (revision: number, options: Options, command: Command) => {
       const { client, format } = apiContext(command);
       const { body, preview, left } = await plan(client, revision, options.exact === true);
       const { renderDiff } = await import('../output/diff.ts');
       const changes = renderDiff(preview.diff);
-      // Programs that never knew of a question get the one line that they always got.
-      const tell = format === 'table' && (options.dryRun === true || process.stdin.isTTY) ? show : remark;
-      if (changes !== '') tell(changes);
+      // Without a terminal, print the diff to stderr. Existing scripts expect a single line on stdout.
+      const print = format === 'table' && (options.dryRun === true || process.stdin.isTTY) ? show : remark;
+      if (changes !== '') print(changes);
       if (left !== '') remark(`Not restored (to include this, add --exact):\n${left}`);
       if (options.dryRun === true)
         return showDone(format, changes === '' ? 'no changes' : 'nothing was changed', preview);
-      const isAsked = changes !== '' && options.yes !== true && process.stdin.isTTY;
-      if (isAsked && !(await confirm(`Restore revision ${revision}?`)))
+      const shouldPrompt = changes !== '' && options.yes !== true && process.stdin.isTTY;
+      if (shouldPrompt && !(await confirm(`Restore revision ${revision}?`)))
         throw new CliError(EXIT.failure, 'nothing was changed');
-      // If-Match: what was agreed to is what is done, or nothing.
-      const ifMatch = isAsked ? { ifMatch: String(preview.revision) } : {};
-      const { body: written } = await client.call<Written>({ method: 'POST', path: PATH, body, ...ifMatch });
+      // If-Match ensures that exactly the confirmed changes are applied, or none.
+      const ifMatch = shouldPrompt ? { ifMatch: String(preview.revision) } : {};
+      const { body: written } = await client.call<WriteResult>({ method: 'POST', path: PATH, body, ...ifMatch });
       return showDone(format, `revision ${written.revision}: restored revision ${revision}`, written);
     })
     .addHelpText(
       'after',
       `${examples('rollback 42', 'rollback 42 --yes', 'rollback 42 --exact')}
-Certificates that were renewed since, and backends that were drained or returned to service, stay as they are now.
+Certificates and backend states (draining, maintenance) keep their current values unless you add --exact.
 `,
     );
 }
 
 interface Plan {
   readonly body: Body;
-  readonly preview: Written;
-  /** What stays as it is now, though it was different; '' where there is nothing. */
+  readonly preview: WriteResult;
+  /** Rendered diff of the values that only `--exact` would restore, or '' if there are none. */
   readonly left: string;
 }
 
 async function plan(client: ApiClient, revision: number, isExact: boolean): Promise<Plan> {
-  const look = async (body: Body): Promise<Written> =>
-    (await client.call<Written>({ method: 'POST', path: `${PATH}?dryRun=true`, body })).body;
-  const exact = await look({ revision });
+  const dryRun = async (body: Body): Promise<WriteResult> =>
+    (await client.call<WriteResult>({ method: 'POST', path: `${PATH}?dryRun=true`, body })).body;
+  const exact = await dryRun({ revision });
   if (isExact) return { body: { revision }, preview: exact, left: '' };
   const body = { revision, keep: ['certificates', 'states'] };
-  let preview: Written;
+  let preview: WriteResult;
   try {
-    preview = await look(body);
+    preview = await dryRun(body);
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'BAD_REQUEST') throw error;
     remark('This node runs an older version, which also restores certificates and drained backends.');

@@ -1,6 +1,6 @@
 /**
- * `flotilla rolling-restart`: every node drained, restarted in place and taken back, one after the other, the leader last.
- * What is done is in the cluster, not here: a command that was interrupted is simply given again.
+ * `flotilla rolling-restart`: drains, restarts and undrains one node at a time, the leader last. The command keeps no
+ * state of its own, so it can be run again after an interruption.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -28,10 +28,10 @@ interface Member {
   readonly voter: boolean;
   readonly alive: boolean;
   readonly ready: boolean;
-  /** Ready, or without anything to serve. Older versions call that ready. */
+  /** True if the node is ready or has nothing to serve. Older versions report both as `ready`. */
   readonly operational?: boolean;
   readonly drain: object | null;
-  /** Votes only, and is never ready. Not told by nodes of the first release. */
+  /** A witness only votes and is never ready. Absent in version 0.1.0. */
   readonly witness?: boolean;
 }
 
@@ -40,44 +40,47 @@ interface Unchanged {
   readonly version: string;
 }
 
-/** Code that a running process cannot reach looks like a restart that went well. */
-function otherCode(nodes: readonly Unchanged[]): string {
+/**
+ * Builds the warning for nodes that came back with their old version, which would otherwise look like a successful
+ * upgrade.
+ */
+function unchangedVersionWarning(nodes: readonly Unchanged[]): string {
   const [{ id }] = nodes as [Unchanged];
   return `Same version as before: ${nodes.map((node) => `${node.id} runs ${node.version}`).join(', ')}; this command is ${VERSION}.
-If you installed a new version on the nodes, their processes do not find it: see "restarting in place" in their logs. Replace the
+If you installed a new version on the nodes, the running processes cannot find it: see "restarting in place" in their logs. Replace the
 processes one by one: ${FLOTILLA} drain ${id} --then-stop, start it from the new directory, ${FLOTILLA} undrain ${id}`;
 }
 
 export function registerRollingRestart(program: Command): void {
   program.addCommand(
     apiCommand('rolling-restart', 'Restart all nodes one by one, draining each first')
-      .option('--nodes <list>', 'nodes to restart, in this order: n2,n3 (default: all, the leader last)')
+      .option('--nodes <list>', 'nodes to restart, in order, e.g. n2,n3 (default: all, the leader last)')
       .option(
         '--propagation <time>',
-        'time for the load balancer or DNS in front to react (default: drainPropagationMs)',
+        'time for upstream load balancers or DNS to react (default: drainPropagationMs)',
         drainMs,
       )
       .option('--deadline <time>', 'time after which remaining connections are closed (default: 30s)', drainMs)
-      .option('--reason <text>', 'reason, shown to other operators', 'rolling restart')
-      .option('--force', 'drain each node even if no ready node, no quorum or no BGP route remains')
+      .option('--reason <text>', 'reason to show to other operators', 'rolling restart')
+      .option('--force', 'drain each node even if that leaves no ready node, no quorum or no BGP route')
       .action(async (options: Options, command: Command) => {
         const { client, format } = apiContext(command);
         const members = await membersOf(client);
-        const unfit = members.filter((member) => !isInPlace(member));
-        if (unfit.length > 0) {
-          const ids = unfit.map(({ id }) => id).join(', ');
+        const unhealthy = members.filter((member) => !isHealthy(member));
+        if (unhealthy.length > 0) {
+          const ids = unhealthy.map(({ id }) => id).join(', ');
           throw new CliError(EXIT.failure, `not started: ${ids} not ready; all nodes must be ready first`);
         }
         const unchanged: Unchanged[] = [];
         for (const id of orderOf(members, options.nodes)) {
-          const versions = await restartOne(client, id, options, (step) =>
+          const versions = await restartNode(client, id, options, (step) =>
             showStep(format, `${id}: ${step}`, { id, step }),
           );
           if (versions.after === versions.before && versions.after !== VERSION)
             unchanged.push({ id, version: versions.after });
         }
         showStep(format, 'all nodes were restarted', { step: 'every node was restarted' });
-        if (unchanged.length > 0) remark(colors.yellow(otherCode(unchanged)));
+        if (unchanged.length > 0) remark(colors.yellow(unchangedVersionWarning(unchanged)));
       })
       .addHelpText(
         'after',
@@ -92,7 +95,7 @@ ${examples('rolling-restart', 'rolling-restart --propagation 10000 --deadline 60
 const membersOf = async (client: ApiClient): Promise<readonly Member[]> =>
   (await client.get<{ items: readonly Member[] }>('/v1/members')).items;
 
-/** The leader last: leadership moves once. */
+/** Orders the nodes with the leader last, so that leadership moves only once. */
 function orderOf(members: readonly Member[], wanted: string | undefined): string[] {
   const ids = members.toSorted((a, b) => Number(a.role === 'leader') - Number(b.role === 'leader')).map(({ id }) => id);
   if (wanted === undefined) return ids;
@@ -101,37 +104,39 @@ function orderOf(members: readonly Member[], wanted: string | undefined): string
   return chosen;
 }
 
-async function restartOne(
+async function restartNode(
   client: ApiClient,
   id: string,
   options: Options,
-  tell: (step: string) => void,
+  report: (step: string) => void,
 ): Promise<{ readonly before: string; readonly after: string }> {
   const drain = `/v1/members/${id}/drain`;
   const { propagation: propagationMs, deadline: deadlineMs, reason } = options;
-  const terms = {
+  const timing = {
     ...(propagationMs !== undefined && { propagationMs }),
     ...(deadlineMs !== undefined && { deadlineMs }),
   };
-  await startDrain(client, options.force === true ? `${drain}?force=true` : drain, { reason, ...terms });
-  tell('drains');
-  await until(
+  await startDrain(client, options.force === true ? `${drain}?force=true` : drain, { reason, ...timing });
+  report('drains');
+  await waitFor(
     `${id} to be drained`,
     async () => (await client.get<{ phase: string }>(drain)).phase === 'drained',
     null,
   );
   const before = await versionOf(client, id);
   const { body } = await client.call<{ startedAt: string }>({ method: 'POST', path: `/v1/members/${id}/restart` });
-  tell('restarts');
-  await until(`${id} to be back`, () => isBack(client, id, body.startedAt), RESTART_WAIT_MS);
+  report('restarts');
+  await waitFor(`${id} to be back`, () => isBack(client, id, body.startedAt), RESTART_WAIT_MS);
   const after = await versionOf(client, id);
   await client.call({ method: 'DELETE', path: drain });
-  await until(`${id} to be ready`, async () => isFit(await membersOf(client)), RESTART_WAIT_MS);
-  tell('in service');
+  await waitFor(`${id} to be ready`, async () => allHealthy(await membersOf(client)), RESTART_WAIT_MS);
+  report('in service');
   return { before, after };
 }
 
-/** A node that was just restarted is ready before its BGP sessions are established, so its routes get time to return. */
+/**
+ * A node that was just restarted is ready before its BGP sessions are established, so its routes get time to return.
+ */
 async function startDrain(client: ApiClient, path: string, body: object): Promise<void> {
   const deadlineMs = performance.now() + ROUTES_WAIT_MS;
   for (;;) {
@@ -148,7 +153,9 @@ async function startDrain(client: ApiClient, path: string, body: object): Promis
 const versionOf = async (client: ApiClient, id: string): Promise<string> =>
   (await client.get<{ node: { version: string } }>(`/v1/members/${id}/status`)).node.version;
 
-/** Started anew, caught up, and not ready only because it is drained. */
+/**
+ * Returns true once the node has restarted, has caught up, and is not ready only because it is drained or a witness.
+ */
 async function isBack(client: ApiClient, id: string, startedAt: string): Promise<boolean> {
   const status = await client.get<{ node: { startedAt: string }; quorum: boolean; reasons: readonly string[] }>(
     `/v1/members/${id}/status`,
@@ -160,23 +167,23 @@ async function isBack(client: ApiClient, id: string, startedAt: string): Promise
   );
 }
 
-const isFit = (members: readonly Member[]): boolean => members.every(isInPlace);
+const allHealthy = (members: readonly Member[]): boolean => members.every(isHealthy);
 
-function isInPlace({ alive, ready, operational = ready, drain, witness }: Member): boolean {
+function isHealthy({ alive, ready, operational = ready, drain, witness }: Member): boolean {
   return alive && (operational || drain !== null || witness === true);
 }
 
-/** Asks until it holds. A refusal meanwhile is part of it: the node that is asked for is away. */
-async function until(what: string, holds: () => Promise<boolean>, withinMs: number | null): Promise<void> {
+/** Polls until the condition holds. Errors are expected while the node restarts, so they count as "not yet". */
+async function waitFor(what: string, condition: () => Promise<boolean>, withinMs: number | null): Promise<void> {
   const deadlineMs = withinMs === null ? Infinity : performance.now() + withinMs;
   for (;;) {
-    const fault = await holds().then(
-      (is) => (is ? null : 'not yet'),
+    const problem = await condition().then(
+      (isMet) => (isMet ? null : 'not yet'),
       (error: unknown) => String(error),
     );
-    if (fault === null) return;
+    if (problem === null) return;
     if (performance.now() > deadlineMs) {
-      remark(`last response: ${fault}`);
+      remark(`last response: ${problem}`);
       throw new CliError(EXIT.failure, `timed out waiting for ${what}; solve the problem and run the command again`);
     }
     await sleep(DRAIN_POLL_MS);

@@ -1,4 +1,4 @@
-/** `flotilla steering`: which node holds which virtual address, the BGP sessions of all nodes, and what DNS names answer with. */
+/** `flotilla steering`: shows the holders of virtual addresses, the BGP sessions of all nodes, and DNS answers. */
 import type { Command } from 'commander';
 import type { BgpSession } from '@flotilla/shared';
 import { type Column, renderList } from '../output/render.ts';
@@ -38,31 +38,31 @@ interface Steering {
 }
 
 const COLUMNS: readonly Column<Address>[] = [
-  { title: 'name', of: ({ name }) => name },
-  { title: 'address', of: ({ address }) => address },
-  { title: 'mode', of: ({ mode }) => mode },
-  { title: 'held by', of: ({ holders }) => holders.join(', ') || 'nobody' },
-  { title: 'since', of: ({ since }) => (since === null ? null : new Date(since).toISOString()), isOptional: true },
-  { title: 'moving to', of: ({ movingTo }) => movingTo, isOptional: true },
-  { title: 'connections still on', of: ({ former }) => former, isOptional: true },
-  { title: 'why', of: ({ reason }) => reason },
+  { title: 'name', get: ({ name }) => name },
+  { title: 'address', get: ({ address }) => address },
+  { title: 'mode', get: ({ mode }) => mode },
+  { title: 'held by', get: ({ holders }) => holders.join(', ') || 'no node' },
+  { title: 'since', get: ({ since }) => (since === null ? null : new Date(since).toISOString()), isOptional: true },
+  { title: 'moving to', get: ({ movingTo }) => movingTo, isOptional: true },
+  { title: 'connections still on', get: ({ former }) => former, isOptional: true },
+  { title: 'reason', get: ({ reason }) => reason },
 ];
 
 const SESSION_COLUMNS: readonly Column<BgpSession & { readonly node: string }>[] = [
-  { title: 'node', of: ({ node }) => node },
-  { title: 'bgp neighbor', of: ({ neighbor }) => neighbor },
-  { title: 'as', of: ({ asn }) => String(asn) },
-  { title: 'session', of: ({ established }) => (established ? 'established' : 'down') },
-  { title: 'since', of: ({ since }) => new Date(since).toISOString() },
-  { title: 'why', of: ({ reason }) => reason || null, isOptional: true },
+  { title: 'node', get: ({ node }) => node },
+  { title: 'bgp neighbor', get: ({ neighbor }) => neighbor },
+  { title: 'as', get: ({ asn }) => String(asn) },
+  { title: 'session', get: ({ established }) => (established ? 'established' : 'down') },
+  { title: 'since', get: ({ since }) => new Date(since).toISOString() },
+  { title: 'reason', get: ({ reason }) => reason || null, isOptional: true },
 ];
 
 const NAME_COLUMNS: readonly Column<Name>[] = [
-  { title: 'dns name', of: ({ name }) => name },
-  { title: 'answers with', of: (name) => withReasons(name.answers, name) ?? 'nothing' },
-  { title: 'records', of: recordsText, isOptional: true },
-  { title: 'standby', of: ({ standby = [] }) => listed(standby), isOptional: true },
-  { title: 'without', of: (name) => withReasons(name.missing, name), isOptional: true },
+  { title: 'dns name', get: ({ name }) => name },
+  { title: 'answers', get: (name) => withReasons(name.answers, name) ?? 'nothing' },
+  { title: 'records', get: recordsText, isOptional: true },
+  { title: 'standby', get: ({ standby = [] }) => listed(standby), isOptional: true },
+  { title: 'excluded', get: (name) => withReasons(name.missing, name), isOptional: true },
 ];
 
 /** The table shortens long lists of backends and long TXT records. `--output json` shows everything. */
@@ -89,21 +89,21 @@ function recordsText({ records = [] }: Name): string | null {
 
 export function registerSteering(program: Command): void {
   program.addCommand(
-    apiCommand('steering', 'Show virtual addresses and their nodes, BGP sessions, and what DNS names answer with')
+    apiCommand('steering', 'Show virtual addresses and their holders, BGP sessions and DNS answers')
       .option('--local', 'show the local state of the queried node, without asking the leader')
       .action(async (options: { local?: boolean }, command: Command) => {
         const { client, format } = apiContext(command);
         const value = await client.get<Steering>(options.local ? '/v1/steering?consistency=local' : '/v1/steering');
         const { addresses, dns } = value;
-        const ofAddresses = renderList(format, { value, rows: addresses, columns: COLUMNS });
-        if (format !== 'table') return show(ofAddresses);
-        const sessions = value.nodes.flatMap(({ id, bgp }) => bgp.map((one) => ({ node: id, ...one })));
+        const addressTable = renderList(format, { value, rows: addresses, columns: COLUMNS });
+        if (format !== 'table') return show(addressTable);
+        const sessions = value.nodes.flatMap(({ id, bgp }) => bgp.map((session) => ({ node: id, ...session })));
         const tables = [
-          ...(addresses.length > 0 ? [ofAddresses] : []),
+          ...(addresses.length > 0 ? [addressTable] : []),
           ...(sessions.length > 0 ? [renderList(format, { value, rows: sessions, columns: SESSION_COLUMNS })] : []),
           ...(dns.length > 0 ? [renderList(format, { value, rows: dns, columns: NAME_COLUMNS })] : []),
         ];
-        show(tables.map((table) => table.trimEnd()).join('\n\n') || ofAddresses);
+        show(tables.map((table) => table.trimEnd()).join('\n\n') || addressTable);
         for (const { id, reasons } of value.nodes) for (const reason of reasons) remark(`${id}: ${reason}`);
       })
       .addHelpText('after', examples('steering', 'steering --output json')),

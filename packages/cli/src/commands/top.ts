@@ -1,7 +1,4 @@
-/**
- * `flotilla top`: the whole cluster in one live table, through any node. Where it does not write to a terminal, one plain
- * picture and the end.
- */
+/** `flotilla top`: a live view of the whole cluster. Without a terminal, it prints the view once and exits. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { errorText } from '@flotilla/shared';
@@ -11,7 +8,7 @@ import { apiCommand, apiContext, show } from './api-command.ts';
 import { duration } from './duration.ts';
 import { renderTop, SORTS, type TopSort } from '../top/screen.ts';
 import { TopSource } from '../top/source.ts';
-import { colors, oneLine, presentable } from '../output/terminal.ts';
+import { colors, oneLine, sanitize } from '../output/terminal.ts';
 
 const EVERY_MS = 1_000;
 const EVERY_MIN_MS = 100;
@@ -19,9 +16,9 @@ const EVERY_MAX_MS = 3_600_000;
 const CLEAR = '\u001b[H\u001b[J';
 const ENTER = '\u001b[?1049h\u001b[?25l';
 const LEAVE = '\u001b[?25h\u001b[?1049l';
-/** Begins a colour, which ends with `m`. */
+/** Starts a color sequence, which ends with `m`. */
 const ESCAPE = '\u001b';
-/** Where not all fits: what is left out, and what stands at the bottom. */
+/** Lines reserved when the output is clipped: the "more lines" notice and the footer. */
 const LAST_LINES = 2;
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 const CTRL_C = '\u0003';
@@ -46,7 +43,7 @@ export function registerTop(program: Command): void {
   );
 }
 
-/** A dumb terminal cannot be drawn on. */
+/** The live view needs an interactive terminal that supports cursor movement. */
 const isLive = (): boolean => process.stdout.isTTY && process.stdin.isTTY && process.env.TERM !== 'dumb';
 
 async function live(source: TopSource, everyMs: number): Promise<void> {
@@ -72,10 +69,10 @@ async function live(source: TopSource, everyMs: number): Promise<void> {
         (view) => renderTop(view, sort, stdout.columns),
         (error: unknown) => `${oneLine(errorText(error))}\n\nretrying; q quits`,
       );
-      // Nobody who wants to leave waits for a node that does not answer.
-      const picture = await Promise.race([reading, ended]);
-      if (picture === null) break;
-      stdout.write(`${CLEAR}${clipped(presentable(picture), stdout.rows, stdout.columns)}`);
+      // Quit immediately, even while waiting for an unresponsive node.
+      const screen = await Promise.race([reading, ended]);
+      if (screen === null) break;
+      stdout.write(`${CLEAR}${clipped(sanitize(screen), stdout.rows, stdout.columns)}`);
       wake = Promise.withResolvers();
       const pause = new AbortController();
       await Promise.race([sleep(everyMs, undefined, { signal: pause.signal }), wake.promise, ended]);
@@ -85,37 +82,37 @@ async function live(source: TopSource, everyMs: number): Promise<void> {
     stdout.write(LEAVE);
     stdin.setRawMode(false).off('data', onKeys).pause();
   }
-  // A question that is still under way would hold the process.
+  // A pending request would keep the process alive.
   process.exit();
 }
 
-/** What does not fit is left out: a terminal that scrolls flickers. */
+/** Clips the text to the terminal size, because scrolling would cause flicker. */
 export function clipped(text: string, rows: number, columns: number): string {
   const all = text.split('\n');
-  const room = Math.max(1, rows - 1);
+  const remaining = Math.max(1, rows - 1);
   const lines =
-    all.length <= room || room < LAST_LINES + 2
-      ? all.slice(0, room)
+    all.length <= remaining || remaining < LAST_LINES + 2
+      ? all.slice(0, remaining)
       : [
-          ...all.slice(0, room - LAST_LINES),
-          colors.dim(`… ${all.length - room + 1} more lines; enlarge the terminal or use top --once`),
+          ...all.slice(0, remaining - LAST_LINES),
+          colors.dim(`… ${all.length - remaining + 1} more lines; enlarge the terminal or use top --once`),
           all.at(-1) ?? '',
         ];
   return lines.map((line) => clippedLine(line, columns)).join('\r\n');
 }
 
-/** Colours take no room and are kept. */
+/** Clips a line to `columns` visible characters and keeps its color sequences. */
 export function clippedLine(line: string, columns: number): string {
-  let room = columns;
+  let remaining = columns;
   const shown = (text: string): string => {
-    const part = text.slice(0, room);
-    room -= part.length;
+    const part = text.slice(0, remaining);
+    remaining -= part.length;
     return part;
   };
-  const [plain = '', ...coloured] = line.split(ESCAPE);
-  // In their order: the room goes to what stands first.
+  const [plain = '', ...colored] = line.split(ESCAPE);
+  // `shown` consumes the remaining width, so the parts must be processed from left to right.
   const first = shown(plain);
-  const parts = coloured.map((part) => {
+  const parts = colored.map((part) => {
     const end = part.indexOf('m') + 1;
     return ESCAPE + part.slice(0, end) + shown(part.slice(end));
   });

@@ -1,6 +1,6 @@
 /**
- * `flotilla trace`: the requests of one client, path or id as they come, on all nodes; ends by itself. What was found can be read
- * from any node until newer traces take its place.
+ * `flotilla trace`: shows matching requests from all nodes in real time, for a limited period. The results can be read
+ * through any node until newer traces replace them.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
@@ -44,16 +44,18 @@ interface Line extends AccessLine {
 
 export function registerTrace(program: Command): void {
   program.addCommand(
-    apiCommand('trace', 'Show the requests of one client, path or id on all nodes as they come')
-      .argument('[id]', 'a trace that was started before: show what it found', traceId)
-      .option('--client <address>', 'address or network of the client')
-      .option('--path <prefix>', 'what the path begins with')
-      .option('--request-id <id>', 'X-Request-Id that the client sends')
+    apiCommand('trace', 'Show live requests on all nodes that match a client, path or request id')
+      .argument('[id]', 'id of an existing trace, to show its results', traceId)
+      .option('--client <address>', 'filter by client IP address or CIDR range')
+      .option('--path <prefix>', 'filter by path prefix')
+      .option('--request-id <id>', 'filter by the X-Request-Id that the client sends')
       .addOption(
-        new Option('--minutes <n>', 'when it ends by itself').default(5).argParser(numberBetween(1, MINUTES_MAX)),
+        new Option('--minutes <n>', 'duration of the trace in minutes')
+          .default(5)
+          .argParser(numberBetween(1, MINUTES_MAX)),
       )
-      .option('--detach', 'start it and return')
-      .option('--end', 'end the trace with this id')
+      .option('--detach', 'start the trace and exit')
+      .option('--end', 'end the trace with the given id')
       .action(async (id: string | undefined, options: Options, command: Command) => {
         const { client, format } = apiContext(command);
         if (id === undefined) return startOrList(client, format, options);
@@ -66,7 +68,7 @@ export function registerTrace(program: Command): void {
           'trace --client 203.0.113.7',
           'trace --path /checkout --minutes 30 --detach',
           'trace                      list traces',
-          'trace 5f0c2a91             show what this one found so far',
+          'trace 5f0c2a91             show the results of a trace',
         ),
       ),
   );
@@ -79,25 +81,25 @@ function traceId(text: string): string {
 
 async function startOrList(client: ApiClient, format: OutputFormat, options: Options): Promise<void> {
   const { client: address = null, path = null, requestId = null, minutes, detach, end: ends } = options;
-  if (ends === true) throw new CliError(EXIT.usage, `which one? ${FLOTILLA} trace lists the traces`);
+  if (ends === true) throw new CliError(EXIT.usage, `--end needs a trace id; to list traces, run: ${FLOTILLA} trace`);
   if (address === null && path === null && requestId === null) return list(client, format);
-  const terms = { client: address, path, requestId, seconds: minutes * 60 };
-  const { body: trace } = await client.call<Trace>({ method: 'POST', path: '/v1/traces', body: terms });
-  for (const { id, error } of trace.nodes) if (error !== null) remark(colors.yellow(`not on ${id}: ${error}`));
+  const filter = { client: address, path, requestId, seconds: minutes * 60 };
+  const { body: trace } = await client.call<Trace>({ method: 'POST', path: '/v1/traces', body: filter });
+  for (const { id, error } of trace.nodes) if (error !== null) remark(colors.yellow(`cannot trace on ${id}: ${error}`));
   if (detach === true)
-    return showDone(format, `following until ${trace.until}; to read it: ${FLOTILLA} trace ${trace.id}`, trace);
-  remark(colors.dim(`following until ${trace.until}; Ctrl-C ends it. From anywhere: ${FLOTILLA} trace ${trace.id}`));
+    return showDone(format, `tracing until ${trace.until}; to read it: ${FLOTILLA} trace ${trace.id}`, trace);
+  remark(colors.dim(`tracing until ${trace.until} or Ctrl-C; to read it later: ${FLOTILLA} trace ${trace.id}`));
   await follow(client, format, trace.id);
 }
 
 async function list(client: ApiClient, format: OutputFormat): Promise<void> {
   const body = await client.get<{ items: readonly Trace[] }>('/v1/traces');
   const columns = [
-    { title: 'id', of: ({ id }: Trace) => id },
-    { title: 'client', of: ({ client: address }: Trace) => address ?? 'any' },
-    { title: 'path', of: ({ path }: Trace) => path ?? 'any' },
-    { title: 'request id', of: ({ requestId }: Trace) => requestId ?? 'any' },
-    { title: 'until', of: ({ until, active }: Trace) => (active ? until : `${until} (over)`) },
+    { title: 'id', get: ({ id }: Trace) => id },
+    { title: 'client', get: ({ client: address }: Trace) => address ?? 'any' },
+    { title: 'path', get: ({ path }: Trace) => path ?? 'any' },
+    { title: 'request id', get: ({ requestId }: Trace) => requestId ?? 'any' },
+    { title: 'until', get: ({ until, active }: Trace) => (active ? until : `${until} (ended)`) },
   ];
   show(renderList(format, { value: body, rows: body.items, columns }));
 }
@@ -120,7 +122,7 @@ async function follow(client: ApiClient, format: OutputFormat, id: string): Prom
 const end = async (client: ApiClient, id: string): Promise<Trace> =>
   (await client.call<Trace>({ method: 'POST', path: `/v1/traces/${id}/end`, body: {} })).body;
 
-/** What is new since the numbers in `known`, by node. */
+/** Prints the requests not seen yet. `known` maps each node to the number of its last printed request. */
 async function print(client: ApiClient, format: OutputFormat, id: string, known: Map<string, number>): Promise<Trace> {
   const after = [...known].map(([node, number]) => `${node}:${number}`).join(',');
   const query = after === '' ? '' : `?after=${encodeURIComponent(after)}`;

@@ -1,6 +1,6 @@
 /**
- * `flotilla validate`: checks a configuration file by itself, without a node, so that pipelines can. A node that is named is asked
- * instead, as it knows its cluster, too.
+ * `flotilla validate`: checks a configuration file offline, for example in CI. If a server is given, the check runs on
+ * that node and also covers what depends on the cluster.
  */
 import type { Command } from 'commander';
 import { checkDocument, type DocumentCheck } from '@flotilla/node';
@@ -13,13 +13,14 @@ import { apiCommand, apiContext, showDone } from './api-command.ts';
 
 export function registerValidate(program: Command): void {
   program.addCommand(
-    apiCommand('validate', 'Check a configuration file and list all errors; needs no node')
-      .argument('<file>', 'YAML or JSON file; - for standard input')
+    apiCommand('validate', 'Check a configuration file and list all errors; works offline')
+      .argument('<file>', 'YAML or JSON file, or - for standard input')
       .action(async (file: string, _options, command: Command) => {
         const isNodeNamed = command.getOptionValueSource('server') !== 'default';
         const client = isNodeNamed ? apiContext(command).client : null;
         const text = readDocument(file);
-        const { warnings, notChecked } = client === null ? await checkDocument(text) : await askNode(client, text);
+        const { warnings, notChecked } =
+          client === null ? await checkDocument(text) : await validateOnNode(client, text);
         for (const { path, message } of warnings) remark(oneLine(`warning: ${path}: ${message}`));
         if (notChecked.length > 0)
           remark('Not checked, because it depends on the cluster (use --server to ask a node):');
@@ -30,13 +31,13 @@ export function registerValidate(program: Command): void {
       .addHelpText(
         'after',
         `${examples('validate cluster.yaml', 'validate cluster.yaml --server 10.0.0.1:7400')}
-A node is asked only if --server or FLOTILLA_SERVER names one. It also checks what depends on the cluster.
+If --server or FLOTILLA_SERVER is set, that node validates the file and also checks settings that depend on the cluster.
 `,
       ),
   );
 }
 
-async function askNode(client: ApiClient, yaml: string): Promise<DocumentCheck> {
+async function validateOnNode(client: ApiClient, yaml: string): Promise<DocumentCheck> {
   const call = { method: 'PUT', path: '/v1/config?dryRun=true', yaml };
   const { body } = await client.call<Partial<DocumentCheck>>(call);
   return { warnings: body.warnings ?? [], notChecked: [] };

@@ -1,6 +1,6 @@
 /**
- * `flotilla watch`: every change as it happens. A connection that breaks is made again, to another server where need be, and
- * goes on after the last change that was printed.
+ * `flotilla watch`: prints changes as they happen. If the connection breaks, it reconnects to any server and resumes
+ * after the last printed change.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
@@ -29,51 +29,51 @@ export function registerWatch(program: Command): void {
         const { client, format, retryForMs } = apiContext(command);
         const stop = new AbortController();
         process.once('SIGINT', () => stop.abort());
-        const tell = (event: ServerEvent): void => showStep(format, lineOf(event), dataOf(event));
-        await follow({ client, retryForMs, signal: stop.signal, tell }, options);
+        const print = (event: ServerEvent): void => showStep(format, lineOf(event), dataOf(event));
+        await follow({ client, retryForMs, signal: stop.signal, print }, options);
       })
       .addHelpText('after', examples('watch', 'watch --from 42 --output json')),
   );
 }
 
-interface Following {
+interface WatchContext {
   readonly client: ApiClient;
-  /** How long nobody may answer before it gives up. */
+  /** How long to retry while no server is reachable. */
   readonly retryForMs: number;
   readonly signal: AbortSignal;
-  readonly tell: (event: ServerEvent) => void;
+  readonly print: (event: ServerEvent) => void;
 }
 
-async function follow({ client, retryForMs, signal, tell }: Following, options: Options): Promise<void> {
+async function follow({ client, retryForMs, signal, print }: WatchContext, options: Options): Promise<void> {
   let { from } = options;
   let lastId: string | undefined;
-  let heardMs = performance.now();
+  let lastContactMs = performance.now();
   while (!signal.aborted) {
     try {
       for await (const event of client.events(watchPath(from, options.sessions), signal, lastId)) {
-        heardMs = performance.now();
+        lastContactMs = performance.now();
         if (event.id !== '') {
           lastId = event.id;
-          // Nodes of the first release understand no more than this of an id.
+          // Version 0.1.0 only understands the revision part of an event id.
           from = event.id.split('.', 1)[0];
         }
-        if (event.data !== '') tell(event);
+        if (event.data !== '') print(event);
       }
       if (!signal.aborted) remark(colors.dim('connection closed; reconnecting'));
-      heardMs = performance.now();
+      lastContactMs = performance.now();
     } catch (error) {
       if (error instanceof ApiError && error.status === TOO_OLD && options.from !== from) {
         remark(colors.yellow('some changes were missed and are no longer available; continuing from now'));
         from = undefined;
         lastId = undefined;
-      } else if (!mayPass(error) || performance.now() - heardMs > retryForMs) throw error;
+      } else if (!isTransient(error) || performance.now() - lastContactMs > retryForMs) throw error;
     }
     await sleep(RETRY_PAUSE_MS, undefined, { signal }).catch(() => undefined);
   }
 }
 
-/** Nobody answers, or who does has not found its cluster yet. */
-const mayPass = (error: unknown): boolean =>
+/** Returns true if no server is reachable or the server has not joined its cluster yet. */
+const isTransient = (error: unknown): boolean =>
   error instanceof UnreachableError || (error instanceof ApiError && error.status === UNAVAILABLE);
 
 const lineOf = ({ event, data, id }: ServerEvent): string => {

@@ -1,6 +1,6 @@
 /**
- * The demo as it runs: start everything, wait until it is ready, tell the user what to try, notice what dies and returns,
- * stop everything in time.
+ * Runs the demo: starts all processes, prints the first steps, reports processes that stop or come back, and shuts
+ * everything down.
  */
 import type { ChildProcess } from 'node:child_process';
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
@@ -15,23 +15,23 @@ import { takenPorts } from './ports.ts';
 import { logTail, runningPid, sendSignal, startPart } from './process.ts';
 import { colors } from '../output/terminal.ts';
 
-/** How much earlier than everything else nodes must be gone, so that backends outlive what still asks them. */
+/** Nodes must stop this long before the shutdown deadline, so that backends outlive the nodes that use them. */
 const NODES_FIRST_MS = 600;
 
 export class Demo {
   readonly #plan: DemoPlan;
-  readonly #say: (text: string) => void;
+  readonly #print: (text: string) => void;
   readonly #children = new Map<string, ChildProcess>();
   readonly #parts: readonly DemoPart[];
   #stopping: Promise<void> | null = null;
 
-  constructor(plan: DemoPlan, say: (text: string) => void) {
+  constructor(plan: DemoPlan, print: (text: string) => void) {
     this.#plan = plan;
-    this.#say = say;
+    this.#print = print;
     this.#parts = [...plan.backends, ...plan.nodes];
   }
 
-  /** Resolves when all nodes are ready and the user was told. */
+  /** Resolves when all nodes are ready and the greeting has been printed. */
   async start(): Promise<void> {
     const startedMs = performance.now();
     const taken = await takenPorts(this.#plan);
@@ -42,13 +42,13 @@ export class Demo {
       );
     }
     this.#writeFiles();
-    this.#say(`Starting three backends and three nodes; data is in ${this.#plan.data}`);
+    this.#print(`Starting three backends and three nodes; data is in ${this.#plan.data}`);
     for (const part of this.#parts) this.#launch(part);
     await this.#untilReady(startedMs);
-    if (this.#stopping === null) this.#say(greeting(this.#plan, performance.now() - startedMs));
+    if (this.#stopping === null) this.#print(greeting(this.#plan, performance.now() - startedMs));
   }
 
-  /** Tells what dies and what returns, until the demo is stopped. */
+  /** Reports processes that stop or come back, until the demo is stopped. */
   async watch(): Promise<void> {
     const down = new Set<string>();
     while (this.#stopping === null) {
@@ -58,10 +58,10 @@ export class Demo {
           if (this.#stopping !== null || ready !== down.has(part.id)) return;
           if (ready) {
             down.delete(part.id);
-            this.#say(colors.green(`${part.id} is ready again`));
+            this.#print(colors.green(`${part.id} is ready again`));
           } else if (runningPid(part) === null) {
             down.add(part.id);
-            this.#say(`${colors.yellow(`${part.id} stopped.`)} To start it again: ${colors.bold(part.startLine)}`);
+            this.#print(`${colors.yellow(`${part.id} stopped.`)} To start it again: ${colors.bold(part.startLine)}`);
           }
         }),
       );
@@ -70,7 +70,7 @@ export class Demo {
     await this.#stopping;
   }
 
-  /** Ends every process of the demo, whoever started it; called again: at once. */
+  /** Stops all demo processes, including those restarted by hand. A second call kills them immediately. */
   stop(): Promise<void> {
     if (this.#stopping !== null && this.#children.size > 0) this.#signal(this.#parts, 'SIGKILL');
     this.#stopping ??= this.#stopInOrder();
@@ -79,7 +79,7 @@ export class Demo {
 
   #writeFiles(): void {
     const { data, nodes, configFile, config } = this.#plan;
-    // Settings, logs and all that its processes write: for who runs the demo.
+    // Make the settings, logs and data private to the current user.
     process.umask(0o077);
     mkdirSync(data, { recursive: true });
     chmodSync(data, 0o700);
@@ -93,8 +93,8 @@ export class Demo {
   #launch(part: DemoPart): void {
     const child = startPart(part);
     this.#children.set(part.id, child);
-    // A part that cannot be spawned or whose pipe breaks shows up as not ready.
-    child.on('error', (error) => this.#say(`${part.id}: ${error.message}`));
+    // A process that fails to spawn or loses its pipe is reported later as not ready.
+    child.on('error', (error) => this.#print(`${part.id}: ${error.message}`));
     child.stdin?.on('error', () => undefined);
   }
 
@@ -105,11 +105,11 @@ export class Demo {
         [...waiting].map(async (part) => {
           const ready = await isReady(part);
           if (this.#stopping !== null) return;
-          // Killed by somebody meanwhile: the watch tells how to bring it back.
+          // If the user has already killed the process, `watch` explains how to restart it.
           const child = this.#children.get(part.id);
           if (ready || child?.signalCode) waiting.delete(part);
           else if (child !== undefined && child.exitCode !== null) throw failedStart(part, child);
-          if (ready) this.#say(`  ${part.id} is ready (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`);
+          if (ready) this.#print(`  ${part.id} is ready (${((performance.now() - startedMs) / 1000).toFixed(1)} s)`);
         }),
       );
       if (performance.now() - startedMs > DEMO_READY_MS) {
@@ -124,7 +124,7 @@ export class Demo {
   }
 
   async #stopInOrder(): Promise<void> {
-    // One that was refused its ports must not end the demo that has them.
+    // If this demo never started because its ports were taken, do not stop the demo that is using them.
     if (this.#children.size === 0) return;
     const deadlineMs = performance.now() + DEMO_STOP_MS;
     this.#signal(this.#plan.nodes, 'SIGTERM');
@@ -164,7 +164,7 @@ async function isReady(part: DemoPart): Promise<boolean> {
       headers: { connection: 'close' },
     });
     await response.arrayBuffer();
-    // A backend that was told to fail is running all the same.
+    // A backend counts as running even after POST /fail.
     return part.kind === 'backend' || response.status === 200;
   } catch {
     return false;

@@ -1,6 +1,6 @@
 /**
- * What the demo says when it is ready: where everything is, and what to try first. Fits a small terminal, so that nothing of
- * it has scrolled away; how a part is started again is said when it stops.
+ * The message that the demo prints when it is ready: addresses and first steps. It must fit an 80x24 terminal, so
+ * restart commands are printed only when a process stops.
  */
 import { FLOTILLA } from '../invocation.ts';
 import { colors } from '../output/terminal.ts';
@@ -16,11 +16,11 @@ export function greeting(plan: DemoPlan, tookMs: number): string {
   const server = first?.api === '127.0.0.1:7401' ? '' : ` --server ${first?.api}`;
   const fail = `curl -X POST ${backend?.readyUrl.replace('/ready', '/fail')}`;
   const steps = [
-    [`curl http://${first?.web}/hello`, 'a backend answers'],
+    [`curl http://${first?.web}/hello`, 'a backend responds'],
     [`${FLOTILLA} status${server}`, 'nodes and leader'],
     [fail, 'b1 fails its checks'],
     [`${FLOTILLA} health${server}`, 'undo: …/recover'],
-    [`kill -9 $(cat ${fromHere(first?.pidFile ?? '')})`, 'the others go on'],
+    [`kill -9 $(cat ${fromHere(first?.pidFile ?? '')})`, 'n2 and n3 carry on'],
     [`curl http://${second?.web}/hello`, ''],
     [`dig +short -p ${second?.dnsPort} @127.0.0.1 ${DEMO_NAME}`, 'DNS without n1'],
   ] as const;

@@ -1,14 +1,14 @@
-/** The demo's map is the contract's, and the printed lines can be pasted. */
+/** Tests the demo's documented ports and the commands that it prints. */
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { HERE } from '../invocation.ts';
 import { planDemo } from './plan.ts';
 
-describe('the plan of the demo', () => {
+describe('demo plan', () => {
   const plan = planDemo(join(HERE, '.flotilla'), 0);
 
-  it('uses the ports that users and scripts rely on', () => {
+  it('assigns the documented ports to nodes and backends', () => {
     expect(plan.nodes.map(({ id, api, web }) => [id, api, web])).toEqual([
       ['n1', '127.0.0.1:7401', '127.0.0.1:8081'],
       ['n2', '127.0.0.1:7402', '127.0.0.1:8082'],
@@ -19,13 +19,13 @@ describe('the plan of the demo', () => {
     expect(plan.nodes[0]?.pidFile).toBe(join(HERE, '.flotilla', 'n1.pid'));
   });
 
-  it('prints lines that can be pasted in the clone', () => {
+  it('quotes restart commands so that they can be pasted into a shell', () => {
     expect(plan.nodes[1]?.startLine).toBe('./flotilla node --config .flotilla/n2.yaml');
     const elsewhere = planDemo("/tmp/it's here", 0);
     expect(elsewhere.nodes[0]?.startLine).toBe(`./flotilla node --config '/tmp/it'\\''s here/n1.yaml'`);
   });
 
-  it('starts with the listener web and the pool api in front of the three backends', () => {
+  it('configures the listener web and the pool api with three backends', () => {
     const config = parse(plan.config) as {
       listeners: { port: number }[];
       pools: { backends: { address: string }[] }[];
@@ -39,7 +39,7 @@ describe('the plan of the demo', () => {
     ]);
   });
 
-  it('moves every port where it is asked to', () => {
+  it('shifts every port by the given offset', () => {
     const moved = planDemo('/tmp/x', 1_000);
     const portsOf = ({ nodes, backends }: typeof plan) =>
       [...nodes, ...backends].flatMap(({ ports }) => ports.map(({ port }) => port));

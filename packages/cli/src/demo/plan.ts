@@ -1,6 +1,4 @@
-/**
- * The demo on paper: who runs where, with which settings, and the line that starts each part by hand.
- */
+/** Computes the demo's layout: ports, settings, and the command that starts each process. */
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { stringify } from 'yaml';
@@ -15,7 +13,7 @@ const API_PORT = 7400;
 const RAFT_PORT = 7500;
 const BACKEND_PORT = 9100;
 const DNS_PORT = 5300;
-/** In DNS it has the nodes that are ready. */
+/** The DNS name that resolves to the ready nodes. */
 export const DEMO_NAME = 'www.demo.test';
 
 export const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
@@ -29,7 +27,7 @@ export interface DemoPart {
   readonly logFile: string;
   readonly ports: readonly { readonly what: string; readonly port: number }[];
   readonly readyUrl: string;
-  /** Pasted where the demo was started, it starts this part again. */
+  /** Command that restarts this process when run from the demo's working directory. */
   readonly startLine: string;
 }
 
@@ -46,11 +44,11 @@ export interface DemoPlan {
   readonly nodes: readonly DemoNode[];
   readonly backends: readonly DemoPart[];
   readonly configFile: string;
-  /** What a new cluster starts with. */
+  /** The initial cluster configuration, as YAML. */
   readonly config: string;
 }
 
-/** `portShift` moves every port: for a second demo on one machine. */
+/** `portShift` is added to every port, so that a second demo can run on the same machine. */
 export function planDemo(data: string, portShift: number): DemoPlan {
   const configFile = join(data, 'cluster.yaml');
   return {
@@ -66,7 +64,7 @@ function planNode(options: { number: number; data: string; portShift: number; co
   const { number, data, portShift, configFile } = options;
   const id = `n${number}`;
   const api = `${HOST}:${API_PORT + number + portShift}`;
-  const raft = (which: number): string => `${HOST}:${RAFT_PORT + which + portShift}`;
+  const raft = (peer: number): string => `${HOST}:${RAFT_PORT + peer + portShift}`;
   const web = WEB_PORT + number + portShift;
   const dnsPort = DNS_PORT + number + portShift;
   const pidFile = join(data, `${id}.pid`);
@@ -78,14 +76,14 @@ function planNode(options: { number: number; data: string; portShift: number; co
     pidFile,
     apiListen: api,
     raftListen: raft(number),
-    peers: Object.fromEntries(NUMBERS.map((which) => [`n${which}`, raft(which)])),
+    peers: Object.fromEntries(NUMBERS.map((peer) => [`n${peer}`, raft(peer)])),
     bindAddress: HOST,
     portOffset: number + portShift,
-    // One machine, but names in DNS are to tell its nodes apart.
+    // Give each node its own loopback address, so that DNS answers can tell them apart.
     publicAddresses: `127.0.0.${number}`,
-    // Three nodes share this machine with their backends and with whoever asks them.
+    // Three nodes share this machine with their backends and clients.
     proxyThreads: 1,
-    // All three would warm up at the same time, on the cores that somebody waits for.
+    // Three simultaneous warm-ups would compete for CPU while the user is waiting.
     warmUpMs: 0,
     drainMs: DEMO_DRAIN_MS,
     initialConfig: configFile,
@@ -161,7 +159,7 @@ function startLine(args: readonly string[]): string {
   return [FLOTILLA, ...args.map((arg) => quote(fromHere(arg)))].join(' ');
 }
 
-/** Paths below are shown as seen from here. */
+/** Makes a path relative if it is inside the working directory. */
 export const fromHere = (path: string): string => (path.startsWith(HERE) ? relative(HERE, path) : path);
 
 const quote = (arg: string): string => (/^[\w@%+=:,./-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", `'\\''`)}'`);

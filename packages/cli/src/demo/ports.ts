@@ -1,12 +1,10 @@
-/**
- * Whether the ports of the demo are free, asked before anything is started, so that the answer names them all at once.
- */
+/** Checks the demo's ports before anything starts, so that all conflicts are reported at once. */
 import { createServer } from 'node:net';
 import { readPidFile } from '@flotilla/node';
 import type { DemoPart, DemoPlan } from './plan.ts';
 import { isPartRunning } from './process.ts';
 
-/** One line per port that somebody else has; none when the demo can start. */
+/** Returns one message for each port that is in use. */
 export async function takenPorts(plan: DemoPlan): Promise<string[]> {
   const parts: readonly DemoPart[] = [...plan.nodes, ...plan.backends];
   const lines = await Promise.all(
@@ -25,9 +23,9 @@ function holder(part: DemoPart): string {
 }
 
 function isFree(port: number): Promise<boolean> {
-  return new Promise((settle) => {
+  return new Promise((resolve) => {
     const server = createServer();
-    server.once('error', () => settle(false));
-    server.listen({ host: '127.0.0.1', port }, () => server.close(() => settle(true)));
+    server.once('error', () => resolve(false));
+    server.listen({ host: '127.0.0.1', port }, () => server.close(() => resolve(true)));
   });
 }

@@ -1,6 +1,6 @@
 /**
- * The processes of the demo. Each is its own session, so Ctrl-C reaches the demo alone, which stops them in order; each
- * watches a pipe from the demo, so it ends even where the demo is killed.
+ * Manages the demo's child processes. Each runs in its own session, so Ctrl-C reaches only the demo, which stops them
+ * in order. Each also exits when its stdin pipe closes, in case the demo is killed.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -28,18 +28,18 @@ function openLog(path: string): number {
   try {
     if (statSync(path).size > LOG_MAX_BYTES) renameSync(path, `${path}.old`);
   } catch {
-    // There is none yet.
+    // The log file does not exist yet.
   }
   return openSync(path, 'a');
 }
 
-/** The process that runs this part now, also where somebody started it by hand; null where none does. */
+/** Returns the pid of the running process, even if it was started by hand, or null if it is not running. */
 export function runningPid(part: DemoPart): number | null {
   const pid = readPidFile(part.pidFile);
   return pid !== null && isPartRunning(pid, part) ? pid : null;
 }
 
-/** A pid file may be left over and its number in use by a stranger: the command line tells. */
+/** Checks the command line, because a stale pid file may name an unrelated process. */
 export function isPartRunning(pid: number, part: DemoPart): boolean {
   const command = commandLine(pid);
   return command.includes(basename(MAIN)) && part.args.every((arg) => command.includes(basename(arg)));
@@ -47,7 +47,7 @@ export function isPartRunning(pid: number, part: DemoPart): boolean {
 
 function commandLine(pid: number): string {
   try {
-    // A zombie has an empty one.
+    // The command line of a zombie is empty.
     return readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ');
   } catch {
     if (process.platform === 'linux') return '';
@@ -55,7 +55,7 @@ function commandLine(pid: number): string {
   }
 }
 
-/** Whether it was there to receive it. */
+/** Returns false if the signal could not be sent. */
 export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
   try {
     process.kill(pid, signal);
@@ -65,7 +65,7 @@ export function sendSignal(pid: number, signal: NodeJS.Signals): boolean {
   }
 }
 
-/** The last lines that a part wrote, for when it did not start. */
+/** Returns the last lines of the process's log, to explain a failed start. */
 export function logTail(part: DemoPart, lineCount = 12): string {
   try {
     return readFileSync(part.logFile, 'utf8').trimEnd().split('\n').slice(-lineCount).join('\n');

@@ -1,12 +1,12 @@
 /**
- * The documents that commands are given as files: configurations and backups. What is not text is refused, because it would be
- * stored garbled.
+ * Reads configuration and backup files. Files that are not valid text are rejected, because they would be stored
+ * garbled.
  */
 import { EXIT, errorText } from '@flotilla/shared';
 import { readTextFile, type TextFile } from '@flotilla/shared/runtime';
 import { CliError } from '../cli-error.ts';
 
-/** `file`: a path, or `-` for standard input. */
+/** Reads a file, or standard input if `file` is `-`. */
 export function readDocument(file: string): string {
   const { text, fault } = read(file);
   if (fault === null) return text;

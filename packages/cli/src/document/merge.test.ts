@@ -1,4 +1,4 @@
-/** Two people change the same document: what only one of them touched is kept, and what both touched is named. */
+/** Tests the three-way merge of configurations. */
 import { expect, it } from 'vitest';
 import { merge } from './merge.ts';
 
@@ -8,7 +8,7 @@ const pools = (...backends: object[]) => ({
   settings: { a: 1 },
 });
 
-it('keeps what each of them changed in different places', () => {
+it('merges changes to different fields from both sides', () => {
   const base = pools(backend('b1'), backend('b2'), backend('b3'));
   const theirs = pools(backend('b1', 50), backend('b2'), backend('b3'), backend('b4'));
   const yours = { ...pools(backend('b1'), backend('b3', 7), backend('b5')), settings: { a: 2 } };
@@ -18,7 +18,7 @@ it('keeps what each of them changed in different places', () => {
   });
 });
 
-it('names what both changed, also where one of them removed it, and takes yours', () => {
+it('reports conflicting edits and deletions, and resolves them in favor of the file', () => {
   const base = pools(backend('b1'), backend('b2'), backend('b3'));
   const theirs = pools(backend('b1', 50), backend('b2', 50), backend('b3', 50));
   const yours = pools(backend('b1', 60), backend('b3', 50));
@@ -28,16 +28,16 @@ it('names what both changed, also where one of them removed it, and takes yours'
   });
 });
 
-it('keeps the order of whoever changed it', () => {
+it('keeps the order from the side that reordered a list', () => {
   const base = pools(backend('b1'), backend('b2'));
-  const turned = pools(backend('b2'), backend('b1'));
+  const reordered = pools(backend('b2'), backend('b1'));
   const more = pools(backend('b1'), backend('b2'), backend('b3'));
   const both = pools(backend('b2'), backend('b1'), backend('b3'));
-  expect(merge(base, turned, more).value).toEqual(both);
-  expect(merge(base, more, turned).value).toEqual(both);
+  expect(merge(base, reordered, more).value).toEqual(both);
+  expect(merge(base, more, reordered).value).toEqual(both);
 });
 
-it('takes lists without names, such as routes, as a whole', () => {
-  const of = (...routes: string[]) => ({ routes: routes.map((pool) => ({ pool })) });
-  expect(merge(of('a'), of('a', 'b'), of('c', 'a')).conflicts).toEqual(['routes']);
+it('treats lists of unnamed items, such as routes, as a single value', () => {
+  const withRoutes = (...routes: string[]) => ({ routes: routes.map((pool) => ({ pool })) });
+  expect(merge(withRoutes('a'), withRoutes('a', 'b'), withRoutes('c', 'a')).conflicts).toEqual(['routes']);
 });

@@ -1,12 +1,9 @@
-/**
- * What two people changed in the same configuration, made one: each keeps what only one of them touched. Compares fields, and
- * items of lists by their names. Pure.
- */
+/** Three-way merge of configurations. Objects are merged by field and lists by item name. */
 import { isObject, nameOf } from '../output/fields.ts';
 
 export interface Merged<T> {
   readonly value: T;
-  /** Paths that both changed, each in another way. There, `yours` is in the result. */
+  /** Paths that both sides changed differently. The result contains the value from `yours`. */
   readonly conflicts: readonly string[];
 }
 
@@ -18,7 +15,7 @@ interface Versions {
 
 export const isSame = (a: unknown, b: unknown): boolean => a === b || JSON.stringify(a) === JSON.stringify(b);
 
-/** `base` is what both began with. */
+/** `base` is the common ancestor of `theirs` and `yours`. */
 export function merge<T>(base: T, theirs: T, yours: T): Merged<T> {
   const conflicts: string[] = [];
   return { value: mergeValue({ base, theirs, yours }, '', conflicts) as T, conflicts };
@@ -35,13 +32,13 @@ function mergeValue(versions: Versions, path: string, conflicts: string[]): unkn
   return yours;
 }
 
-const below = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`);
+const childPath = (path: string, name: string): string => (path === '' ? name : `${path}.${name}`);
 
 function mergeFields(all: readonly Readonly<Record<string, unknown>>[], path: string, conflicts: string[]): object {
   const merged: Record<string, unknown> = {};
-  for (const key of new Set(all.flatMap((one) => Object.keys(one)))) {
-    const [base, theirs, yours] = all.map((one) => one[key]);
-    const value = mergeValue({ base, theirs, yours }, below(path, key), conflicts);
+  for (const key of new Set(all.flatMap((version) => Object.keys(version)))) {
+    const [base, theirs, yours] = all.map((version) => version[key]);
+    const value = mergeValue({ base, theirs, yours }, childPath(path, key), conflicts);
     if (value !== undefined) merged[key] = value;
   }
   return merged;
@@ -54,15 +51,15 @@ function mergeLists(all: readonly (readonly object[])[], path: string, conflicts
   const [base, theirs, yours] = all.map((list) => new Map(list.map((item) => [nameOf(item) ?? '', item])));
   if (base === undefined || theirs === undefined || yours === undefined) return [];
   const isReordered = !isSame(common(base, yours), common(yours, base));
-  // The order of whoever changed it; what the other one added comes last.
+  // Use the order of the side that reordered the list. Items added by the other side go last.
   const names = new Set(isReordered ? [...yours.keys(), ...theirs.keys()] : [...theirs.keys(), ...yours.keys()]);
   return [...names].flatMap((name) => {
     const versions = { base: base.get(name), theirs: theirs.get(name), yours: yours.get(name) };
-    return mergeValue(versions, below(path, name), conflicts) ?? [];
+    return mergeValue(versions, childPath(path, name), conflicts) ?? [];
   });
 }
 
 type Items = ReadonlyMap<string, object>;
 
-/** Names of one that the other has, too, in the order of the first. */
-const common = (one: Items, other: Items): string[] => [...one.keys()].filter((name) => other.has(name));
+/** Returns the names present in both lists, in the order of the first. */
+const common = (version: Items, other: Items): string[] => [...version.keys()].filter((name) => other.has(name));

@@ -1,25 +1,25 @@
 /**
- * The comment at the top of a saved configuration that says which revision it came from, so that `apply` can tell what others
- * changed since. Revisions of different clusters have the same numbers, but not the same times.
+ * The comment at the top of a saved configuration that records its revision, so that `apply` can detect later changes.
+ * It includes the revision's timestamp, because revision numbers are not unique across clusters.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { errorText } from '@flotilla/shared';
 
 export interface Origin {
   readonly revision: number;
-  /** When it was made: ms since 1970. */
+  /** When the revision was created, in milliseconds since the Unix epoch. */
   readonly at: number;
 }
 
 const LINE = /^# revision (\d{1,16}) of (\d{4}-\d\d-\d\dT[\d:.]+Z)[^\r\n]*/m;
-/** Comments and blanks: what comes after them is the configuration. */
+/** Matches the comments and blank lines at the start of a file. */
 const HEAD = /^(?:[ \t]*(?:#[^\n]*)?\r?\n)*/;
 
 export function revisionLine({ revision, at }: Origin): string {
-  return `# revision ${revision} of ${new Date(at).toISOString()}: apply shows what others have changed since`;
+  return `# revision ${revision} of ${new Date(at).toISOString()}: apply uses this line to detect later changes`;
 }
 
-/** Null where the file names none, as those of version 0.1.0. */
+/** Returns null if the file has no revision comment, as in files saved by version 0.1.0. */
 export function originOf(text: string): Origin | null {
   const [, revision, time] = LINE.exec(HEAD.exec(text)?.[0] ?? '') ?? [];
   const at = Date.parse(time ?? '');
@@ -27,14 +27,14 @@ export function originOf(text: string): Origin | null {
 }
 
 /**
- * The file is what the cluster has now. Nothing but the line is touched, and that only where the file is still what was applied.
- * Answers why the line could not be renewed, or null.
+ * Rewrites the revision comment after a successful apply, provided that the file has not changed in the meantime.
+ * Returns an error message, or null on success.
  */
 export function renewOrigin(file: string, applied: string, origin: Origin): string | null {
   try {
     const bytes = readFileSync(file);
     const text = bytes.toString('utf8');
-    if (text.replace(/^\uFEFF/, '') !== applied) return 'it was changed meanwhile, or is not UTF-8';
+    if (text.replace(/^\uFEFF/, '') !== applied) return 'the file has changed in the meantime, or is not UTF-8';
     writeFileSync(file, text.replace(LINE, revisionLine(origin)));
     return null;
   } catch (error) {

@@ -1,4 +1,4 @@
-/** One request of the access log as a line for people. */
+/** Formats an access log record as one human-readable line. */
 import { colors, oneLine } from './terminal.ts';
 
 export interface AccessLine {

@@ -1,14 +1,12 @@
-/**
- * A certificate as people know it: whom it is for, and when it is valid. For differences of configurations.
- */
+/** Summarizes a certificate by its names and validity period. */
 import type { X509Certificate } from 'node:crypto';
 import { certificatesOf } from '@flotilla/shared/runtime';
 
-/** More names than this say no more. */
+/** Maximum number of names to list. */
 const NAMED_COUNT = 3;
 const DATE_CHARS = '2026-01-31'.length;
 
-/** `shop.example.com, valid 2026-01-31 to 2026-04-30`. */
+/** Returns a summary such as `shop.example.com, valid 2026-01-31 to 2026-04-30`. */
 export function certificateText(pem: unknown): string {
   const [first, ...others] = typeof pem === 'string' ? certificatesOf(pem) : [];
   if (first === undefined) return 'unreadable';

@@ -1,12 +1,12 @@
 /**
- * The difference between two configurations as people judge it: one line for each field, `+` added, `-` removed, `~` changed;
- * certificates by their names and dates.
+ * Renders a configuration diff with one line per field: `+` added, `-` removed, `~` changed. Certificates are shown by
+ * their names and dates.
  */
 import { certificateText } from './certificate-text.ts';
 import { fieldLines, isObject, nameOf, valueText } from './fields.ts';
 import { colors, oneLine } from './terminal.ts';
 
-/** More names than this say no more; each has its line above. */
+/** Maximum number of names in an impact line. The diff above it lists every change. */
 const NAMED_COUNT = 8;
 
 export interface Change {
@@ -15,28 +15,28 @@ export interface Change {
   readonly after?: unknown;
 }
 
-/** A share of a pool's keys, 0–1. */
+/** The fraction of a pool's hash keys that move to another backend, from 0 to 1. */
 interface KeysMoved {
   readonly pool: string;
   readonly ratio: number;
 }
 
-/** What the API answers to a dry run. */
+/** The diff in the API's response to a dry run. */
 export interface ConfigDiff {
   readonly changes: readonly Change[];
   readonly impact: Readonly<Record<string, readonly (string | KeysMoved)[]>>;
 }
 
-/** '' where nothing differs. */
+/** Returns '' if there are no changes. */
 export function renderDiff(diff: ConfigDiff | undefined): string {
   if (diff === undefined || diff.changes.length === 0) return '';
   const impact = Object.entries(diff.impact)
     .filter(([, names]) => names.length > 0)
-    .map(([what, names]) => colors.dim(`  ${words(what)}: ${listed(names.map(touched))}`));
+    .map(([what, names]) => colors.dim(`  ${words(what)}: ${listed(names.map(impactText))}`));
   return [...diff.changes.flatMap(linesOf), ...impact].join('\n');
 }
 
-/** The same for two whole configurations. */
+/** Renders the diff between two complete configurations. */
 export function renderBetween(before: object, after: object): string {
   const changes = Object.entries(after).flatMap(([part, value]) => [
     ...linesOf({ path: part, before: (before as Readonly<Record<string, unknown>>)[part], after: value }),
@@ -49,9 +49,9 @@ function listed(names: readonly string[]): string {
   return rest <= 1 ? names.join(', ') : `${names.slice(0, NAMED_COUNT).join(', ')} and ${rest} more`;
 }
 
-/** `api 33.3 %` for a share of keys. */
-function touched(one: string | KeysMoved): string {
-  return typeof one === 'string' ? one : `${one.pool} ${Math.round(one.ratio * 1_000) / 10} %`;
+/** Formats an affected name, or a share of moved keys such as `api 33.3 %`. */
+function impactText(item: string | KeysMoved): string {
+  return typeof item === 'string' ? item : `${item.pool} ${Math.round(item.ratio * 1_000) / 10} %`;
 }
 
 const words = (name: string): string => name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
@@ -62,9 +62,9 @@ function linesOf({ path, before, after }: Change): string[] {
   const [certificate] = CERTIFICATE.exec(path) ?? [];
   if (certificate !== undefined) {
     const [old, fresh] = [certificateOf(before), certificateOf(after)];
-    return [changed(certificate, old, old === fresh ? 'another with the same names and dates' : fresh)];
+    return [changed(certificate, old, old === fresh ? 'a different certificate with the same names and dates' : fresh)];
   }
-  if (/^certificates\.[^.]+\.keyPem$/.test(path)) return [colors.yellow(`~ ${path}: another private key`)];
+  if (/^certificates\.[^.]+\.keyPem$/.test(path)) return [colors.yellow(`~ ${path}: private key replaced`)];
   if (isGiven(before) && isGiven(after)) return [...between(path, before, after)];
   const [sign, paint, value] = isGiven(after)
     ? (['+', colors.green, after] as const)
@@ -77,7 +77,7 @@ function linesOf({ path, before, after }: Change): string[] {
 
 const isGiven = (value: unknown): boolean => value !== undefined && value !== null;
 
-/** What stands in a difference for a certificate: the whole of it, or its text. */
+/** Summarizes one side of a certificate change, which is either a certificate object or its PEM text. */
 function certificateOf(value: unknown): string | undefined {
   if (!isGiven(value)) return undefined;
   return certificateText(isObject(value) ? value['certPem'] : value);
@@ -89,7 +89,7 @@ function changed(path: string, before: string | undefined, after: string | undef
   return colors.yellow(oneLine(`~ ${path}: ${before} → ${after}`));
 }
 
-/** The API compares lists without names, such as routes, as a whole. */
+/** Breaks a change down by field. The API reports lists of unnamed items, such as routes, as a single change. */
 function* between(path: string, before: unknown, after: unknown): Generator<string> {
   if (JSON.stringify(before) === JSON.stringify(after)) return;
   if (isObject(before) && isObject(after)) {
@@ -108,20 +108,24 @@ function* betweenNames(path: string, before: readonly object[], after: readonly 
   const [old, fresh] = [before, after].map((list) => new Map(list.map((item) => [nameOf(item) ?? '', item])));
   if (old === undefined || fresh === undefined) return;
   for (const name of new Set([...old.keys(), ...fresh.keys()])) {
-    const [was, is] = [old.get(name), fresh.get(name)];
-    if (JSON.stringify(was) !== JSON.stringify(is)) yield* linesOf({ path: `${path}.${name}`, before: was, after: is });
+    const [oldItem, newItem] = [old.get(name), fresh.get(name)];
+    if (JSON.stringify(oldItem) !== JSON.stringify(newItem))
+      yield* linesOf({ path: `${path}.${name}`, before: oldItem, after: newItem });
   }
-  const [kept, keeps] = [
+  const [oldOrder, newOrder] = [
     [...old.keys()].filter((name) => fresh.has(name)),
     [...fresh.keys()].filter((name) => old.has(name)),
   ];
-  if (kept.join() !== keeps.join()) yield changed(path, valueText(kept), valueText(keeps));
+  if (oldOrder.join() !== newOrder.join()) yield changed(path, valueText(oldOrder), valueText(newOrder));
 }
 
 const isList = (value: unknown): value is readonly object[] =>
   Array.isArray(value) && value.length > 0 && value.every((item) => isObject(item) && nameOf(item) === null);
 
-/** What is the same at both ends is not shown; what is left in between is compared one by one, where there are as many. */
+/**
+ * Diffs lists of unnamed items. Skips the common prefix and suffix, and compares the rest pairwise if the lengths
+ * match.
+ */
 function* betweenLists(path: string, before: readonly object[], after: readonly object[]): Generator<string> {
   const same = (a: object | undefined, b: object | undefined): boolean => JSON.stringify(a) === JSON.stringify(b);
   const shorter = Math.min(before.length, after.length);
@@ -129,11 +133,11 @@ function* betweenLists(path: string, before: readonly object[], after: readonly 
   while (first < shorter && same(before[first], after[first])) first++;
   let last = 0;
   while (last < shorter - first && same(before.at(-1 - last), after.at(-1 - last))) last++;
-  const [gone, come] = [before.slice(first, before.length - last), after.slice(first, after.length - last)];
-  const isPaired = gone.length === come.length;
-  for (const [at, item] of gone.entries())
-    if (isPaired) yield* between(`${path}[${first + at}]`, item, come[at]);
+  const [removed, added] = [before.slice(first, before.length - last), after.slice(first, after.length - last)];
+  const isPaired = removed.length === added.length;
+  for (const [at, item] of removed.entries())
+    if (isPaired) yield* between(`${path}[${first + at}]`, item, added[at]);
     else yield* linesOf({ path: `${path}[${first + at}]`, before: item });
   if (!isPaired)
-    for (const [at, item] of come.entries()) yield* linesOf({ path: `${path}[${first + at}]`, after: item });
+    for (const [at, item] of added.entries()) yield* linesOf({ path: `${path}[${first + at}]`, after: item });
 }

@@ -1,4 +1,4 @@
-/** Events as people read them. */
+/** Tests the human-readable form of watch events. */
 import { expect, it } from 'vitest';
 import { eventText } from './events.ts';
 
@@ -28,6 +28,6 @@ it.each([
   ['bgp', { node: 'n1', neighbor: '10.0.0.1', established: true }, 'n1: session with 10.0.0.1 established'],
   ['dns', { names: ['www.test'], added: [], removed: ['n2'] }, 'www.test: n2 removed'],
   ['something new', { a: 1 }, '{"a":1}'],
-])('tells of %s', (type, data, text) => {
+])('formats a %s event as one line', (type, data, text) => {
   expect(eventText(type, data)).toBe(text);
 });

@@ -1,11 +1,9 @@
-/**
- * What happened in the cluster, in a line that is understood at once: for `watch`.
- */
+/** Formats cluster events as single lines for `flotilla watch`. */
 import { oneLine } from './terminal.ts';
 
 type Data = Readonly<Record<string, unknown>>;
 
-/** What people read of an event; one that this version does not know is shown as it came. */
+/** Returns a sentence for the event. Unknown event types are shown as JSON. */
 export function eventText(type: string, data: Data): string {
   return oneLine(SENTENCES[type]?.(data) ?? JSON.stringify(data));
 }

@@ -1,11 +1,10 @@
 /**
- * The fields of a part of the configuration as people judge them: by name, without those that have their default. Knows the
- * schema of the configuration, and nothing of what changed.
+ * Lists the fields of a configuration object for display, omitting those that have their default value in the schema.
  */
 import { ConfigSchema } from '@flotilla/shared/schema';
 import { jsonText } from './render.ts';
 
-/** As much of a schema as it takes to know the defaults. */
+/** The subset of JSON Schema that is needed to look up defaults. */
 interface Node {
   readonly properties?: Readonly<Record<string, Node>>;
   readonly items?: Node;
@@ -13,21 +12,21 @@ interface Node {
   readonly default?: unknown;
 }
 
-/** What can be told from the text around it without quotes. */
+/** Matches strings that are unambiguous without quotes. */
 const PLAIN = /^[\w./*:@+-]+( [\w./*:@+-]+)*$/;
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Name or id, by which items of a list are known. */
+/** Returns the name or id that identifies a list item, or null if it has neither. */
 export function nameOf(item: unknown): string | null {
   if (!isObject(item)) return null;
   const name = item['name'] ?? item['id'];
   return typeof name === 'string' ? name : null;
 }
 
-/** `b1, b2` rather than `["b1","b2"]`; what could be misread has quotes. */
+/** Formats a value for display. Strings are quoted only if they could be misread. */
 export function valueText(value: unknown): string {
   if (value === undefined || value === null) return 'none';
   if (Array.isArray(value)) return `[${value.map(valueText).join(', ')}]`;
@@ -35,7 +34,7 @@ export function valueText(value: unknown): string {
   return typeof value === 'string' && PLAIN.test(value) ? value : jsonText(value);
 }
 
-/** `path` as differences have it, e.g. `pools.api.backends.b1`. Answers a line for each field that has not its default. */
+/** Returns one line for each non-default field of `value`. `path` is its diff path, e.g. `pools.api.backends.b1`. */
 export function fieldLines(path: string, value: unknown): string[] {
   return [...linesOf(schemaOf(path), value, '')];
 }
@@ -49,12 +48,12 @@ function* linesOf(node: Node | undefined, value: unknown, path: string): Generat
     }
   } else if (isObject(value)) {
     const named = nameOf(value);
-    for (const [key, one] of Object.entries(value)) {
+    for (const [key, fieldValue] of Object.entries(value)) {
       const property = schema?.properties?.[key];
-      // Its name is in the path.
-      if (one === named && (key === 'name' || key === 'id')) continue;
-      if (property !== undefined && JSON.stringify(property.default) === JSON.stringify(one)) continue;
-      yield* linesOf(property, one, path === '' ? key : `${path}.${key}`);
+      // The name is already part of the path.
+      if (fieldValue === named && (key === 'name' || key === 'id')) continue;
+      if (property !== undefined && JSON.stringify(property.default) === JSON.stringify(fieldValue)) continue;
+      yield* linesOf(property, fieldValue, path === '' ? key : `${path}.${key}`);
     }
   } else yield `${path}: ${valueText(value)}`;
 }

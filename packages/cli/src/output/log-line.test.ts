@@ -1,4 +1,4 @@
-/** What a line of `flotilla log` says, and what text of others cannot do to the terminal. */
+/** Tests the line format of `flotilla log`, including the escaping of untrusted text. */
 import type { StoredEntry } from '@flotilla/node';
 import { hasHidden } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
@@ -14,21 +14,21 @@ const entry = (type: string, content: StoredEntry['content'], more: Partial<Stor
   content,
   ...more,
 });
-const said = (one: StoredEntry): string => entryLine(one).trim().replaceAll(/ {2,}/g, ' | ');
+const render = (stored: StoredEntry): string => entryLine(stored).trim().replaceAll(/ {2,}/g, ' | ');
 
-describe('a line', () => {
-  it('says index, term, time, type and content', () => {
+describe('entryLine', () => {
+  it('prints the index, term, time, type and content of a log entry', () => {
     const set = { pool: 'api', id: 'b1', weight: 7, state: undefined, author: 'al', source: '::1' };
-    expect(said(entry('backend.set', set))).toBe(
+    expect(render(entry('backend.set', set))).toBe(
       '12 | 3 | 1970-01-01T00:00:00.000Z | backend.set | pool=api id=b1 weight=7 | by al | from ::1',
     );
-    expect(said(entry('tick', {}))).toBe('12 | 3 | 1970-01-01T00:00:00.000Z | tick');
-    expect(said(entry('term', {}, { committed: false }))).toContain('term | (not known to be committed)');
-    expect(said(entry('members', { voters: ['a', 'b'], learners: [] }))).toContain('voters=["a","b"] learners=[]');
-    expect(said(entry('term', {}, { timeMs: 1e300 }))).toContain('1e+300');
+    expect(render(entry('tick', {}))).toBe('12 | 3 | 1970-01-01T00:00:00.000Z | tick');
+    expect(render(entry('term', {}, { committed: false }))).toContain('term | (not known to be committed)');
+    expect(render(entry('members', { voters: ['a', 'b'], learners: [] }))).toContain('voters=["a","b"] learners=[]');
+    expect(render(entry('term', {}, { timeMs: 1e300 }))).toContain('1e+300');
   });
 
-  it('is one line whatever is in it, and not endless', () => {
+  it('escapes control characters and truncates long entries', () => {
     const hostile = 'a\nb\u001b[2Jc\u009bd\u202ee\u2028f';
     const line = entryLine(entry('drain.set', { id: hostile, [hostile]: 1, author: hostile, source: hostile }));
     expect([hasHidden(line), line.includes('\n')]).toEqual([false, false]);
@@ -37,7 +37,7 @@ describe('a line', () => {
   });
 });
 
-it('the snapshot is one line, too', () => {
+it('prints a snapshot as one line', () => {
   const facts = {
     index: 9,
     term: 2,

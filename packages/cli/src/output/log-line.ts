@@ -1,10 +1,10 @@
-/** An entry of a stored log as one line for people: index, term, time, type, content. */
+/** Formats a stored log entry as one line: index, term, time, type and content. */
 import type { StoredEntry, StoredLog } from '@flotilla/node';
 import { oneLine } from './terminal.ts';
 
 type Snapshot = NonNullable<StoredLog['snapshot']>;
 
-/** A whole configuration is longer; `--json` has all of it. */
+/** Longer content, such as a whole configuration, is truncated. `--json` prints all of it. */
 const CONTENT_MAX_CHARS = 400;
 const INDEX_WIDTH = 9;
 const TERM_WIDTH = 5;
@@ -16,7 +16,7 @@ const columns = ([index, term, time, type, content]: readonly [string, string, s
 
 export const LOG_HEAD = columns(['INDEX', 'TERM', 'TIME', 'TYPE', 'CONTENT']);
 
-/** ISO 8601; a stamp that no leader gives stays a number. */
+/** Formats a timestamp as ISO 8601, or as a plain number if it is not a valid date. */
 export function timeOf(ms: number): string {
   const date = new Date(ms);
   return Number.isNaN(date.getTime()) ? String(ms) : date.toISOString();
@@ -24,8 +24,8 @@ export function timeOf(ms: number): string {
 
 export function entryLine({ index, term, timeMs, type, committed, content }: StoredEntry): string {
   const { author = '', source = '', ...fields } = content;
-  const told = Object.entries(fields).filter(([, value]) => value !== undefined);
-  const what = oneLine(told.map(([name, value]) => `${name}=${wordOf(value)}`).join(' '));
+  const defined = Object.entries(fields).filter(([, value]) => value !== undefined);
+  const what = oneLine(defined.map(([name, value]) => `${name}=${wordOf(value)}`).join(' '));
   const parts = [
     what.length > CONTENT_MAX_CHARS ? `${what.slice(0, CONTENT_MAX_CHARS)}… (${what.length} characters)` : what,
     author === '' ? '' : `by ${wordOf(author)}`,
@@ -42,7 +42,7 @@ export function snapshotLine({ index, term, timeMs, sizeBytes, format, revision,
   return oneLine(`snapshot of entry ${index}, term ${term}, ${timeOf(timeMs)}: ${facts}; rows: ${tables.join(', ')}`);
 }
 
-/** A plain word as it is, anything else as JSON. */
+/** Prints simple words unquoted and everything else as JSON. */
 function wordOf(value: unknown): string {
   return typeof value === 'string' && /^[^\s"={}[\],]+$/u.test(value) ? value : JSON.stringify(value);
 }

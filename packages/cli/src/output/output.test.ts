@@ -1,4 +1,4 @@
-/** What people and programs get to see. */
+/** Tests the rendering of tables, durations and configuration diffs. */
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { validateConfig } from '@flotilla/shared/schema';
@@ -16,35 +16,35 @@ function configOf(document: object): Config {
 }
 
 describe('tables', () => {
-  it('shows a list with columns for people and the whole value for programs', () => {
+  it('renders a list as a table, and the full value as JSON or YAML', () => {
     const value = { items: [{ id: 'b1', verdict: 'up' }], revision: 3 };
     const columns = [
-      { title: 'id', of: (row: { id: string }) => row.id },
-      { title: 'missing', of: () => null },
+      { title: 'id', get: (row: { id: string }) => row.id },
+      { title: 'missing', get: () => null },
     ];
     expect(plain(renderList('table', { value, rows: value.items, columns }))).toBe('ID  MISSING\nb1  -');
     expect(JSON.parse(renderList('json', { value, rows: value.items, columns }))).toEqual(value);
     expect(renderList('yaml', { value, rows: value.items, columns })).toContain('revision: 3');
   });
 
-  it('says so where there is nothing', () => {
+  it('prints (none) for an empty list', () => {
     expect(plain(renderList('table', { value: {}, rows: [], columns: [] }))).toBe('(none)');
   });
 
-  it('shows one thing as names and values', () => {
+  it('renders a record as name and value pairs', () => {
     expect(plain(renderRecord('table', {}, [['leader', 'n1']]))).toBe('leader  n1');
     expect(renderValue('json', { a: 1 })).toBe('{\n  "a": 1\n}');
   });
 });
 
-it('shows times as people read them', () => {
+it('formats durations in a readable unit', () => {
   expect([3, 4_500, 300_000, 9_000_000, undefined].map(duration)).toEqual(['3 ms', '4.5 s', '5 min', '2.5 h', '-']);
 });
 
-describe('differences', () => {
+describe('configuration diffs', () => {
   const shown = (...changes: Change[]) => plain(renderDiff({ changes, impact: {} })).split('\n');
 
-  it('shows what is added by its fields, without defaults', () => {
+  it('lists the non-default fields of added and removed objects', () => {
     const [pool] = configOf({
       pools: [{ name: 'new', health: { path: '/' }, backends: [{ id: 'b1', address: 'a:1' }] }],
     }).pools;
@@ -59,7 +59,7 @@ describe('differences', () => {
     ]);
   });
 
-  it('shows routes by the fields that differ, and only those that do', () => {
+  it('shows only the changed fields of changed routes', () => {
     const routesOf = (...routes: object[]) =>
       configOf({
         pools: ['a', 'b'].map((name) => ({ name, backends: [] })),
@@ -78,7 +78,7 @@ describe('differences', () => {
     ]);
   });
 
-  it('shows certificates by name and dates', async () => {
+  it('summarizes changed certificates by their names and dates', async () => {
     const authority = await createAuthority('corp', 3_650);
     const issue = async (days: number) =>
       (await issueCertificate(authority, { nodeId: 'shop', hosts: ['shop.example.com'], days })).certPem;
@@ -92,11 +92,11 @@ describe('differences', () => {
     expect(changed).toMatch(
       new RegExp(`^~ certificates.shop: .*shop.example.com.* to ${day(10)} → .* to ${day(100)}$`),
     );
-    expect(key).toBe('~ certificates.shop.keyPem: another private key');
+    expect(key).toBe('~ certificates.shop.keyPem: private key replaced');
     expect(added).toMatch(/^\+ certificates.other: .*shop.example.com.*, valid /);
   });
 
-  it('marks what is added, removed and changed, and what it touches', () => {
+  it('marks added, removed and changed fields and lists the impact', () => {
     const diff = {
       changes: [
         { path: 'pools.api.backends.b1.weight', before: 50, after: 70 },
@@ -114,7 +114,7 @@ describe('differences', () => {
     ]);
   });
 
-  it('is empty where nothing differs', () => {
+  it('renders an empty diff as an empty string', () => {
     expect(renderDiff(undefined)).toBe('');
     expect(renderDiff({ changes: [], impact: { poolsChanged: [] } })).toBe('');
   });

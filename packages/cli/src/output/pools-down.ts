@@ -1,5 +1,5 @@
 /**
- * Pools without a backend that is up, and why: their clients get errors, though the configuration is valid.
+ * Finds pools without a healthy backend and explains why. Their requests fail even though the configuration is valid.
  */
 import type { ApiClient } from '../client/api-client.ts';
 
@@ -7,7 +7,7 @@ interface HealthItem {
   readonly pool: string;
   readonly backend: string;
   readonly verdict: string;
-  /** Nodes of before do not say it. */
+  /** Absent in older versions. */
   readonly state?: string;
   readonly reason: string;
   readonly observers: readonly { readonly ok: boolean; readonly detail: string }[];
@@ -24,7 +24,7 @@ interface Pool {
   };
 }
 
-/** Backends of each pool that has none to send requests to. */
+/** Maps each pool that has no usable backend to the health of its backends. */
 export type PoolsDown = ReadonlyMap<string, readonly HealthItem[]>;
 
 export async function findPoolsDown(client: ApiClient): Promise<PoolsDown> {
@@ -35,17 +35,17 @@ export async function findPoolsDown(client: ApiClient): Promise<PoolsDown> {
   return new Map([...pools].filter(([, backends]) => !backends.some(isServing)));
 }
 
-/** More backends than this say no more. */
+/** Maximum number of backends to list in a warning. */
 const NAMED_COUNT = 3;
 
-/** One warning for each. */
+/** Returns one warning for each pool in `down`. */
 export async function describePoolsDown(client: ApiClient, down: PoolsDown): Promise<string[]> {
   if (down.size === 0) return [];
   const { items } = await client.get<{ items: Pool[] }>('/v1/pools?consistency=local');
   return items.flatMap((pool) => {
     const backends = down.get(pool.name);
     if (backends === undefined) return [];
-    const reasons = backends.slice(0, NAMED_COUNT).map((one) => `${one.backend}: ${reasonOf(one)}`);
+    const reasons = backends.slice(0, NAMED_COUNT).map((item) => `${item.backend}: ${reasonOf(item)}`);
     const rest = backends.length - reasons.length;
     const result = pool.failOpen ? 'they are tried anyway (failOpen)' : 'its requests get 503';
     const why = `${reasons.join(', ')}${rest > 0 ? ` and ${rest} more` : ''}`;
@@ -58,8 +58,8 @@ function reasonOf({ verdict, state = 'enabled', reason, observers }: HealthItem)
   return observers.find(({ ok }) => !ok)?.detail ?? reason;
 }
 
-/** An ordinary web server has no `/ready`: then the check is at fault, not the server. */
+/** Suggests changing the health check if it fails with an unexpected status. Most web servers have no `/ready` path. */
 function adviceOf({ name, health }: Pool, backends: readonly HealthItem[]): string {
-  if (health.protocol !== 'http' || !backends.some((one) => reasonOf(one).startsWith('status '))) return '';
+  if (health.protocol !== 'http' || !backends.some((item) => reasonOf(item).startsWith('status '))) return '';
   return `. Health checks expect ${health.expectStatus.join(' or ')} from ${health.method} ${health.path}; change that with health.path or health.expectStatus of ${name}`;
 }

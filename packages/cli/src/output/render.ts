@@ -1,6 +1,4 @@
-/**
- * How a result is shown: a table for people, JSON or YAML for programs. Colours only where a terminal shows them.
- */
+/** Renders results as a table, JSON or YAML. */
 import Table from 'cli-table3';
 import { escapedInQuotes } from '@flotilla/shared';
 import { yamlText } from '@flotilla/shared/yaml';
@@ -11,37 +9,39 @@ export const OUTPUT_FORMATS: readonly OutputFormat[] = ['table', 'json', 'yaml']
 
 export interface Column<T> {
   readonly title: string;
-  readonly of: (row: T) => unknown;
-  /** Left out where no row has anything to say. */
+  readonly get: (row: T) => unknown;
+  /** Hides the column if its value is null in every row. */
   readonly isOptional?: boolean;
 }
 
-/** A list: `value` is what programs get, `rows` and `columns` what people get. */
+/** Renders `rows` and `columns` in table format, and `value` in JSON or YAML. */
 export function renderList<T>(
   format: OutputFormat,
   list: { readonly value: unknown; readonly rows: readonly T[]; readonly columns: readonly Column<T>[] },
 ): string {
   if (format !== 'table') return renderValue(format, list.value);
   if (list.rows.length === 0) return colors.dim('(none)');
-  const columns = list.columns.filter(({ isOptional, of }) => !isOptional || list.rows.some((row) => of(row) !== null));
+  const columns = list.columns.filter(
+    ({ isOptional, get }) => !isOptional || list.rows.some((row) => get(row) !== null),
+  );
   const table = plainTable(columns.map((column) => column.title.toUpperCase()));
-  for (const row of list.rows) table.push(columns.map((column) => cell(column.of(row))));
-  return drawn(table);
+  for (const row of list.rows) table.push(columns.map((column) => cell(column.get(row))));
+  return renderTable(table);
 }
 
-/** One thing: name and value in two columns. */
+/** Renders `facts` as name and value pairs in table format, and `value` in JSON or YAML. */
 export function renderRecord(
   format: OutputFormat,
   value: unknown,
-  facts: readonly (readonly [string, unknown])[],
+  fields: readonly (readonly [string, unknown])[],
 ): string {
   if (format !== 'table') return renderValue(format, value);
   const table = plainTable();
-  for (const [name, fact] of facts) table.push([colors.dim(name), cell(fact)]);
-  return drawn(table);
+  for (const [name, field] of fields) table.push([colors.dim(name), cell(field)]);
+  return renderTable(table);
 }
 
-/** Anything, for programs; a table of something without columns is its YAML. */
+/** Renders any value as JSON or YAML. The table format falls back to YAML. */
 export function renderValue(format: OutputFormat, value: unknown): string {
   return format === 'json' ? jsonText(value, 2) : yamlText(value).trimEnd();
 }
@@ -50,12 +50,15 @@ export function jsonText(value: unknown, indent = 0): string {
   return escapedInQuotes(JSON.stringify(value, null, indent));
 }
 
-/** Cells have no control characters of others, so the ends of colours without our mark are what the table added: once more. */
+/**
+ * Matches the redundant color resets that the table library adds. Cell text is already escaped and our own colors carry
+ * a marker, so nothing else can match.
+ */
 const ESCAPE = '\u001b';
 const ADDED = new RegExp(`${ESCAPE}\\[\\d+m`, 'g');
 
-/** Without the blanks that fill the last column: they would be copied along. */
-const drawn = (table: Table.Table): string =>
+/** Renders the table without trailing spaces, which would get in the way when copying. */
+const renderTable = (table: Table.Table): string =>
   table
     .toString()
     .replaceAll(ADDED, '')
@@ -88,7 +91,7 @@ function plainTable(head?: string[]): Table.Table {
   });
 }
 
-/** Good and bad words are coloured wherever they stand, so that a table can be read from afar. */
+/** Formats a table cell. Status words are colored so that problems stand out. */
 function cell(value: unknown): string {
   if (value === null || value === undefined) return colors.dim('-');
   if (typeof value === 'boolean') return cell(value ? 'yes' : 'no');
@@ -100,7 +103,7 @@ function cell(value: unknown): string {
   return text;
 }
 
-/** Milliseconds as people read them. */
+/** Formats milliseconds in a readable unit. */
 export function duration(ms: unknown): string {
   if (typeof ms !== 'number') return '-';
   if (ms < 1000) return `${Math.round(ms)} ms`;

@@ -1,4 +1,4 @@
-/** Text of others cannot command a terminal; what programs read keeps its value. */
+/** Tests that untrusted text cannot control the terminal, and that JSON and YAML output preserves values. */
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
@@ -6,38 +6,38 @@ import { hasHidden } from '@flotilla/shared';
 import { renderDiff } from './diff.ts';
 import { eventText } from './events.ts';
 import { renderList, renderRecord, renderValue } from './render.ts';
-import { colors, oneLine, presentable } from './terminal.ts';
+import { colors, oneLine, sanitize } from './terminal.ts';
 
-/** Hides what follows, forges a line, deletes, begins a command in C1, turns the order round. */
+/** Contains a conceal sequence, a newline, DEL, a C1 control sequence, a bidi override and a carriage return. */
 const HOSTILE = 'a\u001b[8mb\nc\u007fd\u009b2Je\u202ef\rg';
 const SHOWN = 'a\\x1b[8mb\\nc\\x7fd\\x9b2Je\\u202ef\\rg';
 
-describe('for people', () => {
-  const columns = [{ title: 'reason', of: (row: { reason: string }) => row.reason }];
+describe('human-readable output', () => {
+  const columns = [{ title: 'reason', get: (row: { reason: string }) => row.reason }];
   const outputs: Readonly<Record<string, string>> = {
     table: renderList('table', { value: null, rows: [{ reason: HOSTILE }], columns }),
     record: renderRecord('table', null, [['reason', HOSTILE]]),
     event: eventText('session', { pool: 'api', key: HOSTILE, backend: 'b1' }),
-    'a path in a difference': renderDiff({ changes: [{ path: HOSTILE, after: 1 }], impact: {} }),
+    'diff path': renderDiff({ changes: [{ path: HOSTILE, after: 1 }], impact: {} }),
   };
 
-  it.each(Object.keys(outputs))('shows escapes in a %s', (name) => {
-    const text = presentable(outputs[name] ?? '');
+  it.each(Object.keys(outputs))('escapes control characters in a %s', (name) => {
+    const text = sanitize(outputs[name] ?? '');
     expect(text).toContain(SHOWN);
-    // Our own colours, where there are any, are all that is left.
+    // Only our own color sequences may remain.
     expect(hasHidden(stripVTControlCharacters(text))).toBe(false);
   });
 
-  it('shows escapes wherever else it got in, and obeys no colours but its own', () => {
-    expect(presentable('x\u001b[31my')).toBe('x\\x1b[31my');
-    expect(stripVTControlCharacters(presentable(`${colors.red('x')}\n`))).toBe('x\n');
+  it('escapes foreign color sequences and keeps its own', () => {
+    expect(sanitize('x\u001b[31my')).toBe('x\\x1b[31my');
+    expect(stripVTControlCharacters(sanitize(`${colors.red('x')}\n`))).toBe('x\n');
   });
 });
 
-describe('for programs', () => {
+describe('machine-readable output', () => {
   const value = { [HOSTILE]: [HOSTILE, 'plain \u202e text', 'two\nlines \u0085'] };
 
-  it('keeps the value, and nothing in it that a terminal obeys', () => {
+  it('escapes control characters in JSON and YAML without changing the value', () => {
     for (const [format, read] of [
       ['json', (text: string): unknown => JSON.parse(text)],
       ['yaml', (text: string): unknown => parse(text)],
@@ -49,7 +49,7 @@ describe('for programs', () => {
   });
 });
 
-it('leaves ordinary text of all scripts alone', () => {
+it('leaves printable Unicode text unchanged', () => {
   const text = 'Grüße → 東京 שלום 🚢';
-  expect([oneLine(text), presentable(text)]).toEqual([text, text]);
+  expect([oneLine(text), sanitize(text)]).toEqual([text, text]);
 });

@@ -1,30 +1,30 @@
 /**
- * The one way from this program to a terminal. Much of what it shows was written by others: reasons of drains, keys of
- * sessions, answers of backends and servers. A control character among that could move the cursor, hide a line or reverse
- * its order, so it is shown as an escape. Colours are known as our own by a mark that is drawn anew for each process.
+ * All terminal output goes through this module. Much of it is untrusted, such as drain reasons, session keys and
+ * backend responses. Control characters could move the cursor, hide a line or reverse text, so they are escaped. Our
+ * own color sequences are recognized by a random per-process marker.
  */
 import { randomInt } from 'node:crypto';
 import { HIDDEN_CHARACTERS } from '@flotilla/shared';
 
 const hiddenOrBreak = new RegExp(`[\\n${HIDDEN_CHARACTERS}]`, 'g');
 
-/** More parameters of a colour, which whoever lays out a table takes for a part of it. */
+/** The marker consists of extra SGR parameters, so the table library treats it as part of the color sequence. */
 const MARK = Array.from({ length: 3 }, () => `;${randomInt(1_000, 10_000)}`).join('');
-const colourOrHidden = new RegExp(`\\u001b\\[(\\d+)${MARK}m|[${HIDDEN_CHARACTERS}]`, 'g');
+const colorOrHidden = new RegExp(`\\u001b\\[(\\d+)${MARK}m|[${HIDDEN_CHARACTERS}]`, 'g');
 
-/** Libraries also colour wherever `CI` is set, but that is where scripts read our output. */
-function wantsColours({ NO_COLOR, FORCE_COLOR, TERM }: NodeJS.ProcessEnv): boolean {
+/** Unlike most color libraries, this ignores `CI`, because scripts parse our output there. */
+function wantsColors({ NO_COLOR, FORCE_COLOR, TERM }: NodeJS.ProcessEnv): boolean {
   if (NO_COLOR) return false;
   if (FORCE_COLOR) return FORCE_COLOR !== '0' && FORCE_COLOR !== 'false';
   return process.stdout.isTTY && TERM !== 'dumb';
 }
 
-const isColoured = wantsColours(process.env);
+const isColored = wantsColors(process.env);
 
 const painted =
   (begin: number, end: number) =>
   (text: string): string =>
-    isColoured ? `\u001b[${begin}${MARK}m${text}\u001b[${end}${MARK}m` : text;
+    isColored ? `\u001b[${begin}${MARK}m${text}\u001b[${end}${MARK}m` : text;
 
 export const colors = {
   bold: painted(1, 22),
@@ -43,26 +43,26 @@ function escaped(character: string): string {
 
 const hex = (code: number, digits: number): string => code.toString(16).padStart(digits, '0');
 
-/** Text of others that must not begin a line of its own: a cell, an event, an error. */
+/** Escapes control characters and line breaks in untrusted text, so that it stays on one line. */
 export function oneLine(text: string): string {
   return text.replace(hiddenOrBreak, escaped);
 }
 
-/** What a terminal may be given: our colours, and everything else visible. */
-export function presentable(text: string): string {
-  return text.replace(colourOrHidden, (found, colour: string | undefined) =>
-    colour === undefined ? escaped(found) : `\u001b[${colour}m`,
+/** Removes the marker from our own color sequences and escapes all other control characters except line breaks. */
+export function sanitize(text: string): string {
+  return text.replace(colorOrHidden, (found, color: string | undefined) =>
+    color === undefined ? escaped(found) : `\u001b[${color}m`,
   );
 }
 
-/** A result, to standard output. */
+/** Writes a result to standard output. */
 export function writeOut(text: string): void {
-  process.stdout.write(presentable(text));
+  process.stdout.write(sanitize(text));
 }
 
-/** Remarks and failures, to standard error. */
+/** Writes a notice or error to standard error. */
 export function writeError(text: string): void {
-  process.stderr.write(presentable(text));
+  process.stderr.write(sanitize(text));
 }
 
 /** Writes a remark that is not part of the result to standard error. */

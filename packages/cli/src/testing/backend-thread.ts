@@ -16,7 +16,7 @@ export class BackendThread {
     return this.#worker !== null;
   }
 
-  /** Resolves when it listens on loopback. */
+  /** Resolves once the backend is listening on loopback. */
   async start(): Promise<void> {
     if (this.#worker !== null) throw new Error(`backend ${this.id} is already running`);
     const workerData = { id: this.id, host: '127.0.0.1', port: this.port };

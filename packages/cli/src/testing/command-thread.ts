@@ -1,6 +1,6 @@
 /**
- * Runs commands in worker threads that are reused, so that the code is loaded once. A thread has its own environment, output
- * and exit code, but no signals and no standard input.
+ * Runs commands in worker threads that are reused, so that the code is loaded once. A thread has its own environment,
+ * output and exit code, but no signals and no standard input.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';

@@ -1,19 +1,19 @@
 /**
- * Requests a second, of each node and of each backend through all nodes: differences between two readings of what every node
- * counts by itself. A node that was not read twice in a row counts nothing.
+ * Computes request rates per node and per backend from consecutive readings of each node's counters. A node contributes
+ * only after two consecutive readings.
  */
 import { type Sample, sumOf } from './samples.ts';
 
 interface Reading {
   readonly atMs: number;
-  /** By `pool/backend`. */
+  /** Counter values, keyed by `pool/backend`. */
   readonly requests: ReadonlyMap<string, number>;
   readonly errors: ReadonlyMap<string, number>;
 }
 
 export interface Rate {
   readonly perSecond: number;
-  /** Answers of class 5xx. */
+  /** Rate of 5xx responses. */
   readonly errorsPerSecond: number;
 }
 
@@ -22,7 +22,7 @@ export class Rates {
   readonly byNode = new Map<string, Rate>();
   readonly byBackend = new Map<string, Rate>();
 
-  /** `samples`: what each node that answered counts. */
+  /** `samples` holds the metrics of each node that responded, keyed by node id. */
   update(samples: ReadonlyMap<string, readonly Sample[]>, atMs: number): void {
     const before = this.#before;
     this.#before = new Map();
@@ -40,20 +40,20 @@ export class Rates {
     }
   }
 
-  /** Null before any node was read twice. A backend that no node counts has had no request yet. */
+  /** Returns null until some node has been read twice. A backend without counters has a rate of 0. */
   ofBackend(key: string): Rate | null {
     return this.byBackend.get(key) ?? (this.byNode.size > 0 ? { perSecond: 0, errorsPerSecond: 0 } : null);
   }
 
   #add(node: string, before: Reading, now: Reading): void {
     const seconds = (now.atMs - before.atMs) / 1_000;
-    const rate = (of: 'requests' | 'errors', key: string): number =>
-      Math.max(0, (now[of].get(key) ?? 0) - (before[of].get(key) ?? 0)) / seconds;
+    const rate = (counter: 'requests' | 'errors', key: string): number =>
+      Math.max(0, (now[counter].get(key) ?? 0) - (before[counter].get(key) ?? 0)) / seconds;
     add(this.byNode, node, { perSecond: 0, errorsPerSecond: 0 });
     for (const key of now.requests.keys()) {
-      const one = { perSecond: rate('requests', key), errorsPerSecond: rate('errors', key) };
-      add(this.byNode, node, one);
-      add(this.byBackend, key, one);
+      const backendRate = { perSecond: rate('requests', key), errorsPerSecond: rate('errors', key) };
+      add(this.byNode, node, backendRate);
+      add(this.byBackend, key, backendRate);
     }
   }
 }

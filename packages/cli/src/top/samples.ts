@@ -1,6 +1,4 @@
-/**
- * Reads the samples of a Prometheus exposition, as far as our own /metrics goes.
- */
+/** Parses the subset of the Prometheus text format that our own /metrics endpoint uses. */
 export interface Sample {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -17,7 +15,7 @@ export function parseSamples(text: string): Sample[] {
   });
 }
 
-/** Sums of a metric by `pool/backend`. */
+/** Sums the samples of a metric that pass the filter, grouped by `pool/backend`. */
 export function sumOf(
   samples: readonly Sample[],
   name: string,

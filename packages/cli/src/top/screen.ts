@@ -1,19 +1,17 @@
-/**
- * The picture that `top` draws: pure text from one reading.
- */
+/** Renders the screen of `flotilla top` as text. */
 import { duration, renderList } from '../output/render.ts';
 import type { TopBackend, TopNode, TopView } from './source.ts';
 import { colors } from '../output/terminal.ts';
 
-/** How backends are ordered; `s` goes through them. */
+/** Sort orders for backends. The `s` key cycles through them. */
 export const SORTS = ['name', 'requests', 'errors'] as const;
 export type TopSort = (typeof SORTS)[number];
 
-/** Below this many columns names are shortened, so that what is told of them has room. */
+/** On terminals narrower than this, names are shortened to leave room for the other columns. */
 const WIDE_COLUMNS = 160;
 const NAME_SHOWN_CHARS = 16;
 
-/** `columns`: how wide a line may be, where that matters. */
+/** `columns` is the terminal width. */
 export function renderTop(view: TopView, sort: TopSort, columns = Infinity): string {
   const { server, counted, leader, quorum, revision, nodes, backends } = view;
   const ready = nodes.filter((node) => node.ready).length;
@@ -45,7 +43,7 @@ function shortened(backends: readonly TopBackend[], columns: number): readonly T
   return backends.map((row) => ({ ...row, pool: short(row.pool), backend: short(row.backend) }));
 }
 
-/** Names that differ at their ends only stay apart. */
+/** Shortens a name in the middle, so that names with different suffixes stay distinguishable. */
 const short = (name: string): string =>
   name.length <= NAME_SHOWN_CHARS
     ? name
@@ -55,26 +53,26 @@ const errorsOf = (row: TopBackend): number => row.errorsPerSecond ?? 0;
 const rate = (perSecond: number | null): string | null => perSecond?.toFixed(1) ?? null;
 
 const NODE_COLUMNS = [
-  { title: 'node', of: (row: TopNode) => row.id },
-  { title: 'role', of: (row: TopNode) => row.role },
-  { title: 'alive', of: (row: TopNode) => (row.alive ? 'yes' : 'no') },
-  { title: 'ready', of: (row: TopNode) => (row.ready ? 'yes' : 'no') },
-  { title: 'drain', of: (row: TopNode) => row.drain },
-  { title: 'applied', of: (row: TopNode) => row.appliedIndex },
-  { title: 'digest', of: (row: TopNode) => row.digest?.slice(0, 8) },
-  { title: 'req/s', of: (row: TopNode) => rate(row.perSecond) },
-  { title: 'conns', of: (row: TopNode) => row.connections },
-  { title: 'loop', of: (row: TopNode) => duration(row.eventLoopDelayMs) },
-  { title: 'up', of: (row: TopNode) => duration(row.uptimeMs) },
+  { title: 'node', get: (row: TopNode) => row.id },
+  { title: 'role', get: (row: TopNode) => row.role },
+  { title: 'alive', get: (row: TopNode) => (row.alive ? 'yes' : 'no') },
+  { title: 'ready', get: (row: TopNode) => (row.ready ? 'yes' : 'no') },
+  { title: 'drain', get: (row: TopNode) => row.drain },
+  { title: 'applied', get: (row: TopNode) => row.appliedIndex },
+  { title: 'digest', get: (row: TopNode) => row.digest?.slice(0, 8) },
+  { title: 'req/s', get: (row: TopNode) => rate(row.perSecond) },
+  { title: 'conns', get: (row: TopNode) => row.connections },
+  { title: 'loop', get: (row: TopNode) => duration(row.eventLoopDelayMs) },
+  { title: 'up', get: (row: TopNode) => duration(row.uptimeMs) },
 ];
 
 const BACKEND_COLUMNS = [
-  { title: 'pool', of: (row: TopBackend) => row.pool },
-  { title: 'backend', of: (row: TopBackend) => row.backend },
-  { title: 'verdict', of: (row: TopBackend) => row.verdict },
-  { title: 'weight', of: (row: TopBackend) => row.weight },
-  { title: 'req/s', of: (row: TopBackend) => rate(row.perSecond) },
-  { title: '5xx/s', of: (row: TopBackend) => rate(row.errorsPerSecond) },
-  { title: 'observers', of: (row: TopBackend) => row.observers },
-  { title: 'reason', of: (row: TopBackend) => row.reason },
+  { title: 'pool', get: (row: TopBackend) => row.pool },
+  { title: 'backend', get: (row: TopBackend) => row.backend },
+  { title: 'verdict', get: (row: TopBackend) => row.verdict },
+  { title: 'weight', get: (row: TopBackend) => row.weight },
+  { title: 'req/s', get: (row: TopBackend) => rate(row.perSecond) },
+  { title: '5xx/s', get: (row: TopBackend) => rate(row.errorsPerSecond) },
+  { title: 'observers', get: (row: TopBackend) => row.observers },
+  { title: 'reason', get: (row: TopBackend) => row.reason },
 ];

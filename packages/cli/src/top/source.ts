@@ -1,6 +1,4 @@
-/**
- * What `top` shows: members and verdicts through one node, the rest from each node's own status and measurements.
- */
+/** Collects the data for `flotilla top`: members and verdicts from one node, and status and metrics from every node. */
 import type { ApiClient } from '../client/api-client.ts';
 import { Rates } from './rates.ts';
 import { parseSamples, type Sample, sumOf } from './samples.ts';
@@ -16,7 +14,7 @@ export interface TopNode {
   readonly connections: number | null;
   readonly eventLoopDelayMs: number | null;
   readonly uptimeMs: number | null;
-  /** Requests that it carries. */
+  /** Requests per second through this node. */
   readonly perSecond: number | null;
 }
 
@@ -27,14 +25,14 @@ export interface TopBackend {
   readonly reason: string;
   readonly observers: string;
   readonly weight: number | null;
-  /** Through all nodes that were read. */
+  /** Requests per second, summed over all reachable nodes. */
   readonly perSecond: number | null;
   readonly errorsPerSecond: number | null;
 }
 
 export interface TopView {
   readonly server: string;
-  /** Nodes whose requests are in the rates. */
+  /** The nodes whose requests are included in the rates. */
   readonly counted: readonly string[];
   readonly leader: string | null;
   readonly quorum: boolean;
@@ -65,7 +63,7 @@ export class TopSource {
   readonly #clientOf: (api: string) => ApiClient;
   readonly #rates = new Rates();
 
-  /** `clientOf`: a client of one node alone, for what each node counts by itself. */
+  /** `clientOf` returns a client for a single node, which is used to read that node's metrics. */
   constructor(client: ApiClient, clientOf: (api: string) => ApiClient) {
     this.#client = client;
     this.#clientOf = clientOf;
@@ -113,7 +111,7 @@ export class TopSource {
     };
   }
 
-  /** Of the nodes that can be reached from here; the others are left out. */
+  /** Reads the metrics of each member, skipping those that are unreachable. */
   async #counts(members: readonly Member[]): Promise<ReadonlyMap<string, readonly Sample[]>> {
     const texts = await Promise.all(
       members.map(({ api }) =>

@@ -1,4 +1,4 @@
-/** The live table: what it reads of /metrics, how it is ordered, what stands out. */
+/** Tests metric parsing, rates and rendering for `flotilla top`. */
 import { describe, expect, it } from 'vitest';
 import { clipped, clippedLine } from '../commands/top.ts';
 import { Rates } from './rates.ts';
@@ -44,7 +44,7 @@ const view: TopView = {
 const order = (text: string): string[] => [...text.matchAll(/\bb[123]\b/g)].map(([id]) => id);
 
 describe('top', () => {
-  it('adds up samples by backend, whatever their other labels', () => {
+  it('sums samples by backend, ignoring other labels', () => {
     const samples = parseSamples(
       [
         '# TYPE flotilla_requests_total counter',
@@ -63,7 +63,7 @@ describe('top', () => {
     ]);
   });
 
-  it('adds up what the nodes count, and counts a node only once it was read twice in a row', () => {
+  it('sums rates over nodes and includes a node only after two consecutive readings', () => {
     const counts = (b1: number, failed: number) =>
       parseSamples(
         `flotilla_requests_total{pool="api",backend="b1",code_class="2xx"} ${b1}\n` +
@@ -91,7 +91,7 @@ describe('top', () => {
     );
     expect(rates.byBackend.get('api/b1')).toEqual({ perSecond: 15, errorsPerSecond: 0 });
     expect(rates.byNode.get('n2')).toEqual({ perSecond: 10, errorsPerSecond: 0 });
-    // Started anew: its counters began again at nothing.
+    // n1 has restarted, so its counters are reset.
     rates.update(
       new Map([
         ['n1', counts(5, 0)],
@@ -102,12 +102,12 @@ describe('top', () => {
     expect(rates.byBackend.get('api/b1')).toEqual({ perSecond: 10, errorsPerSecond: 0 });
   });
 
-  it('clips a line to the terminal, and keeps its colours', () => {
+  it('clips a line to the terminal width and keeps its colors', () => {
     expect(clippedLine('\u001b[1mname\u001b[22m and more', 6)).toBe('\u001b[1mname\u001b[22m a');
     expect(clippedLine('short', 80)).toBe('short');
   });
 
-  it('shows nodes and backends, ordered as asked', () => {
+  it('renders nodes and backends in the chosen sort order', () => {
     const text = renderTop(view, 'name');
     expect(text).toContain('leader n1');
     expect(text).toContain('1 of 1 nodes ready, 2 of 3 backends up');
@@ -117,12 +117,12 @@ describe('top', () => {
     expect(order(renderTop(view, 'errors'))).toEqual(['b3', 'b1', 'b2']);
   });
 
-  it('says aloud that there is no quorum', () => {
+  it('shows NO QUORUM when the quorum is lost', () => {
     expect(renderTop({ ...view, leader: null, quorum: false }, 'name')).toContain('NO QUORUM');
   });
 });
 
-it('says how much it leaves out where not all fits', () => {
+it('reports how many lines do not fit on the screen', () => {
   const text = Array.from({ length: 30 }, (_, at) => `line ${at}`).join('\n');
   const shown = clipped(text, 24, 80).split('\r\n');
   expect(shown).toHaveLength(23);
@@ -131,11 +131,11 @@ it('says how much it leaves out where not all fits', () => {
   expect(clipped('a\nb', 24, 80)).toBe('a\r\nb');
 });
 
-it('gives the room to what stands first, coloured or not', () => {
+it('clips a line with colored parts from the right', () => {
   expect(clippedLine('abc\u001b[32mdef\u001b[39mghi', 5)).toBe('abc\u001b[32mde\u001b[39m');
 });
 
-it('shortens long names where a line is short, and keeps their ends', () => {
+it('shortens long names in the middle on narrow terminals', () => {
   const long = {
     ...view,
     backends: [backend('a-name-of-many-letters-1', 1, 0), backend('a-name-of-many-letters-2', 1, 0)],

@@ -1,6 +1,6 @@
 /**
- * What others have changed since a configuration was saved to a file, and the file with these changes. Whoever only saved a
- * configuration and writes it back wants the former state: there is nothing to merge then.
+ * Finds the changes made in the cluster since a configuration file was saved, and merges them into the file. An
+ * unedited file is not merged, because applying it is taken as a request to restore that revision.
  */
 import type { Config } from '@flotilla/shared';
 import { compact, ConfigSchema, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
@@ -13,22 +13,22 @@ import { originOf } from './revision-line.ts';
 export interface HistoryItem {
   readonly revision: number;
   readonly previousRevision: number;
-  /** Log time in ms since 1970. */
+  /** Log time, in milliseconds since the Unix epoch. */
   readonly at: number;
   readonly author: string;
   readonly summary: string;
 }
 
-export interface Others {
-  /** The revision that the file came from. */
+export interface ConcurrentChanges {
+  /** The revision that the file is based on. */
   readonly revision: number;
-  /** Theirs, newest first. */
+  /** The revisions made since then, newest first. */
   readonly items: readonly HistoryItem[];
-  /** The configuration of that revision, and the present one; null where the former is no longer stored. */
+  /** The base and current configurations, or null if the base is no longer stored. */
   readonly changed: { readonly before: Config; readonly after: Config } | null;
-  /** The file with their changes. */
+  /** The file's content merged with the cluster's changes. */
   readonly merged: string | null;
-  /** Paths that the file changes, too, in another way. */
+  /** Paths that the file and the cluster changed differently. */
   readonly conflicts: readonly string[];
 }
 
@@ -40,8 +40,10 @@ export async function findBase(client: ApiClient, text: string): Promise<number 
   return items.some(({ revision, at }) => revision === origin.revision && at === origin.at) ? origin.revision : null;
 }
 
-/** Null where applying the file undoes nothing that somebody else has done since it was saved. */
-export async function findOthers(client: ApiClient, text: string): Promise<Others | null> {
+/**
+ * Returns null if there is nothing to merge, for example because the cluster has not changed since the file was saved.
+ */
+export async function findConcurrentChanges(client: ApiClient, text: string): Promise<ConcurrentChanges | null> {
   const origin = originOf(text);
   if (origin === null) return null;
   const { items: all } = await client.get<{ items: HistoryItem[] }>(`/v1/config/history?limit=${HISTORY_MAX_COUNT}`);
@@ -51,46 +53,46 @@ export async function findOthers(client: ApiClient, text: string): Promise<Other
   const oldest = all.at(-1);
   const unknown = { revision, items, changed: null, merged: null, conflicts: [] };
   if (!all.some((item) => item.revision === revision && item.at === origin.at)) {
-    const isForgotten = oldest !== undefined && oldest.previousRevision >= revision && oldest.at > origin.at;
-    // Otherwise it is from another cluster, and replaces the configuration of this one.
-    return isForgotten ? unknown : null;
+    const isExpired = oldest !== undefined && oldest.previousRevision >= revision && oldest.at > origin.at;
+    // Otherwise the file comes from another cluster and simply replaces the configuration.
+    return isExpired ? unknown : null;
   }
   const { config } = await client.get<{ config: unknown }>(`/v1/config/history/${revision}`);
-  const [before, after, yours] = [config, await client.get<unknown>('/v1/config'), parsed(text)].map(normalised);
-  // The API says what is wrong with the file.
+  const [before, after, yours] = [config, await client.get<unknown>('/v1/config'), parsed(text)].map(normalize);
+  // The file is invalid. Leave the error message to the API.
   if (!yours) return null;
   if (!before || !after) return unknown;
   const { value, conflicts } = merge(before, after, yours);
   if (isSame(yours, before) || (conflicts.length === 0 && isSame(value, yours))) return null;
-  return { revision, items, changed: { before, after }, merged: JSON.stringify(written(value)), conflicts };
+  return { revision, items, changed: { before, after }, merged: JSON.stringify(toDocument(value)), conflicts };
 }
 
 function parsed(text: string): unknown {
   try {
     return parseYaml(text);
   } catch {
-    // As above: the API names the line.
+    // The API reports syntax errors with line numbers.
     return null;
   }
 }
 
-/** Stands for a private key that only the cluster knows. */
-const KEPT_STAND_IN = '-----BEGIN KEPT PRIVATE KEY-----';
+/** Placeholder for a private key that only the cluster has. */
+const KEY_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
 
-/** With all defaults; null where it is no configuration that this version knows. */
-function normalised(document: unknown): Config | null {
+/** Returns the configuration with defaults filled in, or null if it is not valid for this version. */
+function normalize(document: unknown): Config | null {
   const { certificates } = (document ?? {}) as { readonly certificates?: unknown };
   const names = Array.isArray(certificates)
-    ? certificates.map((one: { name?: unknown } | null) => String(one?.name))
+    ? certificates.map((certificate: { name?: unknown } | null) => String(certificate?.name))
     : [];
-  const validated = validateConfig(document, new Map(names.map((name) => [name, KEPT_STAND_IN])));
+  const validated = validateConfig(document, new Map(names.map((name) => [name, KEY_PLACEHOLDER])));
   return document !== null && validated.ok ? validated.config : null;
 }
 
-/** Without what members of an older version do not know, unless it is used. */
-function written(config: Config): object {
-  const certificates = config.certificates.map((one) =>
-    one.keyPem === KEPT_STAND_IN ? { ...one, keyPem: KEPT_KEY } : one,
+/** Converts a configuration back to a document. Omits unused fields that older members would reject. */
+function toDocument(config: Config): object {
+  const certificates = config.certificates.map((certificate) =>
+    certificate.keyPem === KEY_PLACEHOLDER ? { ...certificate, keyPem: KEPT_KEY } : certificate,
   );
   return compact(ConfigSchema, { ...config, certificates });
 }
