@@ -1,14 +1,14 @@
 // @ts-check
-/** Changes that people make: what they will do is said before, and the way back is offered after. */
+/** Confirmation dialogs for changes, and notifications that report the result and offer to undo it. */
 import { ApiError, errorText } from './api.js';
 import { button, byId, element } from './dom.js';
 
 const NOTE_MS = 30_000;
 const NOTES_COUNT = 4;
-/** Of a refused document: what is wrong with it. */
+/** Maximum number of validation errors shown for a rejected document. */
 const DETAILS_COUNT = 8;
 
-/** After each change, so that the page shows it at once. @type {() => void} */
+/** Called after each change, so that the page refreshes immediately. @type {() => void} */
 let changed = () => undefined;
 
 /** @param {() => void} onChanged */
@@ -17,21 +17,24 @@ export function whenChanged(onChanged) {
 }
 
 /**
- * @typedef {object} Question
+ * @typedef {object} Confirmation
  * @property {string} title
- * @property {(Node | string)[]} says what it does and what it costs, one paragraph each
- * @property {string} confirm the word on the button
+ * @property {(Node | string)[]} paragraphs the effects of the change
+ * @property {string} confirm label of the confirm button
  * @property {boolean} [danger]
  */
 
-/** Resolves to what was filled in, or null where nobody wants it. @param {Question} question @returns {Promise<FormData | null>} */
-export function ask({ title, says, confirm, danger = false }) {
+/**
+ * Shows a confirmation dialog. Resolves to the form data, or null if the user cancels.
+ * @param {Confirmation} question @returns {Promise<FormData | null>}
+ */
+export function confirmDialog({ title, paragraphs, confirm, danger = false }) {
   const id = `ask-${Math.random().toString(36).slice(2)}`;
   const form = element(
     'form',
     { method: 'dialog' },
     element('h2', { id }, title),
-    ...says.map((one) => (typeof one === 'string' ? element('p', {}, one) : one)),
+    ...paragraphs.map((paragraph) => (typeof paragraph === 'string' ? element('p', {}, paragraph) : paragraph)),
     element(
       'div',
       { class: 'buttons' },
@@ -47,7 +50,7 @@ export function ask({ title, says, confirm, danger = false }) {
   });
 }
 
-/** @param {HTMLElement} content @param {string} labelledBy @returns {HTMLDialogElement} gone once it is closed */
+/** @param {HTMLElement} content @param {string} labelledBy @returns {HTMLDialogElement} removes itself when closed */
 export function open(content, labelledBy) {
   const dialog = /** @type {HTMLDialogElement} */ (element('dialog', { 'aria-labelledby': labelledBy }, content));
   dialog.addEventListener('close', () => dialog.remove());
@@ -60,14 +63,15 @@ export function open(content, labelledBy) {
 }
 
 /**
- * Does it, says so, and offers the way back.
- * @param {{ run: () => Promise<any>, done: string, undo?: ((answer: any) => Promise<any>) | undefined, undone?: string }} change
- * @returns {Promise<boolean>} whether it was done
+ * Runs a change and shows a notification, with an Undo button if `undo` is given.
+ * @param {{ run: () => Promise<any>, done: string, undo?: ((result: any) => Promise<any>) | undefined, undone?: string
+ *   }} change
+ * @returns {Promise<boolean>} whether the change succeeded
  */
 export async function perform({ run, done, undo, undone = 'Undone.' }) {
   try {
-    const answer = await run();
-    const back = undo === undefined ? undefined : () => perform({ run: () => undo(answer), done: undone });
+    const result = await run();
+    const back = undo === undefined ? undefined : () => perform({ run: () => undo(result), done: undone });
     note(done, back);
     return true;
   } catch (error) {
@@ -83,34 +87,36 @@ export function fail(error) {
   const details = error instanceof ApiError ? error.details : [];
   const lines = details.slice(0, DETAILS_COUNT).map(({ path, message }) => element('li', {}, `${path}: ${message}`));
   const more = details.length > lines.length && element('li', {}, `… and ${details.length - lines.length} more`);
-  put(element('div', { class: 'note bad-edge', role: 'alert' }, errorText(error), element('ul', {}, ...lines, more)));
+  addNotification(
+    element('div', { class: 'note bad-edge', role: 'alert' }, errorText(error), element('ul', {}, ...lines, more)),
+  );
 }
 
 /** @param {string} text @param {(() => Promise<any>) | undefined} undo */
 function note(text, undo) {
-  const place = element('div', { class: 'note', role: 'status' }, text);
+  const notification = element('div', { class: 'note', role: 'status' }, text);
   if (undo !== undefined) {
     const back = () => {
-      place.remove();
+      notification.remove();
       void undo();
     };
-    place.append(' ', button('Undo', back, { class: 'main' }));
+    notification.append(' ', button('Undo', back, { class: 'main' }));
   }
-  put(place);
+  addNotification(notification);
   setTimeout(function end() {
-    // Whoever is about to press it keeps it.
-    if (place.matches(':hover, :focus-within')) setTimeout(end, NOTE_MS);
-    else place.remove();
+    // Keep the notification while it is hovered or focused.
+    if (notification.matches(':hover, :focus-within')) setTimeout(end, NOTE_MS);
+    else notification.remove();
   }, NOTE_MS);
 }
 
-/** @param {HTMLElement} place */
-function put(place) {
-  place.append(
+/** @param {HTMLElement} notification */
+function addNotification(notification) {
+  notification.append(
     ' ',
-    button('✕', () => place.remove(), { class: 'plain', 'aria-label': 'Dismiss' }),
+    button('✕', () => notification.remove(), { class: 'plain', 'aria-label': 'Dismiss' }),
   );
   const notes = byId('notes');
-  notes.append(place);
+  notes.append(notification);
   while (notes.childElementCount > NOTES_COUNT) notes.firstElementChild?.remove();
 }

@@ -1,12 +1,15 @@
 // @ts-check
-/** The page's only way to the outside: this node's own API, with the token of this tab where one is needed. */
+/** Client for the API of the node that serves the page. Sends the token of this browser tab, if there is one. */
 
 const TOKEN_KEY = 'flotilla-token';
 const TIMEOUT_MS = 10_000;
 
-/** What the API said no with; `status` 0 where it did not answer. */
+/** An API error. `status` is 0 if the node did not respond. */
 export class ApiError extends Error {
-  /** @param {number} status @param {{ message: string, hint?: string, code?: string, details?: { path: string, message: string }[] }} error */
+  /**
+   * @param {number} status
+   * @param {{ message: string, hint?: string, code?: string, details?: { path: string, message: string }[] }} error
+   */
   constructor(status, { message, hint = '', code = '', details = [] }) {
     super(message);
     this.status = status;
@@ -16,14 +19,14 @@ export class ApiError extends Error {
   }
 }
 
-/** For people: what happened, then what to do. @param {unknown} error @returns {string} */
+/** Returns the error message followed by its hint. @param {unknown} error @returns {string} */
 export function errorText(error) {
   if (!(error instanceof ApiError)) return error instanceof Error ? error.message : 'failed';
   const { message, hint } = error;
   return hint === '' ? message : `${message}. ${hint}`;
 }
 
-/** Kept by this tab only, and never part of an address. @param {string} token */
+/** Stores the token for this tab only. It never appears in a URL. @param {string} token */
 export function rememberToken(token) {
   if (token === '') sessionStorage.removeItem(TOKEN_KEY);
   else sessionStorage.setItem(TOKEN_KEY, token);
@@ -32,7 +35,7 @@ export function rememberToken(token) {
 export const hasToken = () => sessionStorage.getItem(TOKEN_KEY) !== null;
 
 /** @param {string} path @param {RequestInit} [init] @returns {Promise<Response>} */
-async function ask(path, init = {}) {
+async function request(path, init = {}) {
   const token = sessionStorage.getItem(TOKEN_KEY);
   const headers = new Headers(init.headers);
   if (token !== null) headers.set('authorization', `Bearer ${token}`);
@@ -40,42 +43,45 @@ async function ask(path, init = {}) {
   try {
     response = await fetch(path, { ...init, headers, cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS) });
   } catch {
-    throw new ApiError(0, { message: 'this node does not respond' });
+    throw new ApiError(0, { message: 'this node is not responding' });
   }
-  // 304: what the caller has is still true.
+  // 304 means that the caller's cached response is still valid.
   if (response.ok || response.status === 304) return response;
   const body = await response.json().catch(() => null);
-  throw new ApiError(response.status, body?.error ?? { message: `this node answered ${response.status}` });
+  throw new ApiError(response.status, body?.error ?? { message: `this node returned HTTP ${response.status}` });
 }
 
 /** @param {string} path @returns {Promise<any>} */
-export const get = async (path) => (await ask(path, { headers: { accept: 'application/json' } })).json();
+export const get = async (path) => (await request(path, { headers: { accept: 'application/json' } })).json();
 
-/** @typedef {{ path: string, tag: string | null, data: any }} Answer */
+/** @typedef {{ path: string, tag: string | null, data: any }} CachedResponse */
 
 /**
- * For what is asked again and again: while nothing is new, the former answer itself.
- * @param {string} path @param {Answer | undefined} former @returns {Promise<Answer>}
+ * Conditional GET for polling. Returns the `previous` object itself if nothing has changed.
+ * @param {string} path @param {CachedResponse | undefined} previous @returns {Promise<CachedResponse>}
  */
-export async function getAgain(path, former) {
+export async function getCached(path, previous) {
   /** @type {Record<string, string>} */
   const headers = { accept: 'application/json' };
-  if (former?.path === path && former.tag !== null) headers['if-none-match'] = former.tag;
-  const response = await ask(path, { headers });
-  if (former !== undefined && response.status === 304) return former;
+  if (previous?.path === path && previous.tag !== null) headers['if-none-match'] = previous.tag;
+  const response = await request(path, { headers });
+  if (previous !== undefined && response.status === 304) return previous;
   return { path, tag: response.headers.get('etag'), data: await response.json() };
 }
 
-/** What can be written back under the condition that nobody changed it meanwhile. @param {string} path @returns {Promise<{ yaml: string, revision: number }>} */
+/**
+ * Fetches a resource as YAML, with the revision for a later conditional write.
+ * @param {string} path @returns {Promise<{ yaml: string, revision: number }>}
+ */
 export async function getYaml(path) {
-  const response = await ask(path, { headers: { accept: 'application/yaml' } });
+  const response = await request(path, { headers: { accept: 'application/yaml' } });
   return { yaml: await response.text(), revision: Number((response.headers.get('etag') ?? '').replaceAll('"', '')) };
 }
 
 /**
- * A change: nobody waits longer for it than for its commit, and no other node needs to follow.
+ * Sends a write. With `revision`, it succeeds only if that is the current revision, or for 0, if none exists yet.
  * @param {'PUT' | 'PATCH' | 'POST' | 'DELETE'} method @param {string} path
- * @param {{ body?: unknown, yaml?: string, revision?: number | null }} [what] `revision`: only while this is the current one; 0: there is none
+ * @param {{ body?: unknown, yaml?: string, revision?: number | null }} [what]
  * @returns {Promise<any>}
  */
 export async function send(method, path, { body, yaml, revision = null } = {}) {
@@ -84,8 +90,8 @@ export async function send(method, path, { body, yaml, revision = null } = {}) {
   if (yaml !== undefined) headers['content-type'] = 'application/yaml';
   else if (body !== undefined) headers['content-type'] = 'application/json';
   const content = yaml ?? (body === undefined ? null : JSON.stringify(body));
-  return (await ask(path, { method, headers, body: content })).json();
+  return (await request(path, { method, headers, body: content })).json();
 }
 
-/** Part of a path. @param {string} name */
-export const part = (name) => encodeURIComponent(name);
+/** Encodes a path segment or query value. @param {string} name */
+export const encodePart = (name) => encodeURIComponent(name);

@@ -1,5 +1,5 @@
 // @ts-check
-/** The frame of the page: which of its pages is open, the state of the cluster above it, signing in, the colours. */
+/** The application shell: routing, the cluster status banner, sign-in and the theme switch. */
 import { whenChanged } from './actions.js';
 import { errorText, hasToken, rememberToken } from './api.js';
 import { backendsPage } from './backends.js';
@@ -31,7 +31,7 @@ const PAGES = {
   nodes: {
     title: 'Nodes',
     make: nodesPage,
-    badge: ({ members }) => members.items.filter((/** @type {any} */ one) => !one.alive).length,
+    badge: ({ members }) => members.items.filter((/** @type {any} */ member) => !member.alive).length,
   },
   config: { title: 'Configuration', make: configPage },
   sessions: { title: 'Sessions', make: sessionsPage },
@@ -51,7 +51,7 @@ const app = {
 /** @type {Page | null} */
 let page = null;
 
-/** `#/backends?show=down` @param {string} hash @returns {Route} */
+/** Parses a hash such as `#/backends?show=down`. @param {string} hash @returns {Route} */
 function routeOf(hash) {
   const [path = '', search = ''] = hash.replace(/^#\/?/, '').split('?');
   const query = new URLSearchParams(search);
@@ -59,7 +59,7 @@ function routeOf(hash) {
   return { name: Object.hasOwn(PAGES, path) ? path : '', query, chosen };
 }
 
-/** Everything that a page shows was answered at least once. */
+/** Returns true once the data that every page needs has been loaded. */
 const isComplete = () => ['status', 'members', 'health', 'events'].every((name) => feed.data[name] !== undefined);
 
 function openPage() {
@@ -79,7 +79,7 @@ function drawPage() {
   if (page === null) {
     page = /** @type {NonNullable<typeof PAGES[string]>} */ (PAGES[name]).make(app);
     byId('page').replaceChildren(page.root);
-    // On a telephone its name may be beyond the edge.
+    // On a phone, the current tab may be scrolled out of view.
     byId('pages').querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
   }
   page.update(feed.data);
@@ -106,63 +106,63 @@ function drawPages() {
 
 /** @param {import('./summary.js').Summary} state */
 function drawState({ tone, title, details }) {
-  const place = byId('state');
-  place.className = `${tone}-state`;
-  showOne(place, [title, details], () =>
+  const banner = byId('state');
+  banner.className = `${tone}-state`;
+  showOne(banner, [title, details], () =>
     element('div', {}, element('strong', {}, title), ...details.map((detail) => element('p', {}, detail))),
   );
   document.title = tone === 'good' ? 'Flotilla' : `${title} · Flotilla`;
 }
 
-/** Nothing below is known to be true any more, and least of all that all is well. */
-function drawSilence() {
-  const at = feed.answeredAt;
+/** Replaces the status banner while the node is unreachable, so that stale data does not look healthy. */
+function drawUnreachable() {
+  const at = feed.respondedAt;
   const age = at === null ? 'There is no data yet.' : `The data below is from ${at.toLocaleTimeString('en-GB')}.`;
   drawState({
     tone: 'bad',
-    title: 'This node does not respond',
+    title: 'This node is not responding',
     details: [`${age} Retrying every second. You can also open the dashboard of another node.`],
   });
 }
 
-/** @param {import('./api.js').ApiError | null} fault */
-function draw(fault) {
-  const isRefused = fault?.status === 401 || fault?.status === 429;
-  document.body.classList.toggle('silent', fault !== null && fault.status === 0);
+/** @param {import('./api.js').ApiError | null} error */
+function draw(error) {
+  const isRefused = error?.status === 401 || error?.status === 429;
+  document.body.classList.toggle('silent', error !== null && error.status === 0);
   byId('login').hidden = !isRefused;
   byId('page').hidden = isRefused;
   byId('pages').hidden = isRefused;
   byId('leave').hidden = isRefused || !hasToken();
   byId('state').hidden = isRefused;
-  if (isRefused) return drawLogin(/** @type {import('./api.js').ApiError} */ (fault));
+  if (isRefused) return drawLogin(/** @type {import('./api.js').ApiError} */ (error));
   drawPages();
-  if (fault?.status === 0) return drawSilence();
+  if (error?.status === 0) return drawUnreachable();
   if (!isComplete()) {
-    const why = fault === null ? [] : [errorText(fault)];
+    const why = error === null ? [] : [errorText(error)];
     return drawState({ tone: 'warn', title: 'This node is starting', details: why });
   }
   const { status, members, health } = feed.data;
   byId('cluster').textContent = status.clusterName ?? '';
   const state = summary(status, members.items, health.items);
-  if (fault !== null) state.details.push(`Some of the data below is old: ${errorText(fault)}`);
+  if (error !== null) state.details.push(`Some of the data below is stale: ${errorText(error)}`);
   drawState(state);
   drawPage();
 }
 
-/** Without a token nothing was refused yet. @param {import('./api.js').ApiError} fault */
-function drawLogin(fault) {
+/** Shows the sign-in form, with an error only if a token was rejected. @param {import('./api.js').ApiError} error */
+function drawLogin(error) {
   const refused = byId('refused');
   refused.hidden = !hasToken();
-  // The server's advice is for programs.
-  const isWrong = fault.status === 401;
-  refused.textContent = isWrong ? 'This node does not know the token. Copy it again, all of it.' : errorText(fault);
+  // The API's hint is written for API clients, so use our own text.
+  const isWrong = error.status === 401;
+  refused.textContent = isWrong ? 'Invalid token. Check that you copied all of it.' : errorText(error);
   document.title = 'Sign in · Flotilla';
   feed.data = {};
   byId('token').focus();
 }
 
 /** @param {string} theme */
-function paint(theme) {
+function applyTheme(theme) {
   document.documentElement.dataset.theme = theme;
   byId('theme').textContent = `Theme: ${theme}`;
   window.dispatchEvent(new Event('themechange'));
@@ -182,7 +182,7 @@ byId('leave').addEventListener('click', () => {
 byId('theme').addEventListener('click', () => {
   const theme = THEMES[(THEMES.indexOf(localStorage.getItem(THEME_KEY) ?? 'auto') + 1) % THEMES.length] ?? 'auto';
   localStorage.setItem(THEME_KEY, theme);
-  paint(theme);
+  applyTheme(theme);
 });
 document.addEventListener('keydown', (event) => {
   const filter = document.querySelector('input[type="search"]');
@@ -191,12 +191,12 @@ document.addEventListener('keydown', (event) => {
   event.preventDefault();
   filter.focus();
 });
-// The address names the page, so it cannot name a place in it.
+// The URL hash is used for routing, so the skip link has to move the focus by script.
 document.querySelector('.skip')?.addEventListener('click', (event) => {
   event.preventDefault();
   byId('page').focus();
 });
 window.addEventListener('hashchange', openPage);
 whenChanged(() => feed.refresh());
-paint(localStorage.getItem(THEME_KEY) ?? 'auto');
+applyTheme(localStorage.getItem(THEME_KEY) ?? 'auto');
 openPage();

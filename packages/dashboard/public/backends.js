@@ -1,39 +1,45 @@
 // @ts-check
-/** The backends: who is up for whom, weights and states. A thousand are one page: those that are not well come first. */
+/** The Backends page: health, weights and states. Unhealthy backends come first, so that large pools stay usable. */
 import { backendDetails, setState, setWeight } from './backend.js';
 import { button, cell, element, setText, show, table } from './dom.js';
 import { isDown } from './summary.js';
-import { badge, percent } from './words.js';
+import { badge, percent } from './format.js';
 
-/** Of each pool, until somebody asks for more; and in one table, of which only those in view are laid out. */
+/** Rows shown per pool until "Show all" is clicked. Also the rows per table, so that off-screen tables skip layout. */
 const ROWS_COUNT = 50;
 const TITLES = ['Backend', 'Verdict', 'Checked by', 'Weight', 'State', 'Share', 'Open'];
-/** Of one backend; its details have all. */
+/** Maximum number of observers in a row. The details dialog lists all of them. */
 const OBSERVERS_COUNT = 8;
 const STATES = ['enabled', 'draining', 'maintenance'];
 const SHOWN = { all: 'All', down: 'Not up', differing: 'Nodes disagree', out: 'Out of service' };
 
-/** @typedef {{ pool: string, config: any, health: any, share: number | null, open: number }} Backend `share`: null where its pool has no requests */
+/**
+ * @typedef {{ pool: string, config: any, health: any, share: number | null, open: number }} Backend `share` is null if
+ *   the pool has no traffic
+ */
 
-/** @param {any} health @returns {import('./words.js').Tone} */
+/** @param {any} health @returns {import('./format.js').Tone} */
 export function verdictTone({ verdict, avoidedHere }) {
   if (avoidedHere) return 'warn';
   if (verdict === 'up') return 'good';
   return verdict === 'unknown' ? 'quiet' : 'bad';
 }
 
-/** Whether the checks of different nodes say different things. @param {any} health */
+/** Returns true if the nodes disagree about the backend's health. @param {any} health */
 function isDisputed({ observers, verdict }) {
-  const failing = observers.filter((/** @type {any} */ one) => one.counts && !one.ok).length;
-  const passing = observers.filter((/** @type {any} */ one) => one.counts && one.ok).length;
+  const failing = observers.filter((/** @type {any} */ item) => item.counts && !item.ok).length;
+  const passing = observers.filter((/** @type {any} */ item) => item.counts && item.ok).length;
   return failing > 0 && (passing > 0 || verdict === 'up');
 }
 
 /** @param {Backend} backend */
 const isBad = ({ health }) => isDown(health);
 
-/** Those that are so, then the others. @template T @param {readonly T[]} all @param {(one: T) => boolean} isSo @returns {[T[], T[]]} */
-const parted = (all, isSo) => [all.filter(isSo), all.filter((one) => !isSo(one))];
+/**
+ * Splits a list into the items that match and those that do not.
+ * @template T @param {readonly T[]} all @param {(item: T) => boolean} matches @returns {[T[], T[]]}
+ */
+const partition = (all, matches) => [all.filter(matches), all.filter((item) => !matches(item))];
 
 /** @param {Backend} backend @param {string} shown */
 function isShown({ config, health }, shown) {
@@ -42,7 +48,7 @@ function isShown({ config, health }, shown) {
   return shown !== 'out' || config.state !== 'enabled' || config.weight === 0;
 }
 
-/** The results of the nodes, small enough for three and for fifty. @param {any[]} observers */
+/** Renders each node's check result compactly, up to a limit. @param {any[]} observers */
 function observations(observers) {
   const hidden = observers.length - OBSERVERS_COUNT;
   const shown = observers.slice(0, OBSERVERS_COUNT).map(({ node, ok, detail, latencyMs, counts, why }) =>
@@ -63,17 +69,22 @@ function row(backend, app) {
   const { pool, config, health, share, open } = backend;
   const { id, address, weight, state } = config;
   const { verdict, reason, observers, avoidedHere } = health;
-  // What it got in the last minute says nothing of what it gets.
+  // The share covers the last minute, so it would be misleading for a backend that is now out of service.
   const part = share === null || isDown(health) || state === 'maintenance' ? '–' : percent(share);
-  const seen = observers.map((/** @type {any} */ one) => [one.node, one.ok, one.counts, one.ok ? '' : one.detail]);
+  const seen = observers.map((/** @type {any} */ item) => [
+    item.node,
+    item.ok,
+    item.counts,
+    item.ok ? '' : item.detail,
+  ]);
   const word = avoidedHere ? 'avoided by this node' : verdict;
   const why = avoidedHere ? `last verdict: ${verdict}` : verdict === 'up' ? '' : reason;
-  // Of many nodes only those are listed that see it down.
+  // In large clusters only failing observers are fetched, so show the verdict's reason if there are none.
   const all = observers.length === 0 && verdict === 'up' ? reason : '';
   const make = () => {
     const number = { type: 'number', min: '0', max: '1000', value: String(weight), 'aria-label': `weight of ${id}` };
     const changeWeight = (/** @type {any} */ { target }) => {
-      // It was taken: from now on the field follows the cluster again.
+      // Mark the edit as submitted, so that updates from the cluster can replace the field again.
       target.defaultValue = target.value;
       // An empty field is not a weight of 0.
       const wanted = target.value.trim() === '' ? weight : Number(target.value);
@@ -87,14 +98,14 @@ function row(backend, app) {
       event.target.value = state;
       void setState(backend, wanted, app.feed.data);
     };
-    const options = STATES.map((one) => element('option', { selected: one === state }, one));
+    const options = STATES.map((item) => element('option', { selected: item === state }, item));
     return element(
       'tr',
       { 'data-backend': id, 'data-pool': pool },
       element(
         'td',
         { class: 'name' },
-        button(id, () => void backendDetails(pool, id, app), { class: 'link', title: 'What each node sees' }),
+        button(id, () => void backendDetails(pool, id, app), { class: 'link', title: 'Show health checks' }),
         ' ',
         element('small', { class: 'num' }, address),
       ),
@@ -112,14 +123,14 @@ function row(backend, app) {
 
 /** @param {import('./feed.js').Data} data @returns {Map<string, Backend[]>} by pool */
 function backendsOf({ pools, discoveries, health, load }) {
-  /** @param {any} one */
-  const named = (one) => [`${one.pool}/${one.backend}`, one];
+  /** @param {any} item */
+  const named = (item) => [`${item.pool}/${item.backend}`, item];
   const found = new Map(health.items.map(named));
   const loads = new Map(load?.items.map(named));
   const unknown = { verdict: 'unknown', reason: '', observers: [], avoidedHere: false };
   return new Map(
     pools.items.map((/** @type {any} */ pool) => {
-      const discovered = discoveries?.items.find((/** @type {any} */ one) => one.pool === pool.name)?.backends ?? [];
+      const discovered = discoveries?.items.find((/** @type {any} */ item) => item.pool === pool.name)?.backends ?? [];
       const all = [...pool.backends, ...discovered].map((config) => {
         const key = `${pool.name}/${config.id}`;
         const { share, open } = loads.get(key) ?? { share: null, open: 0 };
@@ -151,36 +162,36 @@ function poolTitle({ name, algorithm }, all, discovery) {
 
 /** @typedef {{ root: Element, title: Element, rows: Element, more: HTMLElement }} PoolPart */
 
-/** @param {Element} place @param {string} pool @param {import('./dom.js').Item[]} rows */
-function showRows(place, pool, rows) {
+/** @param {Element} container @param {string} pool @param {import('./dom.js').Item[]} rows */
+function showRows(container, pool, rows) {
   const starts = Array.from({ length: Math.max(1, Math.ceil(rows.length / ROWS_COUNT)) }, (_, at) => at * ROWS_COUNT);
   const make = () => {
-    const { table: whole } = table(`Backends of ${pool}`, TITLES);
-    // What gives the tables equal columns: only the first one shows its titles.
-    whole.prepend(element('colgroup', {}, ...TITLES.map(() => element('col'))));
-    return element('div', { class: 'rows' }, whole);
+    const { table: tableElement } = table(`Backends of ${pool}`, TITLES);
+    // The column group gives all tables the same column widths. Only the first table shows its header.
+    tableElement.prepend(element('colgroup', {}, ...TITLES.map(() => element('col'))));
+    return element('div', { class: 'rows' }, tableElement);
   };
   show(
-    place,
+    container,
     starts.map((start) => ({ key: String(start), data: null, make })),
   );
-  for (const [at, body] of [...place.querySelectorAll('tbody')].entries())
+  for (const [at, body] of [...container.querySelectorAll('tbody')].entries())
     show(body, rows.slice(at * ROWS_COUNT, (at + 1) * ROWS_COUNT));
 }
 
 const HINT =
-  'A majority of the nodes decides whether a backend is up. Weights and states apply to all nodes; share and open requests are those of this node.';
+  'A majority of the nodes decides whether a backend is up. Weights and states apply to all nodes. Share and open requests are for this node only.';
 
 class BackendsPage {
   #app;
   #list = element('div', { id: 'backends' });
   #shown;
   #text = '';
-  /** Pools of which all rows are shown. @type {Set<string>} */
-  #whole = new Set();
+  /** Pools that are expanded to show all rows. @type {Set<string>} */
+  #expanded = new Set();
   /** @type {Map<string, PoolPart>} */
   #parts = new Map();
-  /** What was drawn last. @type {unknown[]} */
+  /** The data of the last render, to skip redundant ones. @type {unknown[]} */
   #drawn = [];
   root;
 
@@ -204,7 +215,7 @@ class BackendsPage {
     const options = Object.entries(SHOWN).map(([value, title]) =>
       element('option', { value, selected: value === this.#shown }, title),
     );
-    const choice = element('select', { 'aria-label': 'Which backends', onchange }, ...options);
+    const choice = element('select', { 'aria-label': 'Filter backends', onchange }, ...options);
     const bar = element('div', { class: 'bar' }, element('h2', {}, 'Backends'), find, choice);
     this.root = element('section', { class: 'column' }, bar, element('p', { class: 'hint' }, HINT), this.#list);
   }
@@ -212,7 +223,7 @@ class BackendsPage {
   /** @param {import('./feed.js').Data} data */
   update({ pools, health, load, discoveries }) {
     const sources = [pools, health, load, discoveries];
-    if (pools === undefined || sources.every((one, at) => one === this.#drawn[at])) return;
+    if (pools === undefined || sources.every((item, at) => item === this.#drawn[at])) return;
     this.#drawn = sources;
     this.#draw();
   }
@@ -221,15 +232,15 @@ class BackendsPage {
     const { data } = this.#app.feed;
     if (data['pools'] === undefined) return;
     const all = backendsOf(data);
-    // Pools with backends that are not well, then the others, each in the order of the document.
-    const [bad, good] = parted(data['pools'].items, ({ name }) => all.get(name)?.some(isBad) === true);
+    // Pools with unhealthy backends come first. Both groups keep the order of the configuration.
+    const [bad, good] = partition(data['pools'].items, ({ name }) => all.get(name)?.some(isBad) === true);
     const sections = [...bad, ...good].flatMap((pool) =>
       this.#section(pool, all.get(pool.name) ?? [], data['discoveries']),
     );
     const none =
       data['pools'].items.length === 0
-        ? 'There is no pool yet. Create one on the page Configuration.'
-        : 'No backend is like that.';
+        ? 'There are no pools yet. Create one on the Configuration page.'
+        : 'No backends match the filter.';
     const empty = { key: '', data: none, make: () => element('p', { class: 'hint' }, none) };
     show(this.#list, sections.length === 0 ? [empty] : sections);
   }
@@ -238,24 +249,24 @@ class BackendsPage {
   #section(pool, backends, discoveries) {
     const { name } = pool;
     const chosen = backends.filter(
-      (one) =>
-        isShown(one, this.#shown) &&
-        `${name}/${one.config.id} ${one.config.address}`.toLowerCase().includes(this.#text),
+      (item) =>
+        isShown(item, this.#shown) &&
+        `${name}/${item.config.id} ${item.config.address}`.toLowerCase().includes(this.#text),
     );
     if (chosen.length === 0 && (this.#text !== '' || this.#shown !== 'all')) return [];
-    const place = this.#parts.get(name) ?? this.#part(name);
-    const discovery = discoveries?.items.find((/** @type {any} */ one) => one.pool === name);
-    show(place.title, [{ key: name, ...poolTitle(pool, backends, discovery) }]);
-    const sorted = parted(chosen, isBad).flat();
-    const some = this.#whole.has(name) ? sorted : sorted.slice(0, ROWS_COUNT);
+    const container = this.#parts.get(name) ?? this.#part(name);
+    const discovery = discoveries?.items.find((/** @type {any} */ item) => item.pool === name);
+    show(container.title, [{ key: name, ...poolTitle(pool, backends, discovery) }]);
+    const sorted = partition(chosen, isBad).flat();
+    const visible = this.#expanded.has(name) ? sorted : sorted.slice(0, ROWS_COUNT);
     showRows(
-      place.rows,
+      container.rows,
       name,
-      some.map((one) => row(one, this.#app)),
+      visible.map((item) => row(item, this.#app)),
     );
-    place.more.hidden = some.length === sorted.length;
-    setText(place.more, `Show all ${sorted.length.toLocaleString('en')}`);
-    return [{ key: name, data: null, make: () => place.root }];
+    container.more.hidden = visible.length === sorted.length;
+    setText(container.more, `Show all ${sorted.length.toLocaleString('en')}`);
+    return [{ key: name, data: null, make: () => container.root }];
   }
 
   /** @param {string} name @returns {PoolPart} */
@@ -263,14 +274,14 @@ class BackendsPage {
     const rows = element('div', { class: 'panel scroll' });
     const title = element('div', { class: 'pool-title' });
     const showAll = () => {
-      this.#whole.add(name);
+      this.#expanded.add(name);
       this.#draw();
     };
     const more = button('', showAll, { hidden: true });
     const root = element('section', { 'data-pool': name }, title, rows, more);
-    const made = { root, title, rows, more };
-    this.#parts.set(name, made);
-    return made;
+    const section = { root, title, rows, more };
+    this.#parts.set(name, section);
+    return section;
   }
 }
 

@@ -1,18 +1,18 @@
 // @ts-check
-/** What the page knows of the traffic: answers of `GET /v1/series` joined in time, and what of it fits into a chart. */
+/** The data model of the charts: joins consecutive responses of `GET /v1/series` and selects the lines to show. */
 
-/** As many as can be told apart. */
+/** Maximum number of individual lines, limited by how many colors can be told apart. */
 export const NAMED_COUNT = 7;
 const STEPS_COUNT = 180;
-/** The least that charts show: one of two samples would be all slope. */
+/** Minimum number of steps on the time axis, so that the first few samples are not stretched across the chart. */
 const SHOWN_STEPS_COUNT = 24;
 const FIGURES = /** @type {const} */ (['requests', 'errors', 'connections', 'p50Ms', 'p99Ms', 'share']);
-/** Percentiles cannot be added. */
+/** The figures that can be summed, which excludes percentiles. */
 const SUMMED = /** @type {const} */ (['requests', 'errors', 'connections', 'share']);
-/** Whoever is shown stays until another one has so many times its traffic: lines must not come and go. */
+/** Hysteresis: a visible line is replaced only by one with this many times its traffic. */
 const STAYS_RATIO = 1.5;
 
-/** @typedef {(number | null)[]} Column one value per step; null: not known */
+/** @typedef {(number | null)[]} Column one value per step, or null if unknown */
 /** @typedef {Record<typeof FIGURES[number], Column>} Figures */
 /** @typedef {Figures & { key: string, label: string, error: string | null }} Line */
 
@@ -27,9 +27,9 @@ export const trafficOf = ({ requests, connections }) => sum(requests) + sum(conn
 
 export class Traffic {
   stepMs = 5000;
-  /** Time of the newest sample; 0: there is none yet. */
+  /** Time of the newest sample, or 0 if there is none yet. */
   lastMs = 0;
-  /** Of all samples, in seconds since 1970. @type {number[]} */
+  /** Sample times, in seconds since the Unix epoch. @type {number[]} */
   times = [];
   /** @type {Map<string, Line>} */
   total = new Map();
@@ -37,19 +37,19 @@ export class Traffic {
   nodes = new Map();
   /** @type {Map<string, Line>} */
   backends = new Map();
-  /** Of the backends that are not listed; empty where there are none. @type {Map<string, Line>} */
+  /** The sum of all unlisted backends, if there are any. @type {Map<string, Line>} */
   others = new Map();
 
-  /** What follows the last answer is joined to it; anything else takes its place. @param {any} answer */
-  add(answer) {
-    const { stepMs, firstMs, lastMs, total, nodes, backends, others } = answer;
+  /** Appends a response that continues the previous one. Otherwise replaces all data. @param {any} response */
+  add(response) {
+    const { stepMs, firstMs, lastMs, total, nodes, backends, others } = response;
     const count = total.requests.length;
     if (count === 0) return;
     const isNext = firstMs === this.lastMs + this.stepMs && stepMs === this.stepMs;
     const before = isNext ? this.times.length : 0;
     /** @param {Map<string, Line>} known @param {any[]} fresh with `key` and `label` */
     const join = (known, fresh) => {
-      const found = new Map(fresh.map((one) => [one.key, one]));
+      const found = new Map(fresh.map((item) => [item.key, item]));
       /** @type {Map<string, Line>} */
       const joined = new Map();
       for (const key of new Set([...(isNext ? known.keys() : []), ...found.keys()])) {
@@ -69,7 +69,7 @@ export class Traffic {
     this.total = join(this.total, [{ ...total, key: 'total', label: 'total' }]);
     this.nodes = join(
       this.nodes,
-      nodes.map((/** @type {any} */ one) => ({ ...one, key: one.id, label: one.id })),
+      nodes.map((/** @type {any} */ item) => ({ ...item, key: item.id, label: item.id })),
     );
     this.backends = join(this.backends, backends.map(named));
     this.others = join(this.others, others === null ? [] : [{ ...others, key: 'others', label: 'others' }]);
@@ -79,30 +79,33 @@ export class Traffic {
     this.lastMs = lastMs;
   }
 
-  /** The first sample that is worth showing: a new cluster would have a quarter of an hour of nothing. */
+  /** Index of the first sample to show. Skips the empty period before a new cluster had any data. */
   get from() {
     const [total] = this.total.values();
     const known = total?.requests.findIndex((value) => value !== null) ?? -1;
     return Math.max(0, Math.min(known < 0 ? this.times.length : known, this.times.length - SHOWN_STEPS_COUNT));
   }
 
-  /** Whether one of these backends, which the page does not show, has clearly more traffic than one that it shows. @param {any[]} backends */
+  /**
+   * Returns true if a backend that is not shown has clearly more traffic than one that is.
+   * @param {any[]} backends
+   */
   isSurpassedBy(backends) {
     const shown = [...this.backends.values()].map(({ requests, connections }) => ({
       requests: requests.slice(-1),
       connections: connections.slice(-1),
     }));
-    const least = Math.min(...shown.map((one) => trafficOf(/** @type {Line} */ (one))));
-    return backends.map(named).some((one) => !this.backends.has(one.key) && trafficOf(one) > least * STAYS_RATIO);
+    const least = Math.min(...shown.map((item) => trafficOf(/** @type {Line} */ (item))));
+    return backends.map(named).some((item) => !this.backends.has(item.key) && trafficOf(item) > least * STAYS_RATIO);
   }
 }
 
-/** Of one pool, its name need not be said. @param {any} one */
-const named = (one) => ({ ...one, key: `${one.pool}/${one.backend}`, label: `${one.pool}/${one.backend}` });
+/** Adds `pool/backend` as the key and label of a series. @param {any} item */
+const named = (item) => ({ ...item, key: `${item.pool}/${item.backend}`, label: `${item.pool}/${item.backend}` });
 
 /**
- * The busiest by name and the others as one, in the order of their names.
- * @param {Map<string, Line>} lines @param {ReadonlySet<string>} shown those that are shown now
+ * Returns the busiest lines, sorted by name, and the sum of the remaining ones.
+ * @param {Map<string, Line>} lines @param {ReadonlySet<string>} shown keys of the visible lines
  * @returns {{ named: Line[], rest: Line | null }}
  */
 export function busiest(lines, shown) {
@@ -131,22 +134,22 @@ function added(lines) {
   return { ...figures, p50Ms: unknown(count), p99Ms: unknown(count), key: 'others', label, error: null };
 }
 
-/** Gives each name a colour of its own for as long as it is shown. */
-export class Colours {
+/** Assigns each line a color that stays the same while the line is visible. */
+export class Colors {
   /** @type {Map<string, number>} */
   #taken = new Map();
 
-  /** @param {readonly string[]} keys all that are shown now */
+  /** @param {readonly string[]} keys keys of all visible lines */
   keep(keys) {
     for (const key of this.#taken.keys()) if (!keys.includes(key)) this.#taken.delete(key);
     for (const key of keys) {
       if (this.#taken.has(key)) continue;
       const used = new Set(this.#taken.values());
-      this.#taken.set(key, Array.from({ length: NAMED_COUNT }, (_, at) => at + 1).find((one) => !used.has(one)) ?? 0);
+      this.#taken.set(key, Array.from({ length: NAMED_COUNT }, (_, at) => at + 1).find((item) => !used.has(item)) ?? 0);
     }
   }
 
-  /** 1 to 7; 0: that of the others. @param {string} key */
+  /** Returns the color slot: 1 to 7, or 0 for "others". @param {string} key */
   of(key) {
     return this.#taken.get(key) ?? 0;
   }

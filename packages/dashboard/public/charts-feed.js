@@ -1,25 +1,28 @@
 // @ts-check
-/** Keeps the traffic that the charts show up to date, while the page is visible: asks only for what is new. */
+/** Polls for new chart data while the page is visible. */
 import { NAMED_COUNT, Traffic } from './charts-data.js';
 
 const POLL_MS = 5000;
-/** Every so many polls it is looked whether other backends have become busier. */
+/** Number of polls between checks for whether other backends have become busier. */
 const RANKED_POLLS = 12;
 
-/** @typedef {{ node?: string | undefined, backend?: string | undefined }} Scope `backend`: `pool/id` */
+/** @typedef {{ node?: string | undefined, backend?: string | undefined }} Scope `backend` is `pool/id` */
 
 export class ChartsFeed {
   traffic = new Traffic();
   /** @type {Scope} */
   scope = {};
   #polls = 0;
-  /** An answer to the question before is too late. */
+  /** Incremented for each poll, so that responses to earlier polls are ignored. */
   #round = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #onVisible = () => this.poll();
 
-  /** @param {(path: string) => Promise<any>} get @param {(problem: string) => void} onChange `problem`: why there is nothing new; '' where there is */
+  /**
+   * @param {(path: string) => Promise<any>} get
+   * @param {(problem: string) => void} onChange called after each poll with an error message, or '' on success
+   */
   constructor(get, onChange) {
     this.get = get;
     this.onChange = onChange;
@@ -36,7 +39,7 @@ export class ChartsFeed {
   poll() {
     clearTimeout(this.#timer);
     this.#round++;
-    if (document.visibilityState === 'visible') void this.#ask(this.#round);
+    if (document.visibilityState === 'visible') void this.#fetch(this.#round);
   }
 
   close() {
@@ -51,21 +54,21 @@ export class ChartsFeed {
   }
 
   /** @param {number} round */
-  async #ask(round) {
+  async #fetch(round) {
     let problem = '';
     try {
       const isFull = this.traffic.backends.size >= NAMED_COUNT;
       if (isFull && ++this.#polls % RANKED_POLLS === 0) {
-        const { backends } = await this.get(this.#question(false));
+        const { backends } = await this.get(this.#path(false));
         if (round !== this.#round) return;
         if (this.traffic.isSurpassedBy(backends)) this.#restart();
       }
-      const answer = await this.get(this.#question(true));
+      const response = await this.get(this.#path(true));
       if (round !== this.#round) return;
-      const isMissing = !isFull && this.traffic.backends.size > 0 && answer.others !== null;
-      // A backend has its first traffic: all is asked for anew, so that its past is there, too.
+      const isMissing = !isFull && this.traffic.backends.size > 0 && response.others !== null;
+      // A new backend has traffic. Reload everything to get its history too.
       if (isMissing) this.#restart();
-      else this.traffic.add(answer);
+      else this.traffic.add(response);
       if (isMissing) return this.poll();
     } catch (error) {
       if (round !== this.#round) return;
@@ -75,8 +78,8 @@ export class ChartsFeed {
     this.#timer = setTimeout(() => this.poll(), POLL_MS);
   }
 
-  /** @param {boolean} isSame the backends that are shown now, and no others */
-  #question(isSame) {
+  /** @param {boolean} isSame whether to request only the backends that are already shown */
+  #path(isSame) {
     const { node, backend } = this.scope;
     const { lastMs, backends } = this.traffic;
     const parameters = new URLSearchParams();

@@ -1,5 +1,5 @@
 // @ts-check
-/** Figures as text: short enough for an axis, and with their unit where they stand alone. */
+/** Compact formatting of numbers, durations and times for the charts. */
 
 export const NONE = '–';
 
@@ -25,5 +25,5 @@ export const durationText = (ms) =>
 /** @param {number | null | undefined} ratio */
 export const shareText = (ratio) => known(ratio, (value) => `${Math.round(value * 100)}%`);
 
-/** @param {number} seconds since 1970 */
+/** @param {number} seconds since the Unix epoch */
 export const timeText = (seconds) => new Date(seconds * 1000).toLocaleTimeString('en-GB');

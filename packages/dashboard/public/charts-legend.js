@@ -1,11 +1,14 @@
 // @ts-check
-/** Who is which colour, with the values at the cursor: as a list below the charts, and as a table with everything. */
+/** The chart legend and data table, which show the values at the cursor. */
 import { countText, durationText, NONE, shareText, timeText } from './charts-format.js';
 import { element, show, table } from './dom.js';
 
 /** @typedef {import('./charts-data.js').Line} Line */
 /** @typedef {keyof import('./charts-data.js').Figures} Figure */
-/** @typedef {{ line: Line, slot: number, node?: string, backend?: string }} Entry `node`, `backend`: what is chosen by a click on it */
+/**
+ * @typedef {{ line: Line, slot: number, node?: string, backend?: string }} Entry a click selects its `node` or
+ *   `backend`
+ */
 /** @typedef {{ title: string, entries: Entry[] }} Group */
 
 /** @type {[Figure, string, (value: number | null | undefined) => string][]} */
@@ -30,10 +33,14 @@ const titleOf = (figure) => COLUMNS.find(([name]) => name === figure)?.[1].toLow
 /** @param {number} slot */
 export const swatch = (slot) => element('i', { class: `charts-swatch charts-slot-${slot}` });
 
-/** @param {HTMLElement} place @param {readonly Group[]} groups @param {{ figure: Figure, index: number, onChoose: (entry: Entry) => void }} how */
-export function showLegend(place, groups, { figure, index, onChoose }) {
+/**
+ * @param {HTMLElement} container
+ * @param {readonly Group[]} groups
+ * @param {{ figure: Figure, index: number, onChoose: (entry: Entry) => void }} how
+ */
+export function showLegend(container, groups, { figure, index, onChoose }) {
   show(
-    place,
+    container,
     groups.map(({ title, entries }) => {
       const items = entries.map((entry) => {
         const { line, slot } = entry;
@@ -67,16 +74,16 @@ function keyOf(entry, value, why, onChoose) {
   return element('button', { type: 'button', class: 'plain', title, onclick: () => onChoose(entry) }, ...content);
 }
 
-/** @param {HTMLElement} place @param {readonly Entry[]} entries @param {{ index: number, seconds: number }} at */
-export function showTable(place, entries, { index, seconds }) {
+/** @param {HTMLElement} container @param {readonly Entry[]} entries @param {{ index: number, seconds: number }} at */
+export function showTable(container, entries, { index, seconds }) {
   const caption = `Traffic at ${timeText(seconds)}`;
-  let body = place.querySelector('tbody');
+  let body = container.querySelector('tbody');
   if (body === null) {
     const made = table(caption, ['', ...COLUMNS.map(([, title]) => title)]);
-    place.replaceChildren(made.table);
+    container.replaceChildren(made.table);
     body = /** @type {HTMLTableSectionElement} */ (made.body);
   }
-  place.querySelector('caption')?.replaceChildren(caption);
+  container.querySelector('caption')?.replaceChildren(caption);
   show(
     body,
     entries.map(({ line, slot }) => {

@@ -1,21 +1,24 @@
 // @ts-check
-/** One small chart: a title with the present value, lines or layers, marks of what happened. */
+/** A single chart: a title with the current value, lines or stacked areas, and event markers. */
 import { element } from './dom.js';
 import { timeText } from './charts-format.js';
 import uPlot from './uplot.js';
 
 const HEIGHT_PX = 104;
-/** Of marks: what they stand before must stay readable. */
+/** Event markers are translucent, so that the lines behind them stay readable. */
 const MARK_ALPHA = 0.6;
 const FONT = '11px system-ui, sans-serif';
 const DASHES = { leader: [], node: [], backend: [4, 2], drain: [2, 2], config: [1, 3], steering: [4, 2], quorum: [] };
 
 /** @typedef {{ seconds: number, kind: keyof typeof DASHES, text: string }} Mark */
-/** @typedef {{ colour: string, values: (number | null)[] }} Drawn `colour`: name of a CSS variable */
-/** @typedef {{ times: number[], from: number, lines: Drawn[], marks: Mark[] }} Content `from`: the first time that is shown, by its place */
+/** @typedef {{ color: string, values: (number | null)[] }} Drawn `color` is the name of a CSS variable */
+/**
+ * @typedef {{ times: number[], from: number, lines: Drawn[], marks: Mark[] }} Content `from` is the index of the first
+ *   visible sample
+ */
 
-/** Variables are resolved by an element that uses them: a canvas knows none. @param {Element} place */
-export function colourReader(place) {
+/** Resolves CSS color variables with a probe element, because a canvas cannot. @param {Element} container */
+export function colorReader(container) {
   /** @type {Map<string, string>} */
   const known = new Map();
   return {
@@ -25,42 +28,43 @@ export function colourReader(place) {
       if (found !== undefined) return found;
       const probe = element('i', { hidden: true });
       probe.style.color = `var(${name})`;
-      place.append(probe);
-      const colour = getComputedStyle(probe).color;
+      container.append(probe);
+      const color = getComputedStyle(probe).color;
       probe.remove();
-      known.set(name, colour);
-      return colour;
+      known.set(name, color);
+      return color;
     },
     forget: () => known.clear(),
   };
 }
 
-/** Each layer stands on those before it; where nobody knows anything there is a gap. @param {Drawn[]} lines @returns {Drawn[]} */
+/** Stacks the lines, leaving a gap if all values are unknown. @param {Drawn[]} lines @returns {Drawn[]} */
 function stacked(lines) {
   const count = lines[0]?.values.length ?? 0;
   const isKnown = Array.from({ length: count }, (_, at) => lines.some(({ values }) => (values[at] ?? null) !== null));
   /** @type {number[]} */
   const height = Array.from({ length: count }, () => 0);
-  const layers = lines.map(({ colour, values }) => ({
-    colour,
+  const layers = lines.map(({ color, values }) => ({
+    color,
     values: isKnown.map((known, at) => {
       height[at] = (height[at] ?? 0) + (values[at] ?? 0);
       return known ? (height[at] ?? 0) : null;
     }),
   }));
-  // The highest first: the others are painted over it.
+  // Draw the highest layer first, so that the lower ones are painted over it.
   return layers.reverse();
 }
 
 export class Plot {
   /**
-   * @param {{ title: string, format: (value: number) => string, isShare?: boolean, colours: ReturnType<typeof colourReader>,
+   * @param {{ title: string, format: (value: number) => string, isShare?: boolean, colors: ReturnType<typeof
+   *   colorReader>,
    *   onPoint: (index: number | null) => void, onEnter: () => void }} options
    */
   constructor(options) {
     this.options = options;
     this.value = element('span', { class: 'num' });
-    this.place = element('div', {
+    this.container = element('div', {
       class: 'charts-canvas',
       'aria-hidden': 'true',
       onpointerenter: options.onEnter,
@@ -68,7 +72,7 @@ export class Plot {
       onpointerleave: () => options.onPoint(null),
     });
     const caption = element('figcaption', {}, element('span', {}, options.title), this.value);
-    this.root = element('figure', { class: 'charts-plot panel' }, caption, this.place);
+    this.root = element('figure', { class: 'charts-plot panel' }, caption, this.container);
     /** @type {uPlot | null} */
     this.chart = null;
     this.drawn = '';
@@ -88,16 +92,16 @@ export class Plot {
     const lines = this.options.isShare === true ? stacked(content.lines) : content.lines;
     this.content = { ...content, lines };
     const data = /** @type {uPlot.AlignedData} */ ([content.times, ...lines.map(({ values }) => values)]);
-    // Colours are asked for anew with each drawing: only another set of lines needs another chart.
-    const drawn = lines.map(({ colour }) => colour).join();
+    // Colors are resolved on every draw, so the chart is rebuilt only if the set of lines changes.
+    const drawn = lines.map(({ color }) => color).join();
     if (this.chart !== null && drawn === this.drawn) return this.chart.setData(data);
     this.drawn = drawn;
     this.chart?.destroy();
-    this.chart = new uPlot(this.#settings(lines), data, this.place);
+    this.chart = new uPlot(this.#settings(lines), data, this.container);
   }
 
   resize() {
-    const width = this.place.clientWidth;
+    const width = this.container.clientWidth;
     if (this.chart !== null && width > 0 && width !== this.chart.width)
       this.chart.setSize({ width, height: HEIGHT_PX });
   }
@@ -106,7 +110,7 @@ export class Plot {
     this.chart?.redraw(false, true);
   }
 
-  /** Shows the line at this sample, as if somebody pointed at it; null: at none. @param {number | null} index */
+  /** Moves the cursor to a sample, or hides it if `index` is null. @param {number | null} index */
   pointAt(index) {
     const seconds = index === null ? undefined : this.content.times[index];
     const away = { left: -10, top: -10 };
@@ -120,10 +124,10 @@ export class Plot {
 
   /** @param {Drawn[]} lines @returns {uPlot.Options} */
   #settings(lines) {
-    const { colours, format, isShare = false } = this.options;
-    const axis = { font: FONT, stroke: () => colours.of('--quiet'), ticks: { show: false }, gap: 4 };
+    const { colors, format, isShare = false } = this.options;
+    const axis = { font: FONT, stroke: () => colors.of('--quiet'), ticks: { show: false }, gap: 4 };
     return {
-      width: Math.max(this.place.clientWidth, 120),
+      width: Math.max(this.container.clientWidth, 120),
       height: HEIGHT_PX,
       padding: [6, 6, 0, 0],
       legend: { show: false },
@@ -137,7 +141,7 @@ export class Plot {
           ...axis,
           size: 18,
           space: 64,
-          // In seconds: times are told to the minute.
+          // Tick intervals in seconds. Labels show whole minutes.
           incrs: [60, 120, 300],
           grid: { show: false },
           values: (_, splits) => splits.map((at) => timeText(at).slice(0, 5)),
@@ -146,17 +150,17 @@ export class Plot {
           ...axis,
           size: 44,
           space: 26,
-          grid: { stroke: () => colours.of('--line'), width: 1 },
+          grid: { stroke: () => colors.of('--line'), width: 1 },
           values: (_, splits) => splits.map(format),
         },
       ],
       series: [
         {},
-        ...lines.map(({ colour }) => ({
-          stroke: () => colours.of(isShare ? '--panel' : colour),
+        ...lines.map(({ color }) => ({
+          stroke: () => colors.of(isShare ? '--panel' : color),
           width: isShare ? 1 : 1.5,
           points: { show: false },
-          ...(isShare ? { fill: () => colours.of(colour) } : {}),
+          ...(isShare ? { fill: () => colors.of(color) } : {}),
         })),
       ],
       hooks: { draw: [(chart) => this.#drawMarks(chart)] },
@@ -170,7 +174,7 @@ export class Plot {
     const [first = 0, last = 0] = [times[from], times.at(-1)];
     ctx.save();
     ctx.lineWidth = uPlot.pxRatio;
-    ctx.strokeStyle = ctx.fillStyle = this.options.colours.of('--ink');
+    ctx.strokeStyle = ctx.fillStyle = this.options.colors.of('--ink');
     ctx.globalAlpha = MARK_ALPHA;
     for (const { seconds, kind } of marks) {
       if (seconds < first || seconds > last) continue;

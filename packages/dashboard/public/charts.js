@@ -1,13 +1,16 @@
 // @ts-check
-/** Charts of the last quarter of an hour: of the cluster, of a node, of a backend. They share their time, colours and cursor. */
-import { busiest, Colours } from './charts-data.js';
+/**
+ * Traffic charts of the last 15 minutes for the cluster, a node or a backend. They share their time axis, colors and
+ * cursor.
+ */
+import { busiest, Colors } from './charts-data.js';
 import { ChartsFeed } from './charts-feed.js';
 import { countText, durationText, shareText, timeText } from './charts-format.js';
 import { showLegend, showTable, swatch, valueText } from './charts-legend.js';
-import { colourReader, isMarked, Plot } from './charts-plot.js';
+import { colorReader, isMarked, Plot } from './charts-plot.js';
 import { button, element, showOne } from './dom.js';
 
-/** Marks so near to the cursor are told in words. */
+/** Events within this many steps of the cursor are described in the caption. */
 const NEAR_STEPS = 1.5;
 const MINUTE_STEPS = 12;
 
@@ -18,7 +21,7 @@ const MINUTE_STEPS = 12;
 /** @typedef {{ time: string, kind: string, text: string }} ChartEvent */
 /** @typedef {{ get: (path: string) => Promise<any>, onSelect?: (scope: Scope) => void }} Options */
 
-/** `figure`: what is drawn; `more`: beside it, where there is one line only; `of`: whose shares. */
+/** `figure` is the plotted value, `more` a second value for the Total view, and `of` the grouping of a share chart. */
 const PLOTS = /** @type {const} */ ([
   { figure: 'requests', title: 'Requests per second', format: countText },
   { figure: 'errors', title: 'Errors per second', format: countText },
@@ -30,12 +33,12 @@ const PLOTS = /** @type {const} */ ([
 const SPLITS = /** @type {const} */ ({ total: 'Total', nodes: 'By node', backends: 'By backend' });
 
 class Charts {
-  #colours = { nodes: new Colours(), backends: new Colours() };
+  #colors = { nodes: new Colors(), backends: new Colors() };
   /** @type {keyof typeof SPLITS} */
   #split = 'total';
-  /** What the list below the charts tells. @type {Figure} */
+  /** The figure that the legend shows. @type {Figure} */
   #figure = 'share';
-  /** Time at the cursor, in seconds; null: the newest. @type {number | null} */
+  /** Time at the cursor in seconds, or null for the newest sample. @type {number | null} */
   #at = null;
   /** @type {import('./charts-plot.js').Mark[]} */
   #marks = [];
@@ -45,18 +48,18 @@ class Charts {
   constructor(root, options) {
     this.root = root;
     this.options = options;
-    this.colour = colourReader(root);
+    this.color = colorReader(root);
     this.bar = element('div', { class: 'charts-choice' });
     this.now = element('p', { class: 'charts-now num', 'aria-live': 'polite' });
     this.legend = element('div', { class: 'charts-legend' });
     this.table = element('div', { class: 'charts-table', hidden: true });
-    this.plots = PLOTS.map((one) => {
+    this.plots = PLOTS.map((item) => {
       const onPoint = (/** @type {number | null} */ index) => this.#point(index);
-      const onEnter = () => this.#look(one.figure);
-      const { title, format } = one;
+      const onEnter = () => this.#selectFigure(item.figure);
+      const { title, format } = item;
       return {
-        ...one,
-        plot: new Plot({ title, format, isShare: 'of' in one, colours: this.colour, onPoint, onEnter }),
+        ...item,
+        plot: new Plot({ title, format, isShare: 'of' in item, colors: this.color, onPoint, onEnter }),
       };
     });
     const label = 'Charts of the last 15 minutes. Arrow keys move through time.';
@@ -72,7 +75,7 @@ class Charts {
     this.sizes.observe(this.grid);
     this.scheme = matchMedia('(prefers-color-scheme: dark)');
     this.onTheme = () => {
-      this.colour.forget();
+      this.color.forget();
       for (const { plot } of this.plots) plot.redraw();
     };
     this.scheme.addEventListener('change', this.onTheme);
@@ -112,7 +115,7 @@ class Charts {
     this.root.replaceChildren();
   }
 
-  /** Somebody chose here: the page hears of it. @param {Scope} scope */
+  /** Applies a selection made in the charts and notifies the page. @param {Scope} scope */
   #choose(scope) {
     this.select(scope);
     this.options.onSelect?.(scope);
@@ -122,13 +125,13 @@ class Charts {
   #point(index) {
     this.#at = index === null ? null : (this.feed.traffic.times[index] ?? null);
     for (const { plot } of this.plots) plot.pointAt(index);
-    this.#tell();
+    this.#updateReadout();
   }
 
   /** @param {Figure} figure */
-  #look(figure) {
+  #selectFigure(figure) {
     this.#figure = figure;
-    this.#tell();
+    this.#updateReadout();
   }
 
   /** @param {KeyboardEvent} event */
@@ -152,7 +155,7 @@ class Charts {
     this.#point(next === null ? null : Math.min(last, Math.max(first, next)));
   }
 
-  /** Of the sample at the cursor. */
+  /** Returns the index of the sample at the cursor. */
   #index() {
     const { times } = this.feed.traffic;
     const found = this.#at === null ? -1 : times.indexOf(this.#at);
@@ -161,13 +164,13 @@ class Charts {
 
   #groups() {
     const { nodes, backends, others } = this.feed.traffic;
-    const { named: shownNodes, rest } = busiest(nodes, this.#colours.nodes.keys);
+    const { named: shownNodes, rest } = busiest(nodes, this.#colors.nodes.keys);
     const groups = {
       nodes: [...shownNodes, ...(rest === null ? [] : [rest])],
       backends: [...backends.values(), ...others.values()],
     };
     for (const name of /** @type {const} */ (['nodes', 'backends']))
-      this.#colours[name].keep(groups[name].map(({ key }) => key).filter((key) => key !== 'others'));
+      this.#colors[name].keep(groups[name].map(({ key }) => key).filter((key) => key !== 'others'));
     return groups;
   }
 
@@ -175,34 +178,34 @@ class Charts {
     const { traffic, scope } = this.feed;
     const groups = this.#groups();
     const [total] = traffic.total.values();
-    for (const one of this.plots) {
-      const whose = 'of' in one ? one.of : this.#split;
+    for (const item of this.plots) {
+      const grouping = 'of' in item ? item.of : this.#split;
       const lines =
-        whose === 'total'
-          ? totalLines(one, total)
-          : groups[whose]
-              // Many together would dwarf each one; only shares have room for them.
-              .filter(({ key }) => 'of' in one || key !== 'others')
-              .map((line) => ({ colour: this.#colourOf(whose, line), values: line[one.figure] }));
-      // Alone, everybody has all.
-      one.plot.root.hidden =
-        whose !== 'total' && 'of' in one && scope[whose === 'nodes' ? 'node' : 'backend'] !== undefined;
-      one.plot.draw({ times: traffic.times, from: traffic.from, lines, marks: this.#marks });
+        grouping === 'total'
+          ? totalLines(item, total)
+          : groups[grouping]
+              // The "others" sum would dwarf the individual lines, so only share charts include it.
+              .filter(({ key }) => 'of' in item || key !== 'others')
+              .map((line) => ({ color: this.#colorOf(grouping, line), values: line[item.figure] }));
+      // Hide a share chart if a single node or backend is selected, because it would always show 100%.
+      item.plot.root.hidden =
+        grouping !== 'total' && 'of' in item && scope[grouping === 'nodes' ? 'node' : 'backend'] !== undefined;
+      item.plot.draw({ times: traffic.times, from: traffic.from, lines, marks: this.#marks });
     }
-    // Time went on below the cursor.
+    // New samples have shifted the time axis, so reposition the cursor.
     if (this.#at !== null) for (const { plot } of this.plots) plot.pointAt(this.#index());
     this.#showChoice();
-    this.#tell();
+    this.#updateReadout();
   }
 
-  /** @param {'nodes' | 'backends'} whose @param {Line} line */
-  #colourOf(whose, line) {
-    return `--charts-${this.#colours[whose].of(line.key)}`;
+  /** @param {'nodes' | 'backends'} grouping @param {Line} line */
+  #colorOf(grouping, line) {
+    return `--charts-${this.#colors[grouping].of(line.key)}`;
   }
 
   #showChoice() {
     const { node, backend } = this.feed.scope;
-    const chosen = [node, backend].filter((one) => one !== undefined).join(' → ');
+    const chosen = [node, backend].filter((item) => item !== undefined).join(' → ');
     const isOpen = !this.table.hidden;
     showOne(this.bar, [chosen, this.#split, isOpen], () => {
       const splits = Object.entries(SPLITS).map(([name, title]) => {
@@ -230,41 +233,40 @@ class Charts {
     this.#draw();
   }
 
-  /** All that depends on the cursor. */
-  #tell() {
+  /** Updates everything that depends on the cursor: caption, values, legend and table. */
+  #updateReadout() {
     const { traffic, scope } = this.feed;
     const [total] = traffic.total.values();
     const index = this.#index();
     const seconds = traffic.times[index];
     if (total === undefined || seconds === undefined) {
-      this.now.textContent =
-        this.#problem === '' ? 'The first figures come after some seconds.' : `No figures: ${this.#problem}`;
+      this.now.textContent = this.#problem === '' ? 'Waiting for the first samples …' : `No data: ${this.#problem}`;
       return;
     }
     const near = this.#marks.filter((mark) => Math.abs(mark.seconds - seconds) * 1000 <= traffic.stepMs * NEAR_STEPS);
     const words = [timeText(seconds), ...(this.#at === null ? [] : near.map(({ text }) => text))];
-    if (this.#problem !== '') words.push(`no new figures: ${this.#problem}`);
+    if (this.#problem !== '') words.push(`no new data: ${this.#problem}`);
     this.now.textContent = words.join(' · ');
-    for (const one of this.plots) {
-      if ('of' in one) continue;
-      const value = valueText(total, one.figure, index);
-      if (!('more' in one)) one.plot.value.textContent = value;
-      else if (this.#split !== 'total') one.plot.value.textContent = `p99 ${value}`;
+    for (const item of this.plots) {
+      if ('of' in item) continue;
+      const value = valueText(total, item.figure, index);
+      if (!('more' in item)) item.plot.value.textContent = value;
+      else if (this.#split !== 'total') item.plot.value.textContent = `p99 ${value}`;
       else
-        one.plot.value.replaceChildren(
+        item.plot.value.replaceChildren(
           swatch(2),
-          `p50 ${valueText(total, one.more, index)} `,
+          `p50 ${valueText(total, item.more, index)} `,
           swatch(1),
           `p99 ${value}`,
         );
     }
     const groups = this.#groups();
-    /** @param {'nodes' | 'backends'} whose @returns {Entry[]} */
-    const entries = (whose) =>
-      groups[whose].map((line) => {
-        const slot = this.#colours[whose].of(line.key);
+    /** @param {'nodes' | 'backends'} grouping @returns {Entry[]} */
+    const entries = (grouping) =>
+      groups[grouping].map((line) => {
+        const slot = this.#colors[grouping].of(line.key);
         if (line.key === 'others') return { line, slot };
-        return whose === 'nodes' ? { line, slot, node: line.key } : { line, slot, backend: line.key };
+        return grouping === 'nodes' ? { line, slot, node: line.key } : { line, slot, backend: line.key };
       });
     const shown = [
       { title: 'Nodes', entries: entries('nodes') },
@@ -281,8 +283,8 @@ class Charts {
 /** @param {{ figure: Figure, more?: Figure }} plot @param {Line | undefined} total */
 function totalLines({ figure, more }, total) {
   if (total === undefined) return [];
-  const line = { colour: figure === 'errors' ? '--bad' : '--charts-1', values: total[figure] };
-  return more === undefined ? [line] : [line, { colour: '--charts-2', values: total[more] }];
+  const line = { color: figure === 'errors' ? '--bad' : '--charts-1', values: total[figure] };
+  return more === undefined ? [line] : [line, { color: '--charts-2', values: total[more] }];
 }
 
 /** @param {HTMLElement} element @param {Options} options */

@@ -1,12 +1,12 @@
 // @ts-check
-/** The configuration: edit it, see what that would do, apply it. */
-import { ask, fail } from './actions.js';
+/** The Configuration page: edit the YAML, preview the changes and apply them. */
+import { confirmDialog, fail } from './actions.js';
 import { getYaml, send } from './api.js';
 import { diffView } from './diff.js';
 import { button, element } from './dom.js';
-import { changeConfig, goBack, showRevisions } from './revisions.js';
+import { changeConfig, confirmRollback, showRevisions } from './revisions.js';
 
-/** For a cluster that has none yet. */
+/** Shown in the editor if the cluster has no configuration yet. */
 const EXAMPLE = `# An example. Change names and addresses, then apply it.
 listeners:
   - name: web
@@ -31,7 +31,7 @@ class ConfigPage {
   #state = element('p', { class: 'hint', role: 'status' }, 'Loading …');
   #result = element('div', { id: 'result' });
   #revisions = element('ol', { class: 'events panel', id: 'revisions' });
-  /** What was in the editor before anybody changed it. */
+  /** The text and revision that were loaded into the editor. */
   #base = { text: '', revision: -1 };
   #shownRevision = -1;
   root;
@@ -40,7 +40,7 @@ class ConfigPage {
   constructor(app) {
     this.#app = app;
     const buttons = [
-      button('Load again', () => void this.#load()),
+      button('Reload', () => void this.#load()),
       button('Check', () => void this.#check()),
       button('Apply …', () => void this.#apply(), { class: 'main' }),
     ];
@@ -53,7 +53,7 @@ class ConfigPage {
     );
     void this.#load();
     const wanted = Number(app.route.query.get('back'));
-    if (wanted > 0) void goBack(wanted, this.#revision());
+    if (wanted > 0) void confirmRollback(wanted, this.#revision());
   }
 
   /** @param {import('./feed.js').Data} data */
@@ -65,7 +65,7 @@ class ConfigPage {
     if (this.#base.revision < 0 || revision === this.#base.revision) return;
     if (this.#editor.value === this.#base.text) void this.#load();
     else
-      this.#state.textContent = `Revision ${revision} is newer than what you edit (${this.#base.revision}): applying is refused. Copy your changes, then load again.`;
+      this.#state.textContent = `The configuration has changed from revision ${this.#base.revision} to ${revision}, so your edits cannot be applied. Copy them, then reload.`;
   }
 
   #revision() {
@@ -81,20 +81,20 @@ class ConfigPage {
       this.#result.replaceChildren();
       this.#state.textContent = isEmpty
         ? 'There is no configuration yet. This is an example.'
-        : `Revision ${revision}. Check shows what your text would change; nothing changes before you apply it.`;
+        : `Revision ${revision}. Use Check to preview your changes. Nothing changes until you apply them.`;
     } catch (error) {
       fail(error);
     }
   }
 
-  /** @returns {Promise<any>} what it would do; null where it is refused */
+  /** @returns {Promise<any>} the result of a dry run, or null if it failed */
   async #check() {
     this.#result.replaceChildren();
     try {
-      const answer = await send('PUT', '/v1/config?dryRun=true', { yaml: this.#editor.value });
-      const title = element('h3', {}, 'What this would change');
-      this.#result.replaceChildren(title, diffView(answer.diff, answer.warnings));
-      return answer;
+      const result = await send('PUT', '/v1/config?dryRun=true', { yaml: this.#editor.value });
+      const title = element('h3', {}, 'Preview of changes');
+      this.#result.replaceChildren(title, diffView(result.diff, result.warnings));
+      return result;
     } catch (error) {
       fail(error);
       return null;
@@ -102,10 +102,10 @@ class ConfigPage {
   }
 
   async #apply() {
-    const answer = await this.#check();
-    if (answer === null) return;
-    const says = ['This changes on all nodes at once:', diffView(answer.diff, answer.warnings)];
-    if ((await ask({ title: 'Apply the configuration?', says, confirm: 'Apply' })) === null) return;
+    const result = await this.#check();
+    if (result === null) return;
+    const paragraphs = ['These changes will be applied on all nodes:', diffView(result.diff, result.warnings)];
+    if ((await confirmDialog({ title: 'Apply the configuration?', paragraphs, confirm: 'Apply' })) === null) return;
     const { revision } = this.#base;
     const run = () => send('PUT', '/v1/config', { yaml: this.#editor.value, revision });
     if (await changeConfig(run, 'The configuration was applied.', revision)) await this.#load();

@@ -1,7 +1,7 @@
 // @ts-check
-/** What a change of the configuration would do, or did: the differences, and whom they touch. */
+/** Renders a configuration diff and its impact on listeners, backends and hash keys. */
 import { element } from './dom.js';
-import { some } from './words.js';
+import { abbreviated } from './format.js';
 
 const CHANGES_SHOWN_COUNT = 200;
 const VALUE_MAX_CHARS = 160;
@@ -28,7 +28,7 @@ function changeLine(change) {
       before !== undefined && element('del', {}, valueText(before)),
       before !== undefined && after !== undefined && ' → ',
       after !== undefined && element('ins', {}, valueText(after)),
-      before === undefined && after === undefined && 'a secret',
+      before === undefined && after === undefined && '(secret)',
     ),
   );
 }
@@ -38,14 +38,14 @@ function impactLines(impact) {
   const { listenersOpened, listenersClosed, listenersRebound, backendsAdded, backendsRemoved, keysMoved } = impact;
   /** @type {[string[], string][]} */
   const lists = [
-    [listenersOpened, 'Opens the ports of'],
-    [listenersClosed, 'Closes, with the connections on them:'],
-    [listenersRebound, 'Opens other ports for'],
-    [backendsAdded, 'New backends:'],
-    [backendsRemoved, 'Backends that are gone; their open requests finish:'],
+    [listenersOpened, 'Listeners opened:'],
+    [listenersClosed, 'Listeners closed, including their connections:'],
+    [listenersRebound, 'Listeners rebound:'],
+    [backendsAdded, 'Backends added:'],
+    [backendsRemoved, 'Backends removed (open requests will finish):'],
   ];
   return [
-    ...lists.filter(([names]) => names.length > 0).map(([names, says]) => `${says} ${some(names)}.`),
+    ...lists.filter(([names]) => names.length > 0).map(([names, label]) => `${label} ${abbreviated(names)}.`),
     ...keysMoved.map(
       (/** @type {any} */ { pool, ratio }) =>
         `Pool ${pool}: ${(ratio * 100).toFixed(0)} % of the keys move to other backends.`,
@@ -63,6 +63,6 @@ export function diffView({ changes, impact }, warnings = []) {
     ...impactLines(impact).map((line) => element('p', {}, line)),
     element('ul', {}, ...changes.slice(0, CHANGES_SHOWN_COUNT).map(changeLine)),
     hidden > 0 && element('p', { class: 'hint' }, `… and ${hidden} more changes`),
-    changes.length === 0 && element('p', { class: 'hint' }, 'Nothing changes.'),
+    changes.length === 0 && element('p', { class: 'hint' }, 'No changes.'),
   );
 }

@@ -1,31 +1,41 @@
 // @ts-check
-/** Data in, elements out. Text is always set as text, never as markup: names come from users. */
+/** DOM helpers. Strings are always inserted as text, never as HTML, because they may come from users. */
 
-/** @typedef {string | boolean | ((event: any) => void) | undefined} Attribute Functions listen: `onclick`. */
+/** @typedef {string | boolean | ((event: any) => void) | undefined} Attribute A function becomes an event listener. */
 /** @typedef {Node | string | null | undefined | false} Child */
 
-/** @param {Element} made @param {Record<string, Attribute>} attributes @param {Child[]} children */
-function fill(made, attributes, children) {
+/** @param {Element} created @param {Record<string, Attribute>} attributes @param {Child[]} children */
+function fill(created, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
-    if (typeof value === 'function') made.addEventListener(name.slice(2), value);
-    else if (value === true) made.setAttribute(name, '');
-    else if (typeof value === 'string') made.setAttribute(name, value);
+    if (typeof value === 'function') created.addEventListener(name.slice(2), value);
+    else if (value === true) created.setAttribute(name, '');
+    else if (typeof value === 'string') created.setAttribute(name, value);
   }
-  for (const child of children) if (child !== null && child !== undefined && child !== false) made.append(child);
+  for (const child of children) if (child !== null && child !== undefined && child !== false) created.append(child);
 }
 
-/** @param {string} tag @param {Record<string, Attribute>} [attributes] @param {Child[]} children @returns {HTMLElement} */
+/**
+ * @param {string} tag
+ * @param {Record<string, Attribute>} [attributes]
+ * @param {Child[]} children
+ * @returns {HTMLElement}
+ */
 export function element(tag, attributes = {}, ...children) {
-  const made = document.createElement(tag);
-  fill(made, attributes, children);
-  return made;
+  const created = document.createElement(tag);
+  fill(created, attributes, children);
+  return created;
 }
 
-/** @param {string} tag @param {Record<string, Attribute>} [attributes] @param {Child[]} children @returns {SVGElement} */
+/**
+ * @param {string} tag
+ * @param {Record<string, Attribute>} [attributes]
+ * @param {Child[]} children
+ * @returns {SVGElement}
+ */
 export function svg(tag, attributes = {}, ...children) {
-  const made = document.createElementNS('http://www.w3.org/2000/svg', tag);
-  fill(made, attributes, children);
-  return made;
+  const created = document.createElementNS('http://www.w3.org/2000/svg', tag);
+  fill(created, attributes, children);
+  return created;
 }
 
 /** @param {string} text @param {(event: any) => void} onclick @param {Record<string, Attribute>} [more] */
@@ -39,24 +49,27 @@ export function byId(id) {
 }
 
 const FOCUSABLE = 'a[href], button, input, select, textarea, summary';
-/** What each child was made of. @type {WeakMap<Element, { key: string, sign: string }>} */
+/**
+ * The key and serialized data that each child was rendered from.
+ * @type {WeakMap<Element, { key: string, signature: string }>}
+ */
 const origins = new WeakMap();
 
-/** Whoever is typing keeps the field, until what is in it was taken. @param {Element} child */
+/** Returns true if the element contains a focused input with an unsubmitted edit. @param {Element} child */
 const isTyping = (child) => {
   const active = document.activeElement;
   return active instanceof HTMLInputElement && child.contains(active) && active.value !== active.defaultValue;
 };
 
 /**
- * `key` is unique. `live`, by class: texts that change all the time. Replacing a row for them would take away the button that
- * somebody is about to press.
+ * `key` must be unique. `live` maps class names to frequently changing texts, which are updated in place. Replacing
+ * the whole row could remove a button that the user is about to click.
  * @typedef {{ key: string, data: unknown, make: () => Element, live?: Record<string, string> }} Item
  */
 
 /**
- * Makes these the children, and touches only those whose data changed: focus, selection and place stay, and a thousand rows cost
- * nothing while nothing happens.
+ * Reconciles the children of `parent` with `items`. Only children whose data changed are rebuilt, which preserves
+ * focus, selection and scroll position and keeps large tables cheap.
  * @param {Element} parent
  * @param {readonly Item[]} items
  */
@@ -71,19 +84,19 @@ export function show(parent, items) {
   }
   let before = parent.firstElementChild;
   for (const { key, data, make, live = {} } of items) {
-    const sign = JSON.stringify(data) ?? '';
+    const signature = JSON.stringify(data) ?? '';
     let child = old.get(key);
-    if (child === undefined || (origins.get(child)?.sign !== sign && !isTyping(child))) {
-      const made = make();
-      origins.set(made, { key, sign });
+    if (child === undefined || (origins.get(child)?.signature !== signature && !isTyping(child))) {
+      const created = make();
+      origins.set(created, { key, signature });
       if (child !== undefined) {
-        if (child === before) before = made;
-        replace(child, made);
+        if (child === before) before = created;
+        replace(child, created);
       }
-      child = made;
+      child = created;
     }
     for (const [name, text] of Object.entries(live)) setText(child.getElementsByClassName(name)[0], text);
-    // One that moves down leaves until its turn comes: otherwise all that it passes would move.
+    // Detach a child that moves down and reinsert it later. Otherwise every child that it passes would be moved.
     if (before?.nextElementSibling === child && !before.contains(document.activeElement)) {
       before.remove();
       before = child;
@@ -93,28 +106,35 @@ export function show(parent, items) {
   }
 }
 
-/** Where it is the same, the browser has nothing to do. @param {Element | undefined} place @param {string} text */
-export function setText(place, text) {
-  if (place !== undefined && place.textContent !== text) place.textContent = text;
+/** Sets the text only if it changed, to avoid a reflow. @param {Element | undefined} target @param {string} text */
+export function setText(target, text) {
+  if (target !== undefined && target.textContent !== text) target.textContent = text;
 }
 
-/** @param {Element} known @param {Element} made */
-function replace(known, made) {
-  const place = [...known.querySelectorAll(FOCUSABLE)].findIndex((one) => one === document.activeElement);
-  known.replaceWith(made);
-  const next = place < 0 ? undefined : made.querySelectorAll(FOCUSABLE)[place];
+/** @param {Element} known @param {Element} created */
+function replace(known, created) {
+  const target = [...known.querySelectorAll(FOCUSABLE)].findIndex((candidate) => candidate === document.activeElement);
+  known.replaceWith(created);
+  const next = target < 0 ? undefined : created.querySelectorAll(FOCUSABLE)[target];
   if (next instanceof HTMLElement) next.focus({ preventScroll: true });
 }
 
-/** One thing that may change. @param {Element} parent @param {unknown} data @param {() => Element} make */
+/** Like `show`, for a single child. @param {Element} parent @param {unknown} data @param {() => Element} make */
 export const showOne = (parent, data, make) => show(parent, [{ key: 'one', data, make }]);
 
-/** Where there is no room for a row, its cells stand below one another, each with its title. @param {string} title @param {Record<string, Attribute>} attributes @param {Child[]} children */
+/**
+ * Creates a table cell. On narrow screens, cells are stacked and each shows its title.
+ * @param {string} title @param {Record<string, Attribute>} attributes @param {Child[]} children
+ */
 export function cell(title, attributes, ...children) {
   return element('td', { 'data-title': title, ...attributes }, element('span', {}, ...children));
 }
 
-/** @param {string} caption for those who do not see the heading above @param {readonly string[]} titles @returns {{ table: HTMLElement, body: HTMLElement }} */
+/**
+ * @param {string} caption for screen readers
+ * @param {readonly string[]} titles
+ * @returns {{ table: HTMLElement, body: HTMLElement }}
+ */
 export function table(caption, titles) {
   const body = element('tbody');
   const heads = titles.map((title) => element('th', { scope: 'col' }, title));

@@ -1,12 +1,12 @@
 // @ts-check
-/** All events that the nodes still know. */
+/** The Events page: all retained events, with a filter. */
 import { fail } from './actions.js';
 import { get } from './api.js';
 import { element } from './dom.js';
 import { showEvents } from './events.js';
 
 const EVENTS_COUNT = 1000;
-/** What people look for, by the kinds of `GET /v1/events`. @type {Record<string, string[]>} */
+/** Maps each filter option to event kinds of `GET /v1/events`. @type {Record<string, string[]>} */
 const GROUPS = {
   Everything: [],
   'Nodes and leaders': ['node', 'leader', 'quorum', 'drain'],
@@ -23,7 +23,7 @@ export function eventsPage(app) {
   let isLoading = false;
   const choice = element(
     'select',
-    { 'aria-label': 'Which events', onchange: () => void load() },
+    { 'aria-label': 'Filter events', onchange: () => void load() },
     ...Object.keys(GROUPS).map((name) => element('option', {}, name)),
   );
 
@@ -36,7 +36,7 @@ export function eventsPage(app) {
         `/v1/events?consistency=local&limit=${EVENTS_COUNT}${kinds.map((kind) => `&kind=${kind}`).join('')}`,
       );
       showEvents(list, items, app.goBack);
-      hint.textContent = items.length === 0 ? 'Nothing of this kind happened.' : '';
+      hint.textContent = items.length === 0 ? 'No events match the filter.' : '';
     } catch (error) {
       fail(error);
     } finally {
@@ -48,16 +48,16 @@ export function eventsPage(app) {
     root: element(
       'section',
       { class: 'column' },
-      element('div', { class: 'bar' }, element('h2', {}, 'What happened'), choice),
+      element('div', { class: 'bar' }, element('h2', {}, 'Events'), choice),
       hint,
       list,
     ),
     /** @param {import('./feed.js').Data} data */
     update({ events }) {
       const [first] = events.items;
-      const sign = `${first?.index} ${first?.timeMs} ${first?.summary}`;
-      if (sign === newest) return;
-      newest = sign;
+      const signature = `${first?.index} ${first?.timeMs} ${first?.summary}`;
+      if (signature === newest) return;
+      newest = signature;
       void load();
     },
   };

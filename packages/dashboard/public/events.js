@@ -1,9 +1,9 @@
 // @ts-check
-/** What happened: one list of what people changed and what befell the cluster. */
+/** Renders the event list, which combines changes made by users with cluster events. */
 import { button, element, show } from './dom.js';
-import { duration, foreign, timeTag } from './words.js';
+import { duration, isolated, timeTag } from './format.js';
 
-/** @param {any} event @returns {import('./words.js').Tone} */
+/** @param {any} event @returns {import('./format.js').Tone} */
 function toneOf({ kind, summary }) {
   if (kind === 'config' || kind === 'session') return 'quiet';
   if (/\bdown:|does not respond|no quorum|fenced|ejected/.test(summary)) return 'bad';
@@ -12,7 +12,7 @@ function toneOf({ kind, summary }) {
 
 const SIGNS = { good: '●', warn: '▲', bad: '✕', quiet: '○' };
 
-/** In words, and what may be left out. @param {any} event @returns {[string, string]} */
+/** Returns the main text of an event and optional details. @param {any} event @returns {[string, string]} */
 function wordsOf({ kind, target, summary }) {
   const [, verdict = '', reason = ''] = /^(\w+): (.*)$/s.exec(summary) ?? [];
   if (kind === 'backend' && verdict !== '')
@@ -21,7 +21,7 @@ function wordsOf({ kind, target, summary }) {
   if (node !== undefined) return [`${node} joined`, addresses];
   const [, ms, why = ''] = /^drain within (\d+) ms(?:: (.*))?$/s.exec(summary) ?? [];
   if (ms !== undefined) return [`${target} is being drained, with ${duration(Number(ms))} for open connections`, why];
-  if (summary === 'drain undone') return [`${target} returns to service`, ''];
+  if (summary === 'drain undone') return [`${target} is back in service`, ''];
   const isNamed = target === '' || target === 'config' || summary.includes(target);
   return [isNamed ? summary : `${target} ${summary}`, ''];
 }
@@ -32,20 +32,20 @@ export function eventText(event) {
   return more === '' ? text : `${text}: ${more}`;
 }
 
-/** `node:n1` is what the nodes do by themselves; without tokens nobody is known. @param {string} author */
+/** Returns the author to display, or '' for automatic and anonymous changes. @param {string} author */
 const person = (author) => (author.startsWith('node:') || author === 'anonymous' ? '' : author);
 
 /**
  * @param {Element} list @param {any[]} events newest first
- * @param {(event: any) => void} goBack to before a change of the configuration
+ * @param {(event: any) => void} goBack rolls back the configuration change of an event
  */
 export function showEvents(list, events, goBack) {
-  // Going back further is for the page of the configuration: it undoes what others did since.
+  // Only the newest change gets an Undo button, because rolling back further would also revert later changes.
   const newest = events.find((event) => event.revision !== null);
   /** @type {Map<string, number>} */
   const seen = new Map();
   const items = events.map((event) => {
-    // Several may be of one entry of the log.
+    // One log entry can produce several identical events, so number them to get unique keys.
     const name = `${event.index} ${event.kind} ${event.target} ${event.summary}`;
     const nth = (seen.get(name) ?? 0) + 1;
     seen.set(name, nth);
@@ -58,20 +58,20 @@ export function showEvents(list, events, goBack) {
 function line(event, goBack) {
   const tone = toneOf(event);
   const [text, more] = wordsOf(event);
-  const small = [more, person(event.author)].filter((one) => one !== '').join('; ');
+  const small = [more, person(event.author)].filter((part) => part !== '').join('; ');
   const back =
     goBack !== null &&
     event.previousRevision > 0 &&
     button('Undo …', () => goBack(event), {
       class: 'plain',
-      title: `Shows what going back to revision ${event.previousRevision} changes`,
+      title: `Preview a rollback to revision ${event.previousRevision}`,
     });
   return element(
     'li',
     { 'data-kind': event.kind },
     timeTag(event.timeMs),
     element('span', { class: `sign ${tone}`, title: event.kind }, SIGNS[tone]),
-    element('span', { class: 'text' }, foreign(text), ' ', element('small', {}, foreign(small))),
+    element('span', { class: 'text' }, isolated(text), ' ', element('small', {}, isolated(small))),
     back,
   );
 }

@@ -1,10 +1,10 @@
 // @ts-check
-/** Where a request would go, and why. It sends none. */
+/** The Explain page: shows where a request would be routed and why, without sending it. */
 import { fail } from './actions.js';
-import { get, part } from './api.js';
+import { get, encodePart } from './api.js';
 import { cell, element, show, table } from './dom.js';
 import { listed } from './steering.js';
-import { badge, foreign, percent } from './words.js';
+import { badge, isolated, percent } from './format.js';
 
 const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS'];
 
@@ -16,23 +16,29 @@ const input = (name, value, placeholder = '') => element('input', { name, value,
 
 /** @param {any} pool */
 function poolPart({ pool, splitRatio, why, choice, key, candidates }) {
-  const { table: whole, body } = table(`Backends of ${pool}`, ['Backend', 'Share', 'Verdict', 'State', 'Why none']);
-  const rows = candidates.map((/** @type {any} */ one) => ({
-    key: one.backend,
-    data: one,
+  const { table: candidateTable, body } = table(`Backends of ${pool}`, [
+    'Backend',
+    'Share',
+    'Verdict',
+    'State',
+    'Excluded because',
+  ]);
+  const rows = candidates.map((/** @type {any} */ item) => ({
+    key: item.backend,
+    data: item,
     make: () =>
       element(
         'tr',
         {},
-        element('td', { class: 'name' }, element('strong', {}, one.backend), one.backend === choice && ' ← this one'),
-        cell('Share', { class: 'num' }, percent(one.shareRatio)),
+        element('td', { class: 'name' }, element('strong', {}, item.backend), item.backend === choice && ' ← selected'),
+        cell('Share', { class: 'num' }, percent(item.shareRatio)),
         cell(
           'Verdict',
           {},
-          badge(one.verdict === 'up' ? 'good' : one.verdict === 'unknown' ? 'quiet' : 'bad', one.verdict),
+          badge(item.verdict === 'up' ? 'good' : item.verdict === 'unknown' ? 'quiet' : 'bad', item.verdict),
         ),
-        cell('State', {}, one.state),
-        cell('Why none', {}, one.reason),
+        cell('State', {}, item.state),
+        cell('Excluded because', {}, item.reason),
       ),
   }));
   show(body, rows);
@@ -41,34 +47,34 @@ function poolPart({ pool, splitRatio, why, choice, key, candidates }) {
     'section',
     {},
     element('h3', {}, `Pool ${pool}${part}: ${choice ?? 'no fixed backend'}`),
-    element('p', {}, why, key !== '' && ' Key: ', key !== '' && foreign(key)),
-    element('div', { class: 'panel scroll' }, whole),
+    element('p', {}, why, key !== '' && ' Key: ', key !== '' && isolated(key)),
+    element('div', { class: 'panel scroll' }, candidateTable),
   );
 }
 
-/** How the request finds a node. @param {any} answer */
-function wayParts({ resolvedBy: dns, reachedBy }) {
+/** Describes how the request reaches a node through DNS and virtual addresses. @param {any} explanation */
+function steeringParts({ resolvedBy: dns, reachedBy }) {
   return [
-    dns !== null && element('p', {}, `DNS answers ${dns.name} with ${listed(dns.answers) || 'nothing'}.`),
+    dns !== null && element('p', {}, `${dns.name} resolves to ${listed(dns.answers) || 'nothing'}.`),
     ...reachedBy.map((/** @type {any} */ { address, holders }) =>
-      element('p', {}, `${address.split('/')[0]} leads to ${listed(holders) || 'no node'}.`),
+      element('p', {}, `${address.split('/')[0]} is held by ${listed(holders) || 'no node'}.`),
     ),
   ];
 }
 
-/** @param {any} answer */
-function answerParts({ route, refusal, match, action, pools }) {
-  if (route < 0) return [element('p', {}, badge('bad', `No route takes it: the client gets an error (${refusal}).`))];
+/** @param {any} explanation */
+function routeParts({ route, refusal, match, action, pools }) {
+  if (route < 0) return [element('p', {}, badge('bad', `No route matches, so the client gets an error (${refusal}).`))];
   const conditions = Object.entries(match ?? {}).filter(
     ([, value]) => value !== null && value !== '' && JSON.stringify(value) !== '[]',
   );
   const by =
     conditions.length === 0
-      ? 'It takes everything'
-      : `Its conditions: ${conditions.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ')}`;
+      ? 'It matches all requests'
+      : `Conditions: ${conditions.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ')}`;
   return [
-    element('p', {}, badge('good', `Route ${route + 1} of the listener takes it.`), ` ${by}.`),
-    pools.length === 0 && element('p', {}, `It answers by itself: ${JSON.stringify(action)}`),
+    element('p', {}, badge('good', `Route ${route + 1} matches.`), ` ${by}.`),
+    pools.length === 0 && element('p', {}, `The route responds directly: ${JSON.stringify(action)}`),
     ...pools.map(poolPart),
   ];
 }
@@ -82,11 +88,11 @@ export function explainPage() {
         element(
           'option',
           { value: name },
-          `${name}, port ${port}${addresses.length > 0 ? ` of ${listed(addresses)}` : ''}`,
+          `${name}, port ${port}${addresses.length > 0 ? ` on ${listed(addresses)}` : ''}`,
         ),
       ),
     );
-    if (items.length === 0) result.replaceChildren(element('p', { class: 'hint' }, 'There is no listener yet.'));
+    if (items.length === 0) result.replaceChildren(element('p', { class: 'hint' }, 'There are no listeners yet.'));
   }, fail);
 
   /** @param {any} event */
@@ -102,10 +108,12 @@ export function explainPage() {
       ...headers.map((line) => ['header', line.trim()]),
     ];
     try {
-      const answer = await get(
-        `/v1/explain?consistency=local&${query.map(([name, value]) => `${name}=${part(value ?? '')}`).join('&')}`,
+      const explanation = await get(
+        `/v1/explain?consistency=local&${query.map(([name, value]) => `${name}=${encodePart(value ?? '')}`).join('&')}`,
       );
-      result.replaceChildren(...[...wayParts(answer), ...answerParts(answer)].filter((one) => one !== false));
+      result.replaceChildren(
+        ...[...steeringParts(explanation), ...routeParts(explanation)].filter((item) => item !== false),
+      );
     } catch (error) {
       result.replaceChildren();
       fail(error);
@@ -116,7 +124,7 @@ export function explainPage() {
     'form',
     { class: 'fields panel', onsubmit: (event) => void explain(event) },
     labelled('Listener', listener),
-    labelled('Method', element('select', { name: 'method' }, ...METHODS.map((one) => element('option', {}, one)))),
+    labelled('Method', element('select', { name: 'method' }, ...METHODS.map((item) => element('option', {}, item)))),
     labelled('Host', input('host', '', 'www.example.com')),
     labelled('Path', input('path', '/')),
     labelled('Client address', input('clientIp', '', '127.0.0.1')),
@@ -131,7 +139,11 @@ export function explainPage() {
       'section',
       { class: 'column' },
       element('h2', {}, 'Explain'),
-      element('p', { class: 'hint' }, 'Shows which route, pool and backend a request would get. Nothing is sent.'),
+      element(
+        'p',
+        { class: 'hint' },
+        'Shows which route, pool and backend would handle a request, without sending it.',
+      ),
       form,
       result,
     ),

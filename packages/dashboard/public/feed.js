@@ -1,25 +1,25 @@
 // @ts-check
 /**
- * What the page knows of the cluster: asked of this node again and again, each thing as often as it is worth. What takes the node
- * long to answer is asked less often, so that an open page never costs it more than a tenth of its time.
+ * Polls this node for the state of the cluster. Slow endpoints are polled less often, so that each takes at most a
+ * tenth of the node's time.
  */
-import { ApiError, getAgain } from './api.js';
+import { ApiError, getCached } from './api.js';
 
 const ROUND_MS = 1000;
-/** Nobody looks: only the title tells. */
+/** Poll interval of a hidden tab, in which only the page title is visible. */
 const HIDDEN_ROUND_MS = 10_000;
 const REST_RATIO = 10;
-/** With more nodes than these, only results of checks that fail are asked for. */
+/** In clusters with more nodes than this, only failing health observations are fetched. */
 const NODES_SHOWN_COUNT = 8;
 const local = 'consistency=local';
 
-/** @typedef {Record<string, any>} Data by source; what was never answered is missing */
+/** @typedef {Record<string, any>} Data the latest response of each source that has loaded */
 /**
  * @typedef {object} Source
  * @property {(data: Data) => string} path
  * @property {number} everyMs
- * @property {string[]} [only] while one of these pages is open
- * @property {boolean} [configured] changes only with the revision of the configuration, which the answer has
+ * @property {string[]} [only] poll only while one of these pages is open
+ * @property {boolean} [configured] poll only when the configuration revision has changed
  */
 
 /** @type {Record<string, Source>} */
@@ -39,24 +39,24 @@ const SOURCES = {
 };
 
 export class Feed {
-  /** While nothing is new, each is the same object. @type {Data} */
+  /** Each value keeps its identity until the response changes. @type {Data} */
   data = {};
-  /** When this node last answered; null: not yet. @type {Date | null} */
-  answeredAt = null;
-  /** Name of the page that is open. */
+  /** When this node last responded, or null if it never has. @type {Date | null} */
+  respondedAt = null;
+  /** Name of the current page. */
   page = '';
-  /** By source: not before. @type {Record<string, number>} */
+  /** The earliest time of the next poll, by source. @type {Record<string, number>} */
   #dueMs = {};
-  /** By source. @type {Record<string, import('./api.js').Answer>} */
-  #answers = {};
-  /** @type {(fault: ApiError | null) => void} */
+  /** The last response and its ETag, by source. @type {Record<string, import('./api.js').CachedResponse>} */
+  #responses = {};
+  /** @type {(failure: ApiError | null) => void} */
   #onRound;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
   #busy = false;
   #again = false;
 
-  /** @param {(fault: ApiError | null) => void} onRound after each round, with why there was no answer */
+  /** @param {(failure: ApiError | null) => void} onRound called after each polling round, with its error if any */
   constructor(onRound) {
     this.#onRound = onRound;
     document.addEventListener('visibilitychange', () => {
@@ -64,7 +64,7 @@ export class Feed {
     });
   }
 
-  /** Now, and everything: something was changed, or somebody came back. */
+  /** Polls all sources now, for example after a change or when the tab becomes visible. */
   refresh() {
     this.#dueMs = {};
     if (this.#busy) this.#again = true;
@@ -75,23 +75,24 @@ export class Feed {
     clearTimeout(this.#timer);
     this.#busy = true;
     const now = performance.now();
-    // First whether it answers, and whom: a wrong token is told once. Then how many nodes there are: the rest depends on it.
+    // Load the status alone first, so that a wrong token is sent only once. Then load the members, because other
+    // queries depend on their number.
     const first = ['status', 'members'].find((name) => this.data[name] === undefined);
     const due = Object.entries(SOURCES).filter(([name, source]) =>
       first === undefined ? this.#isDue(name, source, now) : name === first,
     );
-    const answers = await Promise.all(due.map(([name, source]) => this.#ask(name, source)));
+    const results = await Promise.all(due.map(([name, source]) => this.#poll(name, source)));
     this.#busy = false;
-    const faults = answers.filter((answer) => answer !== null);
-    // That it is silent, or wants a token, says more than anything else.
-    const fault = faults.find(({ status }) => status === 0 || status === 401) ?? faults[0] ?? null;
-    if (fault?.status !== 0) this.answeredAt = new Date();
-    const isBeginning = first !== undefined && fault === null;
-    if (!isBeginning) this.#onRound(fault);
-    // A wrong token gets no better by being tried again, and too many tries shut this address out.
-    if (fault?.status === 401 || fault?.status === 429) return;
+    const errors = results.filter((result) => result !== null);
+    // An unreachable node or a rejected token takes precedence over other errors.
+    const failure = errors.find(({ status }) => status === 0 || status === 401) ?? errors[0] ?? null;
+    if (failure?.status !== 0) this.respondedAt = new Date();
+    const isBeginning = first !== undefined && failure === null;
+    if (!isBeginning) this.#onRound(failure);
+    // Do not retry a rejected token, because repeated failures get this client address blocked.
+    if (failure?.status === 401 || failure?.status === 429) return;
     if (this.#again || isBeginning) {
-      // What was on its way when something changed tells how it was before.
+      // Responses that were in flight during a change may be stale, so poll everything again.
       if (this.#again) this.#dueMs = {};
       this.#again = false;
       void this.#round();
@@ -107,12 +108,12 @@ export class Feed {
   }
 
   /** @param {string} name @param {Source} source @returns {Promise<ApiError | null>} */
-  async #ask(name, { path, everyMs }) {
+  async #poll(name, { path, everyMs }) {
     const since = performance.now();
     try {
-      const answer = await getAgain(path(this.data), this.#answers[name]);
-      this.#answers[name] = answer;
-      this.data[name] = answer.data;
+      const result = await getCached(path(this.data), this.#responses[name]);
+      this.#responses[name] = result;
+      this.data[name] = result.data;
       return null;
     } catch (error) {
       if (error instanceof ApiError) return error;

@@ -1,28 +1,31 @@
 // @ts-check
-/** The nodes: how each is, and taking them out of service and back. */
-import { ask, open, perform } from './actions.js';
-import { get, part, send } from './api.js';
+/** The Nodes page: the state of each node, and actions such as drain, restart and remove. */
+import { confirmDialog, open, perform } from './actions.js';
+import { get, encodePart, send } from './api.js';
 import { button, cell, element, show, table } from './dom.js';
-import { needyFirst, standing } from './summary.js';
-import { badge, count, duration, some } from './words.js';
+import { unhealthyFirst, nodeStatus } from './summary.js';
+import { badge, count, duration, abbreviated } from './format.js';
 
-/** What a follower has heard of another's log is a moment old; fewer entries than this are no news. */
+/**
+ * A follower's view of other nodes lags slightly, so a node counts as up to date if it is fewer entries behind than
+ * this.
+ */
 const BEHIND_SHOWN_COUNT = 100;
 const DRAIN_DEADLINE_S = 30;
 
-/** Where a drain is, and how much is left of it. @param {any} drain */
+/** Describes the phase and progress of a drain. @param {any} drain */
 export function drainText({ phase, connections, addresses, since, propagationMs, deadlineMs, reason }) {
   const left = (/** @type {number} */ ms) => duration(Math.min(ms, Math.max(0, since + ms - Date.now())));
   const open = connections === null ? '' : `${count(connections, 'connection')} left`;
   if (phase === 'drained') return `Can be restarted or stopped.${reason === '' ? '' : ` Reason: ${reason}`}`;
-  if (phase === 'draining') return `${open || 'Connections finish'}; those open in ${left(deadlineMs)} are closed`;
+  if (phase === 'draining') return `${open || 'Connections are finishing'}; deadline in ${left(deadlineMs)}`;
   const moving = addresses.length === 0 ? '' : `, ${count(addresses.length, 'address', 'addresses')} to move`;
-  return `Clients are told to go elsewhere: ${left(propagationMs)}${moving}${open === '' ? '' : `, ${open}`}`;
+  return `Moving clients to other nodes: ${left(propagationMs)}${moving}${open === '' ? '' : `, ${open}`}`;
 }
 
 /** @param {any} member @param {number} appliedIndex */
 function logText(member, appliedIndex) {
-  // Of one that is gone only what it had is known.
+  // The match index of a dead node is stale.
   if (member.matchIndex === null || !member.alive) return 'unknown';
   const behind = appliedIndex - member.matchIndex;
   return behind < BEHIND_SHOWN_COUNT ? 'up to date' : `${behind.toLocaleString('en')} behind`;
@@ -37,37 +40,39 @@ function whyOf({ drain, reasons, healed, witness }) {
   return healed === null ? '' : `Replaced its state at ${new Date(healed.at).toLocaleString('en-GB')}`;
 }
 
-/** Open client connections of a node, as it says itself; null where it does not answer. @param {string} id @returns {Promise<number | null>} */
+/**
+ * Returns the number of open client connections on a node, or null if it does not respond.
+ * @param {string} id @returns {Promise<number | null>}
+ */
 async function connectionsOf(id) {
   try {
-    const { proxyThreads } = await get(`/v1/members/${part(id)}/status`);
-    return proxyThreads.reduce((/** @type {number} */ sum, /** @type {any} */ one) => sum + one.connections, 0);
+    const { proxyThreads } = await get(`/v1/members/${encodePart(id)}/status`);
+    return proxyThreads.reduce((/** @type {number} */ sum, /** @type {any} */ item) => sum + item.connections, 0);
   } catch {
     return null;
   }
 }
 
 /** @param {string} id */
-const drainPath = (id) => `/v1/members/${part(id)}/drain`;
+const drainPath = (id) => `/v1/members/${encodePart(id)}/drain`;
 
 /** @param {string} id */
-const giveBack = (id) => () => send('DELETE', drainPath(id));
+const undrain = (id) => () => send('DELETE', drainPath(id));
 
 /** @param {string} id @param {any[]} members */
 async function drain(id, members) {
-  const others = members.filter((one) => one.id !== id && one.ready && one.alive).map((one) => one.id);
+  const others = members.filter((item) => item.id !== id && item.ready && item.alive).map((item) => item.id);
   const open = await connectionsOf(id);
-  const stays =
-    others.length === 0 ? 'No other node is ready.' : `${some(others)} ${others.length === 1 ? 'takes' : 'take'} over.`;
-  const form = await ask({
+  const stays = others.length === 0 ? 'No other node is ready.' : `${abbreviated(others)} will take over.`;
+  const form = await confirmDialog({
     title: `Drain ${id}?`,
-    says: [
-      `New clients are sent elsewhere. ${stays}`,
-      `${open === null ? 'Its open connections' : count(open, 'open connection')} may finish first; after the time below they are closed.`,
+    paragraphs: [
+      `New clients will be sent to other nodes. ${stays}`,
+      `${open === null ? 'Its open connections' : count(open, 'open connection')} may finish until the deadline. Any that remain are then closed.`,
       element(
         'label',
         {},
-        'Seconds to finish ',
+        'Deadline in seconds ',
         element('input', {
           name: 'seconds',
           type: 'number',
@@ -81,7 +86,7 @@ async function drain(id, members) {
         'label',
         {},
         'Reason ',
-        element('input', { name: 'reason', maxlength: '200', placeholder: 'optional, for the others' }),
+        element('input', { name: 'reason', maxlength: '200', placeholder: 'optional, shown to other operators' }),
       ),
     ],
     confirm: 'Drain',
@@ -93,61 +98,64 @@ async function drain(id, members) {
   await perform({
     run: () => send('PUT', drainPath(id), { body }),
     done: `${id} is being drained.`,
-    undo: giveBack(id),
-    undone: `${id} returns to service.`,
+    undo: undrain(id),
+    undone: `${id} is back in service.`,
   });
 }
 
 /** @param {string} id */
 const returnToService = (id) =>
   perform({
-    run: giveBack(id),
-    done: `${id} returns to service.`,
+    run: undrain(id),
+    done: `${id} is back in service.`,
     undo: () => send('PUT', drainPath(id), { body: {} }),
     undone: `${id} is being drained.`,
   });
 
-/** @param {string} id @param {string | null} former */
-const lead = (id, former) =>
+/** @param {string} id @param {string | null} previous */
+const transferLeadership = (id, previous) =>
   perform({
     run: () => send('POST', '/v1/leader/transfer', { body: { to: id } }),
-    done: `${id} leads.`,
-    undo: former === null ? undefined : () => send('POST', '/v1/leader/transfer', { body: { to: former } }),
-    undone: `${former} leads again.`,
+    done: `${id} is now the leader.`,
+    undo: previous === null ? undefined : () => send('POST', '/v1/leader/transfer', { body: { to: previous } }),
+    undone: `${previous} is the leader again.`,
   });
 
 /** @param {string} id @param {'restart' | 'stop'} verb */
-async function end(id, verb) {
-  const says = {
-    restart: [
-      'All its threads start anew, with new settings from its file. It stays drained: return it to service after.',
-    ],
-    stop: ['Its process ends. It starts again only on its machine: this page cannot undo it.'],
+async function restartOrStop(id, verb) {
+  const paragraphs = {
+    restart: ['The node restarts and reloads its settings file. It stays drained until you return it to service.'],
+    stop: ['The process exits. You can only start it again on its machine, not from this page.'],
   }[verb];
   const word = { restart: 'Restart', stop: 'Stop' }[verb];
-  const sure = await ask({ title: `${word} ${id}?`, says, confirm: word, danger: verb === 'stop' });
-  if (sure === null) return;
-  await perform({ run: () => send('POST', `/v1/members/${part(id)}/${verb}`), done: `${id}: ${verb} accepted.` });
+  const confirmed = await confirmDialog({
+    title: `${word} ${id}?`,
+    paragraphs,
+    confirm: word,
+    danger: verb === 'stop',
+  });
+  if (confirmed === null) return;
+  await perform({ run: () => send('POST', `/v1/members/${encodePart(id)}/${verb}`), done: `${id}: ${verb} accepted.` });
 }
 
 /** @param {string} id @param {any[]} members */
 async function remove(id, members) {
-  const left = members.filter((one) => one.id !== id && one.voter);
-  const alive = left.filter((one) => one.alive).length;
-  const sure = await ask({
+  const left = members.filter((item) => item.id !== id && item.voter);
+  const alive = left.filter((item) => item.alive).length;
+  const confirmed = await confirmDialog({
     title: `Remove ${id} from the cluster?`,
-    says: [
-      `${count(left.length, 'voting node')} ${left.length === 1 ? 'stays' : 'stay'}, ${alive} of them alive. ${Math.floor(left.length / 2) + 1} are needed for changes.`,
-      `This cannot be undone here: to return, ${id} has to join again with an empty data directory.`,
+    paragraphs: [
+      `${count(left.length, 'voting node')} ${left.length === 1 ? 'remains' : 'remain'}, ${alive} of them alive. Changes need a quorum of ${Math.floor(left.length / 2) + 1}.`,
+      `This cannot be undone. ${id} can only rejoin with an empty data directory.`,
     ],
     confirm: 'Remove',
     danger: true,
   });
-  if (sure !== null)
-    await perform({ run: () => send('DELETE', `/v1/members/${part(id)}`), done: `${id} was removed.` });
+  if (confirmed !== null)
+    await perform({ run: () => send('DELETE', `/v1/members/${encodePart(id)}`), done: `${id} was removed.` });
 }
 
-/** Everything that can be done with a node, with what it costs. @param {any} member @param {import('./feed.js').Data} data */
+/** Opens the dialog with all actions for a node. @param {any} member @param {import('./feed.js').Data} data */
 function manage(member, { members, status }) {
   const { id } = member;
   const drained = member.drain?.phase === 'drained';
@@ -156,27 +164,32 @@ function manage(member, { members, status }) {
   const choices = [
     [
       'Drain …',
-      'Takes it out of service. Connections finish first.',
+      'Takes the node out of service after its connections finish.',
       member.drain === null && member.alive,
       () => drain(id, all),
     ],
-    ['Return to service', 'It gets clients again.', member.drain !== null, () => returnToService(id)],
+    ['Return to service', 'The node receives clients again.', member.drain !== null, () => returnToService(id)],
     [
-      'Make it the leader',
-      'Changes wait for a moment. Traffic does not notice.',
+      'Make leader',
+      'Changes pause briefly. Traffic is not affected.',
       member.alive && member.voter && member.role !== 'leader',
-      () => lead(id, status.leader?.id ?? null),
+      () => transferLeadership(id, status.leader?.id ?? null),
     ],
-    ['Restart …', drained ? 'All its threads start anew.' : 'Drain it first.', drained, () => end(id, 'restart')],
-    ['Stop …', drained ? 'Its process ends.' : 'Drain it first.', drained, () => end(id, 'stop')],
+    [
+      'Restart …',
+      drained ? 'Restarts the node in place.' : 'Drain it first.',
+      drained,
+      () => restartOrStop(id, 'restart'),
+    ],
+    ['Stop …', drained ? 'Stops the process.' : 'Drain it first.', drained, () => restartOrStop(id, 'stop')],
     ['Remove …', 'For machines that are lost or no longer needed.', all.length > 1, () => remove(id, all)],
   ];
-  const lines = choices.map(([word, says, can, run]) =>
+  const lines = choices.map(([word, hint, can, run]) =>
     element(
       'li',
       {},
       button(word, () => (dialog.close(), run()), { disabled: !can }),
-      element('span', { class: 'hint' }, says),
+      element('span', { class: 'hint' }, hint),
     ),
   );
   const content = element(
@@ -196,15 +209,16 @@ function manage(member, { members, status }) {
 
 /** @param {import('./app.js').App} app */
 export function nodesPage(app) {
-  const { table: whole, body } = table('Nodes', ['Node', 'State', 'Role', 'Log', 'Version', 'API', 'Actions']);
+  const { table: nodeTable, body } = table('Nodes', ['Node', 'State', 'Role', 'Log', 'Version', 'API', 'Actions']);
   /** @param {any} member */
   const row = (member) => {
     const { status } = app.feed.data;
-    const [tone, word] = standing(member);
+    const [tone, word] = nodeStatus(member);
     const role = member.voter ? member.role : 'learner';
     const why = whyOf(member);
     const log = logText(member, status.appliedIndex);
-    const find = () => app.feed.data['members'].items.find((/** @type {any} */ one) => one.id === member.id) ?? member;
+    const find = () =>
+      app.feed.data['members'].items.find((/** @type {any} */ item) => item.id === member.id) ?? member;
     const main =
       member.drain !== null && !member.drain.fence
         ? button('Return to service', () => void returnToService(member.id))
@@ -243,11 +257,11 @@ export function nodesPage(app) {
       element(
         'p',
         { class: 'hint' },
-        'All nodes carry traffic and accept changes. Drain one before you restart or stop it.',
+        'All nodes carry traffic and accept changes. Drain a node before you restart or stop it.',
       ),
-      element('div', { class: 'panel scroll' }, whole),
+      element('div', { class: 'panel scroll' }, nodeTable),
     ),
     /** @param {import('./feed.js').Data} data */
-    update: ({ members }) => show(body, needyFirst(members.items).map(row)),
+    update: ({ members }) => show(body, unhealthyFirst(members.items).map(row)),
   };
 }

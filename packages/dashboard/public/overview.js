@@ -1,11 +1,11 @@
 // @ts-check
-/** The first page, which people leave open: how it is, how it was, what happened. */
+/** The Overview page: key figures, traffic charts, nodes, steering and recent events. */
 import { get } from './api.js';
 import { byId, element, show } from './dom.js';
 import { eventText, showEvents } from './events.js';
 import { steeringSections } from './steering.js';
-import { isDown, needyFirst, standing } from './summary.js';
-import { badge, count } from './words.js';
+import { isDown, unhealthyFirst, nodeStatus } from './summary.js';
+import { badge, count } from './format.js';
 
 const EVENTS_SHOWN_COUNT = 30;
 
@@ -21,9 +21,9 @@ const tile = (title, value, more, href) =>
 
 /** @param {import('./feed.js').Data} data @returns {{ key: string, data: string[], make: () => Element }[]} */
 function tiles({ status, members, health }) {
-  const ready = members.items.filter((/** @type {any} */ one) => one.ready).length;
+  const ready = members.items.filter((/** @type {any} */ item) => item.ready).length;
   const down = health.items.filter(isDown).length;
-  const pools = new Set(health.items.map((/** @type {any} */ one) => one.pool)).size;
+  const pools = new Set(health.items.map((/** @type {any} */ item) => item.pool)).size;
   const leader = status.leader === null ? ['none', 'changes are refused'] : [status.leader.id, `term ${status.term}`];
   /** @type {[string, string, string, string][]} */
   const all = [
@@ -42,12 +42,12 @@ function tiles({ status, members, health }) {
       '#/config',
     ],
   ];
-  return all.map((one) => ({ key: one[0], data: one, make: () => tile(...one) }));
+  return all.map((item) => ({ key: item[0], data: item, make: () => tile(...item) }));
 }
 
 /** @param {any} member */
 function nodeCard(member) {
-  const [tone, word] = standing(member);
+  const [tone, word] = nodeStatus(member);
   const why = member.drain?.connections > 0 ? `${count(member.drain.connections, 'connection')} left` : '';
   const role = member.role === 'leader' ? 'leader' : '';
   return {
@@ -64,12 +64,12 @@ function nodeCard(member) {
   };
 }
 
-/** In place of charts that would stay empty. */
+/** Getting-started steps, shown instead of the charts while there is no configuration. */
 const firstSteps = () =>
   element(
     'section',
     { id: 'first', class: 'panel', hidden: true },
-    element('h2', {}, 'What to do first'),
+    element('h2', {}, 'Getting started'),
     element(
       'ol',
       {},
@@ -77,33 +77,33 @@ const firstSteps = () =>
         'li',
         {},
         element('a', { href: '#/config' }, 'Open the configuration'),
-        '. An example of a listener and a pool is there: enter the addresses of your servers and apply it.',
+        '. It contains an example listener and pool. Enter the addresses of your servers and apply it.',
       ),
       element('li', {}, 'Send requests to the port of the listener. Every node carries traffic.'),
-      element('li', {}, 'See here how the nodes and servers share them.'),
+      element('li', {}, 'Come back here to see how the requests are distributed.'),
     ),
     element('p', { class: 'hint' }, 'From a file: ', element('code', {}, 'flotilla apply FILE')),
   );
 
-/** Not a literal, so that the page is checked and works without it. */
+/** Imported through a variable, so that the page type-checks and works without the charts module. */
 const CHARTS = './charts.js';
 
 /**
- * Loaded beside the rest, which does not wait for it.
- * @param {import('./app.js').App} app @param {HTMLElement} place
+ * Loads the charts in the background, so that the rest of the page does not wait for them.
+ * @param {import('./app.js').App} app @param {HTMLElement} container
  */
-function chartsIn(app, place) {
+function chartsIn(app, container) {
   /** @type {any} */
   let charts = null;
   let isOpen = true;
   /** @type {{ time: string, kind: string, text: string }[]} */
   let marks = [];
-  let sign = '';
+  let signature = '';
   const load = async () => {
     const { mountCharts } = await import(CHARTS);
     if (!isOpen) return;
     document.head.append(element('link', { rel: 'stylesheet', href: '/charts.css' }));
-    charts = mountCharts(place, { get });
+    charts = mountCharts(container, { get });
     charts.select(app.route.chosen);
     charts.setMarks(marks);
   };
@@ -112,8 +112,8 @@ function chartsIn(app, place) {
     /** @param {any[]} events */
     setMarks(events) {
       const next = `${events.length} ${events[0]?.index} ${events[0]?.summary}`;
-      if (next === sign) return;
-      sign = next;
+      if (next === signature) return;
+      signature = next;
       marks = events.map((event) => ({
         time: new Date(event.timeMs).toISOString(),
         kind: event.kind,
@@ -141,12 +141,12 @@ export function overviewPage(app) {
       firstSteps(),
       element('section', { id: 'charts', 'aria-label': 'Charts' }),
       element('section', {}, element('h2', {}, 'Nodes'), element('div', { id: 'nodes', class: 'cards' })),
-      ...sections.map((one) => one.root),
+      ...sections.map((item) => item.root),
     ),
     element(
       'section',
       { class: 'column', 'aria-labelledby': 'events-title' },
-      element('h2', { id: 'events-title' }, 'What happened ', element('a', { href: '#/events', class: 'more' }, 'All')),
+      element('h2', { id: 'events-title' }, 'Recent events ', element('a', { href: '#/events', class: 'more' }, 'All')),
       element('ol', { id: 'events', class: 'events panel' }),
     ),
   );
@@ -160,8 +160,8 @@ export function overviewPage(app) {
       byId('first').hidden = !isEmpty;
       byId('charts').hidden = isEmpty;
       show(byId('tiles'), tiles(data));
-      show(byId('nodes'), needyFirst(members.items).map(nodeCard));
-      for (const one of sections) one.update(steering);
+      show(byId('nodes'), unhealthyFirst(members.items).map(nodeCard));
+      for (const item of sections) item.update(steering);
       showEvents(byId('events'), (events?.items ?? []).slice(0, EVENTS_SHOWN_COUNT), app.goBack);
       charts.setMarks(events?.items ?? []);
     },

@@ -1,53 +1,54 @@
 // @ts-check
-/** Revisions of the configuration: what each changed, and going back to it. */
-import { ask, fail, open, perform } from './actions.js';
+/** The list of configuration revisions, with their diffs and rollback. */
+import { confirmDialog, fail, open, perform } from './actions.js';
 import { get, send } from './api.js';
 import { diffView } from './diff.js';
 import { button, element, show } from './dom.js';
-import { foreign, timeTag } from './words.js';
+import { isolated, timeTag } from './format.js';
 
 const REVISIONS_COUNT = 50;
-/** Renewed certificates and the states of backends stay as they are, as with `flotilla rollback`. */
+/** A rollback keeps renewed certificates and backend states, like `flotilla rollback`. */
 const keep = ['certificates', 'states'];
 
-/** @param {object} body @param {number} now only while this is the current one */
+/** @param {object} body @param {number} now the revision that must still be current */
 const rollBack = (body, now) => send('POST', '/v1/config/rollback', { body, revision: now });
 
 /**
- * Its way back holds only until somebody else changes something: their change is not to be lost.
- * @param {() => Promise<any>} run @param {string} done @param {number} former
+ * Runs a configuration change. Undo fails if there has been another change since, so that it is not lost.
+ * @param {() => Promise<any>} run @param {string} done @param {number} previous
  */
-export const changeConfig = (run, done, former) =>
+export const changeConfig = (run, done, previous) =>
   perform({
     run,
     done,
-    undo: former > 0 ? ({ revision }) => rollBack({ revision: former }, revision) : undefined,
-    undone: `The configuration is as in revision ${former} again.`,
+    undo: previous > 0 ? ({ revision }) => rollBack({ revision: previous }, revision) : undefined,
+    undone: `Rolled back to revision ${previous}.`,
   });
 
-/** Shows what it would do and asks. @param {number} revision @param {number} current */
-export async function goBack(revision, current) {
+/** Previews a rollback and runs it after confirmation. @param {number} revision @param {number} current */
+export async function confirmRollback(revision, current) {
   try {
     const { changed, diff, warnings } = await send('POST', '/v1/config/rollback?dryRun=true', {
       body: { revision, keep },
     });
-    const says = changed
-      ? 'This changes on all nodes, also what others changed since then. Renewed certificates and the states of backends stay as they are:'
-      : 'The configuration is the same as then.';
-    const title = `Go back to revision ${revision}?`;
-    const sure = await ask({ title, says: [says, diffView(diff, warnings)], confirm: 'Go back', danger: true });
-    if (sure === null) return;
-    await changeConfig(
-      () => rollBack({ revision, keep }, current),
-      `The configuration is as in revision ${revision} again.`,
-      current,
-    );
+    const intro = changed
+      ? 'This reverts all later changes on all nodes, including those made by others. Renewed certificates and backend states are kept:'
+      : 'The current configuration is the same as in that revision.';
+    const title = `Roll back to revision ${revision}?`;
+    const confirmed = await confirmDialog({
+      title,
+      paragraphs: [intro, diffView(diff, warnings)],
+      confirm: 'Roll back',
+      danger: true,
+    });
+    if (confirmed === null) return;
+    await changeConfig(() => rollBack({ revision, keep }, current), `Rolled back to revision ${revision}.`, current);
   } catch (error) {
     fail(error);
   }
 }
 
-/** @param {any} row of the history */
+/** @param {any} row a history entry */
 async function showRevision({ revision, summary, author }) {
   try {
     const { diff } = await get(`/v1/config/history/${revision}?consistency=local`);
@@ -55,8 +56,10 @@ async function showRevision({ revision, summary, author }) {
       'div',
       {},
       element('h2', { id: 'revision' }, `Revision ${revision}`),
-      element('p', {}, foreign(summary), element('small', {}, ` ${author}`)),
-      diff === null ? element('p', { class: 'hint' }, 'What it changed is no longer stored.') : diffView(diff),
+      element('p', {}, isolated(summary), element('small', {}, ` ${author}`)),
+      diff === null
+        ? element('p', { class: 'hint' }, 'The changes in this revision are no longer stored.')
+        : diffView(diff),
       element(
         'div',
         { class: 'buttons' },
@@ -69,8 +72,8 @@ async function showRevision({ revision, summary, author }) {
   }
 }
 
-/** @param {any} row @param {number} place 0: the present one @param {() => number} current */
-const revisionLine = (row, place, current) =>
+/** @param {any} row @param {number} index 0 for the current revision @param {() => number} current */
+const revisionLine = (row, index, current) =>
   element(
     'li',
     {},
@@ -78,23 +81,23 @@ const revisionLine = (row, place, current) =>
     element(
       'span',
       { class: 'text' },
-      foreign(row.summary),
+      isolated(row.summary),
       element('small', {}, ` ${row.author}, revision ${row.revision}`),
     ),
     button('Show', () => void showRevision(row), { class: 'plain' }),
-    place === 0
-      ? element('small', {}, 'now')
-      : button('Go back …', () => void goBack(row.revision, current()), { class: 'plain' }),
+    index === 0
+      ? element('small', {}, 'current')
+      : button('Roll back …', () => void confirmRollback(row.revision, current()), { class: 'plain' }),
   );
 
-/** @param {Element} list @param {() => number} current revision */
+/** @param {Element} list @param {() => number} current returns the current revision */
 export async function showRevisions(list, current) {
   try {
     const { items } = await get(`/v1/config/history?consistency=local&limit=${REVISIONS_COUNT}`);
-    const rows = items.map((/** @type {any} */ row, /** @type {number} */ place) => ({
+    const rows = items.map((/** @type {any} */ row, /** @type {number} */ index) => ({
       key: String(row.revision),
-      data: place === 0,
-      make: () => revisionLine(row, place, current),
+      data: index === 0,
+      make: () => revisionLine(row, index, current),
     }));
     show(list, rows);
   } catch (error) {

@@ -1,24 +1,24 @@
 // @ts-check
-/** Sticky sessions: which client stays with which backend, and giving it another one. */
-import { ask, fail, perform } from './actions.js';
-import { get, part, send } from './api.js';
+/** The Sessions page: list, find and remove sticky sessions. */
+import { confirmDialog, fail, perform } from './actions.js';
+import { get, encodePart, send } from './api.js';
 import { button, cell, element, show, table } from './dom.js';
-import { clock, foreign } from './words.js';
+import { clock, isolated } from './format.js';
 
 const PAGE_COUNT = 100;
 const NONE =
-  'No sessions. Pools have some where affinity is source-ip, header or cookie-learn. With affinity cookie, the clients keep them.';
+  'No sessions. Only pools with source-ip, header or cookie-learn affinity store sessions. With cookie affinity, the clients store them.';
 
 class SessionsPage {
   #pool = /** @type {HTMLSelectElement} */ (
     element('select', { 'aria-label': 'Pool', onchange: () => void this.#load() })
   );
   #key = /** @type {HTMLInputElement} */ (
-    element('input', { type: 'search', placeholder: 'Address, header or cookie', 'aria-label': 'Key of a session' })
+    element('input', { type: 'search', placeholder: 'Address, header or cookie', 'aria-label': 'Session key' })
   );
   #state = element('p', { class: 'hint', role: 'status' });
   #more = button('Show more', () => void this.#load(this.#cursor), { hidden: true });
-  #table = table('Sessions', ['Session', 'Pool', 'Backend', 'Until', 'Action']);
+  #table = table('Sessions', ['Session', 'Pool', 'Backend', 'Expires', 'Action']);
   /** @type {any[]} */
   #items = [];
   /** @type {string | null} */
@@ -46,7 +46,7 @@ class SessionsPage {
 
   /** @param {import('./feed.js').Data} data */
   update({ pools }) {
-    const names = ['', ...(pools?.items ?? []).map((/** @type {any} */ one) => one.name)];
+    const names = ['', ...(pools?.items ?? []).map((/** @type {any} */ item) => item.name)];
     const option = (/** @type {string} */ name) => element('option', { value: name }, name || 'All pools');
     show(
       this.#pool,
@@ -57,7 +57,7 @@ class SessionsPage {
   #draw() {
     show(
       this.#table.body,
-      this.#items.map((one) => ({ key: `${one.pool}/${one.key}`, data: one, make: () => this.#row(one) })),
+      this.#items.map((item) => ({ key: `${item.pool}/${item.key}`, data: item, make: () => this.#row(item) })),
     );
     this.#more.hidden = this.#cursor === null;
     this.#state.textContent = this.#items.length === 0 ? NONE : '';
@@ -68,10 +68,10 @@ class SessionsPage {
     return element(
       'tr',
       {},
-      element('td', { class: 'name' }, foreign(session.key)),
+      element('td', { class: 'name' }, isolated(session.key)),
       cell('Pool', {}, session.pool),
       cell('Backend', {}, session.backend),
-      cell('Until', { class: 'num' }, clock(session.expiresAt)),
+      cell('Expires', { class: 'num' }, clock(session.expiresAt)),
       cell(
         'Action',
         {},
@@ -83,7 +83,7 @@ class SessionsPage {
   /** @param {string | null} [from] */
   async #load(from = null) {
     const pool = this.#pool.value;
-    const query = `${pool === '' ? '' : `&pool=${part(pool)}`}${from === null ? '' : `&cursor=${part(from)}`}`;
+    const query = `${pool === '' ? '' : `&pool=${encodePart(pool)}`}${from === null ? '' : `&cursor=${encodePart(from)}`}`;
     try {
       const page = await get(`/v1/sessions?consistency=local&limit=${PAGE_COUNT}${query}`);
       this.#items = from === null ? page.items : [...this.#items, ...page.items];
@@ -99,7 +99,7 @@ class SessionsPage {
     if (key === '') return this.#load();
     if (!this.#hasPool()) return undefined;
     try {
-      this.#items = [await get(`/v1/sessions/${part(this.#pool.value)}/${part(key)}?consistency=local`)];
+      this.#items = [await get(`/v1/sessions/${encodePart(this.#pool.value)}/${encodePart(key)}?consistency=local`)];
       this.#cursor = null;
       return this.#draw();
     } catch (error) {
@@ -107,7 +107,7 @@ class SessionsPage {
     }
   }
 
-  /** A key belongs to one. */
+  /** Checks that a pool is selected, and asks for one if not. Session keys are scoped to a pool. */
   #hasPool() {
     if (this.#pool.value === '') this.#state.textContent = 'Choose a pool first.';
     return this.#pool.value !== '';
@@ -115,25 +115,29 @@ class SessionsPage {
 
   /** @param {any} session */
   async #remove({ pool, key, backend }) {
-    const says = [
-      `Its next request may go to another backend than ${backend}. What only that one knows of it, such as a cart, is lost to the client.`,
+    const paragraphs = [
+      `The client's next request may go to a backend other than ${backend}. It would lose any state stored only there, such as a shopping cart.`,
       'This cannot be undone.',
     ];
-    if ((await ask({ title: `Remove the session ${key}?`, says, confirm: 'Remove', danger: true })) === null) return;
-    const run = () => send('DELETE', `/v1/sessions/${part(pool)}/${part(key)}`);
+    if (
+      (await confirmDialog({ title: `Remove the session ${key}?`, paragraphs, confirm: 'Remove', danger: true })) ===
+      null
+    )
+      return;
+    const run = () => send('DELETE', `/v1/sessions/${encodePart(pool)}/${encodePart(key)}`);
     if (await perform({ run, done: 'The session was removed.' })) await this.#load();
   }
 
   async #removeAll() {
     if (!this.#hasPool()) return;
     const pool = this.#pool.value;
-    const says = [
-      `The next requests of all clients of pool ${pool} may go to other backends. Carts and logins that only one backend knows are lost to them.`,
+    const paragraphs = [
+      `All clients of pool ${pool} may move to other backends. They would lose any state stored on a single backend, such as shopping carts and logins.`,
       'This cannot be undone.',
     ];
     const title = `Remove all sessions of ${pool}?`;
-    if ((await ask({ title, says, confirm: 'Remove all', danger: true })) === null) return;
-    const run = () => send('DELETE', `/v1/sessions?pool=${part(pool)}`);
+    if ((await confirmDialog({ title, paragraphs, confirm: 'Remove all', danger: true })) === null) return;
+    const run = () => send('DELETE', `/v1/sessions?pool=${encodePart(pool)}`);
     if (await perform({ run, done: `The sessions of ${pool} were removed.` })) await this.#load();
   }
 }

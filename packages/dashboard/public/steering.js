@@ -1,9 +1,9 @@
 // @ts-check
-/** How clients find the nodes: virtual addresses, sessions with routers, DNS names. What is not configured is not shown. */
+/** The steering tables on the Overview page: virtual addresses, BGP sessions and DNS names. Empty tables are hidden. */
 import { cell, element, show, table } from './dom.js';
-import { badge, clock } from './words.js';
+import { badge, clock } from './format.js';
 
-/** Of the things that a name stands for: a pool can have thousands. */
+/** Maximum number of items to list. A DNS name for a pool can have thousands of backends. */
 const LISTED_COUNT = 8;
 
 /** @param {string} name */
@@ -15,9 +15,9 @@ export function listed(all) {
   return `${all.slice(0, LISTED_COUNT).join(', ')}${more}`;
 }
 
-/** @param {any} one of the virtual addresses */
+/** @param {any} entry a virtual address */
 function addressRow({ name, address, holders, since, movingTo, reason }) {
-  const held = holders.length === 0 ? 'nobody' : holders.join(', ');
+  const held = holders.length === 0 ? 'no node' : holders.join(', ');
   const tone = holders.length === 0 ? 'bad' : movingTo === null ? 'good' : 'warn';
   return {
     key: name,
@@ -30,34 +30,34 @@ function addressRow({ name, address, holders, since, movingTo, reason }) {
         cell('Address', { class: 'num' }, address),
         cell('Held by', {}, badge(tone, movingTo === null ? held : `${held} → ${movingTo}`)),
         cell('Since', { class: 'num' }, since === null ? '–' : clock(since)),
-        cell('Why', {}, reason),
+        cell('Reason', {}, reason),
       ),
   };
 }
 
 /** @param {any} node */
 function sessionRows({ id, bgp }) {
-  return bgp.map((/** @type {any} */ one) => ({
-    key: `${id} ${one.neighbor}`,
-    data: one,
+  return bgp.map((/** @type {any} */ session) => ({
+    key: `${id} ${session.neighbor}`,
+    data: session,
     make: () =>
       element(
         'tr',
-        { 'data-session': `${id} ${one.neighbor}` },
+        { 'data-session': `${id} ${session.neighbor}` },
         nameCell(id),
-        cell('Router', { class: 'num' }, `${one.neighbor}, AS ${one.asn}`),
+        cell('Router', { class: 'num' }, `${session.neighbor}, AS ${session.asn}`),
         cell(
           'State',
           {},
-          one.established ? badge(one.reason === '' ? 'good' : 'warn', 'established') : badge('bad', 'down'),
+          session.established ? badge(session.reason === '' ? 'good' : 'warn', 'established') : badge('bad', 'down'),
         ),
-        cell('Since', { class: 'num' }, clock(one.since)),
-        cell('Why', {}, one.reason),
+        cell('Since', { class: 'num' }, clock(session.since)),
+        cell('Reason', {}, session.reason),
       ),
   }));
 }
 
-/** @param {any} one of the DNS names */
+/** @param {any} entry a DNS name */
 function nameRow({ name, answers, missing }) {
   const tone = answers.length === 0 ? 'bad' : missing.length === 0 ? 'good' : 'warn';
   const [present, absent] = [listed(answers) || 'nothing', listed(missing) || '–'];
@@ -69,14 +69,14 @@ function nameRow({ name, answers, missing }) {
         'tr',
         { 'data-name': name },
         nameCell(name),
-        cell('Answers with', {}, badge(tone, present)),
-        cell('Without', {}, absent),
+        cell('Answers', {}, badge(tone, present)),
+        cell('Excluded', {}, absent),
       ),
   };
 }
 
 /** @param {any} node */
-function faultRows({ id, reasons }) {
+function problemRows({ id, reasons }) {
   return [...new Set(reasons)].map((reason) => ({
     key: `${id} ${reason}`,
     data: null,
@@ -84,13 +84,18 @@ function faultRows({ id, reasons }) {
   }));
 }
 
-/** @param {string} id @param {string} title @param {string[]} columns @param {(steering: any) => import('./dom.js').Item[]} rowsOf */
+/**
+ * @param {string} id
+ * @param {string} title
+ * @param {string[]} columns
+ * @param {(steering: any) => import('./dom.js').Item[]} rowsOf
+ */
 function section(id, title, columns, rowsOf) {
-  const { table: whole, body } = table(title, columns);
-  const root = element('section', { id, hidden: true }, element('h2', {}, title), whole);
+  const { table: tableElement, body } = table(title, columns);
+  const root = element('section', { id, hidden: true }, element('h2', {}, title), tableElement);
   return {
     root,
-    /** @param {any} steering undefined until the node has answered */
+    /** @param {any} steering undefined until the node has responded */
     update(steering) {
       const rows = steering === undefined ? [] : rowsOf(steering);
       root.hidden = rows.length === 0;
@@ -100,12 +105,12 @@ function section(id, title, columns, rowsOf) {
 }
 
 export const steeringSections = () => [
-  section('steering', 'Virtual addresses', ['Name', 'Address', 'Held by', 'Since', 'Why'], ({ addresses }) =>
+  section('steering', 'Virtual addresses', ['Name', 'Address', 'Held by', 'Since', 'Reason'], ({ addresses }) =>
     addresses.map(addressRow),
   ),
-  section('bgp', 'BGP sessions', ['Node', 'Router', 'State', 'Since', 'Why'], ({ nodes }) =>
+  section('bgp', 'BGP sessions', ['Node', 'Router', 'State', 'Since', 'Reason'], ({ nodes }) =>
     nodes.flatMap(sessionRows),
   ),
-  section('dns', 'DNS names', ['Name', 'Answers with', 'Without'], ({ dns }) => dns.map(nameRow)),
-  section('steering-faults', 'Problems of steering', ['Node', 'Problem'], ({ nodes }) => nodes.flatMap(faultRows)),
+  section('dns', 'DNS names', ['Name', 'Answers', 'Excluded'], ({ dns }) => dns.map(nameRow)),
+  section('steering-faults', 'Steering problems', ['Node', 'Problem'], ({ nodes }) => nodes.flatMap(problemRows)),
 ];

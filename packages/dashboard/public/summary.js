@@ -1,11 +1,11 @@
 // @ts-check
-/** The state of the cluster in one sentence, for whoever is woken by it: what is wrong, what it means, what to do. */
-import { count, duration, listed } from './words.js';
+/** Summarizes the state of the cluster for the status banner: what is wrong, what it means and what to do. */
+import { count, duration, listed } from './format.js';
 
-/** More lines than this would push everything else off the screen; the page of the backends has them all. */
+/** Limits the height of the banner. The Backends page has the full list. */
 const BACKENDS_NAMED_COUNT = 5;
 const NODES_NAMED_COUNT = 5;
-/** So many are seen at once. */
+/** Clusters up to this size fit on the screen, so their nodes keep a fixed order. */
 const NODES_KEPT_COUNT = 8;
 
 /** @typedef {{ tone: 'good' | 'warn' | 'bad', title: string, details: string[] }} Summary */
@@ -13,11 +13,11 @@ const NODES_KEPT_COUNT = 8;
 /** @param {string[]} names */
 const are = (names) => (names.length === 1 ? 'is' : 'are');
 
-/** @param {any} one of `GET /v1/health` */
+/** @param {any} item an item of `GET /v1/health` */
 export const isDown = ({ verdict, avoidedHere }) => (verdict !== 'up' && verdict !== 'unknown') || avoidedHere;
 
-/** @param {any} member @returns {[import('./words.js').Tone, string]} */
-export function standing(member) {
+/** @param {any} member @returns {[import('./format.js').Tone, string]} */
+export function nodeStatus(member) {
   if (!member.alive) return ['bad', 'down'];
   if (member.drain?.fence) return ['warn', member.drain.fence.healing ? 'healing' : 'fenced'];
   if (member.drain !== null) return ['warn', member.drain.phase === 'drained' ? 'drained' : 'draining'];
@@ -27,10 +27,10 @@ export function standing(member) {
 
 const TONES = ['bad', 'warn', 'good'];
 
-/** Of many nodes those first that need somebody; of a few each keeps its place. @param {any[]} members @returns {any[]} */
-export function needyFirst(members) {
+/** In large clusters, sorts nodes that need attention first. @param {any[]} members @returns {any[]} */
+export function unhealthyFirst(members) {
   if (members.length <= NODES_KEPT_COUNT) return members;
-  const rank = (/** @type {any} */ member) => TONES.indexOf(standing(member)[0]);
+  const rank = (/** @type {any} */ member) => TONES.indexOf(nodeStatus(member)[0]);
   return members.toSorted((a, b) => rank(a) - rank(b) || a.id.localeCompare(b.id, 'en', { numeric: true }));
 }
 
@@ -41,15 +41,15 @@ const named = (names) => (names.length <= NODES_NAMED_COUNT ? listed(names) : co
 export function summary(status, members, health) {
   const gone = members.filter(({ alive }) => !alive).map(({ id }) => id);
   const down = health.filter(isDown);
-  const troubles = [...nodeTroubles(members), ...backendTroubles(down, health), ...status.warnings];
+  const problems = [...nodeProblems(members), ...backendProblems(down, health), ...status.warnings];
   if (!status.quorum) {
     return {
       tone: 'bad',
       title: `No quorum${gone.length === 0 ? '' : `: ${status.node.id} cannot reach ${named(gone)}`}`,
       details: [
-        `Traffic continues with the state of ${duration(status.staleMs ?? 0)} ago. This node avoids backends that it cannot reach.`,
-        'Changes are refused until a majority is available again. Start the missing nodes or repair the network; the rest is automatic.',
-        ...backendTroubles(down, health),
+        `Traffic continues with the state from ${duration(status.staleMs ?? 0)} ago. This node avoids backends that it cannot reach.`,
+        'Changes are refused until a majority is available again. Start the missing nodes or repair the network, and the cluster recovers automatically.',
+        ...backendProblems(down, health),
         ...status.warnings,
       ],
     };
@@ -59,17 +59,17 @@ export function summary(status, members, health) {
       tone: 'warn',
       title: `${named(gone)} ${are(gone)} down`,
       details: [
-        `The other nodes handle the traffic. Start ${named(gone)} again. If the machine is lost, remove the node on the page Nodes.`,
-        ...troubles,
+        `The other nodes handle the traffic. Start ${named(gone)} again. If the machine is lost, remove the node on the Nodes page.`,
+        ...problems,
       ],
     };
   if (status.revision === 0)
     return {
       tone: 'warn',
       title: 'No configuration yet',
-      details: ['The nodes are running and wait for their first listener and pool.'],
+      details: ['The nodes are running and waiting for their first listener and pool.'],
     };
-  if (troubles.length > 0) return { tone: 'warn', title: 'Needs attention', details: troubles };
+  if (problems.length > 0) return { tone: 'warn', title: 'Needs attention', details: problems };
   const ready = members.filter(({ ready: isReady }) => isReady).length;
   return {
     tone: 'good',
@@ -79,7 +79,7 @@ export function summary(status, members, health) {
 }
 
 /** @param {any[]} members @returns {string[]} */
-function nodeTroubles(members) {
+function nodeProblems(members) {
   const troubled = members.filter(({ alive, ready, witness }) => alive && !ready && !witness);
   const unnamed = troubled.length - NODES_NAMED_COUNT;
   return [
@@ -89,16 +89,16 @@ function nodeTroubles(members) {
         drain === null || drain.fence
           ? `${id} is not ready: ${drain === null ? reasons.join('; ') : drain.reason}`
           : drain.phase === 'drained'
-            ? `${id} is out of service (drained). Return it on the page Nodes.`
-            : `${id} is being drained. The page Nodes shows what is left.`,
+            ? `${id} is out of service (drained). Return it to service on the Nodes page.`
+            : `${id} is being drained. The Nodes page shows the progress.`,
       ),
     ...(unnamed > 0 ? [`… and ${count(unnamed, 'more node')} not in service`] : []),
   ];
 }
 
 /** @param {any[]} down @param {any[]} health @returns {string[]} */
-function backendTroubles(down, health) {
-  const alive = new Set(health.filter((one) => !isDown(one)).map(({ pool }) => pool));
+function backendProblems(down, health) {
+  const alive = new Set(health.filter((item) => !isDown(item)).map(({ pool }) => pool));
   const dead = [...new Set(down.map(({ pool }) => pool))].filter((pool) => !alive.has(pool));
   const others = down.filter(({ pool }) => alive.has(pool));
   const unnamed = others.length - BACKENDS_NAMED_COUNT;

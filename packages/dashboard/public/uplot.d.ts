@@ -1,2 +1,2 @@
-/** `/uplot.js` comes out of the npm package: see src/uplot.ts. */
+/** Types for `/uplot.js`, which src/uplot.ts serves from the npm package. */
 export { default } from 'uplot';

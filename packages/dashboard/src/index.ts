@@ -1,10 +1,10 @@
-/** The dashboard's files, read once: a static page that is a client of the API like any other. Served at `/`. */
+/** Loads the dashboard's static files, which the API server serves at `/`. The dashboard is an ordinary API client. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { extname } from 'node:path';
 import { uplotFiles } from './uplot.ts';
 
 export interface DashboardFile {
-  /** Where it is served, e.g. `/app.js`. */
+  /** The URL path, e.g. `/app.js`. */
   readonly path: string;
   readonly type: string;
   readonly body: string;
@@ -18,7 +18,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 };
 
-/** Everything in `public`: a new file needs no mention here. */
+/** Returns all files in `public` that have a known content type, plus the chart library. */
 export function dashboardFiles(): readonly DashboardFile[] {
   const own = readdirSync(PUBLIC).flatMap((file) => {
     const type = TYPES[extname(file)];

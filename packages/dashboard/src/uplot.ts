@@ -1,4 +1,4 @@
-/** The library that draws the charts, as it comes from npm: served beside our own files, without a step that builds anything. */
+/** Serves the uPlot chart library straight from its npm package, without a build step. */
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 
@@ -8,7 +8,7 @@ export function uplotFiles(): readonly { readonly path: string; readonly type: s
   const script = readFileSync(require.resolve('uplot/dist/uPlot.iife.min.js'), 'utf8');
   const style = readFileSync(require.resolve('uplot/dist/uPlot.min.css'), 'utf8');
   return [
-    // The small one is a script that leaves a variable; a module has to export it.
+    // The minified build is a classic script that defines a variable, so append an export to make it a module.
     { path: '/uplot.js', type: 'text/javascript; charset=utf-8', body: `${script}\nexport default uPlot;\n` },
     { path: '/uplot.css', type: 'text/css; charset=utf-8', body: style },
   ];

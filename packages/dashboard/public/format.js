@@ -1,5 +1,5 @@
 // @ts-check
-/** Numbers, times and states in words. Colour never stands alone: every state has a sign and a word. */
+/** Formats numbers, times and states. Every state has a symbol and a word, so that color is never the only cue. */
 import { element } from './dom.js';
 
 const SECOND_MS = 1000;
@@ -7,18 +7,19 @@ const MINUTE_S = 60;
 const HOUR_S = 3600;
 const DAY_S = 86_400;
 
-/** @param {number} count @param {string} one @param {string} [many] */
-export const count = (count, one, many = `${one}s`) => `${count.toLocaleString('en')} ${count === 1 ? one : many}`;
+/** @param {number} count @param {string} singular @param {string} [plural] */
+export const count = (count, singular, plural = `${singular}s`) =>
+  `${count.toLocaleString('en')} ${count === 1 ? singular : plural}`;
 
-/** Of a thousand, each has a tenth of a percent. @param {number} ratio */
+/** Formats a ratio, with one decimal below 10% so that small shares stay visible. @param {number} ratio */
 export const percent = (ratio) => `${(ratio * 100).toFixed(ratio > 0 && ratio < 0.1 ? 1 : 0)} %`;
 
 /** @param {readonly string[]} names */
 export const listed = (names) =>
   names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 
-/** The first few of them. @param {readonly string[]} names @param {number} [most] */
-export const some = (names, most = 4) =>
+/** Lists the first few names and counts the rest. @param {readonly string[]} names @param {number} [most] */
+export const abbreviated = (names, most = 4) =>
   names.length <= most ? listed(names) : `${names.slice(0, most).join(', ')} and ${names.length - most} more`;
 
 /** @param {number} ms */
@@ -30,7 +31,7 @@ export function duration(ms) {
   return `${Math.floor(seconds / DAY_S)} d ${Math.floor((seconds % DAY_S) / HOUR_S)} h`;
 }
 
-/** Today without the date. @param {number} ms */
+/** Formats a time, with the date only if it is not today. @param {number} ms */
 export function clock(ms) {
   const at = new Date(ms);
   const time = at.toLocaleTimeString('en-GB');
@@ -51,5 +52,5 @@ export function badge(tone, word, title) {
   return element('span', { class: `badge ${tone}`, title }, sign, word);
 }
 
-/** What was written by others stands apart: signs that turn its order round must not reach beyond it. @param {string} text */
-export const foreign = (text) => element('bdi', {}, text);
+/** Isolates untrusted text, so that bidi control characters cannot affect its surroundings. @param {string} text */
+export const isolated = (text) => element('bdi', {}, text);
