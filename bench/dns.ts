@@ -1,44 +1,45 @@
 /**
- * Compares DNS answers of one node with gdnsd: queries per second over UDP, CPU time per query, and the ratio. Both have the same three
- * weighted addresses and check nothing.
+ * Compares one node's DNS server with gdnsd: UDP queries per second and CPU time per query. Both serve the same three
+ * weighted addresses, without health checks.
  *
  *   ./scripts/with-node node bench/dns.ts [--rounds 3] [--seconds 4]
  *
- * The server has core 0, dnsperf has core 1. Needs dnsperf, gdnsd and ports 5301, 5302, 17420 and 17520 of 127.0.0.1.
+ * The server runs on core 0 and dnsperf on core 1. Needs dnsperf, gdnsd and ports 5301, 5302, 17420 and 17520 of
+ * 127.0.0.1.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { type Contestant, cpuUs, generate, LAUNCHER, median, Scene } from './harness/beside.ts';
+import { type Contestant, cpuUs, generate, LAUNCHER, median, Testbed } from './harness/testbed.ts';
 
 const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '3' }, seconds: { type: 'string', default: '4' } },
 });
 const ZONE = 'lb.example.com';
 const ADDRESSES = ['192.0.2.1', '192.0.2.2', '192.0.2.3'];
-/** Of each kind as many as resolvers ask: hits, missing types, missing names. */
+/** A realistic query mix: mostly hits, plus a missing type and a missing name. */
 const QUERIES = [`www.${ZONE} A`, `www.${ZONE} A`, `www.${ZONE} A`, `www.${ZONE} AAAA`, `nobody.${ZONE} A`];
 const WARM_UP_SECONDS = 2;
 
-function gdnsd(scene: Scene): Contestant {
+function gdnsd(testbed: Testbed): Contestant {
   const port = 5301;
-  const folder = join(scene.folder, 'gdnsd');
+  const folder = join(testbed.folder, 'gdnsd');
   mkdirSync(join(folder, 'zones'), { recursive: true });
   const backends = ADDRESSES.map((address, at) => `b${at} => [ ${address}, 1 ]`).join('\n');
-  scene.file(
+  testbed.file(
     'gdnsd/config',
     `options => { listen => 127.0.0.1, dns_port => ${port}, udp_threads => 1, tcp_threads => 1,
       run_dir => ${folder}/run, state_dir => ${folder}/state }
     plugins => { weighted => { multi => true, www => { ${backends} } } }`,
   );
-  scene.file(
+  testbed.file(
     `gdnsd/zones/${ZONE}`,
     `@ 300 SOA ns1 hostmaster 1 3600 600 86400 10\n@ 300 NS ns1\nns1 300 A 192.0.2.1\nwww 10 DYNA weighted!www\n`,
   );
   return { name: 'gdnsd', port, command: `gdnsd -c ${folder} start 2>/dev/null` };
 }
 
-function flotilla(scene: Scene): Contestant {
+function flotilla(testbed: Testbed): Contestant {
   const port = 5302;
   const records = [{ name: 'www', pool: 'api' }];
   const backends = ADDRESSES.map((address, at) => ({ id: `b${at}`, address: `${address}:80` }));
@@ -48,23 +49,23 @@ function flotilla(scene: Scene): Contestant {
   };
   const settings = [
     '--node-id n1 --api-listen 127.0.0.1:17420 --raft-listen 127.0.0.1:17520 --bind-address 127.0.0.1 --log-level error',
-    `--data-dir ${join(scene.folder, 'n1')} --initial-config ${scene.file('cluster.json', JSON.stringify(document))}`,
+    `--data-dir ${join(testbed.folder, 'n1')} --initial-config ${testbed.file('cluster.json', JSON.stringify(document))}`,
   ];
   return { name: 'flotilla', port, command: `${LAUNCHER} node ${settings.join(' ')}` };
 }
 
-/** Queries answered, by dnsperf: as many as the server takes. */
+/** Runs dnsperf at the maximum rate and returns the number and rate of answered queries. */
 function load(port: number, seconds: number): { readonly queries: number; readonly perSecond: number } {
   const text = generate('dnsperf', ['-s', '127.0.0.1', '-p', String(port), '-d', file, '-l', String(seconds)]);
   const queries = Number(/Queries completed:\s+(\d+)/.exec(text)?.[1]);
   const codes = /Response codes:\s+(.*)/.exec(text)?.[1] ?? '';
-  if (!/NOERROR .* NXDOMAIN/.test(codes)) throw new Error(`other answers than expected: ${text}`);
+  if (!/NOERROR .* NXDOMAIN/.test(codes)) throw new Error(`unexpected response codes: ${text}`);
   return { queries, perSecond: Number(/Queries per second:\s+([\d.]+)/.exec(text)?.[1]) };
 }
 
-const scene = new Scene();
-const file = scene.file('queries', `${QUERIES.join('\n')}\n`);
-const results = [gdnsd(scene), flotilla(scene)].map((contestant) => ({
+const testbed = new Testbed();
+const file = testbed.file('queries', `${QUERIES.join('\n')}\n`);
+const results = [gdnsd(testbed), flotilla(testbed)].map((contestant) => ({
   contestant,
   perSecond: [] as number[],
   usPerQuery: [] as number[],
@@ -72,7 +73,7 @@ const results = [gdnsd(scene), flotilla(scene)].map((contestant) => ({
 try {
   for (let round = 0; round < Number(values.rounds); round++)
     for (const { contestant, perSecond, usPerQuery } of results)
-      await scene.during(contestant, '0', async (pid) => {
+      await testbed.during(contestant, '0', async (pid) => {
         load(contestant.port, WARM_UP_SECONDS);
         const before = cpuUs(pid);
         const measured = load(contestant.port, Number(values.seconds));
@@ -81,7 +82,7 @@ try {
         await Promise.resolve();
       });
 } finally {
-  await scene.close();
+  await testbed.close();
 }
 const [reference] = results;
 for (const { contestant, perSecond, usPerQuery } of results) {

@@ -1,24 +1,24 @@
 /**
- * Compares handwritten encodings with MessagePack: the same values by hand and by msgpackr, in turn, in one run.
+ * Compares the handwritten encodings with MessagePack (msgpackr) on the same values.
  *
  *   ./scripts/with-node node bench/encoding.ts [--rounds 15]
  *
- * Printed: CPU time of this thread per value, written and read, the median of all rounds; and how many times as long msgpackr takes. The
- * last lines compare msgpackr with the JSON text that a cluster below feature level 4 writes.
+ * Prints the median thread CPU time to write and read each value, and msgpackr's time relative to the handwritten
+ * code. The second table compares msgpackr with the JSON that a cluster below feature level 4 writes.
  */
 import { parseArgs } from 'node:util';
 import { type Command, decodeCommand, encodeCommand, featureLevel } from '@flotilla/controlplane/state';
 import type { Entry } from '@flotilla/raft';
 import { ByteWriter, type Message, messageTag, readMessage, writeMessage } from '@flotilla/raft/internals';
 import { pack, unpack } from '@flotilla/shared/packed';
-import { median } from './harness/beside.ts';
+import { median } from './harness/testbed.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '15' } } });
 const ROUNDS = Number(values.rounds);
-/** Long enough for the clock of a thread's CPU time. */
+/** Long enough for the resolution of the thread CPU clock. */
 const ROUND_MS = 20;
 
-/** One value in two forms. `count`: of what the time is told for. */
+/** One value in two encodings. Times are divided by `count`, the number of items in the value. */
 interface Case {
   readonly what: string;
   readonly count: number;
@@ -36,7 +36,7 @@ const entry = (index: number): Entry => ({
   data: Buffer.alloc(75, index),
 });
 
-/** By msgpackr as everything else is written and read: strictly, by `shared/packed`. Names of fields are left out. */
+/** Decodes an array with the same strict msgpackr wrapper that production uses (`shared/packed`). */
 function unpacked(bytes: Uint8Array): readonly unknown[] {
   const value = unpack(bytes, 4);
   if (!value.ok || !Array.isArray(value.value)) throw new TypeError('not a list');
@@ -50,17 +50,17 @@ function integer(value: unknown): number {
 
 function integer32(value: unknown): number {
   if (typeof value === 'number' && (value | 0) === value) return value;
-  throw new TypeError('not a word');
+  throw new TypeError('not a 32-bit integer');
 }
 
 function text(value: unknown): string {
   if (typeof value === 'string') return value;
-  throw new TypeError('not a text');
+  throw new TypeError('not a string');
 }
 
 const writer = new ByteWriter(65_536);
 
-function ofMessage(value: Message): Case['hand'] {
+function messageCodec(value: Message): Case['hand'] {
   const tag = messageTag(value);
   return {
     write: () => {
@@ -81,19 +81,19 @@ const append: Extract<Message, { readonly type: 'append' }> = {
   entries: Array.from({ length: 64 }, (_, at) => entry(100 + at)),
 };
 
-/** The heads of all entries are one value. Behind it stands their data, which is packed already. */
+/** Packs all entry headers as one value, followed by the entry data, which is already encoded. */
 function packAppend(): Uint8Array {
   const { term, prevIndex, prevTerm, commit, entries } = append;
-  const heads = entries.map((one) => [
-    one.index,
-    one.term,
-    one.kind,
-    one.stampMs,
-    one.origin,
-    one.seq,
-    one.data.length,
+  const headers = entries.map((item) => [
+    item.index,
+    item.term,
+    item.kind,
+    item.stampMs,
+    item.origin,
+    item.seq,
+    item.data.length,
   ]);
-  const packed = pack([term, prevIndex, prevTerm, commit, heads]) ?? new Uint8Array();
+  const packed = pack([term, prevIndex, prevTerm, commit, headers]) ?? new Uint8Array();
   writer.length = 0;
   writer.bytes(packed);
   for (const { data } of entries) writer.raw(data);
@@ -103,18 +103,18 @@ function packAppend(): Uint8Array {
 function unpackAppend(bytes: Uint8Array): typeof append {
   const buffer = bytes as Buffer;
   let at = 4 + buffer.readUInt32BE(0);
-  const [term, prevIndex, prevTerm, commit, heads] = unpacked(buffer.subarray(4, at));
-  const entries = (heads as readonly (readonly unknown[])[]).map((head): Entry => {
+  const [term, prevIndex, prevTerm, commit, headers] = unpacked(buffer.subarray(4, at));
+  const entries = (headers as readonly (readonly unknown[])[]).map((header): Entry => {
     const first = at;
-    at += integer(head[6]);
+    at += integer(header[6]);
     return {
-      // Not the order of the reader by hand: objects of one shape that two of them make are slow to make for both.
-      term: integer(head[1]),
-      index: integer(head[0]),
-      kind: integer(head[2]) as Entry['kind'],
-      stampMs: integer(head[3]),
-      origin: text(head[4]),
-      seq: integer(head[5]),
+      // Use a different field order than the handwritten reader. Sharing an object shape would slow down both.
+      term: integer(header[1]),
+      index: integer(header[0]),
+      kind: integer(header[2]) as Entry['kind'],
+      stampMs: integer(header[3]),
+      origin: text(header[4]),
+      seq: integer(header[5]),
       data: buffer.subarray(first, at),
     };
   });
@@ -128,7 +128,7 @@ function unpackAppend(bytes: Uint8Array): typeof append {
   };
 }
 
-const answer: Extract<Message, { readonly type: 'append-response' }> = {
+const appendResponse: Extract<Message, { readonly type: 'append-response' }> = {
   type: 'append-response',
   term: 7,
   rejected: false,
@@ -139,12 +139,12 @@ const answer: Extract<Message, { readonly type: 'append-response' }> = {
   digest: '',
 };
 
-function packAnswer(): Uint8Array {
-  const { term, rejected, index, hintIndex, hintTerm, digestIndex, digest } = answer;
+function packResponse(): Uint8Array {
+  const { term, rejected, index, hintIndex, hintTerm, digestIndex, digest } = appendResponse;
   return pack([term, rejected, index, hintIndex, hintTerm, digestIndex, digest]) ?? new Uint8Array();
 }
 
-function unpackAnswer(bytes: Uint8Array): typeof answer {
+function unpackResponse(bytes: Uint8Array): typeof appendResponse {
   const list = unpacked(bytes);
   return {
     type: 'append-response',
@@ -172,7 +172,7 @@ const weight = {
   author: 'admin',
   source: '127.0.0.1',
 } as const;
-/** Fields in another order: the reader by hand leaves them to msgpackr, scan and schema. */
+/** A different field order makes the handwritten reader fall back to msgpackr and schema validation. */
 const { author, source, ...rest } = weight;
 const anyOrder = { author, source, ...rest } as const;
 const observe: Command = {
@@ -195,23 +195,23 @@ const row = [
   { pool: 'api', config: { id: 'b1', address: '10.0.0.1:80', weight: 100, tags: {} }, slot: 7, enabledSinceMs: 1.7e12 },
 ];
 
-const command = (one: Command, level: number) => ({
-  write: () => encodeCommand(one, level),
+const command = (item: Command, level: number) => ({
+  write: () => encodeCommand(item, level),
   read: (bytes: Uint8Array) => decodeCommand(bytes),
 });
 
 const handwritten: readonly Case[] = [
   {
-    what: 'entries with their heads, 64 in a message',
+    what: 'append request with 64 entries',
     count: 64,
-    hand: ofMessage(append),
+    hand: messageCodec(append),
     packed: { write: packAppend, read: unpackAppend },
   },
   {
-    what: 'an answer to entries',
+    what: 'append response',
     count: 1,
-    hand: ofMessage(answer),
-    packed: { write: packAnswer, read: unpackAnswer },
+    hand: messageCodec(appendResponse),
+    packed: { write: packResponse, read: unpackResponse },
   },
   {
     what: 'pins, 1,024 in a command',
@@ -223,14 +223,14 @@ const handwritten: readonly Case[] = [
     },
   },
   {
-    what: 'a weight: bytes of msgpackr, read by hand',
+    what: 'weight change (MessagePack, handwritten reader)',
     count: 1,
     hand: command(weight, featureLevel),
     packed: command(anyOrder, featureLevel),
   },
 ];
 
-/** JSON text stands where the others have what is written by hand. */
+/** In these cases, `hand` is the older JSON encoding. */
 const before: readonly Case[] = [
   {
     what: 'observations, 10 in a command',
@@ -254,7 +254,7 @@ function cpuUs(): number {
   return user + system;
 }
 
-/** Microseconds per call. */
+/** Returns the CPU time per call in microseconds. */
 function timed(run: () => unknown, calls: number): number {
   const startUs = cpuUs();
   for (let call = 0; call < calls; call++) run();
@@ -284,5 +284,5 @@ function compare({ what, count, hand, packed }: Case, other: string): Record<str
   };
 }
 
-console.table(handwritten.map((one) => compare(one, 'by hand')));
-console.table(before.map((one) => compare(one, 'JSON')));
+console.table(handwritten.map((item) => compare(item, 'by hand')));
+console.table(before.map((item) => compare(item, 'JSON')));

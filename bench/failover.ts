@@ -1,14 +1,15 @@
 /**
  * Measures how long a cluster takes to start, and how long writes are interrupted when the leader is killed, paused or
- * replaced. Prints one table; the exit code is 1 where a handover failed a write.
+ * replaced. Exits with 1 if a write failed during a leadership transfer.
  *
  *   ./scripts/with-node node bench/failover.ts [--kills 50] [--stops 10] [--transfers 20] [--starts 5]
  *
- * One start: from `flotilla demo` (what `npm start` runs, dependencies installed) to three nodes that answer GET /ready with
- * 200. One failover: SIGKILL of the leader to the first write that another node acknowledges; a client asks
- * again every 5 ms at most. The killed node is started again and ready before the next round. SIGSTOP is the same without an
- * end: no connection is reset, silence is all that tells. One transfer: the answer of POST /v1/leader/transfer, while a writer
- * through each node writes without pause; `writes held up` is their slowest write meanwhile.
+ * - Start: from `flotilla demo` until all three nodes return 200 for GET /ready.
+ * - Failover: from SIGKILL of the leader until another node acknowledges a write, retried every 5 ms. The killed node
+ *   is restarted and ready before the next round.
+ * - Pause: the same with SIGSTOP. No connection is reset, so only a timeout reveals the failure.
+ * - Transfer: the duration of POST /v1/leader/transfer while a client writes continuously through each node.
+ *   `writes held up` is the slowest of those writes.
  */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -42,12 +43,12 @@ const PATCH = '/v1/pools/api/backends/b1?wait=commit';
 
 async function write(number: number, weight: number): Promise<boolean> {
   const headers = { 'content-type': 'application/json', connection: 'close' };
-  const answer = await fetch(api(number) + PATCH, { method: 'PATCH', headers, body: JSON.stringify({ weight }) });
-  await answer.arrayBuffer();
-  return answer.status === 200;
+  const response = await fetch(api(number) + PATCH, { method: 'PATCH', headers, body: JSON.stringify({ weight }) });
+  await response.arrayBuffer();
+  return response.status === 200;
 }
 
-/** Asks one of the others until it accepts a write; answers how long that took. */
+/** Retries a write on another node until it succeeds, and returns the elapsed time. */
 async function untilAccepted(leader: number, round: number): Promise<number> {
   const startedMs = performance.now();
   const others = NUMBERS.filter((number) => number !== leader);
@@ -61,7 +62,7 @@ async function untilAccepted(leader: number, round: number): Promise<number> {
 const readyAgain = (): Promise<unknown> =>
   waitFor('all nodes to be ready', () => allReady().catch(() => false), { timeoutMs: 60_000, everyMs: 25 });
 
-/** Kills the leader and answers how long writes through the others were not accepted. */
+/** Kills the leader and returns how long writes were unavailable. */
 async function killed(data: string, round: number): Promise<number> {
   const leader = await leaderNumber();
   process.kill(pidOf({ data }, leader), 'SIGKILL');
@@ -84,7 +85,7 @@ async function stopped(data: string, round: number): Promise<number> {
   }
 }
 
-/** Writes through one node without pause; `failed` counts what was not acknowledged. */
+/** Writes continuously through one node. `failed` counts unacknowledged writes. */
 class SteadyWriter {
   slowestMs = 0;
   failed = 0;
@@ -117,7 +118,7 @@ async function transferred(): Promise<{ tookMs: number; heldMs: number; failed: 
   const writers = NUMBERS.map((number) => new SteadyWriter(number));
   await sleep(200);
   const startedMs = performance.now();
-  const answer = await fetch(`${api(leader)}/v1/leader/transfer`, {
+  const response = await fetch(`${api(leader)}/v1/leader/transfer`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: '{}',
@@ -125,7 +126,7 @@ async function transferred(): Promise<{ tookMs: number; heldMs: number; failed: 
   const tookMs = performance.now() - startedMs;
   await sleep(200);
   await Promise.all(writers.map((writer) => writer.stop()));
-  if (answer.status !== 200) throw new Error(`transfer: status ${answer.status} ${await answer.text()}`);
+  if (response.status !== 200) throw new Error(`transfer: status ${response.status} ${await response.text()}`);
   const heldMs = Math.max(...writers.map(({ slowestMs }) => slowestMs));
   return { tookMs, heldMs, failed: writers.reduce((sum, { failed }) => sum + failed, 0) };
 }
@@ -153,7 +154,7 @@ for (let round = 0; round < Number(values.starts); round += 1) {
   try {
     if (round < Number(values.starts) - 1) continue;
     table['leader killed to next accepted write'] = row(await repeated(Number(values.kills), (at) => killed(data, at)));
-    table['leader stopped (SIGSTOP) to the same'] = row(
+    table['leader stopped (SIGSTOP) to next accepted write'] = row(
       await repeated(Number(values.stops), (at) => stopped(data, at)),
     );
     const transfers = await repeated(Number(values.transfers), () => transferred());
@@ -166,5 +167,5 @@ for (let round = 0; round < Number(values.starts); round += 1) {
   }
 }
 console.table({ 'start to three ready nodes': row(starts), ...table });
-console.log(`writes that a transfer failed: ${failedWrites}`);
+console.log(`writes that failed during a transfer: ${failedWrites}`);
 process.exitCode = failedWrites === 0 ? 0 : 1;

@@ -1,10 +1,11 @@
 /**
- * Measures what the first connections to a node cost that has just said that it is ready, and when it said so.
+ * Measures how long a node takes to become ready, and the CPU cost of its first requests.
  *
  *   ./scripts/with-node node bench/fresh-node.ts [--rounds 5] [--beside CLONE]
  *
- * CPU time of the whole node per request, thousand by thousand: a new connection for each, and over TLS one for every 25. `--beside`
- * compares with another clone, in turns. Needs nginx, openssl and ports 8110, 8210, 8310, 9001-9013, 17410, 17510.
+ * Prints the node's CPU time per request for each batch of 1,000. Each request uses a new connection, or every 25th
+ * with TLS. `--beside` alternates with another clone for comparison.
+ * Needs nginx, openssl and ports 8110, 8210, 8310, 9001-9013, 17410, 17510.
  */
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -13,7 +14,7 @@ import { resolve } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
-import { cpuUs, median, Scene } from './harness/beside.ts';
+import { cpuUs, median, Testbed } from './harness/testbed.ts';
 
 const { values } = parseArgs({ options: { rounds: { type: 'string', default: '5' }, beside: { type: 'string' } } });
 const PORT = 8110;
@@ -44,11 +45,11 @@ const LOADS: Readonly<Record<string, Load>> = {
 async function visit({ perConnection, open }: Load): Promise<void> {
   const socket = await open();
   let left = perConnection;
-  const ask = (): void => {
+  const sendNext = (): void => {
     if (left-- > 0) socket.write(`GET / HTTP/1.1\r\nHost: a\r\n${left === 0 ? 'Connection: close\r\n' : ''}\r\n`);
   };
-  socket.on('data', ask);
-  ask();
+  socket.on('data', sendNext);
+  sendNext();
   await once(socket, 'close');
 }
 
@@ -61,13 +62,13 @@ async function thousand(load: Load): Promise<void> {
 }
 
 const clones = [resolve(import.meta.dirname, '..'), ...(values.beside === undefined ? [] : [resolve(values.beside)])];
-const scene = new Scene();
+const testbed = new Testbed();
 const results = new Map<string, number[][]>();
 
 async function measure(name: string, load: Load, clone: string): Promise<void> {
   const startedMs = performance.now();
   const contestant = { name: 'flotilla', port: PORT, command: `${clone}/bench/single-node.sh` };
-  await scene.during(contestant, '0', async (pid) => {
+  await testbed.during(contestant, '0', async (pid) => {
     await waitFor('the node to be ready', async () => (await fetch(READY)).ok, { everyMs: 10 });
     const row = [performance.now() - startedMs];
     for (let count = 0; count < THOUSANDS; count += 1) {
@@ -81,11 +82,11 @@ async function measure(name: string, load: Load, clone: string): Promise<void> {
 }
 
 try {
-  await scene.startOrigin();
+  await testbed.startOrigin();
   for (let round = 0; round < Number(values.rounds); round += 1)
     for (const [name, load] of Object.entries(LOADS)) for (const clone of clones) await measure(name, load, clone);
 } finally {
-  await scene.close();
+  await testbed.close();
 }
 const table: Record<string, Record<string, string>> = {};
 for (const [key, rows] of results) {

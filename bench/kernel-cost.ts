@@ -1,10 +1,11 @@
 /**
- * Processor time per request of the kernel engine beside HAProxy, IPVS and our own proxy, on machines of their own (network namespaces).
+ * Compares the CPU time per request of the kernel engine with HAProxy, IPVS and the proxy engine.
  *
  *   ./scripts/with-node node bench/kernel-cost.ts [--seconds 1] [--rounds 60]
  *
- * The cost is that of the whole machine, since packets that pass through belong to no process, less what the same requests take without a
- * balancer. Needs root, nginx, wrk and haproxy, and for IPVS ipvsadm and its kernel module: `scripts/with-kernel` can provide that.
+ * Each machine is a network namespace. Forwarded packets belong to no process, so the cost is the CPU time of the
+ * whole host minus that of the same requests without a balancer. Needs root, nginx, wrk and haproxy. IPVS also needs
+ * ipvsadm and its kernel module, which `scripts/with-kernel` can provide.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,15 +16,15 @@ import { parseArgs } from 'node:util';
 import { type Machine, run } from '../test/harness/lan.ts';
 import { flotilla } from '../test/harness/process.ts';
 import { SteeredCluster } from '../test/harness/steered-cluster.ts';
-import { median } from './harness/beside.ts';
+import { median } from './harness/testbed.ts';
 
 const VIRTUAL = '10.77.0.100';
-/** Of IPVS. */
-const OTHER = '10.77.0.110';
+/** The virtual address used by IPVS. */
+const IPVS_ADDRESS = '10.77.0.110';
 const PORTS = { kernel: 80, proxy: 81, haproxy: 82 };
 const TICK_US = 10_000;
 const [DIRECT, HAPROXY] = ['no balancer', 'HAProxy, mode tcp'];
-/** An emulated machine takes minutes to start a node, and seconds for a commit. */
+/** On an emulated machine, a node takes minutes to start and seconds to commit. */
 const START_MAX_MS = 600_000;
 const LEASE_MS = 60_000;
 
@@ -33,7 +34,7 @@ const { values } = parseArgs({
 const SECONDS = Number(values.seconds);
 
 const folder = mkdtempSync(join(tmpdir(), 'flotilla-kernel-'));
-// Only the first node runs: the others would add nothing but noise.
+// Run only the first node, because the others would only add noise.
 const cluster = new SteeredCluster([VIRTUAL], () => ({ FLOTILLA_PEERS: '' }), ['b1']);
 const machine = (name: string): Machine => cluster.lan.machine(name);
 const ORIGIN = machine('b1').address;
@@ -44,7 +45,7 @@ function start({ within: [program = '', ...args] }: Machine, ...command: readonl
 
 async function startOrigin(): Promise<void> {
   const { within } = machine('b1');
-  const { code, stderr } = await flotilla(['backend-setup', '--apply', VIRTUAL, OTHER], { within });
+  const { code, stderr } = await flotilla(['backend-setup', '--apply', VIRTUAL, IPVS_ADDRESS], { within });
   if (code !== 0) throw new Error(stderr);
   const config = join(folder, 'nginx.conf');
   const ports = Object.values(PORTS).map((port) => `listen ${port};`);
@@ -80,7 +81,7 @@ async function startNode(): Promise<void> {
   await cluster.holder(VIRTUAL);
 }
 
-/** Time in which the processors did anything, in microseconds. */
+/** Returns the total non-idle CPU time of the host, in microseconds. */
 function busyUs(): number {
   const [user = 0, nice = 0, system = 0, , , irq = 0, softirq = 0] = (
     readFileSync('/proc/stat', 'utf8').split('\n')[0] ?? ''
@@ -115,22 +116,22 @@ function startHaproxy(): void {
   start(machine('n1'), 'haproxy', '-db', '-q', '-f', join(folder, 'haproxy.cfg'));
 }
 
-/** False where this machine has no IPVS. */
+/** Returns false if IPVS is not available. */
 function startIpvs(): boolean {
   const script = [
-    `ip addr add ${OTHER}/24 dev eth0`,
-    `ipvsadm -A -t ${OTHER}:80 -s rr`,
-    `ipvsadm -a -t ${OTHER}:80 -r ${ORIGIN} -g`,
+    `ip addr add ${IPVS_ADDRESS}/24 dev eth0`,
+    `ipvsadm -A -t ${IPVS_ADDRESS}:80 -s rr`,
+    `ipvsadm -a -t ${IPVS_ADDRESS}:80 -r ${ORIGIN} -g`,
   ].join(' && ');
   const [program, ...args] = [...machine('n1').within, 'sh', '-ec', script];
   return spawnSync(program, args).status === 0;
 }
 
-/** Where the median lies with a confidence of 95 %, however the values are distributed. */
+/** Returns a distribution-free 95% confidence interval for the median. */
 function interval(all: readonly number[]): string {
   const sorted = all.toSorted((a, b) => a - b);
   const outside = Math.max(0, Math.floor(all.length / 2 - Math.sqrt(all.length)));
-  return [sorted[outside], sorted.at(-1 - outside)].map((one) => one?.toFixed(1)).join(' to ');
+  return [sorted[outside], sorted.at(-1 - outside)].map((value) => value?.toFixed(1)).join(' to ');
 }
 
 async function compare(): Promise<void> {
@@ -140,8 +141,8 @@ async function compare(): Promise<void> {
     ['Flotilla, engine proxy', `http://${VIRTUAL}:${PORTS.proxy}/`],
     ['Flotilla, engine kernel', `http://${VIRTUAL}:${PORTS.kernel}/`],
   ]);
-  if (startIpvs()) contestants.set('IPVS', `http://${OTHER}/`);
-  else console.log('no IPVS here');
+  if (startIpvs()) contestants.set('IPVS', `http://${IPVS_ADDRESS}/`);
+  else console.log('IPVS is not available');
   const perSecond = new Map<string, number[]>();
   const usPerRequest = new Map<string, number[]>();
   for (let round = 0; round < Number(values.rounds); round++) {
@@ -155,9 +156,9 @@ async function compare(): Promise<void> {
       usPerRequest.set(name, [...(usPerRequest.get(name) ?? []), (us - idleUs) / requests]);
     }
   }
-  // Round by round: the speed of the machine drifts by more than the kernel engine costs.
+  // Subtract the baseline per round, because the machine's speed drifts by more than the kernel engine costs.
   const costsOf = (name: string): number[] =>
-    (usPerRequest.get(name) ?? []).map((one, round) => one - (usPerRequest.get(DIRECT)?.[round] ?? NaN));
+    (usPerRequest.get(name) ?? []).map((value, round) => value - (usPerRequest.get(DIRECT)?.[round] ?? NaN));
   const rows = [...contestants.keys()].map((name) => {
     const us = median(costsOf(name));
     const own = {

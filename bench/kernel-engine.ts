@@ -1,7 +1,7 @@
 /**
- * What becomes of 1,000 connections through the kernel engine while their balancers are killed, drained, cut off and restarted. On machines
- * of their own (network namespaces; needs root). Right before each fault a weight changes and more connections begin, so that the other
- * nodes have to know which of them the hash does not find.
+ * Counts how many of 1,000 connections through the kernel engine break while nodes are killed, drained, cut off and
+ * restarted. Just before each fault, a weight changes and new connections open, so the other nodes must know which
+ * flows no longer match the hash. Needs root, because each machine is a network namespace.
  *
  *   ./scripts/with-node node bench/kernel-engine.ts [--minutes 10]
  */
@@ -43,7 +43,7 @@ async function prepare(): Promise<void> {
   );
 }
 
-/** One after the other, each on the node that holds the address then. */
+/** The faults are injected in turn, each on the node that currently holds the address. */
 const FAULTS: readonly ((holder: string) => Promise<string>)[] = [
   async (holder) => {
     await cluster.node(holder).end('SIGKILL');
@@ -71,12 +71,12 @@ const FAULTS: readonly ((holder: string) => Promise<string>)[] = [
   },
 ];
 
-/** Does not wait until the nodes have loaded the change. */
+/** Opens connections while a weight changes, without waiting for the nodes to load the change. */
 async function beginDuringChange(at: number, holder: string): Promise<() => Promise<StreamReport>> {
   const url = cluster.api(holder, `/v1/pools/streams/backends/${BACKENDS[at % BACKENDS.length]}`);
   const begun = holdStreams(machine('client'), { host: VIRTUAL, port: STREAM_PORT, count: BEGUN_COUNT });
   const { status } = await cluster.client.call('PATCH', url, { weight: WEIGHTS[at % WEIGHTS.length] });
-  if (status !== 200) throw new Error(`the change of a weight was answered with ${status}`);
+  if (status !== 200) throw new Error(`the weight change returned ${status}`);
   return begun;
 }
 
@@ -107,9 +107,9 @@ async function faults(): Promise<void> {
   const rows = await Promise.all(
     [...Map.groupBy(held, ({ kind }) => kind)].map(async ([kind, groups]) => {
       const reports = await Promise.all(groups.map(({ end }) => end()));
-      const opened = reports.reduce((sum, one) => sum + one.opened, 0);
+      const opened = reports.reduce((sum, report) => sum + report.opened, 0);
       const lost = reports.flatMap(({ broken }) => Object.values(broken)).reduce((sum, count) => sum + count, 0);
-      return { kind, opened, lost, 'longest silence, ms': Math.max(...reports.map((one) => one.silenceMs)) };
+      return { kind, opened, lost, 'longest stall, ms': Math.max(...reports.map((report) => report.silenceMs)) };
     }),
   );
   console.table(rows);

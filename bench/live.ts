@@ -1,15 +1,13 @@
 /**
- * Measures how fast changes take effect on all three nodes: a weight, a health verdict, the fence of a node that diverged.
- * Prints one table.
+ * Measures how fast a weight change, a health verdict and the fencing of a diverged node take effect on three nodes.
  *
  *   ./scripts/with-node node bench/live.ts [--weights 300] [--verdicts 20] [--fences 2]
  *
- * A weight, through each node in turn: from sending the PATCH with `wait=commit` to its answer; from that answer until all three
- * nodes, asked at once, have said that their proxy threads follow; and from sending it with `wait=all` to its answer.
- * A verdict: a backend begins to fail its probes and goes on serving. From the observation of the second node of three (the one
- * that decides, by the time that it gave itself) to the first request that goes elsewhere, at the last of the three nodes; each is
- * asked every 2 ms at most.
- * A fence: one number of a node's state is changed behind the others' back; until the node says that it is fenced.
+ * - Weight, through each node in turn: the duration of a PATCH with `wait=commit`, the time from then until the proxy
+ *   threads of all nodes have applied it, and the duration of a PATCH with `wait=all`.
+ * - Verdict: a backend starts failing its health checks but keeps serving. Measured from the deciding observation (the
+ *   second of three) until the last node sends requests elsewhere. Each node is polled every 2 ms.
+ * - Fence: from corrupting one value in a node's state until that node reports that it is fenced.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { Agent, createServer, get, request, type Server } from 'node:http';
@@ -28,9 +26,9 @@ const { values } = parseArgs({
     fences: { type: 'string', default: '2' },
   },
 });
-const ASK_EVERY_MS = 2;
+const POLL_MS = 2;
 
-/** Answers its name; its probes with 200 until it is told to fail them. */
+/** A backend that responds with its name. Its health checks pass until `failing` is set. */
 class Backend {
   failing = false;
   readonly #server: Server;
@@ -43,7 +41,7 @@ class Backend {
   }
 
   async start(): Promise<string> {
-    await new Promise<void>((settle) => this.#server.listen(0, '127.0.0.1', settle));
+    await new Promise<void>((resolve) => this.#server.listen(0, '127.0.0.1', resolve));
     return `127.0.0.1:${(this.#server.address() as AddressInfo).port}`;
   }
 
@@ -55,7 +53,7 @@ class Backend {
 
 const agents = new Map(NUMBERS.map((number) => [number, new Agent({ keepAlive: true, maxSockets: 1 })]));
 
-/** Who serves a request through this node. */
+/** Sends a request through a node and returns the name of the backend that served it. */
 function served(number: number): Promise<string> {
   return new Promise((resolve, reject) => {
     const agent = agents.get(number);
@@ -71,20 +69,20 @@ function served(number: number): Promise<string> {
   });
 }
 
-/** Wall clock at which this node was seen to serve by `name`. */
+/** Polls a node until backend `name` serves the request, and returns the wall clock time. */
 async function servedBy(number: number, name: string): Promise<number> {
   for (;;) {
     if ((await served(number)) === name) return performance.timeOrigin + performance.now();
-    await sleep(ASK_EVERY_MS);
+    await sleep(POLL_MS);
   }
 }
 
 const apiAgent = new Agent({ keepAlive: true });
 
-async function ask(number: number, method: string, path: string, body?: object): Promise<unknown> {
+async function callApi(number: number, method: string, path: string, body?: object): Promise<unknown> {
   const payload = body === undefined ? '' : JSON.stringify(body);
   const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(payload) };
-  const answer = await new Promise<{ readonly status: number; readonly text: string }>((resolve, reject) => {
+  const result = await new Promise<{ readonly status: number; readonly text: string }>((resolve, reject) => {
     const sent = request(
       api(number) + path,
       { method, agent: apiAgent, ...(payload === '' ? {} : { headers }) },
@@ -98,14 +96,14 @@ async function ask(number: number, method: string, path: string, body?: object):
     sent.on('error', reject);
     sent.end(payload);
   });
-  if (answer.status !== 200) throw new Error(`${method} ${path}: ${answer.status} ${answer.text}`);
-  return JSON.parse(answer.text);
+  if (result.status !== 200) throw new Error(`${method} ${path}: ${result.status} ${result.text}`);
+  return JSON.parse(result.text);
 }
 
 const patch = (round: number, wait: 'all' | 'commit') =>
-  ask(1 + (round % 3), 'PATCH', `/v1/pools/api/backends/b1?wait=${wait}`, { weight: 1 + (round % 900) });
+  callApi(1 + (round % 3), 'PATCH', `/v1/pools/api/backends/b1?wait=${wait}`, { weight: 1 + (round % 900) });
 
-/** Connections are opened and code is compiled in the first ones. */
+/** Drops the first samples, which include connection setup and JIT compilation. */
 const settled = (times: readonly number[]): readonly number[] => times.slice(Math.min(100, times.length >> 1));
 
 async function weights(count: number): Promise<Record<string, object>> {
@@ -116,7 +114,9 @@ async function weights(count: number): Promise<Record<string, object>> {
     const startedMs = performance.now();
     const { revision } = (await patch(round, 'commit')) as { readonly revision: number };
     const committedMs = performance.now();
-    await Promise.all(NUMBERS.map((number) => ask(number, 'GET', `/v1/served?revision=${revision}&timeoutMs=5000`)));
+    await Promise.all(
+      NUMBERS.map((number) => callApi(number, 'GET', `/v1/served?revision=${revision}&timeoutMs=5000`)),
+    );
     live.push(performance.now() - committedMs);
     committed.push(committedMs - startedMs);
     await sleep(10);
@@ -139,7 +139,7 @@ interface Health {
   }[];
 }
 
-/** One pool of two backends, of which the second serves only where the first does not; a new first one in each round. */
+/** Measures one failover from a primary backend, new in each round, to a standby backend. */
 async function verdict(round: number, spare: string): Promise<number> {
   const id = `first-${round}`;
   const backend = new Backend(id);
@@ -149,18 +149,18 @@ async function verdict(round: number, spare: string): Promise<number> {
     { id, address },
     { id: 'spare', address: spare, priority: 1 },
   ];
-  await ask(1, 'PUT', '/v1/pools/api?wait=all', { name: 'api', health, backends });
+  await callApi(1, 'PUT', '/v1/pools/api?wait=all', { name: 'api', health, backends });
   await Promise.all(NUMBERS.map((number) => servedBy(number, id)));
   await sleep(300);
   backend.failing = true;
   const seen = Math.max(...(await Promise.all(NUMBERS.map((number) => servedBy(number, 'spare')))));
-  const { items } = (await ask(1, 'GET', '/v1/health')) as Health;
+  const { items } = (await callApi(1, 'GET', '/v1/health')) as Health;
   const times = (items.find((item) => item.backend === id)?.observers ?? [])
     .filter(({ ok }) => !ok)
     .map(({ at }) => at)
     .sort((a, b) => a - b);
   backend.stop();
-  // The time that a node gives is a whole millisecond: up to one is added here.
+  // Observation times are whole milliseconds, so the result can be up to 1 ms too high.
   return seen - (times[1] ?? Number.NaN);
 }
 

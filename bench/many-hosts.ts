@@ -1,11 +1,11 @@
 /**
- * Measures what many hosts on one port cost, beside HAProxy: apply, changes of one item, restart, scrape, idle CPU and memory.
+ * Compares Flotilla with HAProxy for many hosts on one port: apply, single changes, restart, scrape, CPU and memory.
  *
  *   ./scripts/with-node node bench/many-hosts.ts [--hosts 100,1000,10000] [--nodes 1] [--check-ms 5000] [--only flotilla]
  *
- * "Stall" is the longest latency of requests to another listener during a step. For HAProxy, applying a file is a start of a new
- * process, and a backend is added through its runtime API. With `--nodes 3` it also counts elections. Needs root, nginx, HAProxy, and the
- * ports 8110-8312, 9001-9013 and 17410-17512 of 127.0.0.1.
+ * "Stall" is the highest latency of requests to another listener during a step. For HAProxy, applying a file means
+ * starting a new process, and backends are added through the runtime API. With `--nodes 3`, elections are counted too.
+ * Needs root, nginx, HAProxy, and ports 8110-8312, 9001-9013 and 17410-17512 of 127.0.0.1.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -16,7 +16,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { waitFor } from '@flotilla/shared/testing';
-import { cpuUs, LAUNCHER, median, residentMiB, Scene } from './harness/beside.ts';
+import { cpuUs, LAUNCHER, median, residentMiB, Testbed } from './harness/testbed.ts';
 import {
   createSites,
   flotillaDocument,
@@ -39,12 +39,12 @@ const { values } = parseArgs({
 const intervalMs = Number(values['check-ms']);
 const [API_PORT, RAFT_PORT] = [17_410, 17_510];
 const CHANGES_COUNT = 11;
-/** Two default intervals of the health checks. */
+/** Twice the default health check interval. */
 const IDLE_MS = 10_000;
 /** The garbage of a large apply is collected within this time. */
 const SETTLE_MS = 20_000;
 const START_MS = 300_000;
-const scene = new Scene();
+const testbed = new Testbed();
 const children = new Set<ChildProcess>();
 const longestUs = new Int32Array(new SharedArrayBuffer(4));
 
@@ -106,8 +106,8 @@ async function underTraffic(run: () => Promise<void>): Promise<void> {
 }
 
 function startNode(at: number, hostsCount: number): ChildProcess {
-  const peers = Array.from({ length: Number(values.nodes) }, (_, one) => `n${one}=127.0.0.1:${RAFT_PORT + one}`);
-  const own = `--node-id n${at} --data-dir ${scene.folder}/n${at}-${hostsCount} --port-offset ${100 * at}`;
+  const peers = Array.from({ length: Number(values.nodes) }, (_, peer) => `n${peer}=127.0.0.1:${RAFT_PORT + peer}`);
+  const own = `--node-id n${at} --data-dir ${testbed.folder}/n${at}-${hostsCount} --port-offset ${100 * at}`;
   const bound = `--api-listen 127.0.0.1:${API_PORT + at} --raft-listen 127.0.0.1:${RAFT_PORT + at} --bind-address 127.0.0.1`;
   return start(LAUNCHER, `node ${own} ${bound} --peers ${peers.join()} --proxy-threads 1 --log-level error`.split(' '));
 }
@@ -151,12 +151,12 @@ async function flotilla(sites: readonly Site[], renewed: readonly Site[]): Promi
 }
 
 async function haproxy(sites: readonly Site[]): Promise<void> {
-  const file = haproxyFiles(scene, sites, intervalMs);
+  const file = haproxyFiles(testbed, sites, intervalMs);
   const child = start('haproxy', ['-db', '-q', '-f', file]);
   await step('apply or restart', 1, serving);
   await idle(child);
   const command = async (line: string, expected: string): Promise<void> => {
-    const response = await text(connect(`${scene.folder}/haproxy.sock`).end(`${line}\n`));
+    const response = await text(connect(`${testbed.folder}/haproxy.sock`).end(`${line}\n`));
     if (!response.includes(expected)) throw new Error(`${line}: ${response}`);
   };
   await underTraffic(async () => {
@@ -168,7 +168,7 @@ async function haproxy(sites: readonly Site[]): Promise<void> {
 }
 
 try {
-  await scene.startOrigin();
+  await testbed.startOrigin();
   const counts = values.hosts.split(',').map(Number);
   const [all, renewed] = [await createSites(Math.max(...counts)), await createSites(CHANGES_COUNT)];
   for (const count of counts) {
@@ -181,5 +181,5 @@ try {
   }
 } finally {
   await Promise.all([...children].map(kill));
-  await scene.close();
+  await testbed.close();
 }

@@ -1,10 +1,11 @@
 /**
- * Measures the session table: the cost of a full one, and new sessions per second on three nodes.
+ * Measures the cost of a full session table, and the rate of new sessions on three nodes.
  *
  *   ./scripts/with-node node bench/pins.ts [--pins 1000000] [--commits 300000]
  *
- * Printed, as CPU time: microseconds per pin and longest hold of the loop for a table of `--pins`; then new pins per second, proposed at three
- * nodes (one control thread each, real TCP and disks) at once and visible in the shared memory of all three.
+ * First prints the CPU time per pin and the longest event loop stalls for a table of `--pins` entries. Then proposes
+ * pins on three nodes at once (one control thread each, real TCP and disks) and prints how many per second become
+ * visible in the shared memory of all three.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,9 +28,9 @@ import { freePorts, waitFor } from '@flotilla/shared/testing';
 const HOUR_MS = 3_600_000;
 /** Log time of the first entries. */
 const START_MS = 1e12;
-/** As a node proposes them. */
+/** The batch size that a node uses for pin proposals. */
 const BATCH = 1_024;
-/** Pins proposed and not yet visible everywhere. */
+/** Maximum number of pins that are proposed but not yet visible on all nodes. */
 const WINDOW = 24_000;
 const document = {
   pools: [
@@ -67,13 +68,13 @@ function pinWords(from: number, count: number): Int32Array {
   return words;
 }
 
-/** Of this thread: what others do on the same processor does not count. */
+/** Returns the CPU time of this thread, which other load on the machine does not affect. */
 function cpuMs(): number {
   const { user, system } = process.threadCpuUsage();
   return (user + system) / 1e3;
 }
 
-/** Calls `step` until it answers false; the longest call in ms of CPU. */
+/** Calls `step` until it returns false, and returns the CPU time of the longest call in milliseconds. */
 async function longest(step: () => boolean | Promise<boolean>): Promise<number> {
   let max = 0;
   for (;;) {
@@ -84,7 +85,7 @@ async function longest(step: () => boolean | Promise<boolean>): Promise<number> 
   }
 }
 
-/** A state machine with a table of so many pins, and the means to go on writing. */
+/** A state machine with a session table of the given size, and helpers to apply more commands. */
 class FullTable {
   readonly machine = new ClusterStateMachine();
   readonly batches: Int32Array[] = [];
@@ -124,8 +125,8 @@ class FullTable {
     line(what, ((cpuMs() - startMs) * 1e3) / this.#pins, 'µs');
     line('  longest entry', apply, 'ms');
     const { size, memory } = this.machine.state.pins;
-    if (size !== this.#pins) throw new Error(`${size} of ${this.#pins} pins were taken`);
-    line('memory of a pin, all told', (memory?.byteLength ?? 0) / this.#pins, 'bytes');
+    if (size !== this.#pins) throw new Error(`${size} of ${this.#pins} pins were stored`);
+    line('total memory per pin', (memory?.byteLength ?? 0) / this.#pins, 'bytes');
   }
 
   lookups(): void {
@@ -145,7 +146,7 @@ class FullTable {
     line('tick with its part of the sweep', cpuMs() - startMs, 'ms');
   }
 
-  /** A snapshot of now, read piece by piece. */
+  /** Captures a snapshot and reads it chunk by chunk. */
   async snapshot() {
     const startMs = cpuMs();
     const { digest, sizeBytes, chunks: pieces } = this.machine.capture();
@@ -167,7 +168,7 @@ class FullTable {
     const busy = await longest(async () => {
       const next = await again.next();
       if (next.done === true) return false;
-      // Refreshed pins: every entry touches cells all over the table.
+      // Refresh existing pins, so that each entry touches cells all over the table.
       const startedMs = cpuMs();
       this.put((this.index * 31) % this.batches.length, START_MS + HOUR_MS / 2);
       writing = Math.max(writing, cpuMs() - startedMs);
@@ -178,7 +179,7 @@ class FullTable {
   }
 }
 
-/** Into a state machine of its own, which is answered. */
+/** Restores the snapshot into a new state machine and returns that. */
 async function restored(snapshot: Awaited<ReturnType<FullTable['snapshot']>>): Promise<ClusterStateMachine> {
   const { chunks, index, digest, sizeBytes } = snapshot;
   const copy = new ClusterStateMachine({ pause: () => new Promise((resolve) => void setImmediate(resolve)) });
@@ -197,8 +198,8 @@ async function restored(snapshot: Awaited<ReturnType<FullTable['snapshot']>>): P
   }
   await copy.restore({ index, term: 1, conf, digest, sizeBytes }, stream());
   clearImmediate(timer);
-  line('restore: whole', cpuMs() - startMs, 'ms');
-  line('restore: longest hold of the loop', heldMs, 'ms');
+  line('restore: total', cpuMs() - startMs, 'ms');
+  line('restore: longest event loop stall', heldMs, 'ms');
   return copy;
 }
 
@@ -215,7 +216,7 @@ async function fullTable(pins: number): Promise<void> {
 }
 
 async function threeNodes(total: number): Promise<void> {
-  // Not before: it brings generators of random text, whose tables would be walked by each collection of garbage above.
+  // Imported late, because its random data generators would slow down garbage collection in the earlier measurements.
   const { TestProxyThread } = await import('@flotilla/controlplane/testing');
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-pins-'));
   const ports = await freePorts(6);
@@ -257,7 +258,7 @@ async function threeNodes(total: number): Promise<void> {
       await new Promise((resolve) => void setTimeout(resolve, 1));
       const now = visible();
       if (now > seen) stalledMs = performance.now();
-      // Skipped ones never come: the figure counts what was committed.
+      // Skipped pins never appear, so stop when progress stalls and count only those committed.
       else if (performance.now() - stalledMs > 5_000) break;
       seen = now;
     }

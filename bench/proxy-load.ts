@@ -1,22 +1,24 @@
 /**
- * Measures one node under load: latency at half of HAProxy's maximum, the cost of the access log and of reading metrics, and the
- * gain from a second proxy thread.
+ * Measures one node under load: latency at half of HAProxy's maximum, the cost of the access log and of reading
+ * metrics, and the gain from a second proxy thread.
  *
  *   ./scripts/with-node node bench/proxy-load.ts [--rounds 3] [--seconds 3] [--only latency,log,threads,scaling]
  *
- * latency: paced requests over 64 connections to either proxy, half of HAProxy's most; p99 of each. log and threads: CPU time per
- * request, since two cores cannot hold two proxy threads and a load that keeps both busy; for threads both proxy and load run on
- * both cores. scaling: requests per second of one and of two proxy threads that may have a quarter of a core each, on two cores, so
- * that the load has enough left to keep both at that; needs root and control groups of version 1. All need nginx, haproxy, wrk, h2load (nghttp2), openssl and ports 8102, 8110-8310, 9001-9013, 17410, 17510.
+ * - latency: p99 of paced requests over 64 connections, for both proxies, at half of HAProxy's maximum rate.
+ * - log, threads: CPU time per request, because two cores cannot run two proxy threads and also saturate them.
+ * - scaling: requests per second with one and two proxy threads. Each is limited to a quarter of a core, so that the
+ *   load generator can saturate them. Needs root and cgroup v1.
+ *
+ * Needs nginx, haproxy, wrk, h2load (nghttp2), openssl and ports 8102, 8110-8310, 9001-9013, 17410, 17510.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { cpuUs, generate, median, processes, Scene, wrk } from './harness/beside.ts';
-import type { Contestant } from './harness/beside.ts';
+import { cpuUs, generate, median, processes, Testbed, wrk } from './harness/testbed.ts';
+import type { Contestant } from './harness/testbed.ts';
 import { haproxy } from './harness/peers.ts';
-import { canHoldThreads, nameOf, ThreadQuota, threadsOf } from './harness/quota.ts';
+import { canLimitThreads, nameOf, ThreadQuota, threadsOf } from './harness/quota.ts';
 
 const { values } = parseArgs({
   options: {
@@ -29,19 +31,19 @@ const NODE = fileURLToPath(new URL('single-node.sh', import.meta.url));
 const METRICS = 'http://127.0.0.1:17410/metrics';
 const PORT = 8110;
 const CONNECTIONS = 64;
-/** Of a core, for each proxy thread whose scaling is measured. */
+/** The share of a core that each proxy thread gets in the scaling measurement. */
 const THREAD_SHARE = 0.25;
 const seconds = Number(values.seconds);
-const scene = new Scene();
+const testbed = new Testbed();
 const table: Record<string, Record<string, string>> = {};
 
 function node(env: Record<string, string> = {}): Contestant {
   return { name: 'flotilla', port: PORT, command: NODE, env };
 }
 
-/** The 99th percentile of paced requests, in milliseconds, from h2load's log: start, status, microseconds. */
+/** Returns the p99 latency of paced requests in milliseconds. h2load logs start time, status and microseconds. */
 function pacedP99(port: number, perSecond: number): number {
-  const log = join(scene.folder, `paced-${port}.log`);
+  const log = join(testbed.folder, `paced-${port}.log`);
   const pace = ['--h1', '-t1', `-c${CONNECTIONS}`, `--rps=${perSecond / CONNECTIONS}`, '-D', String(seconds)];
   generate('h2load', [...pace, `--log-file=${log}`, `http://127.0.0.1:${port}/`]);
   const lines = readFileSync(log, 'utf8').trimEnd().split('\n');
@@ -53,8 +55,8 @@ async function latency(): Promise<void> {
   const p99s = new Map<string, number[]>();
   let perSecond = 0;
   for (let round = 0; round < Number(values.rounds); round += 1)
-    for (const contestant of [haproxy(scene), node()])
-      await scene.during(contestant, '0', async () => {
+    for (const contestant of [haproxy(testbed), node()])
+      await testbed.during(contestant, '0', async () => {
         const most = wrk(`http://127.0.0.1:${contestant.port}/`, { seconds: 2, connections: CONNECTIONS });
         if (contestant.name === 'haproxy') perSecond = Math.round(most.perSecond / 2);
         const all = p99s.get(contestant.name) ?? [];
@@ -65,12 +67,12 @@ async function latency(): Promise<void> {
   table['load of the last round'] = { result: `${perSecond} requests/s` };
 }
 
-/** Microseconds of CPU per request, the variants in turn. */
+/** Measures the CPU time per request of each variant, alternating between them. */
 async function costs(variants: Readonly<Record<string, Variant>>): Promise<void> {
   const all = new Map<string, number[]>();
   for (let round = 0; round < Number(values.rounds); round += 1)
-    for (const [name, { contestant, cpus, beside }] of Object.entries(variants))
-      await scene.during(contestant, cpus, async (pid) => {
+    for (const [name, { contestant, cpus, everySecond: beside }] of Object.entries(variants))
+      await testbed.during(contestant, cpus, async (pid) => {
         const url = `http://127.0.0.1:${PORT}/`;
         wrk(url, { seconds: 2, connections: CONNECTIONS });
         let requests = 0;
@@ -89,39 +91,41 @@ async function costs(variants: Readonly<Record<string, Variant>>): Promise<void>
 interface Variant {
   readonly contestant: Contestant;
   readonly cpus: string;
-  /** Once a second. */
-  readonly beside?: () => Promise<void>;
+  /** Runs once per second during the measurement. */
+  readonly everySecond?: () => Promise<void>;
 }
 
 async function scrape(): Promise<void> {
-  const answer = await fetch(METRICS);
-  if (!(await answer.text()).includes('flotilla_')) throw new Error('no metrics');
+  const response = await fetch(METRICS);
+  if (!(await response.text()).includes('flotilla_')) throw new Error('no metrics');
 }
 
 /**
- * Requests per second of one and of two proxy threads, each held to the same share of a core of its own. The one is measured on
- * either core, because beside the load generator it is woken for less.
+ * Measures requests per second with one and two proxy threads, each limited to the same share of its own core. The
+ * single thread is measured on both cores, because wakeups are cheaper on the load generator's core.
  */
 async function scaling(): Promise<void> {
-  if (!canHoldThreads()) {
-    table['two proxy threads beside one'] = { result: 'not measured: needs root and control groups of version 1' };
+  if (!canLimitThreads()) {
+    table['speedup with two proxy threads'] = { result: 'not measured: needs root and cgroup v1' };
     return;
   }
   const variants = [[0], [1], [0, 1]].map((cpus) => ({ cpus, rates: [] as number[] }));
   for (let round = 0; round < Number(values.rounds); round += 1)
-    for (const { cpus, rates } of variants) rates.push(await heldRate(cpus));
+    for (const { cpus, rates } of variants) rates.push(await limitedRate(cpus));
   const [first = NaN, second = NaN, both = NaN] = variants.map(({ rates }) => median(rates));
   table[`one proxy thread, ${THREAD_SHARE} of core 0`] = { result: `${first.toFixed(0)} requests/s` };
   table[`one proxy thread, ${THREAD_SHARE} of core 1`] = { result: `${second.toFixed(0)} requests/s` };
   table[`two proxy threads, ${THREAD_SHARE} of a core each`] = { result: `${both.toFixed(0)} requests/s` };
-  table['two proxy threads beside one'] = { result: `${((2 * both) / (first + second)).toFixed(2)} x` };
+  table['speedup with two proxy threads'] = { result: `${((2 * both) / (first + second)).toFixed(2)} x` };
 }
 
-/** Of as many proxy threads as there are cores given, each on one of them. */
-async function heldRate(cpus: readonly number[]): Promise<number> {
+/** Returns the requests per second with one quota-limited proxy thread on each of the given cores. */
+async function limitedRate(cpus: readonly number[]): Promise<number> {
   const quotas: ThreadQuota[] = [];
-  const rate = await scene.during(node({ THREADS: String(cpus.length) }), '0,1', async (root) => {
-    const pid = processes(root).find((one) => threadsOf(one).some((tid) => nameOf(one, tid) === 'proxy-0'));
+  const rate = await testbed.during(node({ THREADS: String(cpus.length) }), '0,1', async (root) => {
+    const pid = processes(root).find((candidate) =>
+      threadsOf(candidate).some((tid) => nameOf(candidate, tid) === 'proxy-0'),
+    );
     if (pid === undefined) throw new Error('no process with proxy threads');
     const url = `http://127.0.0.1:${PORT}/`;
     wrk(url, { seconds: 3, connections: CONNECTIONS });
@@ -139,7 +143,7 @@ const measures: Record<string, () => Promise<void>> = {
   log: () =>
     costs({
       'no access log': { contestant: node(), cpus: '0' },
-      'metrics read each second': { contestant: node(), cpus: '0', beside: scrape },
+      'metrics read each second': { contestant: node(), cpus: '0', everySecond: scrape },
       'access log of 1 % of the requests': { contestant: node({ LOG_RATIO: '0.01' }), cpus: '0' },
       'access log of every request': { contestant: node({ LOG_RATIO: '1' }), cpus: '0' },
     }),
@@ -151,9 +155,9 @@ const measures: Record<string, () => Promise<void>> = {
 };
 
 try {
-  await scene.startOrigin();
+  await testbed.startOrigin();
   for (const name of values.only.split(',')) await measures[name]?.();
 } finally {
-  await scene.close();
+  await testbed.close();
 }
 console.table(table);

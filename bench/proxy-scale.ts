@@ -1,13 +1,16 @@
 /**
- * Measures memory and the time for changes with many connections, requests and backends.
+ * Measures memory use and the duration of changes with many connections, requests and backends.
  *
  *   ./scripts/with-node node bench/proxy-scale.ts [--connections 10000] [--requests 100000] [--changes 100] [--cores 0]
  *
- * Idle: memory that connections add which have had one answer each. Growth: memory that further requests add to a node that is warm.
- * Changes: 10,000 backends in 1,000 pools; time from a PATCH of a weight to its answer, which comes when the proxy thread serves it,
- * and the latency of requests one after the other meanwhile, beside the same without changes; the node has `--cores` for this, since
- * on one core its control thread takes turns with its proxy thread. Needs nginx, wrk, ports 8110, 17410, 17510 and 9001-9013 of
- * 127.0.0.1, and `ulimit -n` above the connections. Node on CPU 0 but for that, the rest on CPU 1.
+ * - Idle: the memory added by idle connections that have each completed one request.
+ * - Growth: the memory added by further requests to a warm node.
+ * - Changes: with 10,000 backends in 1,000 pools, the time until a weight change is active in the proxy thread, and the
+ *   latency of sequential requests with and without changes. The node runs on `--cores` for this, because on a single
+ *   core its control thread competes with its proxy thread.
+ *
+ * Otherwise the node runs on CPU 0 and everything else on CPU 1. Needs nginx, wrk, ports 8110, 17410, 17510 and
+ * 9001-9013 of 127.0.0.1, and a `ulimit -n` above the number of connections.
  */
 import { once } from 'node:events';
 import { Agent, request } from 'node:http';
@@ -16,8 +19,8 @@ import type { Socket } from 'node:net';
 import { setPriority } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { LAUNCHER, ORIGIN_PORTS, residentMiB, Scene, wrk } from './harness/beside.ts';
-import type { Contestant } from './harness/beside.ts';
+import { LAUNCHER, ORIGIN_PORTS, residentMiB, Testbed, wrk } from './harness/testbed.ts';
+import type { Contestant } from './harness/testbed.ts';
 
 const { values } = parseArgs({
   options: {
@@ -32,9 +35,9 @@ const API = 17_410;
 const POOLS_COUNT = 1_000;
 const BACKENDS_PER_POOL = 10;
 const SETTLE_MS = 3_000;
-/** Of this process, only while it measures: what it starts inherits it. */
+/** Set on this process only when it starts measuring, because child processes would inherit it. */
 const NICENESS = -15;
-const scene = new Scene();
+const testbed = new Testbed();
 
 function node(name: string, poolCount: number): Contestant {
   const pools = Array.from({ length: poolCount }, (_, pool) => ({
@@ -46,8 +49,8 @@ function node(name: string, poolCount: number): Contestant {
     })),
   }));
   const listeners = [{ name: 'web', port: PORT, protocol: 'http', routes: [{ match: {}, pool: 'p0' }] }];
-  const config = scene.file(`${name}.yaml`, JSON.stringify({ listeners, pools }));
-  const command = `${LAUNCHER} node --node-id bench --data-dir ${scene.folder}/${name} --initial-config ${config}`;
+  const config = testbed.file(`${name}.yaml`, JSON.stringify({ listeners, pools }));
+  const command = `${LAUNCHER} node --node-id bench --data-dir ${testbed.folder}/${name} --initial-config ${config}`;
   const bound = `--api-listen 127.0.0.1:${API} --raft-listen 127.0.0.1:17510 --bind-address 127.0.0.1`;
   return { name, port: PORT, command: `${command} ${bound} --proxy-threads 1 --log-level warn` };
 }
@@ -88,16 +91,16 @@ async function growth(pid: number): Promise<void> {
 
 const agent = new Agent({ keepAlive: true, maxSockets: 1 });
 
-/** Milliseconds to a whole answer. */
-async function ask(options: { port: number; path: string; method?: string; body?: string }): Promise<number> {
+/** Sends a request and returns the milliseconds until the response is complete. */
+async function timedRequest(options: { port: number; path: string; method?: string; body?: string }): Promise<number> {
   const startedMs = performance.now();
   const { port, path, method = 'GET', body } = options;
   const headers = body === undefined ? {} : { 'content-type': 'application/json' };
-  const asked = request({ host: '127.0.0.1', port, path, method, agent, headers }).end(body);
-  const [answer] = (await once(asked, 'response')) as [NodeJS.ReadableStream & { statusCode: number }];
-  answer.resume();
-  await once(answer, 'end');
-  if (answer.statusCode !== 200) throw new Error(`${method} ${path} was answered with ${answer.statusCode}`);
+  const outgoing = request({ host: '127.0.0.1', port, path, method, agent, headers }).end(body);
+  const [response] = (await once(outgoing, 'response')) as [NodeJS.ReadableStream & { statusCode: number }];
+  response.resume();
+  await once(response, 'end');
+  if (response.statusCode !== 200) throw new Error(`${method} ${path} returned ${response.statusCode}`);
   return performance.now() - startedMs;
 }
 
@@ -105,8 +108,8 @@ const HEAD = Buffer.from('GET / HTTP/1.1\r\nHost: scale.test\r\n\r\n');
 const LATENCIES_MAX_COUNT = 1_000_000;
 
 /**
- * Requests one after the other on one connection until `isOver`; their latencies in ascending order. On a bare socket: the garbage
- * of a client of Node's is collected in pauses of up to 8 ms, which would be taken for the proxy's.
+ * Sends sequential requests on one connection until `isOver`, and returns their sorted latencies. Uses a raw socket,
+ * because Node's HTTP client causes GC pauses of up to 8 ms that would be blamed on the proxy.
  */
 async function latencies(isOver: () => boolean): Promise<number[]> {
   const all = new Float64Array(LATENCIES_MAX_COUNT);
@@ -116,9 +119,9 @@ async function latencies(isOver: () => boolean): Promise<number[]> {
   while (!isOver() && count < LATENCIES_MAX_COUNT) {
     const startedMs = performance.now();
     socket.write(HEAD);
-    const [answer] = (await once(socket, 'data')) as [Buffer];
+    const [response] = (await once(socket, 'data')) as [Buffer];
     all[count] = performance.now() - startedMs;
-    if (!answer.includes(' 200 ')) throw new Error(`GET / was answered with ${answer.toString()}`);
+    if (!response.includes(' 200 ')) throw new Error(`GET / returned ${response.toString()}`);
     count += 1;
     await sleep(1);
   }
@@ -126,12 +129,12 @@ async function latencies(isOver: () => boolean): Promise<number[]> {
   return [...all.subarray(0, count).toSorted()];
 }
 
-/** Before threads of the node that share its core: what it measures is not when the kernel lets it look. */
-function takePrecedence(): void {
+/** Raises the priority of this process, so that its own scheduling delay does not count as proxy latency. */
+function raisePriority(): void {
   try {
     setPriority(NICENESS);
   } catch {
-    console.log('not as root: latencies include waits of this process for a core');
+    console.log('not running as root: latencies include the scheduling delay of this process');
   }
 }
 
@@ -142,9 +145,9 @@ const text = (sorted: readonly number[]): string => {
 };
 
 async function changes(): Promise<void> {
-  takePrecedence();
-  // The code of this process is cold, too: what it takes to run it first would be counted.
-  for (let count = 0; count < 50; count += 1) await ask({ port: API, path: '/v1/status' });
+  raisePriority();
+  // Warm up this process too, so that its JIT compilation is not measured.
+  for (let count = 0; count < 50; count += 1) await timedRequest({ port: API, path: '/v1/status' });
   await latencies(countdown(2_000));
   console.log(`requests without changes: ${text(await latencies(countdown(5_000)))}`);
   const took: number[] = [];
@@ -153,12 +156,12 @@ async function changes(): Promise<void> {
   for (let count = 0; count < Number(values.changes); count += 1) {
     const path = `/v1/pools/p${(count * 7) % POOLS_COUNT}/backends/b${count % BACKENDS_PER_POOL}`;
     const body = JSON.stringify({ weight: 1 + (count % 100) });
-    took.push(await ask({ port: API, path, method: 'PATCH', body }));
+    took.push(await timedRequest({ port: API, path, method: 'PATCH', body }));
     await sleep(20);
   }
   isDone = true;
-  console.log(`requests meanwhile: ${text(await meanwhile)}`);
-  console.log(`PATCH of a weight to its answer: ${text(took.toSorted((a, b) => a - b))}`);
+  console.log(`requests during changes: ${text(await meanwhile)}`);
+  console.log(`PATCH of a weight: ${text(took.toSorted((a, b) => a - b))}`);
 }
 
 function countdown(ms: number): () => boolean {
@@ -167,13 +170,13 @@ function countdown(ms: number): () => boolean {
 }
 
 try {
-  await scene.startOrigin();
-  await scene.during(node('small', 1), '0', async (pid) => {
+  await testbed.startOrigin();
+  await testbed.during(node('small', 1), '0', async (pid) => {
     await idleConnections(pid);
     await growth(pid);
   });
-  await scene.during(node('large', POOLS_COUNT), values.cores, () => changes());
+  await testbed.during(node('large', POOLS_COUNT), values.cores, () => changes());
 } finally {
   agent.destroy();
-  await scene.close();
+  await testbed.close();
 }

@@ -3,14 +3,14 @@
  *
  *   ./scripts/with-node node bench/raft-commit.ts [--seconds 5] [--callers 2000] [--bytes 32] [--through leader|follower]
  *
- * Each caller proposes, waits for the result of its application at its node, and proposes again. Printed: entries per
- * second, latency percentiles, entries per fsync.
+ * Each caller proposes an entry, waits until its node has applied it, and repeats. Prints entries per second, latency
+ * percentiles and entries per fsync.
  */
 import { parseArgs } from 'node:util';
 import { TestCluster } from '@flotilla/raft/testing';
 import type { Entry, StateMachine } from '@flotilla/raft';
 
-/** Counts; the cheapest state machine there is, so that the log is what is measured. */
+/** A trivial state machine, so that the benchmark measures only the log. */
 class Counter implements StateMachine {
   #count = 0;
 
@@ -25,7 +25,7 @@ class Counter implements StateMachine {
 
   capture(): { sizeBytes: number; digest: string; chunks: AsyncIterable<Uint8Array> } {
     const bytes = Buffer.from(String(this.#count));
-    return { sizeBytes: bytes.length, digest: '', chunks: one(bytes) };
+    return { sizeBytes: bytes.length, digest: '', chunks: singleChunk(bytes) };
   }
 
   restore(): Promise<void> {
@@ -33,7 +33,7 @@ class Counter implements StateMachine {
   }
 }
 
-async function* one(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+async function* singleChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield await Promise.resolve(bytes);
 }
 

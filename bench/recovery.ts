@@ -1,12 +1,12 @@
 /**
- * Measures how long a node with a snapshot and many log entries takes from `kill -9` until it is ready, while clients send
- * requests (`harness/killed-node.ts`). Before that, how long store, log and driver alone take, and how long they hold the event loop.
+ * Measures how long a node with a snapshot and a long log takes from `kill -9` until it is ready, under client load
+ * (`harness/killed-node.ts`). First measures the Raft store, log and driver on their own.
  *
  *   ./scripts/with-node node --no-concurrent-marking bench/recovery.ts [--entries 1000000] [--snapshotMb 200] [--only node]
  *
- * Two stores are built and opened again, each by the only voter of its group: one with so many log entries of 100 bytes
- * and no snapshot, one with a snapshot of that size. The state machine does next to nothing, so that store, log and driver
- * are what is measured. `longest hold` is the largest gap between two turns of a timer that asks for one every 2 ms.
+ * The first part builds two single-voter stores and reopens them: one with `--entries` log entries of 100 bytes and no
+ * snapshot, and one with a snapshot of `--snapshotMb`. Its state machine does almost nothing. The longest event loop
+ * stall is the largest gap between two ticks of a 2 ms timer.
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -33,7 +33,7 @@ const PERSIST_COUNT = 4_096;
 const CHUNK = Buffer.alloc(256 * 1024, 'flotilla ');
 const CHUNKS_PER_MB = 4;
 
-/** Counts entries and sums up the bytes of snapshots. */
+/** A trivial state machine that tracks the applied index and checksums snapshots. */
 class Sink implements StateMachine {
   applied = 0;
   #digest = 0;
@@ -99,7 +99,7 @@ async function withSnapshot(storage: LevelStorage): Promise<void> {
   await storage.saveSnapshot(meta, chunks(count), 0);
 }
 
-/** Watches the loop; answers the longest time that it was held. */
+/** Starts monitoring the event loop. The returned function stops it and returns the longest stall. */
 function watchLoop(): () => number {
   let lastMs = performance.now();
   let longestMs = 0;
@@ -134,7 +134,7 @@ async function start(directory: string, index: number): Promise<object> {
   return {
     'store opened': seconds(openedMs - startedMs),
     'all applied': seconds(doneMs - startedMs),
-    'longest hold of the loop': `${holdMs.toFixed(0)} ms`,
+    'longest event loop stall': `${holdMs.toFixed(0)} ms`,
     memory: `${Math.round(process.memoryUsage().rss / 1e6)} MB`,
   };
 }
@@ -155,7 +155,7 @@ async function whole(root: string): Promise<void> {
   const node = await KilledNode.prepare(directory, Number(values.entries));
   try {
     const measured = await node.measure();
-    console.log(`killed with a snapshot and ${values.entries} entries behind it, since then:`);
+    console.log(`recovery from a snapshot and ${values.entries} later entries, measured from the kill:`);
     for (const [name, value] of Object.entries(measured)) console.log(`  ${name.padEnd(20)} ${value}`);
   } finally {
     await node.end('SIGKILL');

@@ -1,10 +1,10 @@
 #!/bin/sh
-# One whole node in front of 127.0.0.1:9001-9003, in the foreground, state in a fresh directory: the contestant `flotilla` for
-# side-by-side measurements with other proxies. HTTP (also h2c) on PORT, HTTPS (also h2) on PORT + 100, TCP on PORT + 200.
+# Runs a complete node in the foreground, with a temporary data directory and backends on 127.0.0.1:9001-9003, for
+# comparisons with other proxies. HTTP and h2c are on PORT, HTTPS and h2 on PORT + 100, and TCP on PORT + 200.
 #
 #   [THREADS=1] [LOG_RATIO=0] bench/single-node.sh [PORT]      default 8110
 #
-# THREADS: proxy threads. LOG_RATIO: share of the requests that the access log has, 0 to 1. Needs openssl.
+# THREADS is the number of proxy threads. LOG_RATIO is the access log's sample ratio, from 0 to 1. Needs openssl.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd -P)
 data=$(mktemp -d)

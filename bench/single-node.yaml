@@ -1,5 +1,4 @@
-# Configuration of bench/single-node.sh, which fills in LOG_RATIO and adds the certificate: three listeners in front of the three
-# origins of the comparison.
+# Configuration template for bench/single-node.sh, which fills in the sample ratio and adds the certificate.
 listeners:
   - name: web
     port: 8080

@@ -1,10 +1,10 @@
 /**
- * Measures the cost of a command in the replicated state, without log and network: 10,000 backends in 1,000 pools, three observers.
+ * Measures the cost of commands in the replicated state machine, without log or network.
  *
  *   ./scripts/with-node node bench/state-machine.ts
  *
- * Printed: microseconds per weight change (decode, apply, digest) and per observation, milliseconds of the operations on
- * the whole.
+ * Uses 10,000 backends in 1,000 pools and three observers. Prints microseconds per weight change (decode, apply,
+ * digest) and per observation, and milliseconds for operations on the whole state.
  */
 import { type Command, ClusterStateMachine, compileRouting, encodeCommand } from '@flotilla/controlplane/state';
 
@@ -56,7 +56,7 @@ const report = (node: string, ok: boolean) => {
 };
 for (const ok of [true, false, true]) {
   const reports = nodes.map((node) => report(node, ok));
-  const what = `observation, ${ok ? 'up' : 'down'}, every one an edge`;
+  const what = `observation, ${ok ? 'up' : 'down'}, each a state change`;
   measure(what, 'µs', POOLS * BACKENDS_PER_POOL * nodes.length, () => void machine.apply(reports));
 }
 

@@ -1,6 +1,6 @@
 /**
- * How long clients of a virtual address get no answer when something happens to the node that holds it, and for how long the address
- * stands on two nodes, beside keepalived with HAProxy on the same machines. Needs both, and root: the machines are network namespaces.
+ * Compares virtual address failover with keepalived and HAProxy: how long clients get no response when the holder
+ * fails, and how long two nodes hold the address. Needs both programs and root, because it uses network namespaces.
  *
  *   ./scripts/with-node node bench/steering.ts [--rounds 3] [--only flotilla,keepalived] [--cases killed,paused]
  *
@@ -32,7 +32,7 @@ interface Side {
   readonly watch: AddressWatch;
   signal(name: string, signal: NodeJS.Signals): void;
   start(name: string): void;
-  /** Out of service, or back. keepalived is stopped and started for that. */
+  /** Takes a node out of service or returns it. keepalived has no drain, so it is stopped and restarted. */
   drain(name: string, isDrained: boolean): Promise<void>;
   settled(): Promise<void>;
   remove(): void;
@@ -136,7 +136,7 @@ const CASES: readonly Case[] = [
     inject: (side, holder) => side.lan.separate(NAMES.filter((name) => name !== holder).map((name) => [holder, name])),
     recover: (side) => side.lan.separate([]),
   },
-  { name: 'stopped in order', inject: (side, holder) => side.signal(holder, 'SIGTERM'), recover: restart },
+  { name: 'stopped gracefully', inject: (side, holder) => side.signal(holder, 'SIGTERM'), recover: restart },
   {
     name: 'drained',
     inject: (side, holder) => side.drain(holder, true),
@@ -144,7 +144,7 @@ const CASES: readonly Case[] = [
   },
 ];
 
-/** What is left of it is ended first, and an address that nobody removed goes with it, as it would with the machine. */
+/** Simulates a reboot: kills any remaining processes, removes a leftover address and starts the node again. */
 async function restart(side: Side, name: string): Promise<void> {
   side.signal(name, 'SIGKILL');
   await sleep(500);
@@ -170,7 +170,7 @@ for (const kind of (values.only ?? '').split(',')) {
         await side.settled();
         const twoMs = side.watch.overlaps.slice(overlapsBefore).reduce((sum, { ms }) => sum + ms, 0);
         const failures = Object.values(failed).reduce((sum, count) => sum + count, 0);
-        rows.push(`silence ${silenceMs} ms, failed ${failures}, two holders ${twoMs} ms`);
+        rows.push(`outage ${silenceMs} ms, failed ${failures}, two holders ${twoMs} ms`);
       }
       console.log(`${kind.padEnd(11)} ${name.padEnd(30)} ${rows.join(' | ')}`);
     }

@@ -1,11 +1,11 @@
 /**
- * Compares the log of the nodes with one in etcd and one in a table of DynamoDB, three nodes each: start of an empty cluster, writes per
- * second and latency through the API, one after the other in one run.
+ * Compares the built-in Raft log with etcd and DynamoDB as the store of a three-node cluster: startup time, writes per
+ * second and API latency.
  *
  *   ./scripts/with-node node bench/stores.ts [--rounds 3] [--seconds 4] [--connections 1,64]
  *
- * Needs wrk and etcd (etcd-server). In place of DynamoDB answers dynalite, which has its API in the memory of this process: that shows what
- * the nodes cost, not what AWS does.
+ * Needs wrk and etcd (etcd-server). DynamoDB is emulated in memory by dynalite, so its figures show the overhead of
+ * the nodes and not the performance of AWS.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -13,8 +13,8 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { EtcdCluster } from '@flotilla/store/testing';
-import { median, wrk } from './harness/beside.ts';
-import type { TimedLoad } from './harness/beside.ts';
+import { median, wrk } from './harness/testbed.ts';
+import type { TimedLoad } from './harness/testbed.ts';
 import { api, leaderNumber, startDemo, stopDemo } from './harness/demo-run.ts';
 
 const { values } = parseArgs({
@@ -47,7 +47,7 @@ const dynalite = new Worker(new URL('harness/dynalite-thread.ts', import.meta.ur
 const endpoint = await new Promise<string>((resolve) => dynalite.once('message', resolve));
 const hosts = etcd.members.map(({ port }) => `127.0.0.1:${port}`).join(',');
 
-/** The prefix of each round is its own, so that each begins with an empty log. */
+/** Each round uses its own key prefix, so that it starts with an empty log. */
 const stores: Readonly<Record<string, (round: number) => Record<string, string>>> = {
   'own log': () => ({}),
   etcd: (round) => ({ FLOTILLA_STORE: `etcd://${hosts}/bench-${round}` }),
@@ -75,10 +75,10 @@ try {
     }
     table[name] = { 'ready after s': Number((median(starts) / 1_000).toFixed(1)) };
     for (const [count, measured] of loads) {
-      const of = (field: keyof TimedLoad): number => median(measured.map((load) => load[field]));
+      const medianOf = (field: keyof TimedLoad): number => median(measured.map((load) => load[field]));
       Object.assign(table[name], {
-        [`writes/s (${count})`]: Math.round(of('perSecond')),
-        [`p50 ms (${count})`]: of('p50Ms'),
+        [`writes/s (${count})`]: Math.round(medianOf('perSecond')),
+        [`p50 ms (${count})`]: medianOf('p50Ms'),
       });
     }
   }

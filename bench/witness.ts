@@ -1,5 +1,5 @@
 /**
- * Memory of a witness beside that of the two balancers of its cluster: idle, and at its highest during many changes.
+ * Compares the memory use of a witness with that of the two balancers in its cluster, idle and under many changes.
  *
  *   ./scripts/with-node node bench/witness.ts [--writes 50000]
  */
@@ -13,7 +13,7 @@ const WRITERS = 16;
 const IDLE_MS = 20_000;
 
 await using cluster = await Cluster.prepare({
-  // As in production, not as in tests.
+  // Use the production defaults instead of the test settings.
   env: { FLOTILLA_SNAPSHOT_EVERY: '', FLOTILLA_WARM_UP_MS: '' },
   envOf: (id) => (id === 'n3' ? { FLOTILLA_WITNESS: '1' } : {}),
 });

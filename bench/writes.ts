@@ -1,11 +1,11 @@
 /**
- * Compares durable writes through the API with etcd, three nodes each: writes per second and latency, one after the other in
- * one run. Each write is answered when a majority has it on disk.
+ * Compares durable API writes with etcd, on three nodes each: writes per second and latency. A write is acknowledged
+ * once a majority has it on disk.
  *
  *   ./scripts/with-node node bench/writes.ts [--rounds 3] [--seconds 4] [--connections 1,64,256] [--at leader|follower]
  *
- * Both are asked over HTTP by wrk, etcd by its JSON gateway. Needs wrk, etcd (etcd-server) and ports 12379-32380, 11401-13103 of
- * 127.0.0.1.
+ * wrk sends HTTP requests to both, using etcd's JSON gateway. Needs wrk, etcd (etcd-server) and ports 12379-32380 and
+ * 11401-13103 of 127.0.0.1.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -14,8 +14,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
-import { median, wrk } from './harness/beside.ts';
-import type { TimedLoad } from './harness/beside.ts';
+import { median, wrk } from './harness/testbed.ts';
+import type { TimedLoad } from './harness/testbed.ts';
 import { api, leaderNumber, NUMBERS, startDemo, stopDemo } from './harness/demo-run.ts';
 
 const { values } = parseArgs({
@@ -26,7 +26,7 @@ const { values } = parseArgs({
     at: { type: 'string', default: 'leader' },
   },
 });
-/** Until the code of the write path is compiled and the heap has its size. */
+/** Long enough for the JIT to compile the write path and for the heap to reach its working size. */
 const WARM_UP_SECONDS = 12;
 const seconds = Number(values.seconds);
 const folder = mkdtempSync(join(tmpdir(), 'flotilla-writes-'));
@@ -37,7 +37,7 @@ request = function()
   return wrk.format("PATCH", "/v1/pools/api/backends/b1", {["Content-Type"] = "application/json"}, '{"weight":' .. n .. '}')
 end
 `;
-/** A thousand keys of the same length, a value as large as a weight with its name. */
+/** Writes 1,000 keys of equal length, with values about the size of a weight change. */
 const PUTS = `local n = 0
 request = function()
   n = n + 1
@@ -63,20 +63,20 @@ function startEtcd(): ChildProcess[] {
   });
 }
 
-async function takesWrites(url: string): Promise<boolean> {
-  const answer = await fetch(`${url}/v3/kv/put`, { method: 'POST', body: '{"key":"YQ==","value":"YQ=="}' });
-  return answer.ok;
+async function acceptsWrites(url: string): Promise<boolean> {
+  const response = await fetch(`${url}/v3/kv/put`, { method: 'POST', body: '{"key":"YQ==","value":"YQ=="}' });
+  return response.ok;
 }
 
 const ETCD = 'http://127.0.0.1:12379';
 const etcd = startEtcd();
 const table: Record<string, Record<string, number>> = {};
 try {
-  await waitFor('etcd', () => takesWrites(ETCD), { timeoutMs: 60_000 });
+  await waitFor('etcd', () => acceptsWrites(ETCD), { timeoutMs: 60_000 });
   const demo = await startDemo(join(folder, 'demo'));
   try {
     const leader = await leaderNumber();
-    const number = values.at === 'leader' ? leader : (NUMBERS.find((one) => one !== leader) as number);
+    const number = values.at === 'leader' ? leader : (NUMBERS.find((candidate) => candidate !== leader) as number);
     const sides = {
       etcd: { url: ETCD, lua: script('puts.lua', PUTS) },
       flotilla: { url: api(number), lua: script('weights.lua', WEIGHTS) },
@@ -88,14 +88,14 @@ try {
       const loads: Record<keyof typeof sides, TimedLoad[]> = { etcd: [], flotilla: [] };
       for (let round = 0; round < Number(values.rounds); round += 1)
         for (const side of ['etcd', 'flotilla'] as const) loads[side].push(write(side, connections, seconds));
-      const of = (side: keyof typeof sides, field: keyof TimedLoad): number =>
+      const medianOf = (side: keyof typeof sides, field: keyof TimedLoad): number =>
         median(loads[side].map((load) => load[field]));
       for (const side of ['etcd', 'flotilla'] as const)
         table[`${connections} connections, ${side}`] = {
-          'writes/s': Math.round(of(side, 'perSecond')),
-          'p50 ms': of(side, 'p50Ms'),
-          'p99 ms': of(side, 'p99Ms'),
-          ratio: Number((of(side, 'perSecond') / of('etcd', 'perSecond')).toFixed(2)),
+          'writes/s': Math.round(medianOf(side, 'perSecond')),
+          'p50 ms': medianOf(side, 'p50Ms'),
+          'p99 ms': medianOf(side, 'p99Ms'),
+          ratio: Number((medianOf(side, 'perSecond') / medianOf('etcd', 'perSecond')).toFixed(2)),
         };
     }
   } finally {

@@ -1,4 +1,4 @@
-/** The demo as benchmarks use it: three real nodes and their backends, on ports apart from everybody else's, started and stopped. */
+/** Starts and stops the demo cluster (three nodes and three backends) on ports reserved for benchmarks. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ export interface DemoRun {
 export const api = (number: number): string => `http://127.0.0.1:${7400 + SHIFT + number}`;
 export const webPort = (number: number): number => 8080 + SHIFT + number;
 
-/** `FLOTILLA_…` settings in `env` are for all three nodes. */
+/** `env` can hold `FLOTILLA_…` settings, which apply to all three nodes. */
 export async function startDemo(data: string, env: Readonly<Record<string, string>> = {}): Promise<DemoRun> {
   const startedMs = performance.now();
   const child = spawn(LAUNCHER, ['demo', '--data', data, '--port-shift', String(SHIFT)], {
@@ -36,17 +36,16 @@ export async function startDemo(data: string, env: Readonly<Record<string, strin
 }
 
 export async function allReady(): Promise<boolean> {
-  const answers = await Promise.all(NUMBERS.map((number) => fetch(`${api(number)}/ready`)));
-  return answers.every((answer) => answer.status === 200);
+  const responses = await Promise.all(NUMBERS.map((number) => fetch(`${api(number)}/ready`)));
+  return responses.every((response) => response.status === 200);
 }
 
 export async function stopDemo({ child }: DemoRun): Promise<void> {
-  const ended = new Promise((settle) => child.once('exit', settle));
+  const ended = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGINT');
   await ended;
 }
 
-/** Process id of a node. */
 export function pidOf({ data }: Pick<DemoRun, 'data'>, number: number): number {
   return Number(readFileSync(join(data, `n${number}.pid`), 'utf8'));
 }

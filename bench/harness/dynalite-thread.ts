@@ -1,4 +1,7 @@
-/** What answers as DynamoDB does, with an empty table, in a thread of its own: benchmarks hold up the main one. */
+/**
+ * Runs dynalite, a DynamoDB emulator, with an empty table. It needs its own thread, because benchmarks block the main
+ * one.
+ */
 import { parentPort } from 'node:worker_threads';
 import { createTable, startDynalite } from '@flotilla/store/testing';
 

@@ -1,8 +1,11 @@
-/** The same sites for Flotilla and for HAProxy: each has a certificate, a route, a pool, and one backend with a health check. */
+/**
+ * The same sites for Flotilla and for HAProxy: each has a certificate, a route, a pool, and one backend with a health
+ * check.
+ */
 import { mkdirSync } from 'node:fs';
 import { TestAuthority } from '@flotilla/dataplane/testing';
-import { ORIGIN_PORTS } from './beside.ts';
-import type { Scene } from './beside.ts';
+import { ORIGIN_PORTS } from './testbed.ts';
+import type { Testbed } from './testbed.ts';
 
 export const PLAIN_PORT = 8110;
 /** Requests for the host `stall.test` go here. */
@@ -58,18 +61,18 @@ export function flotillaDocument(sites: readonly Site[], intervalMs: number): ob
 }
 
 /** Returns the path of the configuration file. */
-export function haproxyFiles(scene: Scene, sites: readonly Site[], intervalMs: number): string {
+export function haproxyFiles(testbed: Testbed, sites: readonly Site[], intervalMs: number): string {
   const folder = `certificates-${sites.length}`;
-  mkdirSync(`${scene.folder}/${folder}`);
-  for (const { name, certPem, keyPem } of sites) scene.file(`${folder}/${name}.pem`, `${certPem}\n${keyPem}`);
-  const map = scene.file('hosts.map', sites.map(({ name }) => `${hostOf(name)} ${name}\n`).join(''));
+  mkdirSync(`${testbed.folder}/${folder}`);
+  for (const { name, certPem, keyPem } of sites) testbed.file(`${folder}/${name}.pem`, `${certPem}\n${keyPem}`);
+  const map = testbed.file('hosts.map', sites.map(({ name }) => `${hostOf(name)} ${name}\n`).join(''));
   const backend = (name: string): string => `backend ${name}\n  server b1 ${ORIGIN} check inter ${intervalMs}\n`;
-  return scene.file(
+  return testbed.file(
     'hosts.cfg',
     `global
   nbthread 1
   maxconn 1000
-  stats socket ${scene.folder}/haproxy.sock level admin
+  stats socket ${testbed.folder}/haproxy.sock level admin
 defaults
   mode http
   timeout connect 5s
@@ -81,7 +84,7 @@ frontend plain-in
   use_backend stall if { hdr(host) stall.test }
   default_backend plain
 frontend secure
-  bind 127.0.0.1:${SECURE_PORT} ssl crt ${scene.folder}/${folder}
+  bind 127.0.0.1:${SECURE_PORT} ssl crt ${testbed.folder}/${folder}
   use_backend %[req.hdr(host),lower,map(${map})]
 frontend metrics
   bind 127.0.0.1:${HAPROXY_METRICS_PORT}

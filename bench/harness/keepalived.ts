@@ -1,4 +1,7 @@
-/** keepalived with HAProxy on the machines of a test network: the usual way to have a virtual address, with its usual settings. */
+/**
+ * Runs keepalived and HAProxy with typical settings on the machines of a test network, as a baseline for virtual
+ * addresses.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -41,7 +44,7 @@ vrrp_instance web {
 }
 `;
 
-/** One machine's pair of processes. */
+/** The keepalived and HAProxy processes of one machine. */
 export class KeepalivedNode {
   readonly #machine: Machine;
   readonly #directory: string;
@@ -68,13 +71,13 @@ export class KeepalivedNode {
     writeFileSync(file('haproxy.pid'), String(this.#children[0]?.pid));
   }
 
-  /** All of its processes, children among them. */
+  /** Signals both processes and their children. */
   signal(signal: NodeJS.Signals): void {
     for (const { pid } of this.#children) {
       try {
         process.kill(-(pid ?? 0), signal);
       } catch {
-        // Gone already.
+        // The process group has already exited.
       }
     }
   }

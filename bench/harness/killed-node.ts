@@ -1,6 +1,6 @@
 /**
- * A real node that is killed while it starts on a snapshot and a long log behind it, and is asked by HTTP all the while: how
- * long until it is ready again, and what its clients were answered meanwhile.
+ * Kills a real node while it starts from a snapshot and a long log, then restarts it under HTTP load. Measures the time
+ * until it is ready and the responses that clients get in the meantime.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -13,21 +13,21 @@ import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { LAUNCHER } from './demo-run.ts';
 
 const READY_WITHIN_MS = 600_000;
-const ANSWER_WITHIN_MS = 10_000;
-/** The least that a node takes: it has its snapshot after as many changes. */
+const RESPONSE_TIMEOUT_MS = 10_000;
+/** The smallest snapshot interval that a node accepts, in log entries. */
 const SNAPSHOT_EVERY = 50;
 const PERSIST_COUNT = 4_096;
 const BACKENDS = 100;
-const ASK_EVERY_MS = 5;
+const POLL_MS = 5;
 const WEIGHT_MAX = 1_000;
-/** In `/proc/PID/stat`, counted from behind the name of the command. */
+/** Field indexes in `/proc/PID/stat`, counted from after the command name. */
 const USER_TICKS_AT = 11;
 const SYSTEM_TICKS_AT = 12;
 const TICK_MS = 10;
 
-type Ask = readonly [name: string, method: string, path: string, body?: object];
+type Probe = readonly [name: string, method: string, path: string, body?: object];
 const BACKEND = '/v1/pools/main/backends/b1';
-const QUESTIONS: readonly Ask[] = [
+const PROBES: readonly Probe[] = [
   ['ready', 'GET', '/ready'],
   ['read', 'GET', BACKEND],
   ['write', 'PATCH', BACKEND],
@@ -44,24 +44,24 @@ export class KilledNode {
     this.#ports = ports;
   }
 
-  /** Stopped, with a snapshot and so many changes of weights behind it. */
+  /** Creates a stopped node whose disk holds a snapshot followed by `entries` weight changes. */
   static async prepare(directory: string, entries: number): Promise<KilledNode> {
     const node = new KilledNode(directory, await freePorts(2));
     const backends = Array.from({ length: BACKENDS }, (_, at) => ({ id: `b${at + 1}`, address: '127.0.0.1:9' }));
     const document = { pools: [{ name: 'main', health: { protocol: 'none' }, backends }] };
     writeFileSync(join(directory, 'cluster.json'), JSON.stringify(document));
     node.#start({ FLOTILLA_SNAPSHOT_EVERY: String(SNAPSHOT_EVERY) });
-    await node.#whenAnswered('ready', READY_WITHIN_MS);
-    for (let change = 0; change < 2 * SNAPSHOT_EVERY; change += 1) await node.#ask(QUESTIONS[2] as Ask);
+    await node.#waitForOk('ready', READY_WITHIN_MS);
+    for (let change = 0; change < 2 * SNAPSHOT_EVERY; change += 1) await node.#send(PROBES[2] as Probe);
     await node.end('SIGTERM');
-    await lengthen(join(directory, 'data', 'raft'), entries);
+    await appendEntries(join(directory, 'data', 'raft'), entries);
     return node;
   }
 
-  /** Kills it as soon as its API listens, when nothing of the log was compacted yet, and starts it again. */
+  /** Kills the node as soon as its API listens, before the log is compacted, and measures the restart. */
   async measure(): Promise<Record<string, string>> {
     this.#start();
-    await waitFor('the API', () => this.#ask(['live', 'GET', '/live']), { timeoutMs: READY_WITHIN_MS, everyMs: 1 });
+    await waitFor('the API', () => this.#send(['live', 'GET', '/live']), { timeoutMs: READY_WITHIN_MS, everyMs: 1 });
     const killedMs = performance.now();
     await this.end('SIGKILL');
     this.#start();
@@ -69,33 +69,33 @@ export class KilledNode {
     const firsts: Record<string, string> = {};
     const counts = new Map<string, number>();
     let isOn = true;
-    const asking = QUESTIONS.map(async (question) => {
-      const [name] = question;
+    const polling = PROBES.map(async (probe) => {
+      const [name] = probe;
       while (isOn) {
-        const status = await this.#ask(question);
+        const status = await this.#send(probe);
         if (status === 200) firsts[`first ${name} (200)`] ??= since();
-        const key = `${name} ${status ?? 'no answer'}`;
+        const key = `${name} ${status ?? 'no response'}`;
         counts.set(key, (counts.get(key) ?? 0) + 1);
-        await sleep(ASK_EVERY_MS);
+        await sleep(POLL_MS);
       }
     });
-    await waitFor('all to be answered', () => Object.keys(firsts).length === QUESTIONS.length, {
+    await waitFor('all requests to succeed', () => Object.keys(firsts).length === PROBES.length, {
       timeoutMs: READY_WITHIN_MS,
     });
     const peak = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${this.#child?.pid}/status`, 'utf8'))?.[1];
     const processorMs = this.#processorMs();
     isOn = false;
-    await Promise.all(asking);
-    const asked = [...counts].map(([key, count]) => `${key}: ${count}`).join(', ');
+    await Promise.all(polling);
+    const requests = [...counts].map(([key, count]) => `${key}: ${count}`).join(', ');
     return {
       ...firsts,
       'processor time': `${(processorMs / 1000).toFixed(2)} s`,
-      'most memory': `${Math.round(Number(peak) / 1024)} MiB`,
-      asked,
+      'peak memory': `${Math.round(Number(peak) / 1024)} MiB`,
+      requests,
     };
   }
 
-  /** That the node has used: tells on a busy machine, too, what an idle one would take at most. */
+  /** Returns the node's CPU time. Even on a busy machine, this estimates how long an idle one would take. */
   #processorMs(): number {
     const stat = readFileSync(`/proc/${this.#child?.pid}/stat`, 'utf8');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -106,7 +106,7 @@ export class KilledNode {
     const child = this.#child;
     if (child === null) return;
     this.#child = null;
-    const ended = new Promise((settle) => child.once('exit', settle));
+    const ended = new Promise((resolve) => child.once('exit', resolve));
     child.kill(signal);
     await ended;
   }
@@ -131,28 +131,28 @@ export class KilledNode {
     });
   }
 
-  #whenAnswered(path: string, timeoutMs: number): Promise<boolean> {
-    return waitFor(path, async () => (await this.#ask([path, 'GET', `/${path}`])) === 200, { timeoutMs });
+  #waitForOk(path: string, timeoutMs: number): Promise<boolean> {
+    return waitFor(path, async () => (await this.#send([path, 'GET', `/${path}`])) === 200, { timeoutMs });
   }
 
-  /** The status; null where nobody answered. */
-  async #ask([name, method, path]: Ask): Promise<number | null> {
+  /** Returns the HTTP status, or null if there was no response. */
+  async #send([name, method, path]: Probe): Promise<number | null> {
     const weight = (this.#weight = 1 + (this.#weight % WEIGHT_MAX));
     const body = name === 'write' ? { body: JSON.stringify({ weight }) } : {};
     const headers = { connection: 'close', ...(name === 'write' ? { 'content-type': 'application/json' } : {}) };
     try {
-      const signal = AbortSignal.timeout(ANSWER_WITHIN_MS);
-      const answer = await fetch(`http://127.0.0.1:${this.#ports[0]}${path}`, { method, headers, signal, ...body });
-      await answer.arrayBuffer();
-      return answer.status;
+      const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
+      const response = await fetch(`http://127.0.0.1:${this.#ports[0]}${path}`, { method, headers, signal, ...body });
+      await response.arrayBuffer();
+      return response.status;
     } catch {
       return null; // Not listening yet, or killed.
     }
   }
 }
 
-/** Writes what a node writes, without the node: it would take a snapshot every 20,000 entries. */
-async function lengthen(directory: string, count: number): Promise<void> {
+/** Appends entries directly to the store, because a running node would take a snapshot every 20,000 entries. */
+async function appendEntries(directory: string, count: number): Promise<void> {
   const storage = new LevelStorage({ directory });
   const { snapshot, entries, hard, identity } = await storage.open();
   const last = entries.at(-1);

@@ -1,10 +1,10 @@
 /**
- * The proxies of others that plain HTTP is compared with, each on one core in front of the three origins: HAProxy, nginx and
- * Caddy from Debian's packages, configured for keep-alive towards the origins. HTTP on `port`, HTTPS on `port + 100`.
+ * The proxies that Flotilla is compared with: HAProxy, nginx and Caddy from Debian. Each runs on one core, with
+ * keep-alive connections to the three origins. HTTP is on `port` and HTTPS on `port + 100`.
  */
 import { readFileSync } from 'node:fs';
-import { ORIGIN_PORTS } from './beside.ts';
-import type { Contestant, Scene } from './beside.ts';
+import { ORIGIN_PORTS } from './testbed.ts';
+import type { Contestant, Testbed } from './testbed.ts';
 
 const HAPROXY_PORT = 8102;
 const NGINX_PORT = 8101;
@@ -15,14 +15,14 @@ export interface Certificate {
   readonly key: string;
 }
 
-export function haproxy(scene: Scene, certificate: Certificate | null = null): Contestant {
+export function haproxy(testbed: Testbed, certificate: Certificate | null = null): Contestant {
   const servers = ORIGIN_PORTS.map((port) => `  server s${port} 127.0.0.1:${port}`).join('\n');
   let secure = '';
   if (certificate !== null) {
-    const both = scene.file('both.pem', `${read(certificate.key)}${read(certificate.cert)}`);
+    const both = testbed.file('both.pem', `${read(certificate.key)}${read(certificate.cert)}`);
     secure = `  bind 127.0.0.1:${HAPROXY_PORT + 100} ssl crt ${both}\n`;
   }
-  const config = scene.file(
+  const config = testbed.file(
     'haproxy.cfg',
     `global\n  nbthread 1\n  maxconn 4000\ndefaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n` +
       `  option forwardfor\n  http-reuse always\nfrontend f\n  bind 127.0.0.1:${HAPROXY_PORT}\n${secure}  default_backend b\n` +
@@ -31,11 +31,11 @@ export function haproxy(scene: Scene, certificate: Certificate | null = null): C
   return { name: 'haproxy', port: HAPROXY_PORT, command: `haproxy -db -q -f ${config}` };
 }
 
-export function nginx(scene: Scene, { cert, key }: Certificate): Contestant {
+export function nginx(testbed: Testbed, { cert, key }: Certificate): Contestant {
   const servers = ORIGIN_PORTS.map((port) => `server 127.0.0.1:${port};`).join(' ');
-  const config = scene.file(
+  const config = testbed.file(
     'nginx.conf',
-    `daemon off; worker_processes 1; pid ${scene.folder}/nginx.pid; error_log ${scene.folder}/nginx.log;
+    `daemon off; worker_processes 1; pid ${testbed.folder}/nginx.pid; error_log ${testbed.folder}/nginx.log;
     events { worker_connections 8192; }
     http { access_log off; keepalive_requests 1000000000;
       upstream origins { ${servers} keepalive 512; keepalive_requests 1000000000; }
@@ -47,15 +47,15 @@ export function nginx(scene: Scene, { cert, key }: Certificate): Contestant {
   return { name: 'nginx', port: NGINX_PORT, command: `nginx -c ${config}` };
 }
 
-export function caddy(scene: Scene, { cert, key }: Certificate): Contestant {
+export function caddy(testbed: Testbed, { cert, key }: Certificate): Contestant {
   const origins = ORIGIN_PORTS.map((port) => `127.0.0.1:${port}`).join(' ');
   const forward = `reverse_proxy ${origins} {\n lb_policy round_robin\n transport http {\n keepalive_idle_conns_per_host 512\n }\n }`;
-  const config = scene.file(
+  const config = testbed.file(
     'Caddyfile',
     `{\n admin off\n auto_https off\n}\nhttp://:${CADDY_PORT} {\n ${forward}\n}\n` +
       `https://localhost:${CADDY_PORT + 100} {\n tls ${cert} ${key}\n ${forward}\n}\n`,
   );
-  const env = { GOMAXPROCS: '1', XDG_DATA_HOME: scene.folder, XDG_CONFIG_HOME: scene.folder };
+  const env = { GOMAXPROCS: '1', XDG_DATA_HOME: testbed.folder, XDG_CONFIG_HOME: testbed.folder };
   return { name: 'caddy', port: CADDY_PORT, command: `caddy run --config ${config} --adapter caddyfile`, env };
 }
 

@@ -1,6 +1,6 @@
 /**
- * Threads held to a share of a core, so that what several of them do together can be measured on a machine whose cores must
- * carry the load generator too. By the quota of Linux' control groups, version 1, where single threads can be members; needs root.
+ * Limits threads to a share of a core, so that thread scaling can be measured on a machine that also runs the load
+ * generator. Needs root and cgroup v1, which supports per-thread CPU quotas.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
@@ -8,14 +8,14 @@ import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
 
 const ROOT = '/sys/fs/cgroup/cpu';
-/** Short beside a request's time in flight would cost more switches, long would stall connections for a noticeable while. */
+/** A shorter period would add context switches, and a longer one would noticeably stall connections. */
 const PERIOD_US = 10_000;
 
-export function canHoldThreads(): boolean {
+export function canLimitThreads(): boolean {
   return existsSync(join(ROOT, 'cpu.cfs_quota_us')) && process.getuid?.() === 0;
 }
 
-/** Holds the threads of that name in a process to `share` (0 to 1) of one core each, on the core of that number. */
+/** Limits the named threads of a process to `share` (0 to 1) of a core and pins them to `cpu`. */
 export class ThreadQuota {
   readonly #folder: string;
 
@@ -32,14 +32,14 @@ export class ThreadQuota {
     }
   }
 
-  /** Call it when the process has ended. */
+  /** Removes the cgroup. Call this after the process has exited. */
   async remove(): Promise<void> {
     await waitFor('the threads to be gone', () => readFileSync(join(this.#folder, 'tasks'), 'utf8') === '');
     rmdirSync(this.#folder);
   }
 }
 
-/** The threads of a process, by number. */
+/** Returns the thread ids of a process. */
 export function threadsOf(pid: number): string[] {
   return readdirSync(`/proc/${pid}/task`);
 }

@@ -1,6 +1,7 @@
 /**
- * Sends one request after the other through a proxy, and keeps the longest latency in shared memory, in microseconds. It is also their
- * backend, and has a high priority, so that it measures the proxy and not its own wait for a core.
+ * Sends sequential requests through a proxy and records the highest latency, in microseconds, in shared memory. The
+ * thread is also the backend and runs at high priority, so that it measures the proxy rather than its own scheduling
+ * delay.
  */
 import { once } from 'node:events';
 import { readlinkSync } from 'node:fs';

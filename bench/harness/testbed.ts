@@ -1,7 +1,6 @@
 /**
- * Contestants side by side, for the measurements in this folder: an nginx as origin and one load generator on CPU 1, one contestant
- * after the other on CPU 0, round after round, because the machine's speed drifts. It starts, loads and counts; what is compared and
- * what it means is said by the script that uses it.
+ * Harness for comparing proxies. An nginx origin and the load generator run on CPU 1, and one contestant at a time runs
+ * on CPU 0. Benchmarks alternate between contestants over several rounds, because the machine's speed drifts.
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -14,13 +13,13 @@ import { fileURLToPath } from 'node:url';
 import { waitFor } from '@flotilla/shared/testing';
 
 export const LAUNCHER = fileURLToPath(new URL('../../flotilla', import.meta.url));
-/** Plain HTTP/1.1 that answers `hello world`. */
+/** HTTP/1.1 origins that respond with `hello world`. */
 export const ORIGIN_PORTS = [9001, 9002, 9003];
-/** HTTP/2 without TLS that answers every call of gRPC with a message and `grpc-status: 0` as trailer. */
+/** h2c origins that respond to every gRPC call with one message and a `grpc-status: 0` trailer. */
 export const GRPC_PORTS = [9011, 9012, 9013];
-/** Length-prefixed as gRPC has it: not compressed, 32 bytes. */
+/** A length-prefixed, uncompressed gRPC message of 32 bytes. */
 const MESSAGE = Buffer.concat([Buffer.from([0, 0, 0, 0, 32]), Buffer.alloc(32, 0x61)]);
-/** Answers of the plain origins, by path. */
+/** Sizes of the larger response bodies, by path. */
 const BODIES_BYTES = { '64k': 65_536, '1m': 1_048_576 };
 const START_MS = 30_000;
 /** CPU time in /proc is counted in hundredths of a second. */
@@ -28,9 +27,9 @@ const TICK_US = 10_000;
 
 export interface Contestant {
   readonly name: string;
-  /** Through `sh -c`; stays in the foreground. */
+  /** Shell command that runs in the foreground. */
   readonly command: string;
-  /** It is ready when this port takes connections. */
+  /** The contestant is ready when this port accepts connections. */
   readonly port: number;
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -45,7 +44,7 @@ export interface TimedLoad extends Load {
   readonly p99Ms: number;
 }
 
-export class Scene {
+export class Testbed {
   readonly folder = mkdtempSync(join(tmpdir(), 'flotilla-beside-'));
   #origin: ChildProcess | null = null;
 
@@ -55,7 +54,7 @@ export class Scene {
     return path;
   }
 
-  /** A self-signed certificate for localhost, and both files in one as HAProxy wants them. */
+  /** Creates a self-signed certificate for localhost and returns the file paths. */
   certificate(): { readonly cert: string; readonly key: string } {
     const [cert, key] = [join(this.folder, 'cert.pem'), join(this.folder, 'key.pem')];
     const curve = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:prime256v1', '-nodes', '-days', '7'];
@@ -65,7 +64,7 @@ export class Scene {
   }
 
   async startOrigin(): Promise<void> {
-    // As root, nginx reads as somebody else.
+    // When started as root, nginx workers run as another user and must be able to read the folder.
     chmodSync(this.folder, 0o755);
     this.file('message', MESSAGE);
     for (const [name, bytes] of Object.entries(BODIES_BYTES)) this.file(name, randomBytes(bytes));
@@ -87,7 +86,7 @@ export class Scene {
     await waitFor('the origin', () => accepts(ORIGIN_PORTS[0] as number), { timeoutMs: START_MS });
   }
 
-  /** Runs `measure` while the contestant does. */
+  /** Starts the contestant on the given CPUs, runs `measure`, and stops the contestant. */
   async during<T>(contestant: Contestant, cpus: string, measure: (pid: number) => Promise<T>): Promise<T> {
     const child = spawn('taskset', ['-c', cpus, 'sh', '-c', `exec ${contestant.command}`], {
       stdio: ['ignore', 'ignore', 'inherit'],
@@ -107,19 +106,19 @@ export class Scene {
   }
 }
 
-/** Whether somebody listens on a port of this machine. */
+/** Returns true if a local port accepts connections. */
 export function accepts(port: number): Promise<boolean> {
-  return new Promise((settle) => {
+  return new Promise((resolve) => {
     const socket = connect(port, '127.0.0.1', () => {
       socket.destroy();
-      settle(true);
+      resolve(true);
     });
-    socket.once('error', () => settle(false));
+    socket.once('error', () => resolve(false));
   });
 }
 
 async function stop(child: ChildProcess): Promise<void> {
-  const ended = new Promise((settle) => child.once('exit', settle));
+  const ended = new Promise((resolve) => child.once('exit', resolve));
   if (child.exitCode !== null) return;
   const limit = setTimeout(() => child.kill('SIGKILL'), START_MS);
   for (const pid of processes(child.pid as number).toReversed()) process.kill(pid, 'SIGTERM');
@@ -127,31 +126,31 @@ async function stop(child: ChildProcess): Promise<void> {
   clearTimeout(limit);
 }
 
-/** A process and all below it. */
+/** Returns the pids of a process and all its descendants. */
 export function processes(root: number): number[] {
   const parents = new Map<number, number>();
   for (const name of readdirSync('/proc').filter((entry) => /^\d+$/.test(entry))) {
     const fields = statOf(Number(name));
     if (fields !== null) parents.set(Number(name), Number(fields[1]));
   }
-  const below = (pid: number): number[] => [
+  const descendants = (pid: number): number[] => [
     pid,
-    ...[...parents].filter(([, of]) => of === pid).flatMap(([one]) => below(one)),
+    ...[...parents].filter(([, parent]) => parent === pid).flatMap(([child]) => descendants(child)),
   ];
-  return below(root);
+  return descendants(root);
 }
 
-/** What /proc says of a process from its state on; null where it ended. */
+/** Returns the fields of `/proc/PID/stat` from the state onwards, or null if the process has exited. */
 function statOf(pid: number): string[] | null {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     return stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   } catch {
-    return null; // It ended meanwhile.
+    return null;
   }
 }
 
-/** CPU time of a process and all below it, in microseconds. */
+/** Returns the CPU time of a process and its descendants, in microseconds. */
 export function cpuUs(root: number): number {
   return processes(root).reduce((sum, pid) => {
     const fields = statOf(pid);
@@ -159,7 +158,7 @@ export function cpuUs(root: number): number {
   }, 0);
 }
 
-/** Resident memory of a process and all below it, in MiB. */
+/** Returns the resident memory of a process and its descendants, in MiB. */
 export function residentMiB(root: number): number {
   return processes(root).reduce((sum, pid) => {
     const kib = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? '0';
@@ -167,25 +166,25 @@ export function residentMiB(root: number): number {
   }, 0);
 }
 
-/** Runs a load generator on CPU 1 and answers what it printed. */
+/** Runs a load generator on CPU 1 and returns its output. */
 export function generate(command: string, parameters: readonly string[]): string {
   const { stdout, stderr, status } = spawnSync('taskset', ['-c', '1', command, ...parameters], { encoding: 'utf8' });
-  if (status !== 0) throw new Error(`${command} ended with ${status}: ${stderr}${stdout}`);
+  if (status !== 0) throw new Error(`${command} exited with ${status}: ${stderr}${stdout}`);
   return stdout;
 }
 
 export interface WrkOptions {
   readonly seconds: number;
   readonly connections: number;
-  /** Fields of each request, as `Name: value`. */
+  /** Request headers, as `Name: value`. */
   readonly fields?: readonly string[];
-  /** A file in Lua that makes the requests; else they are GETs. */
+  /** Path of a Lua script that generates the requests. The default is a plain GET. */
   readonly script?: string;
 }
 
 const UNIT_MS: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 };
 
-/** Requests of HTTP/1.1 by wrk, over connections that are kept. */
+/** Runs wrk with HTTP/1.1 keep-alive connections. */
 export function wrk(url: string, { seconds, connections, fields = [], script }: WrkOptions): TimedLoad {
   const more = [...fields.flatMap((field) => ['-H', field]), ...(script === undefined ? [] : ['-s', script])];
   const text = generate('wrk', ['-t1', `-c${connections}`, `-d${seconds}`, '--latency', ...more, url]);
@@ -199,7 +198,7 @@ export function wrk(url: string, { seconds, connections, fields = [], script }: 
   return { requests, perSecond, p50Ms: quantile(50), p99Ms: quantile(99) };
 }
 
-/** By h2load, for a time; `more` are further parameters of it. */
+/** Runs h2load for the given time. `more` holds additional arguments. */
 export function h2load(url: string, seconds: number, more: readonly string[]): Load {
   const text = generate('h2load', ['-t1', '-D', String(seconds), ...more, url]);
   const [, done = '', failed = ''] = /(\d+) succeeded, (\d+) failed/.exec(text) ?? [];
