@@ -1,9 +1,9 @@
-# One image for nodes and sample backends. The workspace is copied whole and its dependencies are installed inside it: Node
-# strips types only outside node_modules, so a deployed (copied) package would not start.
+# One image for nodes and sample backends. It contains the whole workspace, because Node strips types only outside
+# node_modules.
 
 FROM node:26-bookworm-slim AS dependencies
 WORKDIR /opt/flotilla
-# Manifests first: the layer with the dependencies changes only when they do.
+# Copy the manifests first, so that the dependency layer is rebuilt only when they change.
 COPY package.json pnpm-lock.yaml pnpm-workspace.yaml ./
 COPY packages/cli/package.json packages/cli/
 COPY packages/controlplane/package.json packages/controlplane/
@@ -20,12 +20,12 @@ COPY bench/package.json bench/
 RUN npm install --global --no-audit --no-fund "$(node -p 'require("./package.json").packageManager')" \
  && pnpm install --prod --frozen-lockfile --reporter=append-only --store-dir /tmp/store --filter '@flotilla/cli...'
 COPY . ./
-# The nodes tell which commit they are of. Of the history the context has no more than its name, and the image not even that.
+# Record the commit that nodes report. The build context has just enough of .git for that, and the image has none of it.
 RUN node -e "import('./packages/node/src/commit.ts').then(({ commitOf }) => fs.writeFileSync('COMMIT', commitOf('.') ?? ''))" \
  && rm -rf .git
 
 FROM node:26-bookworm-slim
-# libuv reads its pool size once, at the start: LevelDB's synced writes must not queue behind DNS and file reads.
+# libuv reads this only at startup. A larger pool keeps LevelDB's fsyncs from queuing behind DNS and file reads.
 ENV NODE_ENV=production \
     UV_THREADPOOL_SIZE=16 \
     FLOTILLA_DATA_DIR=/var/lib/flotilla
@@ -35,10 +35,10 @@ USER node
 WORKDIR /var/lib/flotilla
 EXPOSE 7400 7500 8080
 STOPSIGNAL SIGTERM
-# /live: the process works. Whether it should get traffic is /ready, which docker-compose.yml asks for.
+# /live checks that the process works. docker-compose.yml uses /ready, which checks whether it should get traffic.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
   CMD ["node", "/opt/flotilla/deploy/healthcheck.mjs", "/live"]
 # The process is PID 1 and handles its signals itself.
-# V8 marks in short steps on the thread whose heap it is: helper threads would take every core from the proxy threads meanwhile.
+# Concurrent GC marking is off, because V8's helper threads would take every core away from the proxy threads.
 ENTRYPOINT ["node", "--no-concurrent-marking", "/opt/flotilla/packages/cli/src/main.ts"]
 CMD ["node"]

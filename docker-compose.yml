@@ -3,13 +3,13 @@
 #   API        http://127.0.0.1:7401 7402 7403   Authorization: Bearer ${FLOTILLA_TOKEN:-flotilla-dev}
 #   web        http://127.0.0.1:8081 8082 8083
 #
-# The token and the secret below are for one machine. Set FLOTILLA_TOKEN and FLOTILLA_CLUSTER_SECRET anywhere else.
+# The default token and secret are for local use only. Anywhere else, set FLOTILLA_TOKEN and FLOTILLA_CLUSTER_SECRET.
 
 x-common: &common
-  # Each service builds the same Dockerfile; all but the first come from the cache. They share no image name, because
-  # builds that run at once under one name fail in some versions of Compose.
+  # Each service builds the same Dockerfile, so all but the first come from the cache. They do not share an image name,
+  # because concurrent builds with the same name fail in some versions of Compose.
   build: .
-  # A crash restarts the container; `docker compose stop` and `kill` are decisions and leave it down.
+  # Restart after a crash, but not after `docker compose stop` or `kill`.
   restart: unless-stopped
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
@@ -17,7 +17,7 @@ x-common: &common
 x-node: &node
   <<: *common
   command: ['node']
-  # Longer than the node's own drain (FLOTILLA_DRAIN_MS), so that it ends by itself.
+  # Longer than FLOTILLA_DRAIN_MS, so that the node can shut down gracefully.
   stop_grace_period: 20s
   healthcheck: &healthcheck
     test: [CMD, node, /opt/flotilla/deploy/healthcheck.mjs, /ready]
@@ -36,7 +36,7 @@ x-environment: &environment
   FLOTILLA_CLUSTER_SECRET: ${FLOTILLA_CLUSTER_SECRET:-flotilla-dev-secret}
   FLOTILLA_PROXY_THREADS: ${FLOTILLA_PROXY_THREADS:-1}
   FLOTILLA_DRAIN_MS: 10000
-  # What a new cluster starts with; ignored as soon as the cluster has a configuration.
+  # The initial configuration. It is ignored once the cluster has one.
   FLOTILLA_INITIAL_CONFIG: /opt/flotilla/deploy/compose/config.yaml
 
 x-backend: &backend

@@ -1,20 +1,20 @@
 /**
- * Health check of a container: exits 0 when the answer is 2xx, else 1. The image has neither curl nor wget.
+ * Container health check, because the image has neither curl nor wget. Exits with 0 for a 2xx response, otherwise 1.
  *
- * A path (`/live`, `/ready`) is asked of the node in this container, where its settings say that its API listens, with TLS or
- * without. A whole URL is asked as it is.
+ * The argument is either a full URL or a path (`/live`, `/ready`). A path is requested from the node in this container,
+ * using the API address and TLS mode from its settings.
  */
 import { readFileSync } from 'node:fs';
 import { request as requestHttp } from 'node:http';
 import { request as requestHttps } from 'node:https';
 
-/** Loaded only where they are needed: sample backends are asked by their URL. */
+/** Imported lazily, because sample backends are checked by URL and need no settings. */
 const SETTINGS = '../packages/node/src/settings';
 
 const [target = '/live'] = process.argv.slice(2);
 const url = target.startsWith('/') ? new URL(target, await ownApi()) : new URL(target);
 const request = url.protocol === 'https:' ? requestHttps : requestHttp;
-// The certificate names what clients call the node, not where it listens. Nothing secret is sent.
+// Skip certificate verification: it names the node's public address, not the local one, and nothing secret is sent.
 request(url, { rejectUnauthorized: false }, ({ statusCode = 0 }) => {
   process.exit(statusCode >= 200 && statusCode <= 299 ? 0 : 1);
 })
@@ -24,7 +24,7 @@ request(url, { rejectUnauthorized: false }, ({ statusCode = 0 }) => {
   })
   .end();
 
-/** By the settings of the node: its file, the environment of the container, and the flags that it was started with. */
+/** Returns the base URL of the node's API, from its settings file, environment and flags. */
 async function ownApi() {
   const { isWildcard, parseHostPort, formatHostPort } = await import(`${SETTINGS}/addresses.ts`);
   const { collectSettings } = await import(`${SETTINGS}/sources.ts`);
@@ -35,7 +35,7 @@ async function ownApi() {
   return `${apiTlsCert === undefined ? 'http' : 'https'}://${formatHostPort({ host: reachable, port })}`;
 }
 
-/** The first process of a container is the node, or an init with its command line. */
+/** Reads the node's flags from PID 1, which is either the node or an init process with the same arguments. */
 function flagsOfNode() {
   const words = readFileSync('/proc/1/cmdline', 'utf8').split('\0');
   const valueOf = (flag) => {

@@ -1,10 +1,11 @@
 /**
- * Sets a clone up: the pinned Node.js and pnpm into `.tools/`, the dependencies from the lockfile into `node_modules/`. An
- * installation by npm already has its dependencies and only gets Node.js. FLOTILLA_NODEJS selects another Node.js instead.
+ * Sets up a clone: installs the pinned Node.js and pnpm into `.tools/` and the locked dependencies into
+ * `node_modules/`. An npm installation already has its dependencies and only needs Node.js. FLOTILLA_NODEJS selects a
+ * different Node.js.
  *
- * Runs on plain Node 20 with npm beside it and imports nothing but Node. It is called by every entry (`./flotilla`,
- * `scripts/with-node`, `scripts/test.mjs`), so the usual case, everything there, costs a few milliseconds and prints nothing.
- * Safe to run again, and at once from several processes: changes happen under a lock, into place by rename.
+ * This script must run on plain Node 20 with npm, so it imports only built-in modules. Every entry point calls it
+ * (`./flotilla`, `scripts/with-node`, `scripts/test.mjs`), so it is fast and prints nothing if everything is installed.
+ * It is idempotent and safe to run concurrently: changes are made under a lock and moved into place by rename.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -49,15 +50,15 @@ const pnpmEntry = join(tools, 'pnpm', 'bin', 'pnpm.cjs');
 const pnpmShim = join(tools, 'bin', 'pnpm');
 const stampFile = join(tools, 'stamp.json');
 
-/** What a caller may need; each comes with those before it. `runtime`: the dependencies of `./flotilla`, without the tools of developers. */
+/** Setup levels, each of which includes the previous ones. `runtime` omits the development dependencies. */
 const NEEDS = ['node', 'pnpm', 'runtime', 'everything'];
 
 const isClone = existsSync(join(root, 'pnpm-lock.yaml'));
 
-/** A failure that the user can do something about: printed without a stack. */
+/** An error that the user can fix. It is printed without a stack trace. */
 class SetupError extends Error {}
 
-const say = (text) => process.stderr.write(`flotilla: ${text}\n`);
+const log = (text) => process.stderr.write(`flotilla: ${text}\n`);
 
 const readText = (file) => {
   try {
@@ -76,7 +77,7 @@ const allows = (path, mode) => {
   }
 };
 
-/** What the current checkout asks for. Equal to the stamp: nothing to do. */
+/** Returns the pnpm version and lockfile hash that this checkout needs, for comparison with the stamp file. */
 function wanted() {
   const pnpm = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).packageManager.replace(/^pnpm@/, '');
   const hash = createHash('sha256');
@@ -109,7 +110,7 @@ function checkChosenNode() {
     throw new SetupError(`FLOTILLA_NODEJS=${chosenNode} ${reason}.
   Correct it, or unset it to use Node.js ${NODE_VERSION}.`);
   };
-  // Its directory goes into PATH, where tools look for this name.
+  // The directory is added to PATH, so the binary must be named `node`.
   if (!isAbsolute(chosenNode) || basename(chosenNode) !== 'node') refuse('must be an absolute path that ends in /node');
   const { version, error } = versionOf(chosenNode);
   if (version === undefined) refuse(`does not start: ${error}`);
@@ -117,7 +118,7 @@ function checkChosenNode() {
     refuse(`is Node.js ${version}; Flotilla needs ${NODE_MINIMUM_MAJOR} or later`);
 }
 
-/** Checks the binary itself: earlier releases put whichever Node.js they found in its place. */
+/** Checks the binary itself rather than the stamp, because earlier releases could install a different version. */
 const hasPinnedNode = () => versionOf(pinnedNode).version === NODE_VERSION;
 
 const pnpmIsGood = (want, have) => have.pnpm === want.pnpm && existsSync(pnpmEntry) && existsSync(pnpmShim);
@@ -133,24 +134,24 @@ function npmCommand() {
   return existsSync(beside) ? [process.execPath, beside] : ['npm'];
 }
 
-/** Runs a command with its output on stderr: stdout belongs to the program that the set-up is for. */
+/** Runs a command with all its output on stderr, because stdout belongs to the program being launched. */
 function run(command, args, options) {
-  return new Promise((settle, reject) => {
+  return new Promise((succeed, reject) => {
     const child = spawn(command, args, { ...options, stdio: ['ignore', 2, 'pipe'] });
-    let said = '';
+    let stderr = '';
     child.stderr.on('data', (chunk) => {
-      said += chunk;
+      stderr += chunk;
       process.stderr.write(chunk);
     });
     child.once('error', reject);
     child.once('close', (code, signal) => {
-      if (code === 0) settle();
-      else reject(Object.assign(new Error(signal ?? `exit code ${code}`), { said }));
+      if (code === 0) succeed();
+      else reject(Object.assign(new Error(signal ?? `exit code ${code}`), { stderr }));
     });
   });
 }
 
-/** Where a company inspects TLS its authority is in the system's list, which Node does not read by itself. */
+/** Makes Node trust the system's CA bundle, which is needed behind proxies that inspect TLS. */
 function systemAuthorities() {
   if (process.env.NODE_EXTRA_CA_CERTS) return {};
   const file = SYSTEM_CA_FILES.find((candidate) => existsSync(candidate));
@@ -158,8 +159,8 @@ function systemAuthorities() {
 }
 
 /**
- * npm and pnpm keep caches below HOME. Where HOME cannot be written (a service account, another user's HOME kept by su) they
- * get a place of ours; settings are still read from HOME where it can be read.
+ * Returns the environment for npm and pnpm. If HOME is not writable (a service account, or after `su`), their caches
+ * move to `.tools/home`. Their settings are still read from HOME if it is readable.
  */
 function toolEnvironment(node) {
   const home = process.env.HOME || homedir();
@@ -177,7 +178,9 @@ function toolEnvironment(node) {
   return { ...common, ...caches, ...(readable ? {} : { HOME: own, XDG_CONFIG_HOME: join(own, 'config') }) };
 }
 
-/** Fetches one npm package, verified by npm. Returns the directory it was unpacked into, or nothing if there is no such version. */
+/**
+ * Downloads a package with npm, which verifies it. Returns its directory, or undefined if the version does not exist.
+ */
 async function fetchPackage(name, version, directory) {
   writeFileSync(join(directory, 'package.json'), '{"private":true}\n');
   const [command, ...first] = npmCommand();
@@ -186,11 +189,11 @@ async function fetchPackage(name, version, directory) {
   try {
     await run(command, [...first, 'install', ...flags, ...quiet, `${name}@${version}`], {
       cwd: directory,
-      // Not the Node.js in .tools, which may be the broken one that is being replaced.
+      // Do not use the Node.js in .tools, which may be the broken one that is being replaced.
       env: toolEnvironment(process.execPath),
     });
   } catch (error) {
-    if (/E404|ETARGET/.test(error.said)) return undefined;
+    if (/E404|ETARGET/.test(error.stderr)) return undefined;
     throw new SetupError(`npm could not download ${name}@${version} (${error.message}); see its output above.
   Check that npm is in PATH and the registry is reachable (npm config get registry). Set a proxy or mirror in ~/.npmrc.`);
   }
@@ -206,7 +209,7 @@ async function provideNode() {
   const platform = `${process.platform}-${process.arch}`;
   const name = NODE_PACKAGES[platform];
   if (name === undefined) throw new SetupError(`there is no prebuilt Node.js for ${platform}.\n  ${OTHER_NODE_HINT}`);
-  say(`downloading Node.js ${NODE_VERSION} (npm package ${name}, about 55 MB) …`);
+  log(`downloading Node.js ${NODE_VERSION} (npm package ${name}, about 55 MB) …`);
   const scratch = mkdtempSync(join(tools, 'new-'));
   try {
     const unpacked = await fetchPackage(name, NODE_VERSION, scratch);
@@ -219,20 +222,20 @@ async function provideNode() {
         : '';
       throw new SetupError(`Node.js ${NODE_VERSION} does not start here: ${error}\n  ${library}${OTHER_NODE_HINT}`);
     }
-    // A subdirectory, because other users may not enter the temporary directory itself.
+    // Stage in a subdirectory, because the temporary directory itself is not accessible to other users.
     const staged = join(scratch, 'staged');
     mkdirSync(join(staged, 'bin'), { recursive: true });
     renameSync(join(unpacked, 'bin', 'node'), join(staged, 'bin', 'node'));
     if (existsSync(join(unpacked, 'LICENSE'))) renameSync(join(unpacked, 'LICENSE'), join(staged, 'LICENSE'));
     replace(staged, join(tools, 'node'));
-    say(`Node.js ${version} is ready`);
+    log(`Node.js ${version} is ready`);
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
 }
 
 async function providePnpm(version) {
-  say(`downloading pnpm ${version} …`);
+  log(`downloading pnpm ${version} …`);
   const scratch = mkdtempSync(join(tools, 'new-'));
   try {
     const unpacked = await fetchPackage('pnpm', version, scratch);
@@ -247,7 +250,7 @@ async function providePnpm(version) {
 }
 
 async function provideDependencies(need) {
-  say('installing dependencies …');
+  log('installing dependencies …');
   const flags = ['install', '--frozen-lockfile', '--reporter=append-only', '--config.confirmModulesPurge=false'];
   const choice = need === 'runtime' ? ['--prod', '--filter', '@flotilla/cli...'] : [];
   try {
@@ -272,7 +275,7 @@ function prepareTools() {
 }
 
 /**
- * Brings `.tools/` and `node_modules/` to what this checkout asks for.
+ * Updates `.tools/` and `node_modules/` to match this checkout.
  *
  * @type {(need?: string) => Promise<void>}
  */
@@ -287,8 +290,8 @@ export async function bootstrap(need = 'everything') {
   });
   if (!Object.values(lacks(stamp())).includes(true)) return;
   prepareTools();
-  await withLock(join(tools, 'lock'), say, async () => {
-    // Another process may have done it all while this one waited; otherwise each part is stamped as soon as it stands.
+  await withLock(join(tools, 'lock'), log, async () => {
+    // Check again, because another process may have finished the setup while we waited. Each part is stamped when done.
     let have = stamp();
     const missing = lacks(have);
     const done = (part) => {
@@ -301,19 +304,19 @@ export async function bootstrap(need = 'everything') {
     ]);
     for (const { reason } of fetched) if (reason !== undefined) throw reason;
     if (!missing.dependencies) return;
-    // Whoever has the tools of developers keeps them.
+    // Keep the development dependencies if they are already installed.
     const kind = need === 'runtime' && have.lockfile === undefined ? 'runtime' : 'everything';
     await provideDependencies(kind);
     done(kind === 'runtime' ? { runtime: want.lockfile } : { lockfile: want.lockfile });
   });
 }
 
-/** Runs the set-up for a script: a failure ends the process with a plain message and 69, unavailable. */
+/** Runs the setup. On failure, prints a message and exits with 69 (EX_UNAVAILABLE). */
 export async function bootstrapOrExit(need) {
   try {
     await bootstrap(need);
   } catch (error) {
-    say(error instanceof SetupError ? error.message : `set-up failed: ${error.stack}`);
+    log(error instanceof SetupError ? error.message : `set-up failed: ${error.stack}`);
     process.exit(69);
   }
 }

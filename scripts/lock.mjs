@@ -1,7 +1,7 @@
 /**
- * A lock between processes on one directory. It appears with its owner's name in it by one rename, which fails where another
- * one stands (a directory that is not empty): nobody ever sees a lock without an owner. The holder touches it while it works, so a lock
- * whose holder died (or lives in another pid namespace and died there) is recognised by its age and taken over.
+ * A cross-process lock, implemented as a directory. The directory is renamed into place with its owner file already
+ * inside, so a lock always has an owner, and the rename fails if the lock is held. The holder touches the directory
+ * regularly, so a stale lock is recognized by its age, even if the holder was in another pid namespace.
  */
 import { mkdirSync, readFileSync, renameSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
@@ -10,7 +10,7 @@ import { join } from 'node:path';
 const HEARTBEAT_MS = 2_000;
 const STALE_AFTER_MS = 30_000;
 const POLL_MS = 250;
-/** What rename says where a lock stands already. */
+/** Error codes of rename if the lock is already held. */
 const TAKEN = new Set(['ENOTEMPTY', 'EEXIST']);
 
 const pause = (ms) => new Promise((wake) => setTimeout(wake, ms));
@@ -29,14 +29,17 @@ function tryTake(directory) {
   }
 }
 
-/** Aside first: a lock that is removed piece by piece would be an empty directory for a moment, free for the taking. */
+/**
+ * Renames the lock before deleting it. Otherwise it would briefly be an empty directory, which another process could
+ * take.
+ */
 function release(directory) {
   const aside = `${directory}.released-${process.pid}`;
   try {
     renameSync(directory, aside);
     rmSync(aside, { recursive: true, force: true });
   } catch (error) {
-    // Taken over meanwhile, and that holder is done too.
+    // Another process took over the lock and has already released it.
     if (error.code !== 'ENOENT') throw error;
   }
 }
@@ -69,8 +72,8 @@ function isStale(directory) {
 }
 
 /**
- * By rename, so that of several waiters only one removes it. If another waiter was faster and what was moved is its fresh
- * lock, it goes back.
+ * Removes a stale lock by rename, so that only one waiter succeeds. If another waiter was faster and this moved its
+ * fresh lock, the lock is put back.
  */
 function discard(directory, stalePid) {
   const aside = `${directory}.stale-${process.pid}`;
@@ -79,30 +82,31 @@ function discard(directory, stalePid) {
     if (holderOf(aside)?.pid !== stalePid) return renameSync(aside, directory);
     rmSync(aside, { recursive: true, force: true });
   } catch (error) {
-    // Gone already; or a third took the place of the one to be put back, which then stands for both.
+    // The lock is already gone, or a third process acquired it before it could be put back.
     if (error.code !== 'ENOENT' && !TAKEN.has(error.code)) throw error;
   }
   return undefined;
 }
 
-/** Runs `work` while holding the lock; waits for it as long as its holder is alive. */
-export async function withLock(directory, say, work) {
-  let told = false;
+/** Runs `work` while holding the lock. Waits for the lock as long as its holder is alive. */
+export async function withLock(directory, log, work) {
+  let hasLogged = false;
   while (!tryTake(directory)) {
     const stalePid = holderOf(directory)?.pid;
     if (isStale(directory)) {
       discard(directory, stalePid);
       continue;
     }
-    if (!told) say(`waiting for the set-up that process ${holderOf(directory)?.pid ?? '?'} is doing`);
-    told = true;
+    if (!hasLogged) log(`waiting for process ${holderOf(directory)?.pid ?? '?'} to finish the setup`);
+    hasLogged = true;
     await pause(POLL_MS);
   }
   const heartbeat = setInterval(() => {
     try {
       utimesSync(directory, new Date(), new Date());
     } catch {
-      // The lock was judged stale and taken over (a machine that slept): the work itself is still safe by rename.
+      // Another process took over the lock as stale, e.g. after a suspend. The work is still safe, because it uses
+      // renames.
     }
   }, HEARTBEAT_MS);
   try {

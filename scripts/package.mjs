@@ -1,26 +1,25 @@
 /**
- * Writes `dist/`, the code that npm packs. Node strips no types below `node_modules`, so this does it before, and that is all:
- * each line stays where it is, and a stack trace names the line of the source. Tests, benchmarks and the simulator are left
- * out, because only what the entries import is taken.
+ * Builds `dist/`, the code that npm packs. Node does not strip types below `node_modules`, so this script strips them
+ * in advance. Line numbers are preserved, so stack traces match the sources. Only files reachable from the entry points
+ * are included, which leaves out tests, benchmarks and the simulator.
  *
- * npm runs it as `prepare`: for `npm pack`, and in its own clone for a dependency on the git repository. Needs the Node of
- * the clone.
+ * npm runs it as the `prepare` script, for `npm pack` and for git dependencies. It needs the clone's pinned Node.js.
  */
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { dirname, join, relative, resolve } from 'node:path';
 import { root } from './bootstrap.mjs';
 
-/** Everything else is found through imports. The threads start by a path. */
+/** Entry points, including the threads that are started by path. All other files are found through imports. */
 const ENTRIES = [
   'packages/cli/src/main.ts',
   'packages/node/src/threads/control-thread.ts',
   'packages/node/src/threads/proxy-thread.ts',
   'packages/raft/src/index.ts',
 ];
-/** Read while a node runs. */
+/** Static files that a node reads at runtime. */
 const FILES = ['packages/dashboard/public'];
-/** Packages for others to import, which therefore need a manifest with the entries that were taken. */
+/** Packages that users can import. Each gets a manifest that exports its included entry points. */
 const LIBRARIES = ['raft'];
 
 const SCOPE = '@flotilla/';
@@ -36,20 +35,20 @@ function write(path, text) {
   writeFileSync(join(dist, path), text);
 }
 
-/** `@flotilla/shared/packed` → `packages/shared/src/packed/index.ts`. */
+/** Resolves a workspace specifier, e.g. `@flotilla/shared/packed` to `packages/shared/src/packed/index.ts`. */
 function entryOf(specifier) {
   const [name, ...entry] = specifier.slice(SCOPE.length).split('/');
   return join('packages', name, manifestOf(name).exports[['.', ...entry].join('/')]);
 }
 
-/** The file of ours that is meant, from the root; undefined: a library or a part of Node. */
+/** Resolves an import to a path relative to the root. Returns undefined for dependencies and built-in modules. */
 function target(specifier, from) {
   if (specifier.startsWith(SCOPE)) return entryOf(specifier);
   if (/\.(ts|json)$/.test(specifier)) return relative(root, resolve(root, dirname(from), specifier));
   return undefined;
 }
 
-/** Of a manifest that code reads: who it is. What it depends on is in the manifest of the whole. */
+/** Returns only the identifying fields of a manifest. Dependencies are declared in the root manifest. */
 function publicManifest(path) {
   const { name, version, description, license, type } = readJson(path);
   return { name, version, description, license, type };
@@ -63,15 +62,15 @@ function convert(path) {
     const file = target(specifier, path);
     if (file === undefined) return all;
     taken.add(file);
-    const way = relative(dirname(path), built(file));
-    return `${before}'${way.startsWith('.') ? way : `./${way}`}'`;
+    const importPath = relative(dirname(path), built(file));
+    return `${before}'${importPath.startsWith('.') ? importPath : `./${importPath}`}'`;
   });
   write(built(path), text);
 }
 
 async function build() {
   rmSync(dist, { recursive: true, force: true });
-  // The set grows while it is walked.
+  // `convert` adds newly found imports to the set during this loop.
   for (const path of taken) {
     if (path.endsWith('.json')) write(path, JSON.stringify(publicManifest(path), null, 2));
     else convert(path);
@@ -89,5 +88,5 @@ async function build() {
   write('COMMIT', commitOf(root) ?? '');
 }
 
-// pnpm sets a clone up, where the sources run as they are.
+// Skip the build under pnpm, which only sets up clones. A clone runs the sources directly.
 if (!process.env.npm_config_user_agent?.startsWith('pnpm/')) await build();

@@ -1,9 +1,9 @@
 /**
- * `npm test`: sets the clone up, then runs the static checks and the fast tests. Nothing is ever retried.
+ * `npm test`: sets up the clone, then runs the static checks and the fast tests. Nothing is ever retried.
  *
- * The last line is `N passed, N failed` (`, N skipped`): vitest's tests, and each other check counted as one. The exit code
- * is 1 if anything failed. `--only unit,repo` and `--skip unit` choose steps, `--list` names them, and what follows `--` goes
- * to vitest. `--release` runs every step, with more rounds.
+ * The last line is `N passed, N failed` (`, N skipped`), which counts vitest's tests and each other check as one. The
+ * exit code is 1 if anything failed. `--only unit,repo` and `--skip unit` select steps, `--list` lists them, and
+ * arguments after `--` go to vitest. `--release` runs every step, with more rounds.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
@@ -21,7 +21,7 @@ const EXIT_INTERRUPTED = 130;
 
 const bin = (name) => join(root, 'node_modules', name);
 
-/** In the order in which they run. A step without a command is a project of vitest.config.ts. */
+/** The steps, in execution order. A step without a command is a project in vitest.config.ts. */
 const STEPS = [
   { name: 'typecheck', command: [bin('typescript/bin/tsc'), '-p', '.'] },
   { name: 'typecheck-page', command: [bin('typescript/bin/tsc'), '--noEmit', '-p', 'packages/dashboard'] },
@@ -73,7 +73,8 @@ const steps = chooseSteps(options);
 const seed = process.env.FLOTILLA_TEST_SEED || String(randomInt(2 ** 31));
 const resultsDirectory = process.env.FLOTILLA_TEST_RESULTS ?? join(root, '.test-results');
 const environment = {
-  // As `flotilla` sets them. Without the cache, each thread and process of a test strips the types of its code again.
+  // Same values as in the `flotilla` launcher. Without the cache, every test thread and process would strip types
+  // again.
   UV_THREADPOOL_SIZE: '16',
   NODE_COMPILE_CACHE: join(tools, 'compile-cache'),
   ...process.env,
@@ -84,7 +85,9 @@ const environment = {
 
 const secondsSince = (startMs) => `${((Date.now() - startMs) / 1000).toFixed(1)} s`;
 
-/** Runs a command in its own process group, so that everything it started ends with it. Returns an error, or null. */
+/**
+ * Runs a command in its own process group, so that its children are killed with it. Returns an error message, or null.
+ */
 function execute([program, ...args], moreEnvironment = {}) {
   const env = { ...environment, ...moreEnvironment };
   const child = spawn(program, args, { cwd: root, env, detached: true, stdio: ['ignore', 'inherit', 'inherit'] });
@@ -92,7 +95,7 @@ function execute([program, ...args], moreEnvironment = {}) {
     try {
       process.kill(-child.pid, signal);
     } catch {
-      // All of its processes have ended.
+      // The process group has already exited.
     }
   };
   const interrupt = (signal) => {
@@ -118,7 +121,9 @@ async function runCheck({ command }) {
   return error === null ? { passed: 1, failures: [] } : { passed: 0, failures: [error] };
 }
 
-/** A network namespace with only loopback keeps browsers and servers off the network, and ports apart from the machine's. */
+/**
+ * Returns a command prefix that isolates tests in a loopback-only network namespace, or none if that is not possible.
+ */
 function loopbackOnly() {
   const prefix = ['unshare', '--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
   return spawnSync(prefix[0], [...prefix.slice(1), 'true']).status === 0 ? prefix : [];
@@ -136,7 +141,7 @@ async function prepareNodes() {
   return options.release ? {} : { NODE_OPTIONS: `${environment.NODE_OPTIONS ?? ''} ${preload}`.trim() };
 }
 
-/** Runs several projects in one vitest, whose workers can then take files from all of them. */
+/** Runs several projects in one vitest process, so that they share its workers. */
 async function runProjects(name, projects) {
   const nodeEnvironment = projects.some(({ optIn, needsNetwork }) => optIn && !needsNetwork)
     ? await prepareNodes()

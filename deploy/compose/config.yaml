@@ -1,4 +1,4 @@
-# What the compose cluster starts with. Change it later through the API of any node, or with `flotilla apply`.
+# Initial configuration of the Compose cluster. Change it later through the API or with `flotilla apply`.
 listeners:
   - name: web
     port: 8080

@@ -1,13 +1,13 @@
-# Settings of this node. All others: /usr/share/doc/flotilla/reference.md
+# Settings of this node. For the full list, see /usr/share/doc/flotilla/reference.md
 #
-# The service is enabled and starts as soon as the node has a name. It does not start before, because a node that has
-# formed a cluster of its own cannot become a first member of another.
+# The service is enabled but does not start until nodeId is set. Otherwise the node would form its own cluster, and
+# could no longer be a founding member of yours.
 #
-# To try Flotilla on this machine alone, remove the # of the next line and run: systemctl start flotilla
+# To try Flotilla on this machine alone, uncomment the nodeId line and run: systemctl start flotilla
 # For a cluster, see /usr/share/doc/flotilla/production.md
 #nodeId: n1
 
 dataDir: /var/lib/flotilla/data
 
-# Time for open requests when the node stops, in ms.
+# How long open requests may take to finish when the node stops, in ms.
 drainMs: 20000

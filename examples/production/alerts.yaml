@@ -1,5 +1,5 @@
-# Alert rules for Prometheus. critical: requests fail, or would with the next fault. warning: can wait until the morning.
-# The scrape job is called `flotilla`; use one job for each cluster, and name it in the first rule, too.
+# Prometheus alert rules. `critical` means that requests are failing or will with the next failure. `warning` can wait
+# until the morning. Use one scrape job per cluster. If it is not called `flotilla`, change the name in the first rule.
 groups:
   - name: flotilla
     rules:
@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: Node {{ $labels.instance }} does not answer
+          summary: Node {{ $labels.instance }} is not responding
           description: Start it again, or repair its machine or network. If it is lost for good, replace it (docs/production.md, step 5).
 
       - alert: FlotillaNoLeader
@@ -25,7 +25,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No backend of pool {{ $labels.pool }} is up
-          description: Its requests get 503. `flotilla health` shows what each node saw of the backends.
+          description: Its requests get 503. `flotilla health` shows the health check results from each node.
 
       - alert: FlotillaErrors
         expr: |
@@ -36,14 +36,14 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: More than 1% of the requests to pool {{ $labels.pool }} fail
-          description: flotilla_errors_total counts the errors of Flotilla itself by reason; docs/reference.md says what to do about each. All others come from the backends. `flotilla trace` shows single requests.
+          description: flotilla_errors_total counts Flotilla's own errors by reason; docs/reference.md explains each. All other errors come from the backends. `flotilla trace` shows individual requests.
 
       - alert: FlotillaAddressWithoutHolder
         expr: max by (job, name, address) (flotilla_steering_address_held) == 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: No node has the virtual address {{ $labels.address }}
+          summary: No node holds the virtual address {{ $labels.address }}
           description: Clients cannot connect to it. `flotilla steering` shows for each node why it does not take the address.
 
       - alert: FlotillaNodeNotReady
@@ -52,7 +52,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} is not ready and gets no new traffic
-          description: Its /ready says why.
+          description: Its /ready endpoint shows the reason.
 
       - alert: FlotillaNodeBehind
         expr: flotilla_raft_applied_index < on (job) group_left () max by (job) (flotilla_raft_applied_index offset 5m)
@@ -60,14 +60,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} uses a state that is more than 5 minutes old
-          description: It is cut off from the others, or its disk is full. Its /ready and `flotilla status --server` with its address say more.
+          description: It is cut off from the others, or its disk is full. Check its /ready endpoint, and run `flotilla status --server` with its address.
 
       - alert: FlotillaNodeFenced
         expr: max by (job) (max_over_time(flotilla_members_fenced[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: The state of a node differed from that of the majority
-          description: The node takes the state of the others by itself. If `flotilla members` still shows it as fenced, its /ready says what it waits for. The cause is a bug or faulty memory, so keep the logs (docs/failure-modes.md).
+          description: The node restores its state from the other nodes automatically. If `flotilla members` still shows it as fenced, its /ready endpoint shows what it is waiting for. The cause is a bug or faulty memory, so keep the logs (docs/failure-modes.md).
 
       - alert: FlotillaDrainLasts
         expr: flotilla_node_draining == 1 unless flotilla_node_fenced == 1
@@ -83,7 +83,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The disk of node {{ $labels.instance }} has less than 1 GiB left
-          description: Free space. Below 128 MiB the node cannot lead, and with a full disk it follows no changes.
+          description: Free up disk space. Below 128 MiB the node cannot be the leader, and with a full disk it cannot apply changes.
 
       - alert: FlotillaBackendDown
         expr: max by (job, pool, backend) (flotilla_backend_up) == 0
@@ -91,21 +91,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Backend {{ $labels.pool }}/{{ $labels.backend }} is down
-          description: The others carry its load. `flotilla health` shows what each node saw of it.
+          description: The other backends carry its load. `flotilla health` shows the health check results from each node.
 
       - alert: FlotillaDiscoveryFault
         expr: max by (job, pool) (flotilla_discovery_fault) == 1
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: DNS does not tell the backends of pool {{ $labels.pool }}
-          description: The last known backends stay in use. `flotilla status` has the reason. Repair DNS, or the pool's `discover`.
+          summary: DNS discovery for pool {{ $labels.pool }} is failing
+          description: The last known backends stay in use. `flotilla status` shows the reason. Fix DNS or the pool's `discover` setting.
 
       - alert: FlotillaCertificateEnds
         expr: min by (job, use, name) (flotilla_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         labels: { severity: warning }
         annotations:
-          summary: The {{ $labels.use }} certificate {{ $labels.name }} ends within two weeks
+          summary: The {{ $labels.use }} certificate {{ $labels.name }} expires within two weeks
           description: Renew it (docs/operations.md, "Renew certificates").
 
       - alert: FlotillaCertificateIncomplete
@@ -113,4 +113,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Certificate {{ $labels.name }} lacks its intermediate certificate
-          description: Some clients refuse it. Put the whole chain with `flotilla certs put`.
+          description: Some clients will reject it. Upload the full chain with `flotilla certs put`.

@@ -1,9 +1,9 @@
-# Settings that are the same on all nodes. What differs is in node.env: the id and addresses of each.
+# Settings shared by all nodes. The id and addresses of each node are in node.env.
 clusterName: shop
 dataDir: /var/lib/flotilla/data
 peers: { n1: '10.0.0.1:7500', n2: '10.0.0.2:7500', n3: '10.0.0.3:7500' }
 
-# Between nodes, and for the API.
+# TLS between nodes and for the API.
 tlsCa: /etc/flotilla/ca.pem
 tlsCert: /etc/flotilla/node.pem
 tlsKey: /etc/flotilla/node-key.pem
@@ -12,5 +12,5 @@ apiTlsKey: /etc/flotilla/node-key.pem
 apiTokensFile: /etc/flotilla/tokens
 keyFile: /etc/flotilla/key.txt
 
-# Time for open requests when the node stops, in ms.
+# How long open requests may take to finish when the node stops, in ms.
 drainMs: 20000
