@@ -145,7 +145,7 @@ it.runIf(hasScript)('prompts on a terminal before rollback, delete, member remov
   expect(await runWithPrompt('delete backends api/b2', 'Delete backend api/b2?', 'n\r')).toEqual(unchanged);
   expect(await runWithPrompt('members remove n1', 'Remove n1', '\r')).toEqual(unchanged);
   edit(/(id: b1[^]*?weight:) \d+/, '$1 11');
-  expect(await runWithPrompt(`apply ${file}`, 'keep those of others?', 'y\r')).toEqual([
+  expect(await runWithPrompt(`apply ${file}`, 'keep the other changes?', 'y\r')).toEqual([
     0,
     expect.stringMatching(/revision \d+/),
   ]);

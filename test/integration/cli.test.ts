@@ -270,10 +270,10 @@ it('continues watching through another node when the first one dies', async () =
   await first!.waitReady();
 });
 
-it('exits with 69 if no server responds', async () => {
+it('exits with 69 if no server is reachable', async () => {
   const { code, stderr } = await flotillaProcess(['status', '--server', '127.0.0.1:9', '--retry-for', '0']);
   expect(code).toBe(69);
-  expect(stderr).toContain('no server responds');
+  expect(stderr).toContain('no server is reachable');
 });
 
 it('prints examples for --help and the version for --version', async () => {

@@ -46,7 +46,7 @@ it.runIf(hasBrowser)("drains a backend, undoes the drain and shows each node's o
   await go('backends');
   const row = page.locator('tr[data-backend="b2"]');
   await row.locator('select').selectOption('draining');
-  await page.locator('dialog', { hasText: 'It keeps its sticky sessions' }).waitFor();
+  await page.locator('dialog', { hasText: 'from existing sticky sessions' }).waitFor();
   await press('Drain');
   await waitFor('the drain', async () => (await backend()).state === 'draining');
   await undo('api/b2 is draining');
@@ -68,7 +68,7 @@ it.runIf(hasBrowser)("explains a client's backend, finds its session and removes
   await page.locator('textarea[name="headers"]').fill(`${HEADER}: alice`);
   await page.locator('form button', { hasText: 'Explain' }).click();
   await page
-    .locator('main', { hasText: 'Route 1 of the listener takes it.' })
+    .locator('main', { hasText: 'Route 1 matches.' })
     .locator('h3', { hasText: /b\d$/ })
     .waitFor();
 
@@ -95,8 +95,8 @@ it.runIf(hasBrowser)('warns about a concurrent edit and rolls back to an earlier
   await editor.press('Control+End');
   await editor.pressSequentially('# mine');
   const { revision } = (await far.call('PATCH', '/v1/pools/api/backends/b2', { body: { weight: 7 } })).body;
-  await page.locator('main', { hasText: `Revision ${revision} is newer than what you edit` }).waitFor();
-  await page.locator('main button', { hasText: 'Load again' }).click();
+  await page.locator('main', { hasText: `to ${revision}, so your edits cannot be applied` }).waitFor();
+  await page.locator('main button', { hasText: 'Reload' }).click();
   await waitFor('their document', async () => (await editor.inputValue()).includes('weight: 7'));
 
   const revisions = page.locator('#revisions li');
@@ -107,9 +107,9 @@ it.runIf(hasBrowser)('warns about a concurrent edit and rolls back to an earlier
     .click();
   await page.locator('dialog li', { hasText: 'pools.api.backends.b2.weight 100 → 7' }).waitFor();
   await press('Close');
-  await revisions.nth(1).locator('button', { hasText: 'Go back' }).click();
+  await revisions.nth(1).locator('button', { hasText: 'Roll back' }).click();
   await page.locator('dialog li', { hasText: 'pools.api.backends.b2.weight 7 → 100' }).waitFor();
-  await press('Go back');
+  await press('Roll back');
   await waitFor('the previous weight', async () => (await backend()).weight === 100);
 
   // The event list also offers a one-step undo.
@@ -127,9 +127,9 @@ it.runIf(hasBrowser)('keeps a renewed certificate when rolling back to an earlie
   await go('config');
   await page
     .locator('#revisions li', { hasText: `revision ${revision}` })
-    .locator('button', { hasText: 'Go back' })
+    .locator('button', { hasText: 'Roll back' })
     .click();
-  await press('Go back');
+  await press('Roll back');
   await waitFor('the previous weight', async () => (await backend()).weight === 100);
   expect((await near.call('GET', '/v1/certificates/shop')).body.certPem).toBe(CERTIFICATE_TWO.certPem);
 });
@@ -143,9 +143,9 @@ it.runIf(hasBrowser)('transfers leadership, then drains, restarts, stops and rem
     await press(`${label} …`);
   };
   await row.locator('button', { hasText: 'More' }).click();
-  await press('Make it the leader');
+  await press('Make leader');
   await row.filter({ hasText: 'leader' }).waitFor();
-  await undo(`${far.id} leads`);
+  await undo(`${far.id} is now the leader`);
   await waitFor('the previous leader', async () => (await cluster.leader()) === previous);
 
   await row.locator('button', { hasText: 'Drain' }).click();
@@ -162,7 +162,7 @@ it.runIf(hasBrowser)('transfers leadership, then drains, restarts, stops and rem
   expect(await far.process.waitForEnd()).toEqual({ code: 0, signal: null });
   await row.locator('.badge', { hasText: 'down' }).waitFor();
   await choose('Remove');
-  await page.locator('dialog', { hasText: '2 voting nodes stay, 2 of them alive' }).waitFor();
+  await page.locator('dialog', { hasText: '2 voting nodes remain, 2 of them alive' }).waitFor();
   await press('Remove');
   await row.waitFor({ state: 'detached' });
   expect(errors).toEqual([]);

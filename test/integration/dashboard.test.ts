@@ -42,7 +42,7 @@ it.runIf(hasBrowser)('commits a weight typed into the backend table and undoes i
 
   // The dialog shows the impact before the change is made.
   await row.locator('select').selectOption('maintenance');
-  await page.locator('dialog', { hasText: '2 backends stay: b2 and b3' }).waitFor();
+  await page.locator('dialog', { hasText: '2 backends remain: b2 and b3' }).waitFor();
   await page.keyboard.press('Escape');
   expect(await row.locator('select').inputValue()).toBe('enabled');
   await page.goto(`http://${cluster.nodes[1]!.api}/#/events`);
@@ -55,7 +55,7 @@ it.runIf(hasBrowser)('drains a node and returns it to service', async () => {
   const { page, errors } = await open('#/nodes');
   const row = page.locator('tr[data-node="n3"]');
   await row.locator('button', { hasText: 'Drain' }).click();
-  await page.locator('dialog', { hasText: 'n1 and n2 take over' }).waitFor();
+  await page.locator('dialog', { hasText: 'n1 and n2 will take over' }).waitFor();
   await page.locator('dialog input[name="seconds"]').fill('1');
   await page.locator('dialog button', { hasText: 'Drain' }).click();
   await row.locator('.badge', { hasText: 'drained' }).waitFor();
@@ -95,7 +95,7 @@ it.runIf(hasBrowser)('shows dead nodes, leader changes and quorum loss in the st
   const config = await cluster.nodes[0]!.call('GET', '/v1/config');
   const steered = { ...config.body, steering: { addresses } };
   expect((await cluster.nodes[0]!.call('PUT', '/v1/config', { body: steered })).status).toBe(200);
-  await page.locator('tr[data-address="web"]', { hasText: 'nobody' }).waitFor();
+  await page.locator('tr[data-address="web"]', { hasText: 'no node' }).waitFor();
 
   await cluster.nodes[1]!.call('POST', '/v1/leader/transfer', { body: { to: 'n3' } });
   await page.locator('#events li', { hasText: 'n3 leads since term' }).first().waitFor();
@@ -135,7 +135,7 @@ it.runIf(hasBrowser)('fits long names on narrow screens and reports when its nod
     }
   }
   await node!.process.end('SIGKILL');
-  await page.locator('#state.bad-state', { hasText: 'This node does not respond' }).waitFor();
+  await page.locator('#state.bad-state', { hasText: 'This node is not responding' }).waitFor();
 });
 
 it.runIf(hasBrowser)('prompts for a token, rejects a wrong one and never puts it in a URL', async () => {
@@ -148,7 +148,7 @@ it.runIf(hasBrowser)('prompts for a token, rejects a wrong one and never puts it
   await page.goto(`http://${guarded.nodes[0]!.api}/`);
   await page.locator('#token').fill('wrong');
   await page.locator('#login button').click();
-  await page.locator('#refused', { hasText: 'does not know the token' }).waitFor();
+  await page.locator('#refused', { hasText: 'Invalid token' }).waitFor();
   await page.locator('#token').fill(token);
   await page.locator('#token').press('Enter');
   await page.locator('#state', { hasText: 'Healthy: 1 node ready' }).waitFor();

@@ -85,7 +85,7 @@ it('warns of a missing intermediate in the command, status, list and metrics', a
   expect(put.stderr).toContain(
     'warning: "CN=shop.example" comes without the certificate of its issuer "CN=intermediate"',
   );
-  expect(put.stderr).toContain('No listener uses it yet');
+  expect(put.stderr).toContain('No listener uses this certificate yet');
   const { call, api } = cluster.node('n1');
   const tls = { certificates: ['shop'] };
   const listener = { name: 'secure', port: 8081, protocol: 'https', tls, routes: [{ pool: 'api' }] };

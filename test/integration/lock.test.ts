@@ -71,7 +71,7 @@ it('keeps waiting for a lock while its requests get no response', async () => {
   waiter.start();
   await waiter.waitForOutput('waiting: four is held by');
   front.intercept = (socket) => socket.once('data', () => socket.resetAndDestroy());
-  await waiter.waitForOutput(/no server responds|may have been made/);
+  await waiter.waitForOutput(/no server is reachable|may have been applied/);
   front.intercept = null;
   await cluster.nodes[0]!.call('DELETE', `/v1/leases/four?token=${body.token}`);
   expect((await waiter.waitForEnd()).code, waiter.output).toBe(0);
@@ -93,7 +93,7 @@ it('renews the lock through another server when the first one hangs', async () =
   const beforeMs = await renewedMs();
   await waitFor('a renewal', async () => (await renewedMs()) > beforeMs);
   await holder.end('SIGTERM');
-  expect(holder.output).not.toContain('could not be kept');
+  expect(holder.output).not.toContain('lost the lock');
 });
 
 it('kills the command if the lock cannot be renewed', async () => {
@@ -105,7 +105,7 @@ it('kills the command if the lock cannot be renewed', async () => {
   await waitFor('the command', () => existsSync(file('two')));
   cluster.nodes[0]?.process.signal('SIGSTOP');
   expect((await holder.waitForEnd()).code).toBe(69);
-  expect(holder.output).toContain('the lock two could not be kept');
+  expect(holder.output).toContain('lost the lock two');
   cluster.nodes[0]?.process.signal('SIGCONT');
   expect(isRunning(tokenIn('two.pid'))).toBe(false);
 });

@@ -42,7 +42,7 @@ it('streams matching requests from all nodes and ends the trace when the command
     .split('\n')
     .map((line) => JSON.parse(line) as { access: { target: string } });
   expect(lines.map(({ access }) => access.target)).toEqual(['/checkout/1', '/checkout/2']);
-  expect((await flotilla(['trace', '--server', second.api])).stdout).toMatch(new RegExp(`${id}.*/checkout.*over`));
+  expect((await flotilla(['trace', '--server', second.api])).stdout).toMatch(new RegExp(`${id}.*/checkout.*ended`));
 });
 
 it("finds a backend's 500 response by request ID through any node", async () => {

@@ -162,7 +162,7 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
     process.kill(Number(identity.split(' ')[0]), 'SIGSTOP');
     const unresponsive = await agent('monitor', { timeoutMs: 8_000 });
     expect(unresponsive.code).toBe(1);
-    expect(unresponsive.output).toContain('its API does not answer');
+    expect(unresponsive.output).toContain('its API does not respond');
     expect(await agent('stop', { timeoutMs: 9_000 })).toMatchObject({ code: 0 });
     // Restore the PID file to simulate a node that crashed.
     writeFileSync(pidFile(), identity);

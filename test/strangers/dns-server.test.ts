@@ -113,7 +113,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
     );
     expect(await metrics()).toContain(`flotilla_dns_targets{name="www.${ZONE}"} 3\n`);
     const { stdout } = await flotilla(['explain', `http://www.${ZONE}:8080/`, '--server', first.api]);
-    expect(stdout.split('\n')[0]).toBe(`DNS answers www.${ZONE} with n1, n2, n3`);
+    expect(stdout.split('\n')[0]).toBe(`www.${ZONE} resolves to n1, n2, n3`);
   });
 
   it('has the same serial on all nodes, and a higher one after each change', async () => {
@@ -198,12 +198,12 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
       const { page, errors } = await browser.open(`http://${first.api}/`);
       const row = page.locator(`tr[data-name="www.${ZONE}"]`);
       await row.locator('.badge', { hasText: 'n1, n2' }).waitFor();
-      expect(await row.locator('td[data-title="Without"]').innerText()).toBe('n3');
+      expect(await row.locator('td[data-title="Excluded"]').innerText()).toBe('n3');
       await page.goto(`http://${first.api}/#/explain`);
       await page.locator('option[value="web"]').waitFor({ state: 'attached' });
       await page.locator('input[name="host"]').fill(`www.${ZONE}`);
       await page.getByRole('button', { name: 'Explain' }).click();
-      await page.getByText(`DNS answers www.${ZONE} with n1, n2.`).waitFor();
+      await page.getByText(`www.${ZONE} resolves to n1, n2.`).waitFor();
       expect(errors).toEqual([]);
     } finally {
       await browser.close();
