@@ -1,7 +1,7 @@
 /** The control thread: Raft, replicated state, API, probes, publishing. The state machine alone is at `./state`. */
 export { startControl } from './control.ts';
 export type * from './ports.ts';
-export { checkDocument, type DocumentCheck } from './api/check-document.ts';
+export { checkDocument, type DocumentCheck } from './features/configuration/check-document.ts';
 export { restoreInto } from './recovery/restore.ts';
 export { recoverDataDir, type Recovery } from './recovery/recover.ts';
 export { readStoredLog, type StoredEntry, type StoredLog } from './recovery/stored-log.ts';

@@ -7,7 +7,7 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { isIP } from 'node:net';
 import { FlotillaError } from '@flotilla/shared';
-import type { NodeIdentity, SignedRequest } from '../calls/node-identity.ts';
+import type { NodeIdentity, SignedRequest } from '../rpc/node-identity.ts';
 import { loginAddressesMax, loginFailuresMax, loginWindowMs } from '../limits.ts';
 import type { ApiRole, ApiToken } from '../ports.ts';
 

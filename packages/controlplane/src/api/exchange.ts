@@ -6,11 +6,11 @@ import { type FaultDetail, FlotillaError } from '@flotilla/shared';
 import { closed, ID_PATTERN, oneOf } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type TSchema } from 'typebox';
-import type { Caller } from '../calls/ask-as.ts';
+import type { Caller } from '../rpc/delegated-call.ts';
 import type { ClusterHost, Consistency, Draft } from '../host/cluster-host.ts';
 import { idempotencyKeyMaxBytes, portsCheckedMax, waitDefaultMs, waitMaxMs } from '../limits.ts';
 import { changedListeners, listenersBefore, openedPorts, portKey } from './listener-ports.ts';
-import type { CommandOk } from '../state/index.ts';
+import type { CommandOk } from '../state-machine/index.ts';
 import type { ApiContext, Wait } from './context.ts';
 import { etag, parseIfMatch, revisionMismatch } from './revision.ts';
 

@@ -6,7 +6,7 @@ import { encodeKey, newPinKey } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { TestCluster, type TestNode, testToken } from '../testing/index.ts';
-import { Peers } from '../calls/peers.ts';
+import { Peers } from '../rpc/peers.ts';
 import { Authenticator } from './auth.ts';
 import { createServer, type Noted } from './server.ts';
 

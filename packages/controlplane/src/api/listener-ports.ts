@@ -14,8 +14,8 @@ import {
   virtualIp,
 } from '@flotilla/shared/schema';
 import type { Draft } from '../host/cluster-host.ts';
-import type { ListenerPort } from '../calls/port-check.ts';
-import { readRollback, type ReadonlyState, steeringOf } from '../state/index.ts';
+import type { ListenerPort } from '../rpc/port-check.ts';
+import { readRollback, type ReadonlyState, steeringOf } from '../state-machine/index.ts';
 
 export interface OpenedPort extends ListenerPort {
   /** Where the change names it. */

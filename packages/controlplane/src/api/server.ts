@@ -8,7 +8,7 @@ import { Server as TlsServer } from 'node:tls';
 import { type ErrorCode, FlotillaError } from '@flotilla/shared';
 import { Ajv, type AnySchema, type ErrorObject, type ValidateFunction } from 'ajv';
 import { fastify, type FastifyInstance, type FastifyRequest, type RouteOptions } from 'fastify';
-import { CALL_FIELD } from '../calls/node-identity.ts';
+import { CALL_FIELD } from '../rpc/node-identity.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { apiConnectionsMax, bodyLimitBytes, urlParameterMaxBytes } from '../limits.ts';
 import type { ApiRole, StaticPage, TlsFiles } from '../ports.ts';

@@ -2,7 +2,7 @@
 import { setImmediate as immediate } from 'node:timers/promises';
 import { TestCluster } from '@flotilla/raft/testing';
 import { afterEach, expect, test } from 'vitest';
-import { ClusterStateMachine } from '../state/index.ts';
+import { ClusterStateMachine } from '../state-machine/index.ts';
 import { ClusterHost, type Draft } from './cluster-host.ts';
 
 const WRITE: Draft = { type: 'backend.set', pool: 'none', id: 'b1', weight: 1 };

@@ -25,7 +25,7 @@ import {
   configItemsCount,
   encodeCommand,
   type ReadonlyState,
-} from '../state/index.ts';
+} from '../state-machine/index.ts';
 
 const BUSY_LEVEL = 5;
 

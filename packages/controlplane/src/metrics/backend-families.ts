@@ -2,7 +2,7 @@
  * Prometheus families about backends: what the cluster decided about them and what this node has open to them.
  */
 import type { RoutingSnapshot, SharedMemory } from '@flotilla/shared';
-import type { DiscoveryRow } from '../state/index.ts';
+import type { DiscoveryRow } from '../state-machine/index.ts';
 import { type Family, sample } from './exposition.ts';
 import type { Shares } from './shares.ts';
 

@@ -3,7 +3,7 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { CertificateOpener } from '../secrets/certificate-opener.ts';
 import { Keyring } from '../secrets/keyring.ts';
-import { sampleDocument, TestLog } from '../state/testing/log.ts';
+import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
 import { TestProxyThread } from '../testing/proxy-thread.ts';
 import { Feed } from './feed.ts';
 import { Publisher } from './publisher.ts';

@@ -14,7 +14,7 @@ import {
   type RemovedNames,
   type RoutingSnapshot,
 } from '@flotilla/shared';
-import { backendDelta, type BackendKey, type Changes, compileRouting, type ReadonlyState } from '../state/index.ts';
+import { backendDelta, type BackendKey, type Changes, compileRouting, type ReadonlyState } from '../state-machine/index.ts';
 import { publishDelayMs, publishEveryMs } from '../limits.ts';
 import type { CertificateOpener } from '../secrets/certificate-opener.ts';
 import type { Publisher } from './publisher.ts';

@@ -3,9 +3,9 @@ import { MessageChannel } from 'node:worker_threads';
 import type { RoutingSnapshot } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
-import { OwnDrain } from '../cluster/drain.ts';
-import { Overlay } from '../health/overlay.ts';
-import { Prober } from '../health/prober.ts';
+import { OwnDrain } from '../features/membership/drain.ts';
+import { Overlay } from '../features/health/overlay.ts';
+import { Prober } from '../features/health/prober.ts';
 import { TestProxyThread } from '../testing/proxy-thread.ts';
 import { Publisher } from './publisher.ts';
 

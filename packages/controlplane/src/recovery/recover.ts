@@ -11,7 +11,7 @@ import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { EntryKind, LevelStorage, type Recovered, RaftError, type SnapshotMeta } from '@flotilla/raft';
 import { clusterIdBytes, incarnationBytes, recoveryBatchCount } from '../limits.ts';
-import { ClusterStateMachine, encodeCommand } from '../state/index.ts';
+import { ClusterStateMachine, encodeCommand } from '../state-machine/index.ts';
 import { nameOf } from '../host/cluster-host.ts';
 
 export interface Recovery {

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { RaftError } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import { clusterIdBytes, incarnationBytes } from '../limits.ts';
-import { type Backup, captureState, checkState, ClusterStateMachine, restoreBackup } from '../state/index.ts';
+import { type Backup, captureState, checkState, ClusterStateMachine, restoreBackup } from '../state-machine/index.ts';
 import { strikeOff, writeStore } from './recover.ts';
 
 const RESTORED_FILE = 'restored-state';

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Entry, LevelStorage } from '@flotilla/raft';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { PACKED_LEVEL } from '../state/features.ts';
-import { sampleDocument, TestLog } from '../state/testing/log.ts';
+import { PACKED_LEVEL } from '../state/feature-level.ts';
+import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
 import { writeStore } from './recover.ts';
 import { readStoredLog } from './stored-log.ts';
 

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeConfEntry, type Entry, EntryKind, LevelStorage, RaftError, type Recovered } from '@flotilla/raft';
-import { decodeCommand, readSnapshotHeader } from '../state/index.ts';
+import { decodeCommand, readSnapshotHeader } from '../state-machine/index.ts';
 import { logReadBatchCount } from '../limits.ts';
 import { withoutSecrets } from './without-secrets.ts';
 

@@ -1,6 +1,6 @@
 /** What opens something is left out of a command, wherever it stands; everything else stays. */
 import { expect, it } from 'vitest';
-import type { Command } from '../state/index.ts';
+import type { Command } from '../state-machine/index.ts';
 import { LEFT_OUT, withoutSecrets } from './without-secrets.ts';
 
 const PEM = '-----BEGIN PRIVATE KEY-----\nmine\n-----END PRIVATE KEY-----';

@@ -2,7 +2,7 @@
  * A command as anybody may read it, on a terminal or in a ticket: what opens something is left out. Stricter than the API, because there
  * is no state here that could tell whether the key of a session is a login.
  */
-import { type Command, PIN_WORDS } from '../state/index.ts';
+import { type Command, PIN_WORDS } from '../state-machine/index.ts';
 
 /** Stands in the place of a secret. */
 export const LEFT_OUT = '(secret)';

@@ -15,7 +15,7 @@ import {
 } from '@flotilla/shared/schema';
 import Type, { type TSchema } from 'typebox';
 import type { CommandType } from './commands.ts';
-import { CALL_KEY_LEVEL, IF_ABSENT_LEVEL, KEEP_LEVEL } from './features.ts';
+import { CALL_KEY_LEVEL, IF_ABSENT_LEVEL, KEEP_LEVEL } from './feature-level.ts';
 import {
   DRAIN_MAX_MS,
   INSPECTED_ROWS_MAX_COUNT,

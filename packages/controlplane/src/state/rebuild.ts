@@ -1,8 +1,8 @@
 /** Makes what is derived anew from the tables, after a restore. */
 import { emptyDerived, slotOwner } from './derived.ts';
 import type { State } from './state.ts';
-import { isTimed } from './verdict-rule.ts';
-import { recount, refreshVoters } from './voting.ts';
+import { isTimed } from '../features/health/state/verdict-rule.ts';
+import { recount, refreshVoters } from '../features/health/state/voting.ts';
 
 export function rebuildDerived(state: State): void {
   const fresh = emptyDerived();

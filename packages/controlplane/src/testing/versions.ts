@@ -7,7 +7,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writ
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import type * as present from '../state/index.ts';
+import type * as present from '../state-machine/index.ts';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 /** All that the state machine is made of. */

@@ -1,8 +1,8 @@
 /** Every node lists what happened in the same order, and one that starts from a snapshot knows what still holds. */
 import { expect, it } from 'vitest';
 import { eventsSummedCount } from '../limits.ts';
-import { ClusterStateMachine } from '../state/index.ts';
-import { sampleDocument, TestLog } from '../state/testing/log.ts';
+import { ClusterStateMachine } from '../state-machine/index.ts';
+import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
 import { EventList } from './events.ts';
 
 /** A log with a list beside it, as a node keeps it. */

@@ -4,8 +4,8 @@
  * they reach back: one that restarts knows what the log behind its snapshot tells, and of older things those that still hold.
  */
 import { eventsKeptCount, eventsSummedCount, quorumMissedMs } from '../limits.ts';
-import { auditTarget } from '../pins/session-names.ts';
-import type { AuditRow, Happening, ReadonlyState } from '../state/index.ts';
+import { auditTarget } from '../secrets/session-names.ts';
+import type { AuditRow, Happening, ReadonlyState } from '../state-machine/index.ts';
 
 export const EVENT_KINDS = [
   'backend',

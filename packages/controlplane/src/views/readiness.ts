@@ -2,8 +2,8 @@
  * Whether this node should get traffic, and if not why not, in words. A pure question over what the parts say; the only
  * memory is what must have happened once since the start.
  */
-import { type ReadonlyState, steeringOf } from '../state/index.ts';
-import type { PeerView } from '../calls/peers.ts';
+import { type ReadonlyState, steeringOf } from '../state-machine/index.ts';
+import type { PeerView } from '../rpc/peers.ts';
 
 export const REMOVED =
   'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';

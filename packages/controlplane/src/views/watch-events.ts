@@ -2,9 +2,9 @@
  * Changes of the replicated state as events for watchers, the same on every node.
  */
 import type { WatchChange, WatchHub } from '../host/watch-hub.ts';
-import { sessionName } from '../pins/session-names.ts';
-import { addressLease, type Changes, type ReadonlyState, steeringOf } from '../state/index.ts';
-import { drainView, healedView } from './views.ts';
+import { sessionName } from '../secrets/session-names.ts';
+import { addressLease, type Changes, type ReadonlyState, steeringOf } from '../state-machine/index.ts';
+import { drainView, healedView } from './status.ts';
 
 export function announceChanges(watch: WatchHub, state: ReadonlyState, index: number, changes: Changes): void {
   watch.applied(index, [...changesOf(state, changes)]);

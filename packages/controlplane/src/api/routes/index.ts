@@ -1,21 +1,21 @@
 /** All routes of the API. */
 import type { FastifyInstance } from 'fastify';
 import type { ApiContext } from '../context.ts';
-import { clusterRoutes } from './cluster.ts';
-import { configRoutes } from './config.ts';
+import { clusterRoutes } from '../../features/membership/routes.ts';
+import { configRoutes } from '../../features/configuration/document-routes.ts';
 import { dashboardRoutes } from './dashboard.ts';
-import { failureRoutes } from './failures.ts';
-import { leaseRoutes } from './leases.ts';
-import { lookRoutes } from './look.ts';
+import { failureRoutes } from '../../features/traces/failure-routes.ts';
+import { leaseRoutes } from '../../features/locks/routes.ts';
+import { lookRoutes } from '../../features/explain/routes.ts';
 import { nodeRoutes } from './node.ts';
-import { observeRoutes } from './observe.ts';
-import { resealRoutes } from './reseal.ts';
-import { resourceRoutes } from './resources.ts';
+import { observeRoutes } from './events.ts';
+import { resealRoutes } from '../../features/certificates/routes.ts';
+import { resourceRoutes } from '../../features/configuration/resource-routes.ts';
 import { restartRoutes } from './restart.ts';
-import { seriesRoutes } from './series.ts';
-import { sessionRoutes } from './sessions.ts';
-import { steeringRoutes } from './steering.ts';
-import { traceRoutes } from './traces.ts';
+import { seriesRoutes } from '../../features/traffic/routes.ts';
+import { sessionRoutes } from '../../features/sessions/routes.ts';
+import { steeringRoutes } from '../../features/steering/routes.ts';
+import { traceRoutes } from '../../features/traces/trace-routes.ts';
 
 export function routes(app: FastifyInstance, context: ApiContext): void {
   nodeRoutes(app, context);

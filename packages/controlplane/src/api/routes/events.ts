@@ -1,0 +1,187 @@
+/**
+ * Looking at what the cluster thinks: health with its evidence, the audit trail, and changes as they happen.
+ */
+import { FlotillaError } from '@flotilla/shared';
+import { closed, oneOf } from '@flotilla/shared/schema';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import Type from 'typebox';
+import { watchBacklogMaxBytes, watchHeartbeatMs } from '../../limits.ts';
+import { discoveryViews } from '../../features/discovery/views.ts';
+import { readHealthNow } from '../../state-machine/index.ts';
+import { auditTarget } from '../../secrets/session-names.ts';
+import { EVENT_KINDS, type EventKind } from '../../views/events.ts';
+import type { ApiContext } from '../context.ts';
+import { fresh, idParameter, list, ReadQuery, watchedList } from '../exchange.ts';
+import { chosenRows, JOURNAL_PARAMETERS, type JournalQuery } from '../journal-query.ts';
+import { type WatchEvent, watchIndex } from '../../host/watch-hub.ts';
+
+const HealthQuery = closed({
+  ...ReadQuery.properties,
+  pool: Type.Optional({ ...idParameter, description: 'Only backends of this pool.' }),
+  backend: Type.Optional({ ...idParameter, description: 'Only backends with this id.' }),
+  observers: Type.Optional(
+    oneOf(['all', 'failing'] as const, 'failing: only results of nodes whose check fails. The default is all.'),
+  ),
+});
+const AuditQuery = closed(JOURNAL_PARAMETERS);
+const kind = oneOf(EVENT_KINDS, 'What it is about.');
+const EventsQuery = closed({
+  ...JOURNAL_PARAMETERS,
+  kind: Type.Optional(Type.Union([Type.Array(kind, { maxItems: EVENT_KINDS.length }), kind])),
+});
+const WatchQuery = closed({
+  from: Type.Optional(
+    Type.Union([Type.Integer({ minimum: 0 }), Type.String()], {
+      description: 'Start after this revision, or after the event with this id; default: now.',
+    }),
+  ),
+  sessions: Type.Optional(Type.Boolean({ description: 'Include session events.' })),
+});
+interface HealthParameters {
+  readonly pool?: string;
+  readonly backend?: string;
+  readonly observers?: 'all' | 'failing';
+}
+const tags = ['observation'];
+
+export function observeRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/health',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary:
+          'Health of all backends, with the result of each node. `state`: whether it is drained. `avoidedHere`: this node avoids the backend while there is no quorum',
+        querystring: HealthQuery,
+      },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const { pool, backend, observers } = request.query as HealthParameters;
+      const items = readHealthNow(host.state).filter(
+        (item) => (pool === undefined || item.pool === pool) && (backend === undefined || item.backend === backend),
+      );
+      const shown = items.map((item) => ({
+        ...item,
+        observers: observers === 'failing' ? item.observers.filter(({ ok }) => !ok) : item.observers,
+        avoidedHere: context.views.avoids(item.pool, item.backend),
+      }));
+      return watchedList(host, { request, reply }, shown);
+    },
+  );
+  app.get(
+    '/v1/discoveries',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary: 'Backends that pools discover by DNS. `fault`: why they may be out of date, or incomplete',
+        querystring: ReadQuery,
+      },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      return list(host, request, discoveryViews(host.state));
+    },
+  );
+  app.get(
+    '/v1/audit',
+    { config: { role: 'viewer' }, schema: { tags, summary: 'Audit trail, newest first', querystring: AuditQuery } },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const rows = [...host.state.audit.entries()].map(([, row]) => row).sort((a, b) => b.index - a.index);
+      const shown = chosenRows(rows, request.query as JournalQuery).map((row) => ({
+        ...row,
+        target: auditTarget(host.state, row.target),
+      }));
+      return list(host, request, shown);
+    },
+  );
+  app.get(
+    '/v1/events',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary:
+          'What happened, newest first: the audit trail, with backends and nodes that went down or came back, and new leaders. `author` is empty where nobody did it',
+        querystring: EventsQuery,
+      },
+    },
+    async (request, reply) => {
+      const { state } = await fresh(context, request, reply);
+      const query = request.query as JournalQuery & { readonly kind?: EventKind | readonly EventKind[] };
+      const kinds = query.kind === undefined ? EVENT_KINDS : [query.kind].flat();
+      const rows = context.events.read(state).filter((row) => kinds.includes(row.kind));
+      return watchedList(context.host(), { request, reply }, chosenRows(rows, query));
+    },
+  );
+  app.get(
+    '/v1/watch',
+    {
+      exposeHeadRoute: false,
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary: 'Stream changes as server-sent events; continues after `Last-Event-ID`',
+        querystring: WatchQuery,
+      },
+    },
+    (request, reply) => watch(context, request, reply),
+  );
+}
+
+function watch(context: ApiContext, request: FastifyRequest, reply: FastifyReply): FastifyReply {
+  const { sessions } = request.query as { sessions?: boolean };
+  const since = lastIdOf(request);
+  context.refuseUnopened();
+  const early: WatchEvent[] = [];
+  let send = (event: WatchEvent): void => void early.push(event);
+  // Subscribing may refuse (GONE): before the head is sent, so that it is an ordinary error.
+  const stream = reply.raw;
+  const onEvent = (event: WatchEvent): void => {
+    if (event.type !== 'session' || sessions === true) send(event);
+  };
+  // It comes again with its last id, and is told that this is forgotten.
+  const stop = context.watch.subscribe(since, onEvent, () => void stream.end());
+  void reply.hijack();
+  stream.writeHead(200, {
+    'content-type': 'text/event-stream; charset=utf-8',
+    'cache-control': 'no-store',
+    'x-accel-buffering': 'no',
+  });
+  stream.write('retry: 1000\n\n');
+  send = ({ id, type, data }) => {
+    stream.write(`id: ${id}\nevent: ${type}\ndata: ${JSON.stringify(data)}\n\n`);
+    // A watcher that does not read is cut: it can resume from its last id.
+    if (stream.writableLength > watchBacklogMaxBytes) stream.destroy();
+  };
+  for (const event of early) send(event);
+  // Without data it is no event, but clients keep the id: what happens before the first event is not lost either.
+  const mark = (): void => void stream.write(`id: ${context.watch.idAfter(since)}\n: still here\n\n`);
+  mark();
+  const heartbeat = setInterval(mark, watchHeartbeatMs);
+  // A client that comes back is told why it may not.
+  const end = (): void => void stream.destroy();
+  const gone = request.caller?.gone;
+  gone?.addEventListener('abort', end, { once: true });
+  if (gone?.aborted === true) end();
+  stream.on('close', () => {
+    clearInterval(heartbeat);
+    gone?.removeEventListener('abort', end);
+    stop();
+  });
+  return reply;
+}
+
+/** `Last-Event-ID`, which browsers send by themselves when they reconnect, or else `from`. */
+function lastIdOf(request: FastifyRequest): string | null {
+  const header = request.headers['last-event-id'];
+  if (typeof header === 'string' && watchIndex(header) !== null) return header;
+  const { from } = request.query as { from?: number | string };
+  if (from === undefined) return null;
+  if (watchIndex(String(from)) === null)
+    throw new FlotillaError('BAD_REQUEST', 'from must be a revision or the id of an event');
+  return String(from);
+}

@@ -1,0 +1,68 @@
+/**
+ * Checks of `steering.bgp` before a configuration is proposed. They are not rules of the state machine: a stored configuration must
+ * stay valid when a node is removed, and the log keeps even a document that is rejected when it is applied.
+ */
+import { type FaultDetail, FlotillaError } from '@flotilla/shared';
+import { BGP_NODES_MAX_COUNT, ID_PATTERN } from '@flotilla/shared/schema';
+import { type ClusterHost, type Draft, nameOf } from '../../host/cluster-host.ts';
+import { steeringOf } from '../../state-machine/index.ts';
+
+const NODE_NAME = new RegExp(ID_PATTERN);
+
+interface NodeReference {
+  readonly path: string;
+  readonly name: string;
+}
+
+/**
+ * Throws INVALID_CONFIG for a password, and for a node name that is neither a member nor in the current configuration, unless
+ * `force` is set. Returns warnings for the names of non-members that are accepted.
+ */
+export function checkBgpDraft(host: ClusterHost, draft: Draft, force: boolean): FaultDetail[] {
+  if (draft.type !== 'config.replace') return [];
+  const bgp = field(field(draft.document, 'steering'), 'bgp');
+  refusePasswords(bgp);
+  const references = nodeReferences(bgp);
+  if (references.length === 0) return [];
+  // Initial members are voters before they have announced themselves.
+  const members = new Set([...host.state.members.sortedKeys(), ...host.status().conf.voters.map(nameOf)]);
+  const current = new Set(nodeReferences(steeringOf(host.state).bgp).map(({ name }) => name));
+  const unknown = references.filter(({ name }) => !members.has(name));
+  const added = unknown.filter(({ name }) => !current.has(name));
+  const describe = ({ path, name }: NodeReference): FaultDetail => ({ path, message: `"${name}" is not a member` });
+  if (added.length === 0 || force) return unknown.map(describe);
+  throw new FlotillaError('INVALID_CONFIG', 'steering.bgp names nodes that are not members', {
+    details: added.map(describe),
+    hint: `The members are ${[...members].join(', ')}. To configure a node before it joins, use --force (?force=true).`,
+  });
+}
+
+function refusePasswords(bgp: unknown): void {
+  const message = 'would be stored in plain text; put it in a file on each node, and set passwordFile';
+  const details = items(field(bgp, 'neighbors')).flatMap((neighbor, at) =>
+    field(neighbor, 'password') === undefined ? [] : [{ path: `steering.bgp.neighbors[${at}].password`, message }],
+  );
+  if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'a BGP password cannot be stored', { details });
+}
+
+/** `bgp` has not been validated yet; the rules of the configuration report what is malformed. */
+function nodeReferences(bgp: unknown): NodeReference[] {
+  const all = [
+    ...items(field(bgp, 'neighbors')).flatMap((neighbor, at) =>
+      items(field(neighbor, 'nodes')).map((name, index) => ({ path: `neighbors[${at}].nodes[${index}]`, name })),
+    ),
+    ...items(field(bgp, 'nodes')).map((node, at) => ({ path: `nodes[${at}].name`, name: field(node, 'name') })),
+  ];
+  return all.flatMap(({ path, name }) =>
+    typeof name === 'string' && NODE_NAME.test(name) ? [{ path: `steering.bgp.${path}`, name }] : [],
+  );
+}
+
+function field(value: unknown, name: string): unknown {
+  return typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>)[name] : undefined;
+}
+
+/** A longer list is invalid anyway, and would make the response large. */
+function items(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value.slice(0, BGP_NODES_MAX_COUNT) : [];
+}

@@ -1,0 +1,67 @@
+/** `If-None-Match: *`: of many who create the same thing one succeeds, and nothing is replaced; also while members of the first release are there. */
+import { waitFor } from '@flotilla/shared/testing';
+import { afterEach, expect, it } from 'vitest';
+import { featureLevel } from '../../limits.ts';
+import { type Answer, TestCluster, type TestNode } from '../../testing/index.ts';
+
+const DOCUMENT = {
+  pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
+};
+const FIRST_RELEASE_LEVEL = 3;
+const CREATORS_COUNT = 12;
+const ABSENT = { 'if-none-match': '*' };
+
+let cluster: TestCluster | null = null;
+afterEach(async () => {
+  await cluster?.close();
+  cluster = null;
+});
+
+async function started(level: number): Promise<TestNode[]> {
+  cluster = new TestCluster({ seedConfig: DOCUMENT, featureLevel: level });
+  const nodes = await cluster.start(3);
+  await Promise.all(nodes.map((node) => node.whenReady()));
+  for (const node of nodes)
+    await waitFor('the feature level', async () => {
+      const { text } = await node.ask('/v1/audit?consistency=local');
+      return text.includes(`feature level ${level}`);
+    });
+  return nodes;
+}
+
+const outcome = ({ status, body }: Answer): string => `${status} ${body.error?.code ?? ''}`.trim();
+
+it.each([featureLevel, FIRST_RELEASE_LEVEL])('at level %i one creator wins', async (level) => {
+  const nodes = await started(level);
+  const create = (path: string, value: (at: number) => object) =>
+    Promise.all(
+      Array.from({ length: CREATORS_COUNT }, (_, at) =>
+        nodes[at % nodes.length]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(at) }),
+      ),
+    );
+  for (const [path, value] of [
+    ['/v1/pools/new', (at: number) => ({ slowStartMs: at })],
+    ['/v1/pools/api/backends/b9', (at: number) => ({ address: '10.0.0.9:80', weight: at })],
+  ] as const) {
+    const answers = await create(path, value);
+    const winners = answers.flatMap(({ status }, at) => (status === 200 ? [at] : []));
+    expect(winners, answers.map(outcome).join()).toHaveLength(1);
+    expect(answers.filter(({ status }) => status === 412)).toHaveLength(CREATORS_COUNT - 1);
+    expect((await nodes[0]!.ask(path)).body).toMatchObject(value(winners[0]!));
+    const late = await nodes[1]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(0) });
+    expect(outcome(late)).toBe('412 ALREADY_EXISTS');
+    expect((await nodes[1]!.ask(path, { method: 'PUT', body: value(0) })).status, 'without the condition').toBe(200);
+  }
+});
+
+it('gives whoever repeats a request with its key the first answer, and protects a whole configuration', async () => {
+  const [node] = await started(featureLevel);
+  const request = { method: 'PUT', headers: { ...ABSENT, 'idempotency-key': 'once' }, body: { slowStartMs: 5 } };
+  expect((await node!.ask('/v1/pools/new', request)).body).toMatchObject({ created: true, replayed: false });
+  expect((await node!.ask('/v1/pools/new', request)).body).toMatchObject({ created: true, replayed: true });
+  const dry = await node!.ask('/v1/pools/new?dryRun=true', { ...request, headers: ABSENT });
+  expect(outcome(dry)).toBe('412 ALREADY_EXISTS');
+  const whole = await node!.ask('/v1/config', { method: 'PUT', headers: ABSENT, body: {} });
+  expect(outcome(whole)).toBe('412 REVISION_MISMATCH');
+  expect((await node!.ask('/v1/pools')).body.items).toHaveLength(2);
+});

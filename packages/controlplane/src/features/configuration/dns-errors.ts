@@ -1,0 +1,51 @@
+/**
+ * Rejects changes that add a CNAME loop or a DNS name that is too long. The state machine accepts them, because older versions do.
+ * Errors that are already stored may stay, so that they block no unrelated change.
+ */
+import { FlotillaError } from '@flotilla/shared';
+import { absolute, findDnsErrors, NAME_MAX_CHARS, recordName } from '@flotilla/shared/schema';
+import type { Draft } from '../../host/cluster-host.ts';
+import {
+  type ConfigCommand,
+  previewConfigCommand,
+  readConfig,
+  type ReadonlyState,
+  steeringOf,
+} from '../../state-machine/index.ts';
+
+const ERRORS_MAX_COUNT = 100;
+/** An ID of the maximum length, and a dot. */
+const GENERATED_LABEL_MAX_CHARS = 64;
+
+export function refuseDnsErrors(state: ReadonlyState, draft: Draft): void {
+  if (!mayAddErrors(state, draft)) return;
+  // The log evaluates conditions. This node's state may be behind the revision that they name.
+  const {
+    ifMatch: _revision,
+    ifAbsent: _absent,
+    ...change
+  } = draft as Draft & { ifMatch?: number; ifAbsent?: boolean };
+  const preview = previewConfigCommand(state, { v: 1, ...change } as ConfigCommand);
+  if (!preview.ok) return;
+  const nodeIds = state.members.sortedKeys();
+  const found = findDnsErrors(preview.after, nodeIds);
+  if (found.length === 0) return;
+  const stored = new Set(findDnsErrors(readConfig(state), nodeIds).map(({ message }) => message));
+  const details = found.filter(({ message }) => !stored.has(message)).slice(0, ERRORS_MAX_COUNT);
+  if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'some DNS names cannot be resolved', { details });
+}
+
+/** Avoids the preview, which takes long for a large configuration. Rollbacks and deletions are never rejected. */
+function mayAddErrors(state: ReadonlyState, draft: Draft): boolean {
+  if (draft.type === 'config.replace')
+    return Boolean((draft.document as { readonly steering?: { readonly dns?: unknown } } | null)?.steering?.dns);
+  const { dns } = steeringOf(state);
+  if (dns === null || (draft.type !== 'resource.put' && draft.type !== 'resource.patch')) return false;
+  if (draft.kind !== 'pool' && draft.kind !== 'backend') return false;
+  const text = JSON.stringify(draft).toLowerCase();
+  return dns.zones.some(({ name: zone, records }) => {
+    const isLong = (name: string): boolean =>
+      recordName(name, zone).length + GENERATED_LABEL_MAX_CHARS > NAME_MAX_CHARS;
+    return text.includes(absolute(zone)) || records.some(({ name, service }) => service !== null && isLong(name));
+  });
+}

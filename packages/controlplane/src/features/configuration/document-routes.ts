@@ -1,0 +1,215 @@
+/**
+ * The configuration as one document: read, replace, look back, go back.
+ */
+import { FlotillaError } from '@flotilla/shared';
+import { closed, compact, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf } from '@flotilla/shared/schema';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import Type from 'typebox';
+import {
+  clusterLevel,
+  type ConfigRollback,
+  diffOfRevision,
+  type HistoryRow,
+  KEEP_LEVEL,
+  keepCurrent,
+  type Kept,
+  readConfig,
+  readConfigAt,
+  readHistory,
+  readRollback,
+  redactConfig,
+} from '../../state-machine/index.ts';
+import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { sealDraft } from '../../secrets/seal-draft.ts';
+import { checkBgpDraft } from './bgp-checks.ts';
+import type { ApiContext } from '../../api/context.ts';
+import { checkBeforeProposal, dryRun } from './dry-run.ts';
+import {
+  commit,
+  conditions,
+  ConfigQuery,
+  createsOnly,
+  fresh,
+  judgedLater,
+  list,
+  ReadQuery,
+  refuseTakenPorts,
+  takenPorts,
+  type WriteParameters,
+} from '../../api/exchange.ts';
+import { intentOf } from './intent.ts';
+import { chosenRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/journal-query.ts';
+import { commitInSteps } from './large-document.ts';
+import { hasLargeBody } from '../../api/long-work.ts';
+import { etag } from '../../api/revision.ts';
+import { toYaml } from '../../api/yaml.ts';
+
+const RevisionParameters = closed({ revision: Type.Integer({ minimum: 0 }) });
+const RollbackBody = closed({
+  revision: Type.Integer({ minimum: 0 }),
+  keep: Type.Optional(
+    Type.Array(oneOf(['certificates', 'states']), {
+      maxItems: 2,
+      description:
+        'What stays as it is now: `certificates` that exist in both revisions, and `states` of backends (drained, in maintenance).',
+    }),
+  ),
+});
+const ReplaceQuery = closed({
+  ...ConfigQuery.properties,
+  keep: Type.Optional(
+    Type.String({
+      pattern: '^(certificates|states)(,(certificates|states))?$',
+      description:
+        'What stays as it is now unless the document asks to change it: renewed `certificates`, and `states` of backends. A dry run lists it in `kept`.',
+    }),
+  ),
+  base: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      description:
+        'For `keep`: the revision from which the document was saved. Only what differs from it is a request.',
+    }),
+  ),
+});
+/** Documents can be sent as what they change. */
+const PARTIAL_LEVEL = 5;
+const HistoryQuery = closed(JOURNAL_PARAMETERS);
+const tags = ['configuration'];
+
+export function configRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/config',
+    {
+      config: { role: 'viewer' },
+      schema: { tags, summary: 'Get the configuration as JSON or YAML', querystring: ReadQuery },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      void reply.header('etag', etag(host.revision)).header('vary', 'accept');
+      return sendDocument(request, reply, redactConfig(readConfig(host.state, clusterLevel(host.state))));
+    },
+  );
+  app.put(
+    '/v1/config',
+    {
+      config: { role: 'admin' },
+      schema: {
+        tags,
+        summary: 'Replace the configuration; with `If-None-Match: *`, only if there is none',
+        querystring: ReplaceQuery,
+        body: judgedLater(ConfigSchema),
+      },
+      bodyLimit: DOCUMENT_MAX_BYTES,
+    },
+    (request, reply) => replace(context, request, reply),
+  );
+  historyRoutes(app, context);
+  app.post(
+    '/v1/config/rollback',
+    {
+      config: { role: 'admin' },
+      schema: { tags, summary: 'Restore an earlier revision', querystring: ConfigQuery, body: RollbackBody },
+    },
+    (request, reply) => {
+      const command = { type: 'config.rollback', ...(request.body as RollbackRequest) } as const;
+      return write(context, request, reply, rollbackDraft(context.host(), command));
+    },
+  );
+}
+
+type RollbackRequest = Pick<ConfigRollback, 'revision' | 'keep'>;
+
+/** While a member does not know that anything can be kept, the document is sent as a whole: history then calls it that. */
+function rollbackDraft({ state }: ClusterHost, command: RollbackRequest & { readonly type: 'config.rollback' }): Draft {
+  if (command.keep === undefined || clusterLevel(state) >= KEEP_LEVEL) return command;
+  const document = readRollback(state, command);
+  if (document === undefined) return { type: command.type, revision: command.revision };
+  return { type: 'config.replace', document: compact(ConfigSchema, document) };
+}
+
+function historyRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/config/history',
+    {
+      config: { role: 'viewer' },
+      schema: { tags, summary: 'List revisions, newest first', querystring: HistoryQuery },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const rows = chosenRows(readHistory(host.state), request.query as JournalQuery);
+      return list(host, request, rows.map(historyItem));
+    },
+  );
+  app.get(
+    '/v1/config/history/:revision',
+    {
+      config: { role: 'viewer' },
+      schema: { tags, summary: 'Get an earlier revision', params: RevisionParameters, querystring: ReadQuery },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const { revision } = request.params as { revision: number };
+      const row = host.state.history.get(String(revision));
+      const config = readConfigAt(host.state, revision, clusterLevel(host.state));
+      if (config === undefined)
+        throw new FlotillaError('NOT_FOUND', `revision ${revision} is not stored`, {
+          hint: 'GET /v1/config/history lists the stored revisions (the latest 1,000).',
+        });
+      void reply.header('etag', etag(revision));
+      const diff = diffOfRevision(host.state, revision) ?? null;
+      return { ...(row === undefined ? { revision } : historyItem(row)), diff, config: redactConfig(config) };
+    },
+  );
+}
+
+async function replace(context: ApiContext, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+  if (request.body === undefined || request.body === null)
+    throw new FlotillaError('BAD_REQUEST', 'the body must be a configuration');
+  const { keep, base, dryRun: isDryRun } = request.query as WriteParameters & { keep?: string; base?: number };
+  const host = context.host();
+  // Both compare the document with the stored configuration, which must therefore be current.
+  if (keep !== undefined || hasLargeBody(request)) await host.read('linearizable');
+  if (keep === undefined) return write(context, request, reply, { type: 'config.replace', document: request.body });
+  const rule = { keep: keep.split(',') as Kept[], intent: intentOf(host.state, base) };
+  const { document, kept } = keepCurrent(host.state, request.body, rule);
+  const result = await write(context, request, reply, { type: 'config.replace', document });
+  return isDryRun === true ? { ...(result as object), kept } : result;
+}
+
+async function write(
+  context: ApiContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  draft: Draft,
+): Promise<unknown> {
+  const host = context.host();
+  const sealed = sealDraft(context.sealing, draft);
+  const given = conditions(request, host, () => host.revision > 0);
+  // Before the first configuration the revision is 0, which the log compares.
+  const full = { ...sealed, ...given, ...(createsOnly(request) ? { ifMatch: 0 } : {}) } as Draft;
+  const { keyring } = context.sealing;
+  const query = request.query as WriteParameters;
+  const bgpWarnings = checkBgpDraft(host, full, query.force === true);
+  if (query.dryRun === true)
+    return dryRun(host, full, { keyring, warned: [...bgpWarnings, ...(await takenPorts(context, request, full))] });
+  const plan = await checkBeforeProposal(host, full, keyring, hasLargeBody(request));
+  await refuseTakenPorts(context, request, full);
+  const isPartial = hasLargeBody(request) && clusterLevel(host.state) >= PARTIAL_LEVEL;
+  const last =
+    isPartial && plan !== null && full.type === 'config.replace' ? await commitInSteps(host, full, plan) : full;
+  return commit(context, request, reply, last);
+}
+
+async function sendDocument(request: FastifyRequest, reply: FastifyReply, document: object): Promise<unknown> {
+  const accept = request.headers.accept ?? '';
+  if (!/application\/(x-)?yaml|text\/yaml/i.test(accept)) return document;
+  const text = await toYaml(document);
+  void reply.type('application/yaml; charset=utf-8');
+  return text;
+}
+
+function historyItem(row: HistoryRow): object {
+  const { revision, previousRevision, timeMs, author, source, action, summary } = row;
+  return { revision, previousRevision, at: timeMs, author, source, action, summary };
+}

@@ -1,0 +1,46 @@
+/** What the author of a document wants to change about certificates and backend states: see `state/keep-current.ts`. */
+import type { Config } from '@flotilla/shared';
+import { certificateFacts } from '@flotilla/shared/runtime';
+import { backendKey, type Intent, readConfigAt, readHistory, type ReadonlyState } from '../../state-machine/index.ts';
+
+/** `base`: the revision from which the document was saved, if that is known. */
+export function intentOf(state: ReadonlyState, base: number | undefined): Intent {
+  const original = base === undefined ? undefined : readConfigAt(state, base);
+  return original === undefined ? inferredIntent(state) : editsOf(original);
+}
+
+/** Whatever differs from the original was edited. */
+function editsOf({ certificates, pools }: Config): Intent {
+  const pems = new Map(certificates.map(({ name, certPem }) => [name, certPem]));
+  const states = new Map(
+    pools.flatMap(({ name, backends }) => backends.map(({ id, state }) => [backendKey(name, id), state] as const)),
+  );
+  return {
+    changesCertificate: ({ name, certPem }) => pems.get(name) !== certPem,
+    changesState: (pool, id, state) => (states.get(backendKey(pool, id)) ?? 'enabled') !== state,
+  };
+}
+
+/** A certificate that the stored one has replaced is no request, and neither is a state that an operator has replaced. */
+function inferredIntent(state: ReadonlyState): Intent {
+  const history = readHistory(state);
+  const issuedMs = (pem: string): number => certificateFacts(pem)?.notBeforeMs ?? Number.NaN;
+  return {
+    changesCertificate({ name, certPem }) {
+      const stored = state.certificates.get(name);
+      // The same certificate may come with another key, and the validity of a CA says nothing about its successor.
+      if (stored === undefined || stored.certPem === certPem || stored.keyPem === '') return true;
+      if (issuedMs(certPem) < issuedMs(stored.certPem)) return false;
+      return !history.some(({ undo }) => undo.certificates?.[name]?.certPem === certPem);
+    },
+    changesState(pool, id, wanted) {
+      const key = backendKey(pool, id);
+      const current = state.backends.get(key)?.config.state;
+      const change = history.find(
+        ({ undo }) => key in (undo.backends ?? {}) && undo.backends?.[key]?.state !== current,
+      );
+      if (change?.action === 'config.replace') return true;
+      return wanted !== 'enabled' && wanted !== change?.undo.backends?.[key]?.state;
+    },
+  };
+}

@@ -1,0 +1,60 @@
+/** `PUT /v1/config?keep=`: a saved document does not undo renewals and maintenance, unless it was edited to do so. */
+import { CERTIFICATE_ONE as ONE, CERTIFICATE_TWO as TWO } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { TestCluster, type TestNode } from '../../testing/index.ts';
+
+const documentWith = (state: string, weight = 100) => ({
+  pools: [
+    { name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '127.0.0.1:9', state, weight }] },
+  ],
+  certificates: [{ name: 'shop', ...ONE }],
+});
+
+let cluster: TestCluster;
+let node: TestNode;
+let base: number;
+beforeAll(async () => {
+  cluster = new TestCluster();
+  [node] = (await cluster.start(1)) as [TestNode];
+  await node.whenReady();
+});
+afterAll(() => cluster.close());
+
+async function write(path: string, body: object, method = 'PUT') {
+  const response = await node.ask(path, { method, body });
+  expect(response.status, response.text).toBe(200);
+  return response.body;
+}
+
+beforeEach(async () => {
+  base = (await write('/v1/config', documentWith('enabled'))).revision;
+  await write('/v1/pools/api/backends/b1', { state: 'maintenance' }, 'PATCH');
+  await write('/v1/certificates/shop', TWO);
+});
+
+async function current(): Promise<unknown> {
+  const { pools, certificates } = (await node.ask('/v1/config')).body;
+  const [{ state, weight }] = pools[0].backends;
+  return { state, weight, isRenewed: certificates[0].certPem === TWO.certPem };
+}
+
+describe.each(['known', 'unknown'])('when the revision of the document is %s', (kind) => {
+  const path = (): string => `/v1/config?keep=certificates,states${kind === 'known' ? `&base=${base}` : ''}`;
+
+  it('keeps both, says so in a dry run, and applies other edits', async () => {
+    const { kept } = await write(`${path()}&dryRun=true`, documentWith('enabled', 5));
+    expect(kept).toEqual(['certificates.shop', 'pools.api.backends.b1.state']);
+    await write(path(), documentWith('enabled', 5));
+    expect(await current()).toEqual({ state: 'maintenance', weight: 5, isRenewed: true });
+  });
+
+  it('applies an edited state', async () => {
+    await write(path(), documentWith('draining'));
+    expect(await current()).toEqual({ state: 'draining', weight: 100, isRenewed: true });
+  });
+});
+
+it('replaces everything without `keep`, as released versions do', async () => {
+  await write('/v1/config', documentWith('enabled'));
+  expect(await current()).toEqual({ state: 'enabled', weight: 100, isRenewed: false });
+});

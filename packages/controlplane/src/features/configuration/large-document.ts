@@ -1,0 +1,71 @@
+/**
+ * Commits a large document as what it changes. Items that are the same as the stored ones are sent by name. If the rest is still too
+ * large for one command, new certificates and pools go ahead in commands of their own: nothing uses them until the last one.
+ */
+import { LIST_NAMES, type ListName } from '@flotilla/shared';
+import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { commandMaxBytes, documentStepBytes } from '../../limits.ts';
+import { type ConfigPlan, readSettings, type ReadonlyState, steeringOf } from '../../state-machine/index.ts';
+
+type Replace = Extract<Draft, { readonly type: 'config.replace' }>;
+type Item = { readonly name: string };
+/** A document whose lists hold items, or the names of stored items. */
+type Lists = Readonly<Record<string, unknown>>;
+
+const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
+
+/** `plan` is that of `draft`, whose document is therefore valid. Returns the last command, which is not proposed yet. */
+export async function commitInSteps(host: ClusterHost, draft: Replace, plan: ConfigPlan): Promise<Draft> {
+  // A repeated request must make the same command, which only the whole document does.
+  if (draft.key !== undefined && bytesOf(draft) <= commandMaxBytes) return draft;
+  const { key: _key, ...envelope } = draft;
+  const given = draft.document as Partial<Record<ListName, readonly Item[]>>;
+  const changedPools = new Set(Object.keys(plan.backends).map((key) => key.slice(0, key.indexOf('/'))));
+  const isChanged = (list: ListName, name: string): boolean =>
+    Object.hasOwn(plan[list], name) || (list === 'pools' && changedPools.has(name));
+  const committed = new Set<Item>();
+  const document = (): Lists => {
+    const lists = LIST_NAMES.map((list) => [
+      list,
+      (given[list] ?? []).map((item) => (isChanged(list, item.name) && !committed.has(item) ? item : item.name)),
+    ]);
+    return { ...given, ...Object.fromEntries(lists) };
+  };
+  let { ifMatch } = envelope;
+  const command = (lists: Lists): Draft => ({
+    ...envelope,
+    ...(ifMatch === undefined ? {} : { ifMatch }),
+    document: lists,
+    isPartial: true,
+  });
+  let leftBytes = bytesOf(document());
+  for (const { list, items, bytes } of batchesOfNew(host.state, given)) {
+    if (leftBytes <= documentStepBytes) break;
+    const { revision } = await host.propose(command(currentWith(host.state, list, items)));
+    if (ifMatch !== undefined) ifMatch = revision;
+    for (const item of items) committed.add(item);
+    leftBytes -= bytes;
+  }
+  return command(document());
+}
+
+/** Certificates come first, because pools refer to them. */
+function batchesOfNew(state: ReadonlyState, given: Partial<Record<ListName, readonly Item[]>>) {
+  const batches: { readonly list: ListName; readonly items: Item[]; bytes: number }[] = [];
+  for (const list of ['certificates', 'pools'] as const) {
+    for (const item of (given[list] ?? []).filter(({ name }) => !state[list].has(name))) {
+      let batch = batches.at(-1);
+      if (batch?.list !== list || batch.bytes >= documentStepBytes)
+        batches.push((batch = { list, items: [], bytes: 0 }));
+      batch.items.push(item);
+      batch.bytes += bytesOf(item);
+    }
+  }
+  return batches;
+}
+
+function currentWith(state: ReadonlyState, list: ListName, items: readonly Item[]): Lists {
+  const lists = Object.fromEntries(LIST_NAMES.map((one) => [one, state.order.get(one) ?? []]));
+  const rest = { settings: readSettings(state), steering: steeringOf(state) };
+  return { ...rest, ...lists, [list]: [...(lists[list] ?? []), ...items] };
+}

@@ -1,0 +1,62 @@
+/** A configuration with more hosts than feature level 4 allows: it can be saved and applied again, and changes stay small. */
+import { waitFor } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { TestCluster, type TestNode } from '../../testing/index.ts';
+
+const HOSTS_COUNT = 1_500;
+const YAML = 'application/yaml';
+
+const pools = Array.from({ length: HOSTS_COUNT }, (_, at) => ({
+  name: `p${at}`,
+  health: { protocol: 'none' },
+  backends: [{ id: 'b1', address: '127.0.0.1:9' }],
+}));
+const routes = pools.map(({ name }) => ({ match: { host: `${name}.example.com` }, pool: name }));
+
+let cluster: TestCluster;
+let node: TestNode;
+beforeAll(async () => {
+  cluster = new TestCluster();
+  [node] = (await cluster.start(1)) as [TestNode];
+  await node.whenReady();
+  const body = { listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }], pools };
+  const { status, text } = await node.ask('/v1/config?wait=applied', { method: 'PUT', body });
+  if (status !== 200) throw new Error(text);
+  await waitFor('the proxy thread to follow', () => node.thread.snapshot?.pools.length === HOSTS_COUNT);
+});
+afterAll(() => cluster.close());
+
+/** The names of the items that the proxy thread was sent because of a request. */
+async function sentBy(path: string, request: Parameters<TestNode['ask']>[1]): Promise<string[]> {
+  const before = node.thread.messages.length;
+  const { status, text, body } = await node.ask(path, request);
+  expect(status, text).toBe(200);
+  await waitFor('the proxy thread to follow', () => node.thread.snapshot?.revision === body.revision);
+  return node.thread.messages.slice(before).flatMap((message) => {
+    if (message.type !== 'snapshot') return [];
+    expect(message.parts).toBeUndefined();
+    const { listeners, pools: changed } = message.snapshot;
+    return [...listeners, ...changed].map(({ name }) => name);
+  });
+}
+
+it('sends only its pool to the proxy threads when a backend is added', async () => {
+  const body = { address: '127.0.0.1:10' };
+  expect(await sentBy('/v1/pools/p7/backends/b2', { method: 'PUT', body })).toEqual(['p7']);
+});
+
+it('accepts the YAML that it wrote, and publishes only what was edited in it', async () => {
+  const { text } = await node.ask('/v1/config', { headers: { accept: YAML } });
+  expect(text.length).toBeGreaterThan(1_048_576);
+  const request = { method: 'PUT', headers: { 'content-type': YAML } };
+  expect((await node.ask('/v1/config', { ...request, body: text })).body).toMatchObject({ changed: false });
+  const edited = text.replace(/(name: p12\n[^]*?algorithm:) round-robin/, '$1 random');
+  expect(await sentBy('/v1/config', { ...request, body: edited })).toEqual(['p12']);
+  expect((await node.ask('/v1/pools/p12')).body.algorithm).toBe('random');
+});
+
+it('still checks a single change against the rest', async () => {
+  expect((await node.ask('/v1/pools/p1499', { method: 'DELETE' })).text).toContain('routes[1499]');
+  const body = { ...pools[0], upstream: { tls: { ca: 'missing' } } };
+  expect((await node.ask('/v1/pools/p0', { method: 'PUT', body })).status).toBe(422);
+});

@@ -1,0 +1,256 @@
+/**
+ * Listeners, pools, backends and certificates, one resource at a time: read, put, merge-patch, delete. All kinds share
+ * these few handlers; what a valid resource is, is the state machine's business.
+ */
+import { FlotillaError, KIND_OF, LIST_NAMES } from '@flotilla/shared';
+import { BackendPatchSchema, BackendSchema, checkShape, closed, Faults } from '@flotilla/shared/schema';
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { TSchema } from 'typebox';
+import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
+import { discoveredBackends } from '../discovery/views.ts';
+import {
+  clusterLevel,
+  IF_ABSENT_LEVEL,
+  KINDS,
+  readBackend,
+  readItem,
+  readList,
+  redactItem,
+  type ReadonlyState,
+  type ResourceRef,
+} from '../../state-machine/index.ts';
+import { sealDraft } from '../../secrets/seal-draft.ts';
+import type { ApiContext } from '../../api/context.ts';
+import { checkBeforeProposal, dryRun } from './dry-run.ts';
+import {
+  commit,
+  conditions,
+  ConfigQuery,
+  createsOnly,
+  fresh,
+  idParameter,
+  judgedLater,
+  list as listed,
+  ReadQuery,
+  refuseTakenPorts,
+  takenPorts,
+  type WriteParameters,
+  WriteQuery,
+} from '../../api/exchange.ts';
+import { touchesListeners } from '../../api/listener-ports.ts';
+import { etag } from '../../api/revision.ts';
+
+/** `level`: what the cluster speaks. What is read here may be written back through an older node. */
+interface Kind {
+  readonly kind: ResourceRef['kind'];
+  readonly one: (state: ReadonlyState, ref: ResourceRef, level: number) => unknown;
+}
+
+const BACKEND: Kind = {
+  kind: 'backend',
+  one: (state, { pool, name }, level) => readBackend(state, pool ?? '', name, level),
+};
+
+const NameParameters = closed({ name: idParameter });
+const BackendParameters = closed({ pool: idParameter, name: idParameter });
+
+export function resourceRoutes(app: FastifyInstance, context: ApiContext): void {
+  for (const list of LIST_NAMES) {
+    const kind = KIND_OF[list];
+    const path = `/v1/${list}`;
+    app.get(
+      path,
+      {
+        config: { role: 'viewer' },
+        schema: { tags: ['configuration'], summary: `List ${list}`, querystring: ReadQuery },
+      },
+      async (request, reply) => {
+        const host = await fresh(context, request, reply);
+        void reply.header('etag', etag(host.revision));
+        const items = readList(host.state, list, clusterLevel(host.state));
+        return listed(host, request, items.map(redactItem));
+      },
+    );
+    oneResource(app, context, {
+      kind,
+      path: `${path}/:name`,
+      parameters: NameParameters,
+      schema: KINDS[list].schema,
+      one: (state, { name }, level) => {
+        const item = readItem(state, list, name, level);
+        return item === undefined ? undefined : redactItem(item);
+      },
+    });
+  }
+  backendList(app, context);
+  oneResource(app, context, {
+    ...BACKEND,
+    path: '/v1/pools/:pool/backends/:name',
+    parameters: BackendParameters,
+    schema: BackendSchema,
+  });
+}
+
+function backendList(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/pools/:name/backends',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags: ['configuration'],
+        summary: 'List the backends of a pool, including those that it discovers',
+        params: NameParameters,
+        querystring: ReadQuery,
+      },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const { name } = request.params as { name: string };
+      const level = clusterLevel(host.state);
+      const pool = readItem(host.state, 'pools', name, level);
+      if (pool === undefined) throw notFound({ kind: 'pool', name });
+      void reply.header('etag', etag(host.revision));
+      return listed(host, request, [...pool.backends, ...discoveredBackends(host.state, name, level)]);
+    },
+  );
+}
+
+interface ResourceRoute extends Kind {
+  readonly path: string;
+  readonly parameters: TSchema;
+  readonly schema: TSchema;
+}
+
+function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceRoute): void {
+  const { path, kind, parameters, one } = route;
+  const common = { tags: ['configuration'], params: parameters };
+  const write = { ...common, querystring: kind === 'listener' ? ConfigQuery : WriteQuery };
+  app.get(
+    path,
+    { config: { role: 'viewer' }, schema: { ...common, summary: `Get a ${kind}`, querystring: ReadQuery } },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const ref = refOf(kind, request);
+      const found = one(host.state, ref, clusterLevel(host.state));
+      if (found === undefined) throw notFound(ref);
+      void reply.header('etag', etag(host.revision));
+      return found;
+    },
+  );
+  app.put(
+    path,
+    {
+      config: { role: 'admin' },
+      schema: {
+        ...write,
+        summary: `Create or replace a ${kind}; with \`If-None-Match: *\`, only create`,
+        body: judgedLater(route.schema),
+      },
+    },
+    (request, reply) =>
+      change(context, route, { request, reply }, (ref) => ({
+        type: 'resource.put',
+        ...ref,
+        value: objectBody(request),
+      })),
+  );
+  app.patch(
+    path,
+    {
+      config: { role: kind === 'backend' ? 'operator' : 'admin' },
+      schema: {
+        ...write,
+        summary: `Change a ${kind} (JSON merge patch)`,
+        body: judgedLater(kind === 'backend' ? BackendPatchSchema : route.schema),
+      },
+    },
+    (request, reply) => change(context, route, { request, reply }, (ref) => patchDraft(ref, request)),
+  );
+  app.delete(path, { config: { role: 'admin' }, schema: { ...write, summary: `Delete a ${kind}` } }, (request, reply) =>
+    change(context, route, { request, reply }, (ref) => ({ type: 'resource.delete', ...ref })),
+  );
+}
+
+interface Exchange {
+  readonly request: FastifyRequest;
+  readonly reply: FastifyReply;
+}
+
+function change(
+  context: ApiContext,
+  route: ResourceRoute,
+  { request, reply }: Exchange,
+  draft: (ref: ResourceRef) => Draft,
+): Promise<unknown> {
+  const host = context.host();
+  const ref = refOf(route.kind, request);
+  const sealed = sealDraft(context.sealing, draft(ref));
+  const exists = (): boolean => route.one(host.state, ref, clusterLevel(host.state)) !== undefined;
+  const absent = createsOnly(request) ? ifAbsent(host, ref, exists) : {};
+  const full = { ...sealed, ...absent, ...conditions(request, host, exists) } as Draft;
+  const { keyring } = context.sealing;
+  if ((request.query as WriteParameters).dryRun === true)
+    return takenPorts(context, request, full).then((warned) => dryRun(host, full, { keyring, warned }));
+  // The frequent change waits for nothing but its commit.
+  if (!touchesListeners(full)) return commit(context, request, reply, full);
+  return checkBeforeProposal(host, full, keyring)
+    .then(() => refuseTakenPorts(context, request, full))
+    .then(() => commit(context, request, reply, full));
+}
+
+/**
+ * The log decides, so that of several who create the same thing one succeeds. Members of the first release do not know the question.
+ * While there are some, the thing must be absent at this revision, and the revision must still be the current one.
+ */
+function ifAbsent(host: ClusterHost, ref: ResourceRef, exists: () => boolean): object {
+  if (clusterLevel(host.state) >= IF_ABSENT_LEVEL) return { ifAbsent: true };
+  if (exists()) throw new FlotillaError('ALREADY_EXISTS', `${nameOf(ref)} already exists`);
+  return { ifMatch: host.revision };
+}
+
+/** Weights and states have a small command of their own: it is the hot one, and the only one that operators may give. */
+function patchDraft(ref: ResourceRef, request: FastifyRequest): Draft {
+  const body = objectBody(request);
+  const { name, pool = '' } = ref;
+  if (ref.kind === 'backend' && isNumbersOnly(body)) {
+    checkNumbers(body);
+    return { type: 'backend.set', pool, id: name, ...body } as Draft;
+  }
+  if (request.caller?.role !== 'admin')
+    throw new FlotillaError('FORBIDDEN', 'the role operator can change only weight and state');
+  return { type: 'resource.patch', ...ref, patch: body };
+}
+
+function isNumbersOnly(body: Readonly<Record<string, unknown>>): boolean {
+  for (const [field, value] of Object.entries(body)) {
+    if (value === null || (field !== 'weight' && field !== 'state')) return false;
+  }
+  return true;
+}
+
+/** Same rules as in the whole document, so the same answer. */
+function checkNumbers(body: Readonly<Record<string, unknown>>): void {
+  const faults = new Faults();
+  checkShape(BackendPatchSchema, body, faults);
+  if (faults.any) throw new FlotillaError('INVALID_CONFIG', 'weight or state is not valid', { details: faults.all() });
+}
+
+function objectBody(request: FastifyRequest): Readonly<Record<string, unknown>> {
+  const { body } = request;
+  if (typeof body !== 'object' || body === null || Array.isArray(body))
+    throw new FlotillaError('BAD_REQUEST', 'the body must be an object');
+  return body as Readonly<Record<string, unknown>>;
+}
+
+function refOf(kind: ResourceRef['kind'], request: FastifyRequest): ResourceRef {
+  const { name, pool } = request.params as { readonly name: string; readonly pool?: string };
+  return pool === undefined ? { kind, name } : { kind, name, pool };
+}
+
+function notFound(ref: ResourceRef): FlotillaError {
+  return new FlotillaError('NOT_FOUND', `there is no ${nameOf(ref)}`);
+}
+
+function nameOf({ kind, name, pool }: ResourceRef): string {
+  return `${kind} ${pool === undefined ? name : `${pool}/${name}`}`;
+}

@@ -1,0 +1,223 @@
+/**
+ * A change of the configuration as rows: what is to be written, and, once written, what undoes it.
+ *
+ * Making a plan reads only and may refuse; committing one cannot fail. That is what keeps a refused command from changing anything.
+ */
+import {
+  type Config,
+  eachList,
+  LIST_NAMES,
+  type ListName,
+  type PoolConfig,
+  type StoredBackend,
+  type StoredSettings,
+  type StoredSteering,
+} from '@flotilla/shared';
+import { removeBackend, writeBackend } from './backend-rows.ts';
+import type { Context } from '../../../state/context.ts';
+import { followPool } from '../../discovery/state/discovery.ts';
+import { recordRevision } from '../../../state/journal.ts';
+import { KINDS, rowsOf } from './kinds.ts';
+import type { Unchanged } from './partial-document.ts';
+import { DEFAULT_SETTINGS, STEERING_ROW, steeringOf } from './reads.ts';
+import type { ListRows, UndoRow } from '../../../state/rows.ts';
+import { backendIds, backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
+import { backendConfigRow, settingsRow, steeringRow } from './stored.ts';
+import { reviewBackend } from '../../health/state/voting.ts';
+
+/** New rows by key, null for "gone". The same shape as what undoes it. */
+export type ConfigPlan = { readonly [L in ListName]: Record<string, ListRows[L] | null> } & {
+  readonly backends: Record<string, StoredBackend | null>;
+  settings: StoredSettings | null;
+  steering: StoredSteering | null;
+  readonly order: Record<string, readonly string[]>;
+};
+
+/** What has rows by key, in the order in which history and summaries name it. */
+export const PARTS = LIST_NAMES.flatMap((list): readonly (ListName | 'backends')[] =>
+  list === 'pools' ? [list, 'backends'] : [list],
+);
+
+export function emptyPlan(): ConfigPlan {
+  return { ...eachList<ConfigPlan>(() => ({})), backends: {}, settings: null, steering: null, order: {} };
+}
+
+export function isEmptyPlan(plan: ConfigPlan): boolean {
+  const { settings, steering, order } = plan;
+  return settings === null && steering === null && isEmpty(order) && PARTS.every((part) => isEmpty(plan[part]));
+}
+
+function isEmpty(part: object): boolean {
+  for (const key in part) if (Object.hasOwn(part, key)) return false;
+  return true;
+}
+
+/** What turns the present document into `target`. */
+export function planDocument(state: ReadonlyState, target: Config, unchanged?: Unchanged): ConfigPlan {
+  const plan = emptyPlan();
+  for (const list of LIST_NAMES) planList(state, target, { list, plan, unchanged: unchanged?.[list] });
+  const backends = target.pools.flatMap((pool) =>
+    pool.backends.map((backend) => [backendKey(pool.name, backend.id), backendConfigRow(backend)] as const),
+  );
+  compareBackends(state, new Map(backends), plan);
+  const settings = settingsRow(target.settings);
+  if (!same(state.settings.get('settings') ?? DEFAULT_SETTINGS, settings)) plan.settings = settings;
+  const steering = steeringRow(target.steering);
+  if (!same(steeringOf(state), steering)) plan.steering = steering;
+  return plan;
+}
+
+/** For a change of one item; null removes it. It may order the rows differently from `planDocument`, so it needs feature level 5. */
+export function planItem<L extends ListName>(
+  state: ReadonlyState,
+  list: L,
+  { name, item }: { readonly name: string; readonly item: Config[L][number] | null },
+): ConfigPlan {
+  const plan = emptyPlan();
+  const present = rowsOf(state, list).get(name);
+  const row = item === null ? null : KINDS[list].row(item);
+  if (!same(present, row)) (plan[list] as Record<string, unknown>)[name] = row;
+  const order = state.order.get(list) ?? [];
+  if (item === null) plan.order[list] = order.filter((other) => other !== name);
+  else if (present === undefined) plan.order[list] = [...order, name];
+  if (list !== 'pools') return plan;
+  const backends = (item as PoolConfig | null)?.backends ?? [];
+  const rows = new Map(backends.map((backend) => [backendKey(name, backend.id), backendConfigRow(backend)]));
+  const before = (state.pools.get(name)?.backends ?? []).map((id) => backendKey(name, id));
+  compare({ keys: () => before, get: (key) => state.backends.get(key)?.config }, rows, plan.backends);
+  return plan;
+}
+
+function planList<L extends ListName>(
+  state: ReadonlyState,
+  target: Config,
+  { list, plan, unchanged }: { list: L; plan: ConfigPlan; unchanged: ReadonlySet<string> | undefined },
+): void {
+  const items: readonly Config[L][number][] = target[list];
+  const stored = (name: string) => (unchanged?.has(name) === true ? rowsOf(state, list).get(name) : undefined);
+  const rows = new Map(items.map((item) => [item.name, stored(item.name) ?? KINDS[list].row(item)]));
+  compare<ListRows[L]>(rowsOf(state, list), rows, plan[list] as Record<string, ListRows[L] | null>);
+  const order = items.map(({ name }) => name);
+  if (!same(state.order.get(list) ?? [], order)) plan.order[list] = order;
+}
+
+function compare<V>(
+  present: { keys(): Iterable<string>; get(key: string): V | undefined },
+  target: ReadonlyMap<string, V>,
+  into: Record<string, V | null>,
+): void {
+  for (const key of present.keys()) if (!target.has(key)) into[key] = null;
+  for (const [key, value] of target) if (!same(present.get(key), value)) into[key] = value;
+}
+
+function compareBackends(state: ReadonlyState, target: ReadonlyMap<string, StoredBackend>, plan: ConfigPlan): void {
+  // Those that are discovered are in no document: they go with their pool, or with its `discover`.
+  for (const [key, row] of state.backends.entries())
+    if (!target.has(key) && row.discovered === undefined) plan.backends[key] = null;
+  for (const [key, config] of target) if (!same(state.backends.get(key)?.config, config)) plan.backends[key] = config;
+}
+
+/** Rows are made by normalising and have one form in every version, so equal rows have equal text. */
+function same(a: unknown, b: unknown): boolean {
+  return a === b || (a !== undefined && b !== undefined && JSON.stringify(a) === JSON.stringify(b));
+}
+
+/** Writes the rows, gives the configuration its revision, and judges again what hangs on it. */
+export function commitPlan(context: Context, plan: ConfigPlan, target: string, summary: string): void {
+  const undo = undoOf(context.state, plan);
+  const numbersOnly = isNumbersOnly(context.state, plan);
+  // No verdict hangs on numbers, so what is the frequent change is done here.
+  if (numbersOnly) for (const key in plan.backends) writeBackend(context, key, plan.backends[key] as StoredBackend);
+  const rejudged = numbersOnly ? NOTHING : commitShape(context, plan);
+  recordRevision(context, { target, summary, undo });
+  for (const key of rejudged) reviewBackend(context, key);
+}
+
+const NOTHING: readonly string[] = [];
+
+/** What is more than numbers. Answers the backends whose verdict must be found anew. */
+function commitShape(context: Context, plan: ConfigPlan): Iterable<string> {
+  const { state, changes } = context;
+  const rejudged = new Set<string>();
+  for (const [name, row] of Object.entries(plan.pools)) {
+    if (row !== null && !same(state.pools.get(name)?.health, row.health)) {
+      for (const id of backendIds(state, row)) rejudged.add(backendKey(name, id));
+    }
+  }
+  for (const list of LIST_NAMES)
+    for (const [name, row] of Object.entries(plan[list])) {
+      put<unknown>(state[list], name, row);
+      changes.items[list].add(name);
+    }
+  for (const key in plan.backends) changes.items.pools.add(key.slice(0, key.indexOf('/')));
+  // They may refer to virtual addresses by name.
+  if (plan.steering !== null) for (const name of state.listeners.keys()) changes.items.listeners.add(name);
+  // Those that go make room first.
+  for (const [key, config] of Object.entries(plan.backends)) if (config === null) removeBackend(context, key);
+  for (const [key, config] of Object.entries(plan.backends)) {
+    if (config !== null && writeBackend(context, key, config)) rejudged.add(key);
+  }
+  for (const name of Object.keys(plan.pools)) followPool(context, name);
+  if (plan.settings !== null) state.settings.set('settings', plan.settings);
+  if (plan.steering !== null) state.steering.set(STEERING_ROW, plan.steering);
+  for (const [kind, order] of Object.entries(plan.order)) state.order.set(kind, order);
+  changes.config = true;
+  return rejudged;
+}
+
+function put<V>(
+  table: { set(key: string, value: V): void; delete(key: string): boolean },
+  key: string,
+  value: V | null,
+) {
+  if (value === null) table.delete(key);
+  else table.set(key, value);
+}
+
+/** In the order in which every version writes it: the text of this row is part of the digest. */
+function undoOf(state: State, plan: ConfigPlan): UndoRow {
+  const undo: Record<string, unknown> = {};
+  for (const part of PARTS) {
+    if (isEmpty(plan[part])) continue;
+    undo[part] = before(plan[part], (key) =>
+      part === 'backends' ? state.backends.get(key)?.config : state[part].get(key),
+    );
+  }
+  if (plan.settings !== null) undo['settings'] = state.settings.get('settings') ?? DEFAULT_SETTINGS;
+  if (plan.steering !== null) undo['steering'] = steeringOf(state);
+  if (!isEmpty(plan.order))
+    undo['order'] = Object.fromEntries(Object.keys(plan.order).map((list) => [list, state.order.get(list) ?? []]));
+  return undo;
+}
+
+/** The rows that stand in the place of those of a part; null where there is none. */
+function before<V>(part: Readonly<Record<string, unknown>>, get: (key: string) => V | undefined) {
+  const rows: Record<string, V | null> = {};
+  for (const key in part) rows[key] = get(key) ?? null;
+  return rows;
+}
+
+/** Only weights and states of backends that exist: proxy threads need no new snapshot for that. */
+function isNumbersOnly(state: State, plan: ConfigPlan): boolean {
+  const { backends, settings, steering, order } = plan;
+  if (settings !== null || steering !== null || !isEmpty(order) || LIST_NAMES.some((list) => !isEmpty(plan[list])))
+    return false;
+  for (const key in backends) {
+    const next = backends[key] ?? null;
+    const present = state.backends.get(key)?.config;
+    if (next === null || present === undefined) return false;
+    for (const field of NUMBERS_APART) if (!same(present[field], next[field])) return false;
+  }
+  return true;
+}
+
+/** All that a backend's configuration has, but for weight and state. */
+const NUMBERS_APART = Object.keys({
+  id: 0,
+  address: 0,
+  priority: 0,
+  tags: 0,
+} satisfies Record<Exclude<keyof StoredBackend, 'weight' | 'state'>, 0>) as readonly Exclude<
+  keyof StoredBackend,
+  'weight' | 'state'
+>[];

@@ -1,0 +1,69 @@
+/** Former documents, from the records that undo each change; and documents to be, from plans of the same shape. */
+import {
+  type Config,
+  eachList,
+  LIST_NAMES,
+  type ListName,
+  type StoredBackend,
+  type StoredSettings,
+  type StoredSteering,
+} from '@flotilla/shared';
+import { NEWEST_LEVEL } from '@flotilla/shared/schema';
+import { listsOf, type Rows, rowsOf } from './kinds.ts';
+import { DEFAULT_SETTINGS, readConfig, readHistory, steeringOf, steeringPart } from './reads.ts';
+import type { ListRows, UndoRow } from '../../../state/rows.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import { completeSettings } from './stored.ts';
+
+/** The document as it was at a revision, with its keys; undefined where that is no longer, or never was, known. */
+export function readConfigAt(state: ReadonlyState, revision: number, level = NEWEST_LEVEL): Config | undefined {
+  if (revision === state.meta.revision) return readConfig(state, level);
+  const rows = readHistory(state);
+  if (!rows.some((row) => row.previousRevision === revision)) return undefined;
+  const undone = rows.filter((row) => row.revision > revision);
+  return readDocument(
+    state,
+    undone.map((row) => row.undo),
+    level,
+  );
+}
+
+type Overlay = Omit<UndoRow, 'settings' | 'steering'> & {
+  readonly settings?: StoredSettings | null;
+  readonly steering?: StoredSteering | null;
+};
+
+/** The present document with these rows, one set after the other, in place of its own. Null takes a row away. */
+export function readDocument(state: ReadonlyState, overlays: readonly Overlay[], level = NEWEST_LEVEL): Config {
+  const tables = eachList<Readonly<Record<ListName, Map<string, unknown>>>>(
+    (list) => new Map(rowsOf(state, list).entries()),
+  );
+  const backends = new Map<string, StoredBackend>([...state.backends.entries()].map(([key, row]) => [key, row.config]));
+  const order = new Map(state.order.entries());
+  let settings = state.settings.get('settings') ?? DEFAULT_SETTINGS;
+  let steering = steeringOf(state);
+  for (const overlay of overlays) {
+    for (const list of LIST_NAMES) lay(tables[list], overlay[list]);
+    lay(backends, overlay.backends);
+    lay(order, overlay.order);
+    settings = overlay.settings ?? settings;
+    steering = overlay.steering ?? steering;
+  }
+  const rows: Rows = {
+    names: (list) => order.get(list),
+    row: <L extends ListName>(list: L, name: string) => tables[list].get(name) as ListRows[L] | undefined,
+    backend: (key) => backends.get(key),
+  };
+  return {
+    ...listsOf(rows, level),
+    settings: completeSettings(settings, level),
+    ...steeringPart(steering, level),
+  };
+}
+
+function lay<V>(into: Map<string, V>, rows: Readonly<Record<string, V | null>> | undefined): void {
+  for (const [key, value] of Object.entries(rows ?? {})) {
+    if (value === null) into.delete(key);
+    else into.set(key, value);
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * Checks the relations of one listener, pool or certificate without reading the rest of the configuration, so that changing one of 20,000
+ * costs as little as changing one of two. It relies on the stored configuration being valid.
+ */
+import type { CertificateConfig, Config, FaultDetail, ListenerConfig, ListName, PoolConfig } from '@flotilla/shared';
+import {
+  BACKENDS_MAX_COUNT,
+  CERTIFICATES_MAX_COUNT,
+  NEWEST_LEVEL,
+  POOLS_MAX_COUNT,
+  ROUTES_TOTAL_MAX_COUNT,
+  validateConfig,
+  type ValidatedConfig,
+  validateRelations,
+} from '@flotilla/shared/schema';
+import { KINDS } from './kinds.ts';
+import { readItem, steeringOf, steeringPart } from './reads.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+
+/** Older versions check the whole document, and may word a fault differently. */
+const ALONE_LEVEL = 5;
+const EMPTY = (validateConfig({}) as Extract<ValidatedConfig, { ok: true }>).config;
+
+/** Paths are relative to the item. Null if other items may be affected: the whole document must be checked. */
+export function validateAlone(
+  state: ReadonlyState,
+  { list, item, level }: { readonly list: ListName; readonly item: object; readonly level: number },
+): { readonly faults: readonly FaultDetail[]; readonly warnings: readonly FaultDetail[] } | null {
+  if (level < ALONE_LEVEL) return null;
+  if (list === 'listeners') {
+    const listener = item as ListenerConfig;
+    const warnings = listenerWarnings(state, { name: listener.name, listener, level });
+    return warnings && { faults: [], warnings };
+  }
+  const document =
+    list === 'pools' ? poolDocument(state, item as PoolConfig) : certificateDocument(state, item as CertificateConfig);
+  if (document === null) return null;
+  const validated = validateRelations(document, level);
+  const here = `${list}[0].`;
+  const relative = (found: readonly FaultDetail[]): FaultDetail[] =>
+    found.map(({ path, message }) => ({ path: path.replace(here, ''), message: message.replace(here, '') }));
+  return validated.ok
+    ? { faults: [], warnings: relative(validated.warnings) }
+    : { faults: relative(validated.faults), warnings: [] };
+}
+
+/** True if nothing refers to the item; false if something does, or if that is not checked here. */
+export function isUnused(state: ReadonlyState, list: ListName, name: string, level: number): boolean {
+  if (level < ALONE_LEVEL) return false;
+  if (list === 'listeners') return listenerWarnings(state, { name, listener: null, level }) !== null;
+  const listeners = Array.from(state.listeners.entries(), ([, row]) => row);
+  if (list === 'pools')
+    return !hasDnsRecord(state, name) && !listeners.some(({ routes }) => routes.some((route) => usesPool(route, name)));
+  if (listeners.some(({ tls }) => tls?.clientCa === name || tls?.certificates.includes(name))) return false;
+  for (const [, pool] of state.pools.entries()) if (certificateNames(pool).includes(name)) return false;
+  return true;
+}
+
+/** `listener` is null to remove it. Returns null if there is a fault, whose path only the whole document can give. */
+function listenerWarnings(
+  state: ReadonlyState,
+  {
+    name,
+    listener,
+    level,
+  }: { readonly name: string; readonly listener: ListenerConfig | null; readonly level: number },
+): FaultDetail[] | null {
+  const names = state.order.get('listeners') ?? [];
+  const rows = names.flatMap((other) => (other === name ? [] : (state.listeners.get(other) ?? [])));
+  const routesCount = rows.reduce((sum, { routes }) => sum + routes.length, listener?.routes.length ?? 0);
+  if (routesCount > ROUTES_TOTAL_MAX_COUNT) return null;
+  // Listeners affect each other through ports, addresses and the kernel engine, not through their certificates or proxied routes.
+  const others = rows.map((row) => {
+    const routes = (row.engine ?? 'proxy') === 'proxy' ? [] : row.routes;
+    const tls = row.tls && { ...row.tls, certificates: row.tls.certificates.slice(0, 1) };
+    return KINDS.listeners.complete({ ...row, routes, tls }, NEWEST_LEVEL, () => undefined);
+  });
+  const at = names.includes(name) ? names.indexOf(name) : others.length;
+  const validated = validateRelations(
+    documentWith(state, listener ? others.toSpliced(at, 0, listener) : others),
+    level,
+  );
+  if (!validated.ok) return null;
+  const here = `listeners[${at}].`;
+  const own = validated.warnings.filter(({ path }) => path.startsWith(here));
+  return own.map(({ path, message }) => ({ path: path.slice(here.length), message }));
+}
+
+/** These listeners and the steering, with the pools and certificates that they refer to. */
+function documentWith(state: ReadonlyState, listeners: readonly ListenerConfig[]): Config {
+  const read = <L extends ListName>(list: L, names: readonly (string | null)[]) =>
+    [...new Set(names)].flatMap((name) => readItem(state, list, name ?? '') ?? []);
+  const { steering } = steeringPart(steeringOf(state), NEWEST_LEVEL);
+  const pools = read('pools', [
+    ...listeners.flatMap(({ routes }) => routes.flatMap(({ pool, split }) => [pool, ...split.map((one) => one.pool)])),
+    ...(steering.dns?.zones ?? []).flatMap(({ records }) => records.map(({ pool }) => pool)),
+  ]);
+  const certificates = read('certificates', [
+    ...listeners.flatMap(({ tls }) => (tls === null ? [] : [tls.clientCa, ...tls.certificates])),
+    ...pools.flatMap(certificateNames),
+  ]);
+  return { ...EMPTY, listeners, pools, certificates, steering };
+}
+
+function poolDocument(state: ReadonlyState, pool: PoolConfig): Config | null {
+  const present = state.pools.get(pool.name);
+  const backendsCount = state.backends.size - (present?.backends.length ?? 0) + pool.backends.length;
+  if (state.pools.size >= POOLS_MAX_COUNT || backendsCount > BACKENDS_MAX_COUNT) return null;
+  if (hasDnsRecord(state, pool.name)) return null;
+  for (const [, { engine = 'proxy', routes }] of state.listeners.entries())
+    if (engine !== 'proxy' && routes.some((route) => usesPool(route, pool.name))) return null;
+  const names = new Set(certificateNames(pool));
+  const certificates = [...names].flatMap((name) => readItem(state, 'certificates', name ?? '') ?? []);
+  return { ...EMPTY, pools: [pool], certificates };
+}
+
+function certificateDocument(state: ReadonlyState, certificate: CertificateConfig): Config | null {
+  const losesKey = certificate.keyPem === '' && (state.certificates.get(certificate.name)?.keyPem ?? '') !== '';
+  if (losesKey || state.certificates.size >= CERTIFICATES_MAX_COUNT) return null;
+  return { ...EMPTY, certificates: [certificate] };
+}
+
+interface TlsNames {
+  readonly ca: string | null;
+  readonly clientCertificate: string | null;
+}
+
+function certificateNames(pool: {
+  readonly upstream: { readonly tls: TlsNames | null };
+  readonly health: { readonly tlsOptions?: TlsNames | null };
+}): (string | null)[] {
+  return [pool.upstream.tls, pool.health.tlsOptions].flatMap((tls) => (tls ? [tls.ca, tls.clientCertificate] : []));
+}
+
+function usesPool(route: { pool: string | null; split: readonly { pool: string }[] }, name: string): boolean {
+  return route.pool === name || route.split.some(({ pool }) => pool === name);
+}
+
+function hasDnsRecord(state: ReadonlyState, name: string): boolean {
+  return steeringOf(state).dns?.zones.some(({ records }) => records.some(({ pool }) => pool === name)) === true;
+}

@@ -1,0 +1,55 @@
+/**
+ * The one rule by which a document that was saved earlier does not undo what has happened beside the configuration since: renewed
+ * certificates and the states of backends stay as they are now, unless the document asks to change them.
+ */
+import type { CertificateConfig, Config } from '@flotilla/shared';
+import type { Kept } from '../../../state/commands.ts';
+import { readItem } from './reads.ts';
+import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+
+/** Says whether a value that differs from the stored one is a request to change it. */
+export interface Intent {
+  changesCertificate(given: Pick<CertificateConfig, 'name' | 'certPem'>): boolean;
+  changesState(pool: string, id: string, state: string): boolean;
+}
+
+export const NO_INTENT: Intent = { changesCertificate: () => false, changesState: () => false };
+
+type Fields = Readonly<Record<string, unknown>>;
+
+/** `document` need not be valid: what is malformed stays as it is. `kept` has the paths of what was replaced. */
+export function keepCurrent<T = Config>(
+  state: ReadonlyState,
+  document: T,
+  { keep, intent }: { readonly keep: readonly Kept[]; readonly intent: Intent },
+): { readonly document: T; readonly kept: readonly string[] } {
+  const kept: string[] = [];
+  const certificate = (given: Fields): Fields => {
+    const { name, certPem } = given;
+    if (typeof name !== 'string' || typeof certPem !== 'string') return given;
+    const stored = readItem(state, 'certificates', name);
+    if (stored === undefined || intent.changesCertificate({ name, certPem })) return given;
+    if (stored.certPem !== certPem) kept.push(`certificates.${name}`);
+    return stored;
+  };
+  const backend = (pool: string, given: Fields): Fields => {
+    const { id, state: wanted = 'enabled' } = given;
+    if (typeof id !== 'string' || typeof wanted !== 'string') return given;
+    const current = state.backends.get(backendKey(pool, id))?.config.state ?? wanted;
+    if (current === wanted || intent.changesState(pool, id, wanted)) return given;
+    kept.push(`pools.${pool}.backends.${id}.state`);
+    return { ...given, state: current };
+  };
+  const pool = (given: Fields): Fields => mapList(given, 'backends', (one) => backend(String(given['name']), one));
+  let result = document as Fields;
+  if (keep.includes('certificates')) result = mapList(result, 'certificates', certificate);
+  if (keep.includes('states')) result = mapList(result, 'pools', pool);
+  return { document: result as T, kept };
+}
+
+function mapList(owner: Fields, field: string, change: (item: Fields) => Fields): Fields {
+  const list = owner[field];
+  if (!Array.isArray(list)) return owner;
+  const isObject = (item: unknown): item is Fields => typeof item === 'object' && item !== null;
+  return { ...owner, [field]: list.map((item: unknown) => (isObject(item) ? change(item) : item)) };
+}

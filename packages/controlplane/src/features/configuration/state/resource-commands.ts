@@ -1,0 +1,166 @@
+/** Commands on one resource: put, merge-patch, delete. Planned like a whole document wherever others may refer to it. */
+import { type Config, type FaultDetail, type ListedKind, listOf } from '@flotilla/shared';
+import {
+  BACKENDS_MAX_COUNT,
+  ID_PATTERN,
+  mergePatch,
+  validateBackend,
+  validateRelations,
+  validateSettings,
+} from '@flotilla/shared/schema';
+import type { ResourceRef } from '../../../state/commands.ts';
+import { emptyPlan, planDocument, planItem } from './config-plan.ts';
+import { isDiscovered } from '../../discovery/state/discovery.ts';
+import { KINDS } from './kinds.ts';
+import type { Planned, ResourceCommand } from './plan-result.ts';
+import { DEFAULT_SETTINGS, readBackend, readConfig, readItem, readSettings } from './reads.ts';
+import { isUnused, validateAlone } from './item-relations.ts';
+import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+import { backendConfigRow, settingsRow } from './stored.ts';
+import { planSummary } from './summary.ts';
+
+const ID = new RegExp(ID_PATTERN, 'u');
+
+export function planResource(state: ReadonlyState, command: ResourceCommand, level: number): Planned {
+  const { kind, name } = command;
+  if (kind === 'settings') return planSettings(state, command, level);
+  if (!ID.test(name)) return refused('BAD_REQUEST', `"${name}" is not a name: ${ID_PATTERN}`);
+  if (kind === 'backend') return planBackend(state, command, level);
+  return command.type === 'resource.delete'
+    ? planDelete(state, { kind, name }, level)
+    : planNamed(state, { ...command, kind }, level);
+}
+
+function refused(code: 'BAD_REQUEST' | 'NOT_FOUND' | 'CONFLICT' | 'ALREADY_EXISTS', message: string): Planned {
+  return { ok: false, code, message, details: [] };
+}
+
+function invalid(what: string, faults: readonly FaultDetail[]): Planned {
+  const message = `${what} has ${faults.length} fault${faults.length === 1 ? '' : 's'}`;
+  return { ok: false, code: 'INVALID_CONFIG', message, details: faults };
+}
+
+/** It was to be created, and is there. */
+function isTaken(command: ResourceCommand, present: unknown): boolean {
+  return command.type === 'resource.put' && command.ifAbsent === true && present !== undefined;
+}
+
+/** The value asked for, or the fault that keeps it from being known. */
+function wanted(command: ResourceCommand, present: unknown, idField: string | null): unknown {
+  if (command.type === 'resource.delete') return undefined;
+  const value = command.type === 'resource.patch' ? mergePatch(present, command.patch) : command.value;
+  if (idField === null || typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  return Object.hasOwn(value, idField) ? value : { [idField]: command.name, ...value };
+}
+
+function planNamed(
+  state: ReadonlyState,
+  command: Exclude<ResourceCommand, { type: 'resource.delete' }> & { readonly kind: ListedKind },
+  level: number,
+): Planned {
+  const { kind, name } = command;
+  const what = `${kind} ${name}`;
+  const list = listOf(kind);
+  // As the cluster's level knows it: what is merged with a patch must have no field that older versions would refuse.
+  const present = readItem(state, list, name, level);
+  if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
+  if (isTaken(command, present)) return refused('ALREADY_EXISTS', `${what} already exists`);
+  const validated = KINDS[list].validate(wanted(command, present, 'name'), level, state);
+  if (!validated.ok) return invalid(what, validated.faults);
+  if (validated.value.name !== name) return invalid(what, [renamed('name', name)]);
+  const item = validated.value;
+  const created = present === undefined;
+  const alone = validateAlone(state, { list, item, level });
+  if (alone !== null) {
+    if (alone.faults.length > 0) return invalid(what, alone.faults);
+    const plan = planItem(state, list, { name, item });
+    return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: alone.warnings, created };
+  }
+  const config = readConfig(state);
+  const items: readonly { readonly name: string }[] = config[list];
+  const found = items.findIndex((item) => item.name === name);
+  const at = found === -1 ? items.length : found;
+  const next: Config = { ...config, [list]: [...items.slice(0, at), validated.value, ...items.slice(at + 1)] };
+  const related = validateRelations(next, level);
+  const here = `${list}[${at}].`;
+  const local = (faults: readonly FaultDetail[]) =>
+    faults.map((one) => (one.path.startsWith(here) ? { ...one, path: one.path.slice(here.length) } : one));
+  if (!related.ok) return invalid(what, local(related.faults));
+  const plan = level >= 5 ? planItem(state, list, { name, item }) : planDocument(state, next);
+  const warnings = local(related.warnings.filter((one) => one.path.startsWith(here)));
+  return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings, created };
+}
+
+function renamed(field: string, name: string): FaultDetail {
+  return { path: field, message: `must be "${name}", the name that it is addressed by, or be left out` };
+}
+
+function planDelete(
+  state: ReadonlyState,
+  { kind, name }: { readonly kind: ListedKind; readonly name: string },
+  level: number,
+): Planned {
+  const what = `${kind} ${name}`;
+  const list = listOf(kind);
+  if (readItem(state, list, name, level) === undefined) return refused('NOT_FOUND', `there is no ${what}`);
+  if (isUnused(state, list, name, level)) {
+    const plan = planItem(state, list, { name, item: null });
+    return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: [] };
+  }
+  const config = readConfig(state);
+  const items: readonly { readonly name: string }[] = config[list];
+  const next: Config = { ...config, [list]: items.filter((item) => item.name !== name) };
+  const related = validateRelations(next, level);
+  if (!related.ok) {
+    return { ok: false, code: 'CONFLICT', message: `${what} is in use`, details: related.faults };
+  }
+  const plan = planDocument(state, next);
+  return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: related.warnings };
+}
+
+/** Nothing refers to a backend, so it is checked alone: ten thousand of them can come one by one. */
+function planBackend(state: ReadonlyState, command: ResourceCommand & ResourceRef, level: number): Planned {
+  const { name, pool = '' } = command;
+  const what = `backend ${pool}/${name}`;
+  const poolRow = state.pools.get(pool);
+  if (poolRow === undefined) return refused('NOT_FOUND', `there is no pool ${pool}`);
+  const present = readBackend(state, pool, name, level);
+  const key = backendKey(pool, name);
+  if (isDiscovered(state, key) && !isTaken(command, present))
+    return refused('CONFLICT', `${what} is discovered by DNS: only its weight and state can be changed`);
+  const plan = emptyPlan();
+  if (command.type === 'resource.delete') {
+    if (present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
+    plan.backends[key] = null;
+    plan.pools[pool] = { ...poolRow, backends: poolRow.backends.filter((id) => id !== name) };
+    return { ok: true, plan, target: what, summary: `${what} removed`, warnings: [] };
+  }
+  if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
+  if (isTaken(command, present)) return refused('ALREADY_EXISTS', `${what} already exists`);
+  const validated = validateBackend(wanted(command, present, 'id'), level);
+  if (!validated.ok) return invalid(what, validated.faults);
+  if (validated.value.id !== name) return invalid(what, [renamed('id', name)]);
+  if (present === undefined && configuredCount(state) >= BACKENDS_MAX_COUNT) {
+    return refused('CONFLICT', `there are ${BACKENDS_MAX_COUNT} backends, which is the most`);
+  }
+  const row = backendConfigRow(validated.value);
+  if (JSON.stringify(state.backends.get(key)?.config) !== JSON.stringify(row)) plan.backends[key] = row;
+  if (present === undefined) plan.pools[pool] = { ...poolRow, backends: [...poolRow.backends, name] };
+  const created = present === undefined;
+  const summary = `${what} ${created ? 'added' : 'changed'}`;
+  return { ok: true, plan, target: what, summary, warnings: [], created };
+}
+
+function configuredCount({ backends, discoveries }: ReadonlyState): number {
+  return [...discoveries.entries()].reduce((sum, [, row]) => sum - row.backends.length, backends.size);
+}
+
+function planSettings(state: ReadonlyState, command: ResourceCommand, level: number): Planned {
+  if (command.type === 'resource.delete') return refused('BAD_REQUEST', 'settings cannot be deleted');
+  const validated = validateSettings(wanted(command, readSettings(state, level), null), level);
+  if (!validated.ok) return invalid('settings', validated.faults);
+  const plan = emptyPlan();
+  const row = settingsRow(validated.value);
+  if (JSON.stringify(row) !== JSON.stringify(state.settings.get('settings') ?? DEFAULT_SETTINGS)) plan.settings = row;
+  return { ok: true, plan, target: 'settings', summary: 'settings changed', warnings: [], created: false };
+}

@@ -1,0 +1,23 @@
+/** One line for people about a change of the configuration: history and audit show it. */
+import { KIND_OF } from '@flotilla/shared';
+import { changedNames, type Verb } from './changed-names.ts';
+import { type ConfigPlan, PARTS } from './config-plan.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+
+export function planSummary(state: ReadonlyState, plan: ConfigPlan): string {
+  const parts = [
+    ...PARTS.map((one) => part(one === 'backends' ? 'backend' : KIND_OF[one], plan[one], (key) => state[one].has(key))),
+    plan.settings === null ? '' : 'settings changed',
+    plan.steering === null ? '' : 'steering changed',
+  ].filter((text) => text !== '');
+  if (parts.length > 0) return parts.join('; ');
+  return Object.keys(plan.order).length > 0 ? 'order changed' : 'no change';
+}
+
+function part(noun: string, rows: Readonly<Record<string, unknown>>, exists: (key: string) => boolean): string {
+  const names: Record<Verb, string[]> = { added: [], changed: [], removed: [] };
+  for (const [name, row] of Object.entries(rows)) {
+    names[row === null ? 'removed' : exists(name) ? 'changed' : 'added'].push(name);
+  }
+  return changedNames(noun, names);
+}

@@ -1,0 +1,152 @@
+/** A cluster that finds its backends by one name: every node has the same ones, whatever becomes of the server and of the leader. */
+import { NameServer, waitFor } from '@flotilla/shared/testing';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { featureLevel } from '../../limits.ts';
+import { commandLevel } from '../../state-machine/index.ts';
+import { TestCluster, type TestNode } from '../../testing/index.ts';
+
+let server: NameServer;
+let cluster: TestCluster;
+beforeEach(async () => {
+  server = await NameServer.start();
+  cluster = new TestCluster();
+});
+afterEach(async () => {
+  await cluster.close();
+  await server.close();
+});
+
+const idsOf = (...lasts: readonly number[]) => lasts.map((last) => `10-0-0-${last}-80`);
+const hosts = (...lasts: readonly number[]) => ({ a: lasts.map((last) => `10.0.0.${last}`) });
+
+function documentWith(discover: object): object {
+  return {
+    pools: [
+      {
+        name: 'api',
+        health: { protocol: 'none' },
+        discover: {
+          name: 'pods.test',
+          port: 80,
+          servers: [server.address],
+          refreshMinMs: 1_000,
+          removeAfterMs: 0,
+          ...discover,
+        },
+      },
+    ],
+  };
+}
+
+async function configure(node: TestNode, discover: object = {}): Promise<void> {
+  await node.whenReady();
+  const answer = await node.ask('/v1/config', { method: 'PUT', body: documentWith(discover) });
+  expect(answer.status, answer.text).toBe(200);
+}
+
+async function backendsOf(node: TestNode): Promise<string[]> {
+  const { body } = await node.ask('/v1/health?consistency=local');
+  return body.items.map((item: { backend: string }) => item.backend);
+}
+
+async function whenAllHave(...lasts: readonly number[]): Promise<void> {
+  const expected = idsOf(...lasts).join();
+  for (const node of cluster.nodes)
+    await waitFor(
+      `${node.settings.nodeId} to have ${expected}`,
+      async () => (await backendsOf(node)).join() === expected,
+    );
+}
+
+it('follows the name on every node, and goes on where the leader stops while the set changes', async () => {
+  server.set('pods.test', hosts(1, 2));
+  const nodes = await cluster.start(3);
+  await configure(nodes[0] as TestNode);
+  await whenAllHave(1, 2);
+  const leader = await cluster.leader();
+  const drained = await leader.ask('/v1/pools/api/backends/10-0-0-2-80', {
+    method: 'PATCH',
+    body: { state: 'draining' },
+  });
+  expect(drained.status, drained.text).toBe(200);
+  server.set('pods.test', hosts(2, 3));
+  const stopped = cluster.restart(leader);
+  await stopped;
+  await whenAllHave(2, 3);
+  for (const node of cluster.nodes) {
+    const { body } = await node.ask('/v1/pools/api/backends/10-0-0-2-80?consistency=local');
+    expect(body).toMatchObject({ address: '10.0.0.2:80', state: 'draining' });
+  }
+});
+
+it('gives an address that is missing as much time under a new leader', async () => {
+  server.set('pods.test', hosts(1, 2));
+  const nodes = await cluster.start(3);
+  await configure(nodes[0] as TestNode, { removeAfterMs: 60_000 });
+  await whenAllHave(1, 2);
+  server.set('pods.test', hosts(2, 3));
+  await cluster.restart(await cluster.leader());
+  await whenAllHave(1, 2, 3);
+});
+
+it('waits until the last node is upgraded', async () => {
+  cluster = new TestCluster({ featureLevel: commandLevel('discovery.put') - 1 });
+  server.set('pods.test', hosts(1));
+  const [old, last] = (await cluster.start(2)) as [TestNode, TestNode];
+  await Promise.all([old.whenReady(), last.whenReady()]);
+  const first = await cluster.restart(old, { featureLevel });
+  await first.whenReady();
+  const put = () => first.ask('/v1/config', { method: 'PUT', body: documentWith({}) });
+  const refused = await put();
+  expect([refused.status, refused.body.error.details[0].path]).toEqual([409, 'pools[0].discover']);
+  await (await cluster.restart(last, { featureLevel })).whenReady();
+  await waitFor('everybody to know it', async () => (await put()).status === 200);
+  await whenAllHave(1);
+});
+
+it('keeps the last backends while nobody answers, through a restart of all', async () => {
+  server.set('pods.test', hosts(1));
+  const nodes = await cluster.start(3);
+  await configure(nodes[0] as TestNode);
+  await whenAllHave(1);
+  server.mood = 'silent';
+  for (const node of [...cluster.nodes]) await node.stop();
+  await Promise.all([...cluster.nodes].map((node) => cluster.restart(node)));
+  await whenAllHave(1);
+  server.set('pods.test', null);
+  server.mood = 'answers';
+  const before = server.countOf('pods.test', 'a');
+  await waitFor('more answers without the name', () => server.countOf('pods.test', 'a') > before + 2);
+  await whenAllHave(1);
+  server.set('pods.test', hosts(4));
+  await whenAllHave(4);
+});
+
+it('starts without a server, says so, and has the backends as soon as there is one', async () => {
+  const { port } = server;
+  await server.close();
+  const [node] = (await cluster.start(1)) as [TestNode];
+  await configure(node);
+  await waitFor('the fault', async () => (await node.ask('/v1/status')).body.warnings.length > 0);
+  expect((await node.ask('/v1/status')).body.warnings).toEqual([
+    'pool api: pods.test has no answer: the DNS servers refuse connections (ECONNREFUSED)',
+  ]);
+  server = await NameServer.start(port);
+  server.set('pods.test', hosts(1));
+  await whenAllHave(1);
+  await waitFor('no fault', async () => (await node.ask('/v1/status')).body.warnings.length === 0);
+});
+
+it('takes as many of a thousand addresses as it may, and says that there are more', async () => {
+  server.set('pods.test', { a: Array.from({ length: 1_000 }, (_, at) => `10.1.${at >> 8}.${at & 255}`) });
+  const [node] = (await cluster.start(1)) as [TestNode];
+  await configure(node, { maxBackends: 20 });
+  await waitFor('twenty backends', async () => (await backendsOf(node)).length === 20);
+  expect((await node.ask('/v1/status')).body.warnings).toEqual([
+    'pool api: pods.test has 980 more addresses than maxBackends allows, which is 20',
+  ]);
+  const { appliedIndex } = (await node.ask('/v1/status')).body;
+  await configure(node, { maxBackends: 1_000 });
+  await waitFor('all backends', async () => (await backendsOf(node)).length === 1_000);
+  expect((await node.ask('/v1/status')).body.appliedIndex).toBeLessThan(appliedIndex + 30);
+});

@@ -1,0 +1,45 @@
+/**
+ * Where a request would go and why, with the state of this node: `GET /v1/explain`.
+ */
+import { canonicalIp, type ExplainRequest, FlotillaError } from '@flotilla/shared';
+import { virtualAddressesOf } from '@flotilla/shared/schema';
+import type { Session } from '../../node/member.ts';
+import { sessionName } from '../../secrets/session-names.ts';
+import type { ControlLinks } from '../../ports.ts';
+import { readSession } from '../../state-machine/index.ts';
+import { dnsNameOf } from '../steering/dns/name-status.ts';
+import { kernelServices } from '../steering/kernel-services.ts';
+import { steeringStatus } from '../steering/status.ts';
+
+export function explainHere(
+  { explain, kernelChoice }: Pick<ControlLinks, 'explain' | 'kernelChoice'>,
+  session: Session | null,
+  request: ExplainRequest,
+): object {
+  const snapshot = session?.feed.current() ?? null;
+  if (explain === undefined || session === null || snapshot === null)
+    throw new FlotillaError('NOT_FOUND', 'this node has no proxy threads that could explain the request');
+  const pinOf = (pool: string, key: string) => readSession(session.host.state, pool, key)?.backend ?? null;
+  const answer = explain(snapshot, { ...request, pinOf });
+  if (answer === null) throw new FlotillaError('NOT_FOUND', `there is no listener ${request.listener}`);
+  const { state } = session.host;
+  const { pools = [] } = answer as { readonly pools?: readonly { readonly pool: string; readonly key: string }[] };
+  // What a pool without sessions hashes by is the caller's own question.
+  const isLearned = (pool: string): boolean => state.pools.get(pool)?.affinity?.type === 'cookie-learn';
+  const shown = pools.map((one) =>
+    isLearned(one.pool) ? { ...one, key: sessionName(state, one.pool, one.key) } : one,
+  );
+  const services = kernelServices(state).filter(({ listener }) => listener === request.listener);
+  const clientIp = canonicalIp(request.clientIp);
+  const choices = clientIp === null ? [] : services.flatMap((one) => kernelChoice?.(one, clientIp) ?? []);
+  // A listener of the kernel engine has one pool.
+  const byKernel = choices.length === 0 ? {} : { choice: choices[0], key: clientIp, deterministic: true };
+  // The way of a request begins with its name, and at the node that its address leads to.
+  const { addresses, dns } = steeringStatus(state, session.steering.dns.overlay);
+  const resolvedBy = dnsNameOf(dns, request.host.replace(/:\d+$/, ''));
+  const listeners = [...state.listeners.entries()].map(([, one]) => one);
+  const asked = state.listeners.get(request.listener);
+  const own = asked === undefined ? [] : virtualAddressesOf(asked, listeners, addresses);
+  const reachedBy = own.map(({ name, address, holders }) => ({ name, address, holders }));
+  return { resolvedBy, reachedBy, ...answer, pools: shown.map((one) => ({ ...one, ...byKernel })) };
+}

@@ -1,0 +1,96 @@
+/**
+ * Decides when a check that is due may start. Starts are paced, so that thousands of them do not stall the event loop. Pools take
+ * turns, and backends that never respond cannot use up the sockets that other pools need.
+ */
+import { readFileSync } from 'node:fs';
+import { probeBurstCount, probeBurstEveryMs, probesOpenMaxCount, probesOpenPerPoolCount } from '../../limits.ts';
+
+/** Traffic needs most of the file descriptors. */
+const DESCRIPTORS_RATIO = 0.25;
+
+function openMaxCount(): number {
+  try {
+    const limit = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1];
+    return Math.min(probesOpenMaxCount, Number(limit ?? Infinity) * DESCRIPTORS_RATIO);
+  } catch {
+    // Not Linux.
+    return probesOpenMaxCount;
+  }
+}
+
+interface PoolState<T> {
+  readonly waiting: Set<T>;
+  openCount: number;
+  hasTurn: boolean;
+}
+
+export class ProbeQueue<T> {
+  readonly #start: (item: T) => void;
+  readonly #openMaxCount: number;
+  /** Entries stay until `forget`: adding and deleting one for each check would fill the old generation, see `deadlines.ts`. */
+  readonly #pools = new Map<string, PoolState<T>>();
+  /** The pools that may have waiting checks; the one whose turn it is comes first. */
+  readonly #turns: PoolState<T>[] = [];
+  #openCount = 0;
+  #timer: NodeJS.Timeout | null = null;
+
+  constructor(start: (item: T) => void, maxCount = openMaxCount()) {
+    this.#start = start;
+    this.#openMaxCount = maxCount;
+  }
+
+  /** Call `run` after adding. */
+  add(pool: string, item: T): void {
+    let state = this.#pools.get(pool);
+    if (state === undefined) this.#pools.set(pool, (state = { waiting: new Set(), openCount: 0, hasTurn: false }));
+    state.waiting.add(item);
+    if (!state.hasTurn) this.#turns.push(state);
+    state.hasTurn = true;
+  }
+
+  remove(pool: string, item: T): void {
+    this.#pools.get(pool)?.waiting.delete(item);
+  }
+
+  finished(pool: string): void {
+    const state = this.#pools.get(pool);
+    if (state !== undefined) state.openCount--;
+    this.#openCount--;
+  }
+
+  /** Drops the state of a removed pool. Call it only after its checks have finished or were removed. */
+  forget(pool: string): void {
+    this.#pools.delete(pool);
+  }
+
+  run(): void {
+    if (this.#timer !== null) return;
+    let passedCount = 0;
+    let turnsLeft = probeBurstCount;
+    // A pool that is put back at the end comes up again in this loop.
+    for (const state of this.#turns) {
+      if (state.waiting.size > 0) {
+        if (turnsLeft-- === 0 || this.#openCount >= this.#openMaxCount) break;
+        this.#startFirst(state);
+      }
+      passedCount++;
+      state.hasTurn = state.waiting.size > 0;
+      if (state.hasTurn) this.#turns.push(state);
+    }
+    this.#turns.splice(0, passedCount);
+    if (this.#turns.length === 0) return;
+    this.#timer = setTimeout(() => {
+      this.#timer = null;
+      this.run();
+    }, probeBurstEveryMs);
+  }
+
+  #startFirst(state: PoolState<T>): void {
+    if (state.openCount >= probesOpenPerPoolCount && this.#openCount >= this.#openMaxCount / 2) return;
+    const [item] = state.waiting;
+    state.waiting.delete(item as T);
+    state.openCount++;
+    this.#openCount++;
+    this.#start(item as T);
+  }
+}

@@ -1,0 +1,212 @@
+/**
+ * One probe: a fresh connection, one question, one verdict, never a throw. Raw sockets for TCP and HTTP/1.1, because a
+ * probe needs the status line only and ten thousand backends should not cost ten thousand HTTP clients; HTTP/2 and gRPC
+ * are in probe-h2.ts.
+ */
+import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { hostText, targetText } from '@flotilla/shared';
+import { exchangeOverTcp, hasKnownSocketHandles, type TcpExchangeEvents } from '@flotilla/shared/runtime';
+import { networkFault } from '../../rpc/network-error.ts';
+import { probeBodyMaxBytes, probeDetailMaxBytes } from '../../limits.ts';
+import { type Attempt, hostField } from './attempt.ts';
+import { type Deadline, Deadlines } from './deadlines.ts';
+import { probeGrpc, probeHttp2 } from './probe-h2.ts';
+import type { ProbeResult, ProbeTarget, ProbeTls } from './target.ts';
+
+const CLOSED = 'connection closed without a response';
+/** PROXY v2 header with the LOCAL command: "this connection is the balancer's own". */
+const PROXY_V2_LOCAL = Buffer.from('0d0a0d0a000d0a515549540a20000000', 'hex');
+
+const hasHandles = hasKnownSocketHandles();
+// After a stall of our own the answer may be there, unread: sockets get their turn before the verdict.
+const timeouts = new Deadlines<Probe>((due) => void setImmediate(() => due.forEach((one) => one.expire())));
+
+/** Runs one probe, and calls `done` once within the target's timeout. The returned function ends it early, without a call. */
+export function probe(target: ProbeTarget, done: (result: ProbeResult) => void): () => void {
+  const started = new Probe(target, done);
+  return () => started.cancel();
+}
+
+/**
+ * This and `PlainProbe` are classes on purpose. After the first burst of probes, V8 would allocate object literals directly in the old
+ * generation, where they keep all that they refer to alive until a full collection.
+ */
+class Probe implements Attempt {
+  readonly #startedMs = performance.now();
+  readonly #timeoutMs: number;
+  readonly #deadline: Deadline<Probe>;
+  #done: ((result: ProbeResult) => void) | null;
+  #close: (() => void) | null = null;
+
+  constructor(target: ProbeTarget, done: (result: ProbeResult) => void) {
+    this.#done = done;
+    this.#timeoutMs = target.health.timeoutMs;
+    this.#deadline = timeouts.add(this, this.#timeoutMs);
+    try {
+      this.#close = isPlain(target)
+        ? exchangeOverTcp(target.host, target.port, new PlainProbe(target, this))
+        : probeWithSocket(target, this);
+    } catch (error) {
+      queueMicrotask(() => this.settle(false, networkFault(error)));
+    }
+  }
+
+  settle(ok: boolean, detail: string): void {
+    const done = this.#done;
+    this.cancel();
+    done?.({ ok, latencyMs: round(performance.now() - this.#startedMs), detail: detail.slice(0, probeDetailMaxBytes) });
+  }
+
+  expire(): void {
+    this.settle(false, `no response within ${this.#timeoutMs} ms`);
+  }
+
+  cancel(): void {
+    if (this.#done === null) return;
+    this.#done = null;
+    timeouts.cancel(this.#deadline);
+    this.#close?.();
+  }
+}
+
+function isPlain({ host, tls, proxyProtocol, http2, health: { protocol } }: ProbeTarget): boolean {
+  const isSimple = protocol === 'tcp' || (protocol === 'http' && !http2);
+  return hasHandles && isSimple && tls === null && proxyProtocol === 'none' && isIP(host) !== 0;
+}
+
+class PlainProbe implements TcpExchangeEvents {
+  readonly received: (latin1: string) => void;
+  readonly #attempt: Attempt;
+  readonly #request: string | null;
+
+  constructor(target: ProbeTarget, attempt: Attempt) {
+    this.#attempt = attempt;
+    this.#request = target.health.protocol === 'tcp' ? null : http1Request(target);
+    this.received = http1Reader(target, attempt);
+  }
+
+  connected(): string | null {
+    if (this.#request === null) this.#attempt.settle(true, 'connected');
+    return this.#request;
+  }
+
+  ended(error: Error | null): void {
+    this.#attempt.settle(false, error === null ? CLOSED : networkFault(error));
+  }
+}
+
+function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
+  let socket: Socket;
+  const follow = (next: Socket): void => {
+    socket = next;
+    next.on('error', (error) => attempt.settle(false, networkFault(error)));
+    // A connection that TLS took over closes first, and does not know why.
+    next.on('close', () => {
+      if (socket === next) attempt.settle(false, CLOSED);
+    });
+  };
+  // A host or method that the protocol cannot say: thrown out of a socket's event it would end the thread, on every node.
+  const guarded = (step: () => void): void => {
+    try {
+      step();
+    } catch (error) {
+      attempt.settle(false, networkFault(error));
+    }
+  };
+  const ready = (opened: Socket): void => guarded(() => start(target, opened, attempt));
+  const { host, port, tls, proxyProtocol } = target;
+  const tcp = connectTcp({ host, port, noDelay: true }, () => {
+    if (proxyProtocol !== 'none') tcp.write(proxyProtocol === 'v1' ? proxyV1(tcp) : PROXY_V2_LOCAL);
+    // Not before: while Node tries the addresses of a name it replaces the handle, and TLS over a replaced one ends the process.
+    if (tls === null) ready(tcp);
+    else guarded(() => follow(secure(target, tls, tcp, ready)));
+  });
+  follow(tcp);
+  return () => void socket.destroy();
+}
+
+/** Its own two ends, as LOCAL says in version 2. Some servers refuse UNKNOWN. */
+function proxyV1({ localAddress = '', remoteAddress = '', localPort, remotePort }: Socket): string {
+  const family = isIPv4(remoteAddress) ? 'TCP4' : 'TCP6';
+  const [source, destination] = [localAddress, remoteAddress].map((address) => address.split('%', 1)[0]);
+  return `PROXY ${family} ${source} ${destination} ${localPort} ${remotePort}\r\n`;
+}
+
+function secure(target: ProbeTarget, tls: ProbeTls, tcp: Socket, ready: (socket: Socket) => void): Socket {
+  const secured = connectTls({
+    socket: tcp,
+    servername: tls.serverName ?? (isIP(target.host) === 0 ? target.host : ''),
+    rejectUnauthorized: tls.verify,
+    ALPNProtocols: target.http2 || target.health.protocol === 'grpc' ? ['h2'] : ['http/1.1'],
+    secureContext: tls.context(),
+  });
+  secured.once('secureConnect', () => ready(secured));
+  return secured;
+}
+
+function start(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
+  const { protocol } = target.health;
+  switch (protocol) {
+    case 'tcp':
+      return attempt.settle(true, 'connected');
+    case 'grpc':
+      return probeGrpc(target, socket, attempt);
+    case 'http':
+      return target.http2 ? probeHttp2(target, socket, attempt) : probeHttp1(target, socket, attempt);
+    case 'none':
+      // No target has it.
+      return attempt.settle(true, 'not probed');
+    default:
+      return protocol satisfies never;
+  }
+}
+
+function probeHttp1(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
+  socket.setEncoding('latin1').on('data', http1Reader(target, attempt));
+  socket.write(http1Request(target), 'latin1');
+}
+
+const requests = new WeakMap<ProbeTarget, string>();
+
+function http1Request(target: ProbeTarget): string {
+  let request = requests.get(target);
+  if (request === undefined) {
+    const { method, path } = target.health;
+    const line = `${method} ${targetText(path.startsWith('/') ? path : `/${path}`)} HTTP/1.1`;
+    const text = `${line}\r\nHost: ${hostText(hostField(target))}\r\nUser-Agent: flotilla-probe\r\nAccept: */*\r\nConnection: close\r\n\r\n`;
+    requests.set(target, (request = Buffer.from(text).toString('latin1')));
+  }
+  return request;
+}
+
+function http1Reader({ health }: ProbeTarget, attempt: Attempt): (latin1: string) => void {
+  let head = '';
+  return (latin1) => {
+    head += latin1;
+    const status = finalStatus(head);
+    if (status === 'garbage') attempt.settle(false, 'not an HTTP response');
+    else if (status !== null) attempt.settle(health.expectStatus.includes(status), `status ${status}`);
+    else if (head.length > probeBodyMaxBytes) attempt.settle(false, 'response headers too large');
+  };
+}
+
+/** Status of the first answer that is not interim (1xx); null while more bytes are needed. */
+function finalStatus(head: string): number | 'garbage' | null {
+  let rest = head;
+  for (;;) {
+    const end = rest.indexOf('\r\n');
+    if (end < 0) return rest.length >= 5 && !rest.startsWith('HTTP/') ? 'garbage' : null;
+    const match = /^HTTP\/1\.[01] (\d{3})(?: |$)/.exec(rest.slice(0, end));
+    if (match === null) return 'garbage';
+    const status = Number(match[1]);
+    if (status >= 200 || status === 101) return status;
+    const next = rest.indexOf('\r\n\r\n');
+    if (next < 0) return null;
+    rest = rest.slice(next + 4);
+  }
+}
+
+function round(ms: number): number {
+  return Math.round(ms * 100) / 100;
+}

@@ -1,0 +1,31 @@
+/** HTTPS health checks of a pool that passes TLS through, and so has no `upstream.tls`. */
+import { once } from 'node:events';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { CERTIFICATE_ONE as ONE, CERTIFICATE_TWO as TWO, waitFor } from '@flotilla/shared/testing';
+import { expect, it, onTestFinished } from 'vitest';
+import { TestCluster, type TestNode } from '../../testing/index.ts';
+
+it('checks with TLS and verifies the certificate', async () => {
+  await using server = createServer({ cert: ONE.certPem, key: ONE.keyPem }, (_request, response) => response.end());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const backends = [{ id: 'b1', address: `127.0.0.1:${(server.address() as AddressInfo).port}` }];
+  const cluster = new TestCluster();
+  onTestFinished(() => cluster.close());
+  const [node] = (await cluster.start(1)) as [TestNode];
+  await node.whenReady();
+  const certificates = [
+    { name: 'right', certPem: ONE.certPem },
+    { name: 'wrong', certPem: TWO.certPem },
+  ];
+  const pools = certificates.map(({ name }) => {
+    const health = { intervalMs: 100, tlsOptions: { ca: name, serverName: 'one.example' } };
+    return { name, health, backends };
+  });
+  const { status, text } = await node.ask('/v1/config', { method: 'PUT', body: { certificates, pools } });
+  expect(status, text).toBe(200);
+  const shows = (pool: string, detail: RegExp) =>
+    waitFor(`${pool}: ${detail}`, async () => detail.test((await node.ask(`/v1/health?pool=${pool}`)).text));
+  await shows('right', /status 200/);
+  await shows('wrong', /self.signed/i);
+});

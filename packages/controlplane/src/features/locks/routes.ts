@@ -1,0 +1,102 @@
+/** Leases for users: the right to be the only one, for a time, with a token that grows from holder to holder. */
+import { randomBytes } from 'node:crypto';
+import { FlotillaError } from '@flotilla/shared';
+import { closed, LEASE_MIN_MS } from '@flotilla/shared/schema';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import Type from 'typebox';
+import { incarnationBytes } from '../../limits.ts';
+import { LEASE_MAX_MS, type LeaseRow } from '../../state-machine/index.ts';
+import type { ApiContext } from '../../api/context.ts';
+import { fresh, idParameter, list, NoQuery, ReadQuery } from '../../api/exchange.ts';
+
+const tags = ['leases'];
+const NameParameters = closed({ name: idParameter });
+const token = Type.Integer({ minimum: 1, description: 'Fencing token of the lease.' });
+const TakeBody = closed({
+  holder: Type.String({ minLength: 1, maxLength: 200, description: 'Who holds it, for people.' }),
+  ttlMs: Type.Integer({
+    minimum: LEASE_MIN_MS,
+    maximum: LEASE_MAX_MS,
+    description: 'Ends after this time unless renewed.',
+  }),
+});
+const RenewBody = closed({ token });
+const ReleaseQuery = closed({ token });
+
+export function leaseRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/leases',
+    { config: { role: 'viewer' }, schema: { tags, summary: 'List leases', querystring: ReadQuery } },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const items = [...host.state.leases.entries()].map(([name, row]) => leaseView(name, row));
+      return list(host, request, items);
+    },
+  );
+  const path = '/v1/leases/:name';
+  app.post(
+    path,
+    {
+      config: { role: 'operator' },
+      schema: {
+        tags,
+        summary: 'Take a lease; 409 if somebody else has it',
+        params: NameParameters,
+        querystring: NoQuery,
+        body: TakeBody,
+      },
+    },
+    async (request) => {
+      const { name } = request.params as { name: string };
+      const { holder, ttlMs } = request.body as { holder: string; ttlMs: number };
+      const session = randomBytes(incarnationBytes).toString('hex');
+      const host = context.host();
+      const { index } = await host.propose({ type: 'lease.take', name, holder, session, ttlMs, ...by(request) });
+      return { name, holder, ttlMs, token: index };
+    },
+  );
+  app.put(
+    path,
+    {
+      config: { role: 'operator' },
+      schema: {
+        tags,
+        summary: 'Renew a lease; 409 if it was lost',
+        params: NameParameters,
+        querystring: NoQuery,
+        body: RenewBody,
+      },
+    },
+    async (request) => {
+      const { name } = request.params as { name: string };
+      const items = [{ name, token: (request.body as { token: number }).token }];
+      const host = context.host();
+      const { changed } = await host.propose({ type: 'lease.renew', items, ...by(request) });
+      const row = host.state.leases.get(name);
+      if (!changed || row === undefined) throw new FlotillaError('CONFLICT', `the lease ${name} was lost`);
+      return leaseView(name, row);
+    },
+  );
+  app.delete(
+    path,
+    {
+      config: { role: 'operator' },
+      schema: { tags, summary: 'Release a lease', params: NameParameters, querystring: ReleaseQuery },
+    },
+    async (request) => {
+      const { name } = request.params as { name: string };
+      const wanted = (request.query as { token: number }).token;
+      const host = context.host();
+      const { changed } = await host.propose({ type: 'lease.release', name, token: wanted, ...by(request) });
+      return { name, released: changed };
+    },
+  );
+}
+
+function leaseView(name: string, { holder, token: own, ttlMs, grantedMs, renewedMs }: LeaseRow): object {
+  return { name, holder, token: own, ttlMs, since: grantedMs, renewed: renewedMs };
+}
+
+function by(request: FastifyRequest): { readonly author: string; readonly source: string } {
+  return { author: request.caller?.actor ?? '', source: request.ip };
+}

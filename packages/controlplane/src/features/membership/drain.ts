@@ -1,0 +1,66 @@
+/**
+ * Planned drain of a node: what the leader decides next, and what the draining node itself does in each phase.
+ *
+ * The order is the mission's: readiness down first (the committed drain alone does that), a wait for whatever distributes
+ * traffic to notice, then connections are drained to a deadline, then it stands by. Phases are in the log, so whoever
+ * leads goes on where the last leader stopped; times are log time, so all leaders count alike.
+ */
+import { addressesMoveMaxMs } from '../../limits.ts';
+import type { DrainPhase, DrainRow } from '../../state-machine/index.ts';
+
+export interface DrainView {
+  readonly alive: boolean;
+  /** As the node last said; null where it does not answer, or was not asked yet by who leads now: not the same as none. */
+  readonly connections: number | null;
+  readonly drained: boolean;
+  /** Virtual addresses that it still holds. */
+  readonly addressCount: number;
+}
+
+export interface DrainStep {
+  readonly phase: DrainPhase;
+  /** Where they are known. */
+  readonly connections?: number;
+}
+
+/** The next thing to commit about a drain, or null. */
+export function drainStep(row: DrainRow, logTimeMs: number, view: DrainView): DrainStep | null {
+  const inPhaseMs = logTimeMs - row.phaseSinceMs;
+  const connections = view.alive ? view.connections : 0;
+  const known = connections === null ? {} : { connections };
+  if (row.phase === 'withdrawing') {
+    // An address that nobody takes must not keep the node for ever.
+    const isMoved = view.addressCount === 0 || inPhaseMs >= row.propagationMs + addressesMoveMaxMs;
+    return !view.alive || (isMoved && inPhaseMs >= row.propagationMs) ? { phase: 'draining', ...known } : null;
+  }
+  if (row.phase === 'draining') {
+    const over = !view.alive || view.drained || connections === 0 || inPhaseMs >= row.deadlineMs;
+    if (over) return { phase: 'drained', ...known };
+    return connections === null || connections === row.connections ? null : { phase: 'draining', connections };
+  }
+  return null;
+}
+
+export interface DrainTarget {
+  drain(deadlineMs: number): void;
+  undrain(): void;
+}
+
+/** Makes this node's proxy threads follow the drain that is committed for it. */
+export class OwnDrain {
+  readonly #target: DrainTarget;
+  /** What the threads were told; null: nothing yet, and they may still follow a control thread that died. */
+  #draining: boolean | null = null;
+
+  constructor(target: DrainTarget) {
+    this.#target = target;
+  }
+
+  follow(row: Pick<DrainRow, 'phase' | 'phaseSinceMs' | 'deadlineMs'> | undefined, logTimeMs: number): void {
+    const wanted = row !== undefined && row.phase !== 'withdrawing';
+    if (wanted === this.#draining) return;
+    this.#draining = wanted;
+    if (!wanted) this.#target.undrain();
+    else this.#target.drain(Math.max(0, row.deadlineMs - (logTimeMs - row.phaseSinceMs)));
+  }
+}

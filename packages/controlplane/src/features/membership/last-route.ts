@@ -1,0 +1,56 @@
+/**
+ * Refuses a drain that would withdraw the last BGP route to an address. The nodes are asked what they announce now, because the
+ * replicated state has only their sessions. Routes of a separate routing daemon are not known here.
+ */
+import { type BgpNeighborStatus, canonicalIp, FlotillaError } from '@flotilla/shared';
+import type { Caller } from '../../rpc/delegated-call.ts';
+import { type ReadonlyState, steeringOf } from '../../state-machine/index.ts';
+import type { ApiContext } from '../../api/context.ts';
+
+/** By node. Nodes of 0.2.0 report no `families`. */
+export type SessionsByNode = ReadonlyMap<
+  string,
+  readonly (Pick<BgpNeighborStatus, 'announced'> & Partial<Pick<BgpNeighborStatus, 'families'>>)[]
+>;
+
+/** Throws CONFLICT. */
+export async function refuseLastRoute(context: ApiContext, id: string, caller: Caller): Promise<void> {
+  const { state } = context.host();
+  if (steeringOf(state).bgp === null || state.drains.has(id)) return;
+  const running = [...state.members.entries()].flatMap(([node, { alive }]) => (alive ? [node] : []));
+  const sessions = await Promise.all(
+    running.map(async (node) => [node, await sessionsOf(context, node, caller)] as const),
+  );
+  const lost = addressesLostWith(state, id, new Map(sessions));
+  if (lost.length === 0) return;
+  throw new FlotillaError('CONFLICT', `${id} is not drained: that would withdraw the last BGP route to an address`, {
+    details: lost.map((address) => ({ path: 'steering.bgp', message: `no other node can announce ${address}` })),
+    hint: 'flotilla steering shows why the sessions of the other nodes are down. To drain it anyway, use --force (?force=true).',
+  });
+}
+
+/** A node that does not respond counts as announcing nothing. */
+async function sessionsOf(context: ApiContext, node: string, caller: Caller): Promise<readonly BgpNeighborStatus[]> {
+  if (node === context.nodeId) return context.views.neighbors;
+  const call = { method: 'GET', path: '/v1/steering?consistency=local', caller } as const;
+  const response = await context.askMember(node, call).catch(() => ({}));
+  return (response as { readonly sessions?: readonly BgpNeighborStatus[] }).sessions ?? [];
+}
+
+/** The addresses that `id` announces, and that no node in service announces too or could take over and announce. */
+export function addressesLostWith(state: ReadonlyState, id: string, sessions: SessionsByNode): string[] {
+  const announces = (node: string, ip: string): boolean =>
+    sessions.get(node)?.some(({ announced }) => announced.some((one) => canonicalIp(one) === ip)) === true;
+  const canTakeOver = (node: string, name: string, ip: string): boolean =>
+    state.steerers.get(node)?.can.includes(name) === true &&
+    sessions.get(node)?.some(({ families }) => families?.includes(ip.includes(':') ? 'ipv6' : 'ipv4')) === true;
+  const others = [...sessions.keys()].filter(
+    (node) => node !== id && state.members.get(node)?.ready === true && !state.drains.has(node),
+  );
+  return steeringOf(state).addresses.flatMap(({ name, address, mode }) => {
+    const ip = canonicalIp(address.split('/')[0] ?? '') ?? '';
+    if (!announces(id, ip)) return [];
+    const remains = others.some((node) => (mode === 'anycast' ? announces(node, ip) : canTakeOver(node, name, ip)));
+    return remains ? [] : [`${ip} (${name})`];
+  });
+}

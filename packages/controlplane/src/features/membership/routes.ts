@@ -1,0 +1,185 @@
+/**
+ * The members: who they are, joining, leaving, leadership, planned drains.
+ */
+import { FlotillaError } from '@flotilla/shared';
+import { closed } from '@flotilla/shared/schema';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import Type from 'typebox';
+import { parseHostPort } from '../../rpc/host-port.ts';
+import { drainView } from '../../views/status.ts';
+import { drainPropagationMaxMs } from '../../limits.ts';
+import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
+import type { JoinRequest } from '../../rpc/node-call.ts';
+import type { By } from './membership.ts';
+import type { ApiContext } from '../../api/context.ts';
+import {
+  callerOf,
+  commit,
+  conditions,
+  ForceQuery,
+  fresh,
+  idParameter,
+  list,
+  NoQuery,
+  ReadQuery,
+  WriteQuery,
+} from '../../api/exchange.ts';
+import { refuseLastRoute } from './last-route.ts';
+
+const IdParameters = closed({ id: idParameter });
+const address = Type.String({ minLength: 3, maxLength: 280, pattern: '^[^\\s/]+:\\d{1,5}$', description: 'HOST:PORT' });
+const JoinBody = closed({
+  id: idParameter,
+  raft: address,
+  api: address,
+  replica: Type.Optional(Type.String({ pattern: '^[a-z0-9][a-z0-9-]{0,62}#[0-9a-f]{4,64}$' })),
+  version: Type.Optional(Type.String({ maxLength: 64 })),
+  featureLevel: Type.Optional(Type.Integer({ minimum: 1, maximum: 1_000_000 })),
+  clusterName: Type.Optional(idParameter),
+});
+const DrainBody = Type.Union([
+  Type.Null(),
+  closed({
+    deadlineMs: Type.Optional(Type.Integer({ minimum: 0, maximum: DRAIN_MAX_MS })),
+    propagationMs: Type.Optional(Type.Integer({ minimum: 0, maximum: drainPropagationMaxMs })),
+    reason: Type.Optional(Type.String({ maxLength: 200 })),
+  }),
+]);
+const TransferBody = Type.Union([Type.Null(), closed({ to: Type.Optional(idParameter) })]);
+const DrainQuery = closed({ ...WriteQuery.properties, ...ForceQuery.properties });
+const tags = ['cluster'];
+
+export function clusterRoutes(app: FastifyInstance, context: ApiContext): void {
+  memberRoutes(app, context);
+  drainRoutes(app, context);
+  app.post(
+    '/v1/leader/transfer',
+    {
+      config: { role: 'operator' },
+      schema: { tags, summary: 'Transfer leadership', querystring: NoQuery, body: TransferBody },
+    },
+    async (request) => {
+      const { to } = (request.body ?? {}) as { to?: string };
+      const id = await context.members.transferLeadership(to ?? null, callerOf(request));
+      const { leader, term } = context.host().status();
+      return { id, api: context.views.apiOf(leader), term };
+    },
+  );
+}
+
+function by(request: FastifyRequest): By {
+  return { author: request.caller?.actor ?? '', source: request.ip };
+}
+
+/** All nodes would dial it. */
+function refuseNoAddress(field: string, text: string): void {
+  const { port } = parseHostPort(text) ?? { port: 0 };
+  if (port === 0 || !URL.canParse(`http://${text}/`) || /[?#@\\]/.test(text))
+    throw new FlotillaError('BAD_REQUEST', `${field}: "${text}" is not a valid address`, {
+      hint: 'Use HOST:PORT (for IPv6: [::1]:7500) with a port from 1 to 65535.',
+    });
+}
+
+function memberRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/members',
+    { config: { role: 'viewer' }, schema: { tags, summary: 'List members', querystring: ReadQuery } },
+    async (request, reply) => list(await fresh(context, request, reply), request, context.views.members()),
+  );
+  app.post(
+    '/v1/members',
+    {
+      config: { role: 'admin' },
+      schema: { tags, summary: 'Add a node; it votes once it has caught up', querystring: NoQuery, body: JoinBody },
+    },
+    (request) => {
+      const join = request.body as JoinRequest;
+      for (const field of ['raft', 'api'] as const) refuseNoAddress(field, join[field]);
+      return context.members.join(join, by(request));
+    },
+  );
+  app.delete(
+    '/v1/members/:id',
+    {
+      config: { role: 'admin' },
+      schema: { tags, summary: 'Remove a member', params: IdParameters, querystring: ForceQuery },
+    },
+    async (request) => {
+      const { id } = request.params as { id: string };
+      const force = (request.query as { force?: boolean }).force === true;
+      await context.members.remove(id, force, by(request), callerOf(request));
+      return { id, removed: true, revision: context.host().revision };
+    },
+  );
+}
+
+interface DrainTerms {
+  readonly deadlineMs?: number;
+  readonly propagationMs?: number;
+  readonly reason?: string;
+}
+
+function drainRoutes(app: FastifyInstance, context: ApiContext): void {
+  const path = '/v1/members/:id/drain';
+  app.get(
+    path,
+    {
+      config: { role: 'viewer' },
+      schema: { tags, summary: 'Show the progress of a drain', params: IdParameters, querystring: ReadQuery },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const { id } = request.params as { id: string };
+      const row = host.state.drains.get(id);
+      if (row === undefined) throw new FlotillaError('NOT_FOUND', `${id} is not draining`);
+      return drainView(row, host.state);
+    },
+  );
+  app.put(
+    path,
+    {
+      config: { role: 'operator' },
+      schema: {
+        tags,
+        summary: 'Drain a node',
+        params: IdParameters,
+        querystring: DrainQuery,
+        body: DrainBody,
+      },
+    },
+    async (request, reply) => {
+      const host = context.host();
+      const { id } = request.params as { id: string };
+      const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainTerms;
+      const force = (request.query as { force?: boolean }).force === true;
+      if (!force) {
+        await context.members.refuseUnsafeDrain(id);
+        await refuseLastRoute(context, id, callerOf(request));
+      }
+      return commit(context, request, reply, {
+        type: 'drain.set',
+        id,
+        force,
+        ...(deadlineMs === undefined ? {} : { deadlineMs }),
+        ...(propagationMs === undefined ? {} : { propagationMs }),
+        ...(reason === undefined ? {} : { reason }),
+        ...conditions(request, host, () => true),
+      });
+    },
+  );
+  app.delete(
+    path,
+    {
+      config: { role: 'operator' },
+      schema: { tags, summary: 'Return a node to service', params: IdParameters, querystring: WriteQuery },
+    },
+    (request, reply) => {
+      const { id } = request.params as { id: string };
+      return commit(context, request, reply, {
+        type: 'drain.cancel',
+        id,
+        ...conditions(request, context.host(), () => true),
+      });
+    },
+  );
+}

@@ -1,0 +1,97 @@
+/** A fenced replica that comes back by itself, as the log tells it. */
+import { beforeEach, describe, expect, it } from 'vitest';
+import { featureLevel } from '../../../limits.ts';
+import { ClusterStateMachine } from '../../../state-machine/machine.ts';
+import { readFence } from './fence.ts';
+import { healFault } from './healing.ts';
+import { differences } from '../../../state-machine/inspect.ts';
+import { HEAL_AGAIN_MS } from '../../../state/limits.ts';
+import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
+
+const [OLD, NEW] = ['n2#1', 'n2#2'];
+const FENCE = { type: 'member.fence', id: 'n2', replica: OLD, index: 7, digest: 'aa', itsDigest: 'bb' } as const;
+const HEAL = { type: 'fence.heal', id: 'n2', replica: OLD, successor: NEW } as const;
+const ANNOUNCE = { type: 'member.announce', id: 'n2', raft: 'r', api: 'a', version: '1', featureLevel } as const;
+
+let log: TestLog;
+beforeEach(() => {
+  log = new TestLog();
+  log.join('n1', 'n2', 'n3');
+});
+
+describe('a fenced replica', () => {
+  it('announces who takes its place; the fence ends with that one, and the member remembers it', () => {
+    expect(log.run(HEAL)).toMatchObject({ ok: false, code: 'CONFLICT' });
+    log.run(FENCE);
+    expect(log.run({ ...HEAL, successor: 'n3#2' })).toMatchObject({ ok: false, code: 'BAD_REQUEST' });
+    expect(log.run({ ...HEAL, successor: OLD })).toMatchObject({ ok: false, code: 'BAD_REQUEST' });
+    expect(log.run(HEAL)).toMatchObject({ ok: true, changed: true });
+    expect(log.run(HEAL)).toMatchObject({ ok: true, changed: false });
+    expect(log.run({ ...HEAL, successor: 'n2#3' })).toMatchObject({ ok: false, code: 'CONFLICT' });
+    expect(log.run({ type: 'drain.cancel', id: 'n2' })).toMatchObject({ message: expect.stringContaining('heals') });
+    log.run({ ...ANNOUNCE, replica: NEW });
+    expect(readFence(log.state, 'n2')).toBeNull();
+    expect(log.state.members.get('n2')?.healed).toEqual({ atMs: log.nowMs, index: 7 });
+    log.run({ ...ANNOUNCE, replica: NEW, version: '2' });
+    expect(log.state.members.get('n2')?.healed?.index).toBe(7);
+  });
+
+  it('is not healed a second time within a day, and is after it', () => {
+    log.run(FENCE);
+    log.run(HEAL);
+    log.run({ ...ANNOUNCE, replica: NEW });
+    log.run({ type: 'member.status', id: 'n2', ready: true, reasons: [] });
+    log.pass(HEAL_AGAIN_MS - 1);
+    log.run({ ...FENCE, replica: NEW });
+    const again = { ...HEAL, replica: NEW, successor: 'n2#3' };
+    expect(log.run(again)).toMatchObject({ ok: false, message: expect.stringContaining('again within a day') });
+    expect(healFault(log.state, 'n2')).toContain('look at its memory and its disk');
+    log.pass(1);
+    expect(log.run(again)).toMatchObject({ ok: true, changed: true });
+  });
+
+  it('that somebody has drained, before or after, stays drained', () => {
+    const drain = { type: 'drain.set', id: 'n2', reason: 'new memory', force: true } as const;
+    log.run(drain);
+    log.run(FENCE);
+    log.run(HEAL);
+    log.run({ ...ANNOUNCE, replica: NEW });
+    expect(log.state.drains.get('n2')).toMatchObject({ reason: 'new memory' });
+    expect(readFence(log.state, 'n2')).toBeNull();
+    expect(log.run({ type: 'drain.cancel', id: 'n2' })).toMatchObject({ ok: true });
+    log.pass(HEAL_AGAIN_MS);
+    log.run({ ...FENCE, replica: NEW });
+    log.run(drain);
+    log.run({ ...HEAL, replica: NEW, successor: 'n2#3' });
+    log.run({ ...ANNOUNCE, replica: 'n2#3' });
+    expect(log.state.drains.get('n2')?.reason).toBe('new memory');
+  });
+
+  it('of which an operator took the disk away has no such past', () => {
+    log.run(FENCE);
+    log.run(HEAL);
+    log.run({ ...ANNOUNCE, replica: 'n2#9' });
+    expect(log.state.members.get('n2')).not.toHaveProperty('healed');
+  });
+});
+
+describe('what differs', () => {
+  it('is named by table and key at the entry of the fence, whatever came after it', () => {
+    log.run({ type: 'config.replace', document: sampleDocument(2) });
+    const odd = new ClusterStateMachine();
+    odd.apply(log.entries);
+    odd.diverge();
+    log.run(FENCE);
+    log.run({ type: 'backend.set', pool: 'api', id: 'b2', weight: 7 });
+    odd.apply(log.entries.slice(-2, -1));
+    const [ours, theirs] = [log.machine.inspection('n2') ?? [], odd.inspection('n2') ?? []];
+    expect(differences(ours, theirs)).toBe('backends (api/b1)');
+    expect(differences(ours, ours)).toBe('');
+    expect(log.run({ type: 'fence.inspect', id: 'n2', replica: OLD, sections: theirs })).toMatchObject({ ok: true });
+    expect(log.applied.at(-1)?.changes.inspections[0]?.sections).toEqual(theirs);
+    const explain = { type: 'fence.explain', id: 'n2', replica: OLD, differs: 'backends (api/b1)' } as const;
+    expect(log.run(explain)).toMatchObject({ changed: true });
+    expect(log.run({ ...explain, differs: 'other' })).toMatchObject({ changed: false });
+    expect([...log.state.audit.entries()].at(-1)?.[1].summary).toBe('its state differs in: backends (api/b1)');
+  });
+});

@@ -1,0 +1,79 @@
+/** What this node adds to the replicated state for DNS: its own checks without a quorum, and whether its state is current. */
+import { isIP } from 'node:net';
+import type { Peers } from '../../../rpc/peers.ts';
+import type { Overlay } from '../../health/overlay.ts';
+import type { ClusterHost } from '../../../host/cluster-host.ts';
+import { dnsConfirmEveryMs, dnsCurrentForMs } from '../../../limits.ts';
+import type { ControlSettings } from '../../../ports.ts';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import { type DnsOverlay, NO_OVERLAY } from './endpoints.ts';
+
+type Settings = Pick<ControlSettings, 'bindAddress' | 'publicAddresses'>;
+
+export interface LocalDnsOptions {
+  readonly host: ClusterHost;
+  readonly settings: Settings;
+  readonly overlay: Overlay;
+  readonly peers: Peers;
+  readonly ready: () => { readonly ready: boolean };
+}
+
+/** The public addresses on which listeners can accept connections. Only `::` serves both address families. */
+export function servedAddresses({ bindAddress, publicAddresses = [] }: Settings): readonly string[] {
+  return publicAddresses.filter((address) => bindAddress === '::' || isIP(address) === isIP(bindAddress));
+}
+
+export class LocalDns {
+  readonly #options: LocalDnsOptions;
+  #isReading = false;
+  #readStartedMs = -Infinity;
+  /** The state has every change that was acknowledged before this time. */
+  #confirmedMs = -Infinity;
+
+  constructor(options: LocalDnsOptions) {
+    this.#options = options;
+  }
+
+  get unservedAddresses(): readonly string[] {
+    const { settings } = this.#options;
+    const served = servedAddresses(settings);
+    return settings.publicAddresses?.filter((address) => !served.includes(address)) ?? [];
+  }
+
+  get overlay(): DnsOverlay {
+    const { host, overlay, peers, ready } = this.#options;
+    if (!overlay.isActive) return NO_OVERLAY;
+    const passes = (id: string): boolean => (id === host.nodeId ? ready() : peers.view(id)).ready;
+    return { nodes: host.state.members.sortedKeys().filter((id) => !passes(id)), backends: overlay.down };
+  }
+
+  get isStale(): boolean {
+    return performance.now() - this.#confirmedMs > dnsCurrentForMs;
+  }
+
+  /**
+   * Must be called periodically while there are zones. Contact with a leader is not enough: a node that replays the log or has a
+   * full disk has that too. A linearizable read proves that the state is current.
+   */
+  confirm(onCaughtUp: (state: ReadonlyState) => void): void {
+    const { host } = this.#options;
+    const startMs = performance.now();
+    const isDue = startMs - this.#readStartedMs >= dnsConfirmEveryMs;
+    if (this.#isReading || !isDue || !host.status().quorum) return;
+    this.#isReading = true;
+    this.#readStartedMs = startMs;
+    void host
+      .read('linearizable')
+      // A failed read needs no handling: the last confirmation expires.
+      .then(
+        () => true,
+        () => false,
+      )
+      .then((isConfirmed) => {
+        const wasStale = this.isStale;
+        this.#isReading = false;
+        if (isConfirmed) this.#confirmedMs = startMs;
+        return isConfirmed && wasStale ? onCaughtUp(host.state) : undefined;
+      });
+  }
+}

@@ -1,0 +1,129 @@
+/** Describes what each DNS name answers with, for the API, metrics and events. It selects endpoints as the DNS server does. */
+import { allowsCname, type DnsEndpoint, type DnsName, hasHostName, selectEndpoints } from '@flotilla/shared';
+import { absolute } from '@flotilla/shared/schema';
+import type { ReadonlyState } from '../../../state-machine/index.ts';
+import type { DnsOverlay } from './endpoints.ts';
+import { dnsView, type ZonesView } from './zones.ts';
+
+interface RecordView {
+  readonly type: 'A' | 'AAAA' | 'CNAME' | 'TXT' | 'CAA';
+  readonly data: string;
+}
+
+export interface DnsNameView {
+  readonly name: string;
+  /** The nodes, virtual addresses or backends in answers, or the fixed values. A name that has none of these lists its types. */
+  readonly answers: readonly string[];
+  /** Available, but not in answers while others have precedence. */
+  readonly standby: readonly string[];
+  /** Not available. */
+  readonly missing: readonly string[];
+  /** Why something is missing, by its name. Something in `answers` has a reason if it is only there for lack of a better one. */
+  readonly reasons: Readonly<Record<string, string>>;
+  /** One answer has up to `maxAnswers` of the addresses, or one of the CNAMEs. */
+  readonly records: readonly RecordView[];
+}
+
+/** Names that answer with the same endpoints. */
+interface Group {
+  readonly set: string;
+  readonly mayBeAlias: boolean;
+  readonly names: readonly DnsName[];
+}
+
+/** Lists the configured names, without the generated names of name servers and services. */
+export function dnsNames(state: ReadonlyState, overlay: DnsOverlay): readonly DnsNameView[] {
+  const view = dnsView(state, overlay);
+  if (view === null) return [];
+  const described = new Map<DnsName, DnsNameView>();
+  for (const group of groupsOf(view, (set) => !set.startsWith('node '))) {
+    const common = describe(view.sets[group.set] ?? [], group);
+    for (const name of group.names) described.set(name, withTxtAndCaa({ name: name.name, ...common }, name));
+  }
+  return view.zones.flatMap(({ names }) => names.flatMap((name) => described.get(name) ?? []));
+}
+
+function groupsOf({ zones }: ZonesView, includes: (set: string) => boolean): Group[] {
+  const groups = new Map<string, Group & { readonly names: DnsName[] }>();
+  for (const zone of zones)
+    for (const name of zone.names) {
+      if (!includes(name.set)) continue;
+      const mayBeAlias = allowsCname(name, zone.name);
+      const key = `${mayBeAlias} ${name.set}`;
+      const group = groups.get(key) ?? { set: name.set, mayBeAlias, names: [] };
+      group.names.push(name);
+      groups.set(key, group);
+    }
+  return [...groups.values()];
+}
+
+function describe(endpoints: readonly DnsEndpoint[], { set, mayBeAlias }: Group): Omit<DnsNameView, 'name'> {
+  const selected = selectEndpoints(endpoints, mayBeAlias);
+  const reasonOf = (one: DnsEndpoint): string | undefined =>
+    !mayBeAlias && hasHostName(one) ? 'this name cannot be a CNAME' : one.reason;
+  const others = [...new Set(endpoints).difference(new Set(selected))];
+  return {
+    answers: selected.flatMap(({ id, hosts }) => (set.startsWith('values ') ? hosts : [id])),
+    standby: others.flatMap((one) => (reasonOf(one) === undefined ? [one.id] : [])),
+    missing: others.flatMap((one) => (reasonOf(one) === undefined ? [] : [one.id])),
+    reasons: Object.fromEntries(
+      endpoints.flatMap((one) => {
+        const reason = reasonOf(one);
+        return reason === undefined ? [] : [[one.id, reason]];
+      }),
+    ),
+    records: selected.flatMap((one) => one.hosts.map((data) => ({ type: typeOf(data), data }))),
+  };
+}
+
+function typeOf(host: string): RecordView['type'] {
+  if (hasHostName({ hosts: [host] })) return 'CNAME';
+  return host.includes(':') ? 'AAAA' : 'A';
+}
+
+function withTxtAndCaa(view: DnsNameView, { set, txt = [], caa = [] }: DnsName): DnsNameView {
+  const more: RecordView[] = [
+    ...txt.map((data) => ({ type: 'TXT', data }) as const),
+    ...caa.map(({ flags, tag, value }) => ({ type: 'CAA', data: `${flags} ${tag} ${JSON.stringify(value)}` }) as const),
+  ];
+  if (more.length === 0) return view;
+  // An empty list would look like an outage to the dashboard and to alerts.
+  const isTextOnly = set.startsWith('values ') && view.answers.length === 0;
+  const answers = isTextOnly ? [...new Set(more.map(({ type }) => type))] : view.answers;
+  return { ...view, answers, records: [...view.records, ...more] };
+}
+
+/** The record that answers for a host name: its own, or the wildcard below the closest name that exists (RFC 4592). */
+export function dnsNameOf<T extends { readonly name: string }>(names: readonly T[], host: string): T | null {
+  const labels = absolute(host).split('.');
+  const endings = labels.map((_, at) => labels.slice(at).join('.'));
+  const closest = endings.find((ending) => names.some(({ name }) => `.${name}`.endsWith(`.${ending}`)));
+  const wanted = closest === endings[0] ? closest : `*.${closest}`;
+  return names.find(({ name }) => name === wanted) ?? null;
+}
+
+/** What names with the same endpoints have gained and lost. */
+export interface AnswersChange {
+  readonly names: readonly string[];
+  readonly added: readonly string[];
+  readonly removed: readonly string[];
+}
+
+/** New, deleted and fixed records are not listed: they are changes of the configuration. */
+export function answersChanges(before: ZonesView['sets'], view: ZonesView): AnswersChange[] {
+  const groups = groupsOf(view, (set) => !set.startsWith('values ') && before[set] !== undefined);
+  const changes = groups.flatMap(({ set, mayBeAlias, names }) => {
+    const idsOf = (endpoints: readonly DnsEndpoint[] = []): Set<string> =>
+      new Set(selectEndpoints(endpoints, mayBeAlias).map(({ id }) => id));
+    const [was, is] = [idsOf(before[set]), idsOf(view.sets[set])];
+    const [added, removed] = [[...is.difference(was)], [...was.difference(is)]];
+    return added.length + removed.length === 0 ? [] : [{ set, names, added, removed }];
+  });
+  // The two groups of a set usually change alike, which is one event.
+  const alike = Map.groupBy(changes, ({ set, added, removed }) => JSON.stringify([set, added, removed]));
+  return [...alike.values()].map((same) => ({
+    names: same.flatMap(({ names }) => names.map(({ name }) => name)),
+    added: same[0]?.added ?? [],
+    removed: same[0]?.removed ?? [],
+  }));
+}

@@ -1,0 +1,90 @@
+/** Builds the zones that the DNS server answers from. `dns-view-names.ts` describes them for people. */
+import type {
+  DnsConfig,
+  DnsEndpoint,
+  DnsName,
+  DnsRecordConfig,
+  DnsView,
+  DnsZone,
+  DnsZoneConfig,
+} from '@flotilla/shared';
+import {
+  absolute,
+  complete,
+  DnsSchema,
+  enclosingZone,
+  isEncodableContact,
+  NAME_MAX_CHARS,
+  NAME_SERVERS_LABEL,
+  recordName,
+} from '@flotilla/shared/schema';
+import { dnsSerial, type ReadonlyState, steeringOf } from '../../../state-machine/index.ts';
+import { type DnsOverlay, endpoint, endpointsOf, NO_OVERLAY, nodeEndpoints } from './endpoints.ts';
+
+/** The part of the view that does not depend on the settings of a node. */
+export type ZonesView = Pick<DnsView, 'port' | 'maxAnswersPerSecond' | 'serial' | 'zones' | 'sets'>;
+
+interface Context {
+  readonly state: ReadonlyState;
+  readonly overlay: DnsOverlay;
+  readonly zoneNames: ReadonlySet<string>;
+  readonly sets: Record<string, readonly DnsEndpoint[]>;
+}
+
+/** Views are built after every change of health, while the stored configuration rarely changes. */
+const completed = new WeakMap<object, DnsConfig>();
+
+/** Returns null if no zones are configured. */
+export function dnsView(state: ReadonlyState, overlay = NO_OVERLAY): ZonesView | null {
+  const stored = steeringOf(state).dns;
+  if (stored === null) return null;
+  const config = completed.get(stored) ?? complete(DnsSchema, stored);
+  completed.set(stored, config);
+  const { port, maxAnswersPerSecond, zones } = config;
+  const context: Context = { state, overlay, zoneNames: new Set(zones.map(({ name }) => absolute(name))), sets: {} };
+  const views = zones.map((zone) => zoneView(zone, context));
+  return { port, maxAnswersPerSecond, serial: dnsSerial(state), zones: views, sets: context.sets };
+}
+
+/** The nodes that are available to records with `nodes: true`. */
+export function answeredNodes(state: ReadonlyState): string[] {
+  return nodeEndpoints(state).flatMap(({ id, available }) => (available ? [id] : []));
+}
+
+/**
+ * Names that are too long would make whole responses malformed, so they are replaced or left out. The API rejects them, but an
+ * older version may have stored them, and a node with a long name may join later.
+ */
+function zoneView(zone: DnsZoneConfig, context: Context): DnsZone {
+  const name = absolute(zone.name);
+  const hasNested = [...context.zoneNames].some((other) => other.endsWith(`.${name}`));
+  const isOwn = (full: string): boolean => !hasNested || enclosingZone(full, context.zoneNames) === name;
+  const names = zone.records.flatMap((record) => {
+    const full = recordName(record.name, name);
+    return isOwn(full) ? [recordView(record, full, context)] : [];
+  });
+  const nameServers = zone.nameServers.map(absolute);
+  for (const { id, hosts } of nameServers.length === 0 ? nodeEndpoints(context.state) : []) {
+    const server = `${id}.${NAME_SERVERS_LABEL}.${name}`;
+    if (server.length > NAME_MAX_CHARS) continue;
+    nameServers.push(server);
+    if (!isOwn(server)) continue;
+    context.sets[`node ${id}`] = [endpoint({ id, hosts })];
+    names.push({ name: server, set: `node ${id}`, maxAnswers: hosts.length, service: null, port: null });
+  }
+  const contact = [zone.contact ?? [], `hostmaster@${name}`].flat().find(isEncodableContact) ?? 'nobody@invalid';
+  return { name, ttlSeconds: zone.ttlSeconds, nameServers, contact, names };
+}
+
+function recordView(record: DnsRecordConfig, name: string, { state, overlay, sets }: Context): DnsName {
+  const { maxAnswers, service, port, txt, caa } = record;
+  const set = setName(record, name);
+  sets[set] ??= endpointsOf(state, record, overlay);
+  return { name, set, maxAnswers, service, port, ...(txt.length + caa.length === 0 ? {} : { txt, caa }) };
+}
+
+function setName({ nodes, pool, addresses }: DnsRecordConfig, name: string): string {
+  if (nodes) return 'nodes';
+  if (pool !== null) return `pool ${pool}`;
+  return addresses.length > 0 ? `addresses ${addresses.join(' ')}` : `values ${name}`;
+}

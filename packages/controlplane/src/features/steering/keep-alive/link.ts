@@ -1,0 +1,156 @@
+/** The control thread's side of the keep-alive thread: starts it with the first address, feeds it the state, and proposes for it. */
+import type { KeyObject } from 'node:crypto';
+import { Worker } from 'node:worker_threads';
+import { errorText } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
+import { parseHostPort } from '../../../rpc/host-port.ts';
+import type { ClusterHost } from '../../../host/cluster-host.ts';
+import { keepAliveWarnAfterMs, leaseProposalRetryMs, renewalsMax } from '../../../limits.ts';
+import type { HostPort } from '../../../ports.ts';
+import type { Peer } from './datagrams.ts';
+import type { LeaseView, OwnToken, Proposal } from './protocol.ts';
+import type { FromThread, ThreadData, ToThread } from './thread.ts';
+import { leaseView } from './view.ts';
+
+const THREAD = new URL('thread.ts', import.meta.url);
+const YOUNG_GENERATION_MB = 2;
+
+export interface KeepAliveSetup {
+  readonly privateKey: KeyObject;
+  /** Where the API listens. */
+  readonly listen: HostPort;
+  readonly isCaughtUp: () => boolean;
+}
+
+export interface KeepAliveLinkOptions extends KeepAliveSetup {
+  readonly host: ClusterHost;
+  readonly onRenewed: (tokens: readonly number[], untilMs: number) => void;
+  readonly onLost: (tokens: readonly number[]) => void;
+  readonly log: Logger;
+}
+
+export class KeepAliveLink {
+  readonly #options: KeepAliveLinkOptions;
+  /** The store is open and locked by now, so no earlier run of this replica is left. */
+  readonly #startedMs = monotonicMs();
+  /** By token: when this node last acknowledged a keep-alive. */
+  #heardMs = new Map<number, number>();
+  /** By live voter of an own lease: since when it has not responded. Infinity once that is logged. */
+  #silentSinceMs = new Map<string, number>();
+  readonly #proposing = { 'lease.terms': 0, 'lease.vote': 0 };
+  #worker: Worker | null = null;
+  #renewalSocket: string | null = null;
+  #isClosed = false;
+
+  constructor(options: KeepAliveLinkOptions) {
+    this.#options = options;
+  }
+
+  /** Where the steering process reads the renewals of the thread; null until it runs. */
+  get renewalSocket(): string | null {
+    return this.#renewalSocket;
+  }
+
+  heardMs(token: number): number {
+    return this.#heardMs.get(token) ?? 0;
+  }
+
+  update(own: readonly OwnToken[], unleased: readonly number[]): void {
+    const { host, isCaughtUp } = this.#options;
+    const { conf, store } = host.status();
+    const raftVoters = store === undefined ? conf.voters : null;
+    const view = leaseView(host.state, { nodeId: host.nodeId, raftVoters, isCaughtUp: isCaughtUp(), own });
+    if (this.#isClosed || (this.#worker === null && view.leases.length + unleased.length === 0)) return;
+    this.#worker ??= this.#start();
+    this.#worker.postMessage({ view, peers: this.#peers(), unleased } satisfies ToThread);
+    this.#heardMs = new Map(view.leases.map(({ token }) => [token, this.heardMs(token)]));
+    this.#warnOfSilentVoters(view);
+  }
+
+  /** Must finish before the store is closed: the next run assumes that this one acknowledges nothing more. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#worker?.terminate();
+  }
+
+  /** There is no `error` listener: the thread must not forget its promises, so its crash restarts the control thread. */
+  #start(): Worker {
+    const { host, privateKey, listen } = this.#options;
+    const { replica, clusterId } = host.raft;
+    const workerData: ThreadData = { replica, clusterId, privateKey, listen, startedMs: this.#startedMs };
+    const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MB };
+    const worker = new Worker(THREAD, { name: 'keep-alive', workerData, resourceLimits });
+    return worker.on('message', (message: FromThread) => this.#receive(message));
+  }
+
+  #receive(message: FromThread): void {
+    const { onRenewed, onLost, listen, log } = this.#options;
+    switch (message.type) {
+      case 'started':
+        this.#renewalSocket = message.renewalSocket;
+        if (message.udpError === null) return;
+        return log.warn(
+          { reason: message.udpError },
+          `cannot open UDP port ${listen.port} for keep-alives; virtual addresses are lost if the log stalls`,
+        );
+      case 'propose':
+        return void this.#propose(message.proposal);
+      case 'renewed':
+        return onRenewed(message.tokens, message.untilMs);
+      case 'acknowledged':
+        for (const token of message.tokens) this.#heardMs.set(token, monotonicMs());
+        return;
+      case 'ack':
+        this.#silentSinceMs.delete(message.from);
+        if (message.lost.length > 0) onLost(message.lost);
+        return;
+    }
+  }
+
+  async #propose(proposal: Proposal): Promise<void> {
+    const { host, log } = this.#options;
+    if (this.#isClosed || this.#proposing[proposal.type] >= renewalsMax) return;
+    this.#proposing[proposal.type]++;
+    try {
+      await host.proposeOwn(proposal, renewalsMax * leaseProposalRetryMs);
+    } catch (error) {
+      log.debug({ reason: errorText(error) }, `cannot commit ${proposal.type} yet`);
+    } finally {
+      this.#proposing[proposal.type]--;
+    }
+  }
+
+  #peers(): Peer[] {
+    const { state, nodeId } = this.#options.host;
+    return [...state.members.entries()].flatMap(([id, { replica, api: text, callKey: key }]) => {
+      const api = parseHostPort(text);
+      return id === nodeId || api === null || key === undefined ? [] : [{ replica, api, key }];
+    });
+  }
+
+  /** A firewall that drops keep-alives would otherwise go unnoticed until the disks stall. */
+  #warnOfSilentVoters({ leases, own }: LeaseView): void {
+    const { host, log } = this.#options;
+    const tokens = new Set(own.map(({ token }) => token));
+    const voters = new Set(leases.flatMap(({ token, keepAlive }) => (tokens.has(token) && keepAlive?.voters) || []));
+    const before = this.#silentSinceMs;
+    const nowMs = monotonicMs();
+    this.#silentSinceMs = new Map();
+    if (!host.status().quorum) return;
+    for (const [id, { replica, alive, api }] of host.state.members.entries()) {
+      if (!alive || !voters.has(replica)) continue;
+      const sinceMs = before.get(replica) ?? nowMs;
+      const isDue = nowMs - sinceMs > keepAliveWarnAfterMs;
+      this.#silentSinceMs.set(replica, isDue ? Infinity : sinceMs);
+      if (isDue)
+        log.warn(
+          `${id} does not answer keep-alives: allow UDP to ${api}, or virtual addresses are lost if the log stalls`,
+        );
+    }
+  }
+}
+
+/** The clock that all threads and processes of the machine share. */
+export function monotonicMs(): number {
+  return Number(process.hrtime.bigint() / 1_000n) / 1_000;
+}

@@ -1,0 +1,139 @@
+/**
+ * The keep-alive thread: runs the holder and the voter with real timers and sockets, so that leases are extended while the control
+ * thread is busy with a large change. It is paused and killed with its node. It imports little, to start fast and stay small.
+ */
+import { type KeyObject, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer, type Socket } from 'node:net';
+import { parentPort, workerData } from 'node:worker_threads';
+import type { ToSteering } from '@flotilla/shared';
+import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
+import {
+  anycastLifeMs,
+  controlBlockedMaxMs,
+  keepAliveLateMs,
+  renewalReadersMaxCount,
+  renewEveryMs,
+} from '../../../limits.ts';
+import type { HostPort } from '../../../ports.ts';
+import { Datagrams, type Peer } from './datagrams.ts';
+import { Holder } from './holder.ts';
+import type { Ack, KeepAlive, LeaseView, Message, Proposal } from './protocol.ts';
+import { Voter } from './voter.ts';
+
+export interface ThreadData {
+  readonly replica: string;
+  readonly clusterId: string;
+  readonly privateKey: KeyObject;
+  readonly listen: HostPort;
+  /** A time at which every earlier run of this replica had ended. */
+  readonly startedMs: number;
+}
+
+/** Sent with each renewal in the log. Keep-alives leave at the same moment, so that they do not postpone a failover. */
+export interface ToThread {
+  readonly view: LeaseView;
+  readonly peers: readonly Peer[];
+  /** Tokens of addresses that need no lease. The thread renews them only while the control thread is blocked. */
+  readonly unleased: readonly number[];
+}
+
+export type FromThread =
+  /** `renewalSocket`: where the steering process reads renewals; null if it could not be opened. */
+  | { readonly type: 'started'; readonly renewalSocket: string | null; readonly udpError: string | null }
+  | { readonly type: 'propose'; readonly proposal: Proposal }
+  | Extract<ToSteering, { type: 'renewed' }>
+  /** This node has acknowledged a keep-alive of another node. */
+  | { readonly type: 'acknowledged'; readonly tokens: readonly number[] }
+  | Ack;
+
+// It inherits the priority of the control thread, which is lower during long work.
+setThreadNiceness(NICENESS.control);
+
+const { replica, clusterId, privateKey, listen, startedMs } = workerData as ThreadData;
+const readers = new Set<Socket>();
+const datagrams = new Datagrams({ clusterId, privateKey, onMessage: receive });
+const voter = new Voter(replica, startedMs, { propose });
+const holder = new Holder(replica, { propose, send, renewed });
+let unleased: readonly number[] = [];
+let controlHeardMs = -Infinity;
+let voteTimer: NodeJS.Timeout | undefined;
+
+function nowMs(): number {
+  return Number(process.hrtime.bigint() / 1_000n) / 1_000;
+}
+
+function post(message: FromThread): void {
+  parentPort?.postMessage(message);
+}
+
+function propose(proposal: Proposal): void {
+  post({ type: 'propose', proposal });
+}
+
+function send(voters: readonly string[], message: KeepAlive): void {
+  datagrams.send(voters, message);
+  if (voters.includes(replica)) receive(voter.acknowledge(message, nowMs()));
+}
+
+function receive(message: Message): Ack | null {
+  if (message.type === 'ack') {
+    holder.acknowledged(message);
+    post(message);
+    return null;
+  }
+  const ack = voter.acknowledge(message, nowMs());
+  post({ type: 'acknowledged', tokens: ack.tokens });
+  return ack;
+}
+
+function renewed(tokens: readonly number[], untilMs: number): void {
+  const message = { type: 'renewed', tokens, untilMs } as const;
+  for (const reader of readers) if (!reader.writableNeedDrain) reader.write(`${JSON.stringify(message)}\n`);
+  post(message);
+}
+
+function vote(): void {
+  clearTimeout(voteTimer);
+  const dueMs = voter.vote(nowMs());
+  // If this thread was held up, keep-alives may be waiting in the socket. They are read before an immediate runs.
+  if (dueMs < Infinity) voteTimer = setTimeout(() => setImmediate(vote), Math.ceil(dueMs - nowMs()));
+}
+
+/** An abstract Unix socket, which needs no disk. Connections only receive, so they need no authentication. */
+async function openRenewalSocket(): Promise<string> {
+  const path = `\0flotilla-renewals-${randomBytes(16).toString('hex')}`;
+  const server = createServer((reader) => {
+    readers.add(reader);
+    reader.on('close', () => readers.delete(reader));
+    reader.on('error', () => reader.destroy());
+    reader.resume();
+  });
+  server.maxConnections = renewalReadersMaxCount;
+  await once(server.listen(path), 'listening');
+  // A failed accept leaves the steering process with the renewals in the log.
+  server.on('error', () => undefined);
+  return path;
+}
+
+const controlIsLate = setTimeout(() => {
+  if (nowMs() - controlHeardMs > controlBlockedMaxMs) return;
+  holder.renew(nowMs());
+  if (unleased.length > 0) renewed(unleased, nowMs() + anycastLifeMs);
+  controlIsLate.refresh();
+}, renewEveryMs + keepAliveLateMs);
+
+const udpError = await datagrams.start(listen).then(() => null, String);
+// Only Linux has abstract sockets, and only there does a node hold addresses.
+const renewalSocket = await openRenewalSocket().catch(() => null);
+parentPort?.on('message', (message: ToThread) => {
+  unleased = message.unleased;
+  datagrams.setPeers(message.peers);
+  voter.update(message.view, nowMs());
+  holder.update(message.view);
+  setImmediate(vote);
+  controlHeardMs = nowMs();
+  controlIsLate.refresh();
+  holder.renew(nowMs());
+});
+post({ type: 'started', renewalSocket, udpError });

@@ -1,0 +1,53 @@
+/** Derives the input of the keep-alive protocol from the replicated state, and chooses the voters. */
+import { leaseUnloggedMaxMs, storeAbsentMaxMs, storeVotersMaxCount } from '../../../limits.ts';
+import {
+  clusterLevel,
+  commandLevel,
+  isAddressLease,
+  type KeepAliveTerms,
+  type ReadonlyState,
+  steeringOf,
+  withSlackMs,
+} from '../../../state-machine/index.ts';
+import type { AddressLease, LeaseView } from './protocol.ts';
+
+export interface NodeFacts extends Pick<LeaseView, 'isCaughtUp' | 'own'> {
+  readonly nodeId: string;
+  /** The voting replicas of the built-in log; null if the log is in a database. */
+  readonly raftVoters: readonly string[] | null;
+}
+
+export function leaseView(state: ReadonlyState, facts: NodeFacts): LeaseView {
+  const { isCaughtUp, own } = facts;
+  const leases = clusterLevel(state) >= commandLevel('lease.terms') ? addressLeases(state) : [];
+  return { index: state.meta.index, isCaughtUp, leases, own, wanted: wantedTerms(state, facts) };
+}
+
+function addressLeases({ leases, members, meta }: ReadonlyState): AddressLease[] {
+  return [...leases.entries()]
+    .filter(([name]) => isAddressLease(name))
+    .map(([name, { token, holder, keepAlive = null, renewedMs, ttlMs }]) => ({
+      name,
+      token,
+      holder: members.get(holder)?.replica ?? null,
+      keepAlive,
+      silenceMs: withSlackMs(keepAlive?.ttlMs ?? ttlMs),
+      isUnlogged: meta.logTimeMs - renewedMs > ttlMs + leaseUnloggedMaxMs,
+    }));
+}
+
+function wantedTerms(state: ReadonlyState, { nodeId, raftVoters }: NodeFacts): KeepAliveTerms {
+  const ttlMs = steeringOf(state).leaseMs;
+  const members = state.members.sortedKeys().flatMap((id) => state.members.get(id) ?? []);
+  if (raftVoters !== null) {
+    const voters = members.map(({ replica }) => replica).filter((replica) => raftVoters.includes(replica));
+    return { voters, ackCount: Math.floor(voters.length / 2) + 1, ttlMs, limitMs: 0 };
+  }
+  // A database lets a single survivor take over. So one vote must be enough, and a keep-alive needs every voter.
+  const own = members.filter(({ id }) => id === nodeId);
+  const others = members.filter(({ id, alive }) => alive && id !== nodeId);
+  // The successor of a lone node would find no voter, and would have to wait for the limit.
+  const chosen = others.length === 0 ? [] : [...own, ...others].slice(0, storeVotersMaxCount);
+  const voters = chosen.map(({ replica }) => replica);
+  return { voters, ackCount: Math.max(1, voters.length), ttlMs, limitMs: ttlMs + storeAbsentMaxMs };
+}

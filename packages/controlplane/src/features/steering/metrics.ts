@@ -1,0 +1,96 @@
+/** The metrics of steering: virtual addresses, BGP, DNS and the kernel engine. */
+import type { AddressStatus, BgpNeighborStatus, KernelCount, SteeringReport } from '@flotilla/shared';
+import { type Family, sample } from '../../metrics/exposition.ts';
+
+interface Name {
+  readonly name: string;
+  readonly answers: readonly string[];
+}
+
+/** `report`: null where no process steers clients to this node. */
+export function steeringFamilies(report: SteeringReport | null, names: readonly Name[]): Family[] {
+  const { neighbors = [], addresses = [], counts = [], responses = {} } = report ?? {};
+  return [
+    sessionFamily(neighbors),
+    bfdFamily(neighbors),
+    addressFamily(addresses),
+    responseFamily(responses),
+    targetFamily(names),
+    ...kernelFamilies(counts),
+  ];
+}
+
+function sessionFamily(neighbors: readonly BgpNeighborStatus[]): Family {
+  const name = 'flotilla_bgp_session_up';
+  return {
+    name,
+    help: '1 if the BGP session with this neighbor is established.',
+    type: 'gauge',
+    lines: neighbors.map(({ neighbor, state }) => sample(name, { neighbor }, state === 'established' ? 1 : 0)),
+  };
+}
+
+function bfdFamily(neighbors: readonly BgpNeighborStatus[]): Family {
+  const name = 'flotilla_bfd_session_up';
+  return {
+    name,
+    help: '1 if the BFD session with this neighbor is up.',
+    type: 'gauge',
+    lines: neighbors.flatMap(({ neighbor, bfd }) =>
+      bfd === null ? [] : sample(name, { neighbor }, bfd === 'up' ? 1 : 0),
+    ),
+  };
+}
+
+function addressFamily(addresses: readonly AddressStatus[]): Family {
+  const name = 'flotilla_steering_address_held';
+  return {
+    name,
+    help: '1 if this node has the virtual address on an interface.',
+    type: 'gauge',
+    lines: addresses.map((one) => sample(name, { name: one.name, address: one.address }, one.held ? 1 : 0)),
+  };
+}
+
+/** What the kernel passed on to backends for listeners that it serves. */
+function kernelFamilies(counts: readonly KernelCount[]): Family[] {
+  const family = (name: string, help: string, valueOf: (count: KernelCount) => number): Family => ({
+    name,
+    help,
+    type: 'counter',
+    lines: counts.map((one) => sample(name, { listener: one.listener, backend: one.backend }, valueOf(one))),
+  });
+  return [
+    family(
+      'flotilla_kernel_connections_total',
+      'TCP connections that the kernel passed on to a backend.',
+      ({ connections }) => connections,
+    ),
+    family(
+      'flotilla_kernel_limited_total',
+      'Attempts to connect that the kernel dropped at a limit of connections.',
+      ({ limited }) => limited,
+    ),
+    family('flotilla_kernel_bytes_total', 'Bytes from clients that the kernel passed on.', ({ bytes }) => bytes),
+  ];
+}
+
+function responseFamily(responses: SteeringReport['responses']): Family {
+  const name = 'flotilla_dns_responses_total';
+  return {
+    name,
+    help: 'DNS responses of this node, by result.',
+    type: 'counter',
+    lines: Object.entries(responses).map(([result, count]) => sample(name, { result }, count)),
+  };
+}
+
+function targetFamily(names: readonly Name[]): Family {
+  const name = 'flotilla_dns_targets';
+  return {
+    name,
+    help: 'Nodes, addresses or backends that a DNS name answers with.',
+    type: 'gauge',
+    lines: names.map((one) => sample(name, { name: one.name }, one.answers.length)),
+  };
+}

@@ -1,0 +1,92 @@
+/** Renewals of a real cluster in one process, with its keep-alive threads and their sockets. No address is put on an interface. */
+import { execFile, execFileSync } from 'node:child_process';
+import { createSocket } from 'node:dgram';
+import { promisify } from 'node:util';
+import { ORPHAN_TOKEN, type StartSteering, type SteeringView, type ToSteering } from '@flotilla/shared';
+import { waitFor } from '@flotilla/shared/testing';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { TestCluster, type TestNode } from '../../testing/index.ts';
+
+const ADDRESS = { name: 'web', address: '10.0.0.100/24' };
+/** Longer than the stalls of a busy machine. */
+const LONG_LEASE_MS = 5_000;
+
+/** Exits after `count` renewals that are valid for more than `leftMs`. */
+const READER = `
+const [path, count, leftMs] = JSON.parse(process.argv[1]);
+let seen = 0;
+require('readline').createInterface({ input: require('net').connect(path) }).on('line', (line) => {
+  if (JSON.parse(line).untilMs > Number(process.hrtime.bigint()) / 1e6 + leftMs && ++seen === count) process.exit(0);
+});`;
+
+const views = new Map<string, SteeringView>();
+const renewed = new Set<number>();
+
+/** A steering process that can hold the address, and does not confirm its removal when the node stops. */
+const steering: StartSteering = (onMessage) => ({
+  send(message: ToSteering) {
+    if (message.type === 'renewed') for (const token of message.tokens) renewed.add(token);
+    if (message.type !== 'view') return;
+    views.set(message.view.node, message.view);
+    const addresses = [{ ...ADDRESS, held: false, interface: 'eth0', foreign: false, fault: '' }];
+    const rest = { faults: [], secretHash: 'aa', neighbors: [], services: [], counts: [], responses: {} };
+    setImmediate(() => onMessage({ type: 'status', addresses, ...rest }));
+  },
+  close: () => Promise.resolve(false),
+});
+
+const cluster = new TestCluster({}, { steering });
+const running = (): TestNode[] => cluster.nodes.filter(({ handle }) => handle !== null);
+const addressOf = ({ settings }: TestNode) => views.get(settings.nodeId)?.addresses[0];
+
+function holder(): Promise<TestNode> {
+  return waitFor('a holder', () => running().find((node) => renewed.has(addressOf(node)?.token ?? 0)) ?? null);
+}
+
+async function configure(more: object): Promise<void> {
+  const body = { steering: { addresses: [ADDRESS], ...more } };
+  const put = async () => (await running()[0]?.ask('/v1/config', { method: 'PUT', body }))?.status === 200;
+  await waitFor('the configuration', put);
+}
+
+async function readerArguments(node: TestNode, count: number, leftMs: number): Promise<string[]> {
+  const path = await waitFor('the socket', () => views.get(node.settings.nodeId)?.renewalSocket ?? null);
+  return ['-e', READER, JSON.stringify([path, count, leftMs])];
+}
+
+beforeAll(async () => {
+  await cluster.start(3);
+  await configure({});
+});
+afterAll(() => cluster.close());
+
+it('the voters end the lease of a holder that is gone', async () => {
+  const first = await holder();
+  const token = addressOf(first)?.token ?? 0;
+  await promisify(execFile)(process.execPath, await readerArguments(first, 1, 0));
+  await first.stop();
+  expect(addressOf(await holder())?.token).toBeGreaterThan(token);
+});
+
+it('keep-alives renew the lease while all control threads are blocked, despite invalid datagrams', async () => {
+  await configure({ leaseMs: LONG_LEASE_MS, takeWithoutQuorum: true });
+  const node = await holder();
+  await promisify(execFile)(process.execPath, await readerArguments(node, 1, 2_000));
+  const socket = createSocket('udp4');
+  for (const { settings } of running())
+    for (const text of ['', 'x', `${'x'.repeat(64)}null`, `${'x'.repeat(64)}{"type":"ack","tokens":7}`])
+      await new Promise((resolve) => socket.send(text, settings.apiListen.port, '127.0.0.1', resolve));
+  socket.close();
+  // All nodes run in this thread, so nothing is committed until the reader has exited.
+  const reader = await readerArguments(node, 5, 2_000);
+  expect(() => execFileSync(process.execPath, reader, { timeout: 30_000 })).not.toThrow();
+});
+
+it('with takeWithoutQuorum, a holder that is left alone keeps its address', async () => {
+  const node = await holder();
+  renewed.delete(ORPHAN_TOKEN);
+  for (const other of running()) if (other !== node) await other.stop();
+  // If this thread stalls at the wrong moment, the node takes the address only after its turn among the survivors.
+  await waitFor('a renewal without a lease', () => renewed.has(ORPHAN_TOKEN), { timeoutMs: 45_000 });
+  expect(addressOf(node)).toMatchObject({ task: 'hold', isOrphan: true });
+});

@@ -1,0 +1,75 @@
+/** Steering: who holds which virtual address, and the word of a dead node's companion that its addresses are free. */
+import { createHash, timingSafeEqual } from 'node:crypto';
+import { FlotillaError } from '@flotilla/shared';
+import { closed } from '@flotilla/shared/schema';
+import type { FastifyInstance } from 'fastify';
+import Type from 'typebox';
+import { steeringStatus } from './status.ts';
+import type { ApiContext } from '../../api/context.ts';
+import { fresh, idParameter, NoQuery, ReadQuery } from '../../api/exchange.ts';
+
+const hex = (maxLength: number) => Type.String({ pattern: '^[0-9a-f]+$', maxLength });
+const LeaveBody = closed({ node: idParameter, session: hex(64), secret: hex(128) });
+const MemoryQuery = closed({
+  service: Type.String({
+    pattern: '^l_[A-Za-z0-9_]+$',
+    maxLength: 256,
+    description: 'A listener and a family of addresses.',
+  }),
+});
+const tags = ['steering'];
+
+export function steeringRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/steering',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary: 'Show who holds which virtual address, the BGP sessions, and what DNS names answer with',
+        querystring: ReadQuery,
+      },
+    },
+    async (request, reply) => {
+      const { state } = await fresh(context, request, reply);
+      const { nodeId, views } = context;
+      const sessions = views.neighbors.map((one) => ({ node: nodeId, ...one }));
+      return { ...steeringStatus(state, views.dnsOverlay), sessions };
+    },
+  );
+  app.get(
+    '/v1/steering/memory',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary: 'For the nodes: connections that the kernel remembers because backends changed',
+        querystring: MemoryQuery,
+      },
+    },
+    async (request) => ({ memory: await context.recall((request.query as { service: string }).service) }),
+  );
+  // Without a token: the secret, whose hash is in the replicated state, says who speaks. It frees nothing but that node's own addresses.
+  app.post(
+    '/v1/steering/leave',
+    {
+      schema: {
+        tags,
+        summary: 'For the nodes: free the addresses of a node that died',
+        querystring: NoQuery,
+        body: LeaveBody,
+      },
+    },
+    async (request) => {
+      const { node, session, secret } = request.body as { node: string; session: string; secret: string };
+      const host = context.host();
+      const known = host.state.steerers.get(node);
+      const hash = createHash('sha256').update(secret).digest();
+      const expected = Buffer.from(known?.secretHash ?? '', 'hex');
+      if (known?.session !== session || expected.length !== hash.length || !timingSafeEqual(expected, hash))
+        throw new FlotillaError('FORBIDDEN', 'this is not the secret of that node');
+      await host.proposeOwn({ type: 'steerer.leave', id: node, session });
+      return { node, left: true };
+    },
+  );
+}

@@ -1,0 +1,20 @@
+/** Keeps addresses that their holder announces over BGP away from nodes that have no session. It does not choose a holder. */
+import { steeringOf } from '../../configuration/state/reads.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+
+interface Node {
+  readonly id: string;
+  /** Names of the addresses that it can hold. */
+  readonly can: ReadonlySet<string>;
+}
+
+/** If no node that can hold an address has a session, all keep it: a move would gain nothing. */
+export function limitToAnnouncers<T extends Node>(state: ReadonlyState, nodes: readonly T[]): T[] {
+  const hasSession = ({ id }: Node): boolean => state.steerers.get(id)?.bgp?.some((one) => one.established) === true;
+  const connected = nodes.filter(hasSession);
+  const announced = (steeringOf(state).bgp?.announce ?? []).filter((name) =>
+    connected.some(({ can }) => can.has(name)),
+  );
+  if (announced.length === 0) return [...nodes];
+  return nodes.map((node) => (hasSession(node) ? node : { ...node, can: node.can.difference(new Set(announced)) }));
+}

@@ -1,0 +1,35 @@
+/**
+ * Finds the pools that one node cannot reach although others can. The verdicts hide this: they follow the majority, so that node keeps
+ * sending requests that fail. It is narrower than isolation (voting.ts), which needs most backends of all pools and takes a node out
+ * of service; this only decides which node should hold virtual addresses.
+ */
+import { clusterLevel } from '../../../state/feature-level.ts';
+import { ISOLATION_DELAY_MAX_MS, ISOLATION_DELAY_MIN_MS, ISOLATION_SLACK_MS } from '../../../state/limits.ts';
+import type { PoolRow } from '../../../state/rows.ts';
+import { backendIds, backendKey, type ReadonlyState } from '../../../state/state.ts';
+
+const LOST_POOLS_LEVEL = 5;
+
+export function lostPoolCount(state: ReadonlyState, node: string): number {
+  if (clusterLevel(state) < LOST_POOLS_LEVEL) return 0;
+  return [...state.pools.entries()].filter(([, pool]) => hasLost(state, node, pool)).length;
+}
+
+/** True if the node's checks fail for every backend that gets requests. Stops at the first one that it reaches. */
+function hasLost(state: ReadonlyState, node: string, pool: PoolRow): boolean {
+  const { protocol, intervalMs, timeoutMs } = pool.health;
+  if (protocol === 'none') return false;
+  // If the backends themselves have failed, the other nodes notice within this time.
+  const lagMs = intervalMs + timeoutMs + ISOLATION_SLACK_MS;
+  const delayMs = Math.min(Math.max(lagMs, ISOLATION_DELAY_MIN_MS), ISOLATION_DELAY_MAX_MS);
+  let isDisputed = false;
+  for (const id of backendIds(state, pool)) {
+    const key = backendKey(pool.name, id);
+    if (state.verdicts.get(key)?.verdict !== 'up' || state.backends.get(key)?.config.state !== 'enabled') continue;
+    const observations = state.observations.get(key) ?? [];
+    const own = observations.find((observation) => observation.node === node);
+    if (own === undefined || own.ok || state.meta.logTimeMs - own.sinceMs < delayMs) return false;
+    isDisputed ||= observations.some(({ ok }) => ok);
+  }
+  return isDisputed;
+}

@@ -1,0 +1,115 @@
+/** Who holds which virtual address, who could, and why, as people ask for it. */
+import type { BgpSession } from '@flotilla/shared';
+import type { FormerHolder, ReadonlyState, SteererRow } from '../../state-machine/index.ts';
+import { NO_OVERLAY } from './dns/endpoints.ts';
+import { type DnsNameView, dnsNames } from './dns/name-status.ts';
+import { addressLease, foreignPlace, planAddresses, steeringOf } from '../../state-machine/index.ts';
+
+export interface AddressView {
+  readonly name: string;
+  readonly address: string;
+  readonly mode: 'single' | 'anycast';
+  /** Nodes that have it now: one at most in mode single. */
+  readonly holders: readonly string[];
+  /** Log time since which the present holder has it; null: nobody, or mode anycast. */
+  readonly since: number | null;
+  /** Fencing token of the holder's lease. */
+  readonly token: number | null;
+  /** The node that is to have it, where that is another one. */
+  readonly movingTo: string | null;
+  /** The node that still serves connections made through it. */
+  readonly former: string | null;
+  /** Why nobody holds it, or why it is where it is. */
+  readonly reason: string;
+}
+
+export interface SteererView {
+  readonly id: string;
+  /** Names of the addresses that it can hold. */
+  readonly can: readonly string[];
+  /** What it lacks. */
+  readonly reasons: readonly string[];
+  readonly bgp: readonly BgpSession[];
+}
+
+export interface SteeringStatus {
+  readonly leaseMs: number;
+  readonly addresses: readonly AddressView[];
+  readonly dns: readonly DnsNameView[];
+  readonly nodes: readonly SteererView[];
+}
+
+export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): SteeringStatus {
+  const { addresses, leaseMs } = steeringOf(state);
+  const plan = planAddresses(state);
+  return {
+    leaseMs,
+    addresses: addresses.map(({ name, address, mode, prefer }) => {
+      if (mode === 'anycast') return anycastView(state, { name, address });
+      const lease = state.leases.get(addressLease(address));
+      const next = plan.get(name) ?? null;
+      const holder = lease?.holder ?? null;
+      return {
+        name,
+        address,
+        mode,
+        holders: holder === null ? [] : [holder],
+        since: lease?.grantedMs ?? null,
+        token: lease?.token ?? null,
+        movingTo: next === holder ? null : next,
+        former: lease?.former?.node === holder ? null : formerOf(state, lease?.former),
+        reason: reasonOf(state, { name, holder, next, prefer }),
+      };
+    }),
+    dns: dnsNames(state, overlay),
+    nodes: [...state.steerers.entries()]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([id, row]) => steererView(state, id, row)),
+  };
+}
+
+/** What a silent node last said of its sessions is not true any more. */
+function steererView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteererRow): SteererView {
+  const { alive = false, aliveSinceMs: since = 0 } = state.members.get(id) ?? {};
+  const silent = { established: false, since, reason: 'the node does not respond' };
+  return { id, can, reasons, bgp: alive ? bgp : bgp.map((one) => ({ ...one, ...silent })) };
+}
+
+function formerOf(state: ReadonlyState, former: FormerHolder | undefined): string | null {
+  return former !== undefined && state.members.get(former.node)?.alive === true ? former.node : null;
+}
+
+function anycastView(state: ReadonlyState, one: Pick<AddressView, 'name' | 'address'>): AddressView {
+  const holders = state.steerers.sortedKeys().filter((id) => {
+    const member = state.members.get(id);
+    const can = state.steerers.get(id)?.can.includes(one.name) === true;
+    return can && member?.ready === true && member.alive && !state.drains.has(id);
+  });
+  const reason = holders.length > 0 ? 'on all ready nodes' : noneReason(state, one.name);
+  return { ...one, mode: 'anycast', holders, since: null, token: null, movingTo: null, former: null, reason };
+}
+
+function reasonOf(
+  state: ReadonlyState,
+  {
+    name,
+    holder,
+    next,
+    prefer,
+  }: { name: string; holder: string | null; next: string | null; prefer: readonly string[] },
+): string {
+  if (next === null) return noneReason(state, name);
+  if (next !== holder) return `${next} takes it`;
+  const place = prefer.indexOf(next);
+  if (prefer.length === 0) return 'distributed evenly';
+  if (place === 0) return 'preferred node';
+  return place === -1 ? 'no preferred node is available' : `preferred node ${place + 1} of ${prefer.length}`;
+}
+
+function noneReason(state: ReadonlyState, name: string): string {
+  const place = foreignPlace(state, name);
+  if (place !== null) return `another program has it on the machine of ${place}`;
+  if (state.steerers.size === 0) return 'no node has reported yet that it can hold addresses';
+  const able = state.steerers.sortedKeys().filter((id) => state.steerers.get(id)?.can.includes(name) === true);
+  return able.length === 0 ? 'no node can hold it: see nodes' : `none of the nodes that can hold it is available`;
+}

@@ -1,0 +1,187 @@
+/** One run of a node in a `LeaseWorld`: does with the real holder, voter and state machine what the threads of a node do. */
+import { renewalsMax, renewEveryMs } from '../../../limits.ts';
+import { ClusterStateMachine } from '../../../state-machine/index.ts';
+import { TEST_PINS_MAX_COUNT, type TestCommand } from '../../../state-machine/testing/log.ts';
+import { Holder } from '../keep-alive/holder.ts';
+import type { KeepAlive } from '../keep-alive/protocol.ts';
+import { leaseView } from '../keep-alive/view.ts';
+import { Voter } from '../keep-alive/voter.ts';
+import { ownLeases, renewedUntil, steeredAddresses } from '../agent-view.ts';
+import { ADDRESS, LEASE, type LeaseWorld } from './lease-world.ts';
+
+export class LeaseNode {
+  readonly replica: string;
+  readonly nodeId: string;
+  readonly session: string;
+  isRunning = true;
+  /** The lease that it last relied on, and until which real time. */
+  token = 0;
+  reliesUntilMs = 0;
+  /** Real times until which it does nothing, applies no entries, and gets no proposals through. */
+  pausedUntilMs = 0;
+  behindUntilMs = 0;
+  mutedUntilMs = 0;
+  readonly #world: LeaseWorld<LeaseNode>;
+  readonly #machine: ClusterStateMachine;
+  readonly #holder: Holder;
+  readonly #voter: Voter;
+  readonly #clockRate: number;
+  readonly #clockOffsetMs: number;
+  /** The last index that was committed before it started. */
+  readonly #startIndex: number;
+  readonly #returned = new Set<number>();
+  readonly #loggedMs = new Map<number, number>();
+  readonly #awaited: (() => void)[] = [];
+  #renewingUntilMs: number[] = [];
+  #isApplying = false;
+
+  constructor(world: LeaseWorld<LeaseNode>, replica: string) {
+    this.#world = world;
+    this.replica = replica;
+    this.nodeId = replica.split('#')[0] ?? '';
+    this.session = `run-${world.runs.length}`;
+    this.#clockRate = world.dice.pick([0.9995, 1, 1.0005]);
+    this.#clockOffsetMs = world.dice.integer(0, 1_000_000);
+    this.#startIndex = world.log.state.meta.index;
+    // The disk of a restarted node may lack entries that it had applied. Mostly it does not, which saves a replay.
+    const previous = world.runs.findLast((run) => run.replica === replica);
+    const isReused = previous !== undefined && world.dice.integer(0, 3) > 0;
+    this.#machine = isReused ? previous.#machine : new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
+    if (!isReused) this.#machine.apply(world.log.entries.slice(0, -world.dice.integer(1, 10)));
+    const propose = (command: TestCommand): void => this.#propose(command);
+    this.#voter = new Voter(replica, this.#clockMs, { propose });
+    this.#holder = new Holder(replica, {
+      propose,
+      send: (voters, message) => this.#send(voters, message),
+      renewed: (tokens, untilMs) => this.#rely(tokens, untilMs),
+    });
+  }
+
+  start(): this {
+    const { runs, dice } = this.#world;
+    runs.push(this);
+    this.logGrew();
+    this.#world.after(dice.integer(0, 100), () => this.#beat());
+    return this;
+  }
+
+  get #clockMs(): number {
+    return this.#clockOffsetMs + this.#world.nowMs * this.#clockRate;
+  }
+
+  whenAwake(run: () => void): void {
+    if (!this.isRunning) return;
+    const waitMs = this.pausedUntilMs - this.#world.nowMs;
+    if (waitMs > 0) this.#world.after(waitMs + this.#world.dice.integer(0, 3), () => this.whenAwake(run));
+    else run();
+  }
+
+  logGrew(): void {
+    if (this.#isApplying) return;
+    this.#isApplying = true;
+    const world = this.#world;
+    world.after(world.delayMs(300), () =>
+      this.whenAwake(() => {
+        this.#isApplying = false;
+        if (world.nowMs < this.behindUntilMs) return;
+        this.#machine.apply(world.log.entries.slice(this.#machine.state.meta.index));
+        for (const onApplied of this.#awaited.splice(0)) onApplied();
+        // A lease that was just granted is renewed at once.
+        if (this.#kept().some(({ token }) => !this.#loggedMs.has(token))) this.#renew();
+      }),
+    );
+  }
+
+  #beat(): void {
+    this.whenAwake(() => {
+      this.#report();
+      this.#yield();
+      this.#renew();
+      this.#world.after(renewEveryMs, () => this.#beat());
+    });
+  }
+
+  #report(): void {
+    const { nodeId: id, session } = this;
+    const { members, steerers } = this.#machine.state;
+    if (members.get(id)?.replica === this.replica && steerers.get(id)?.session !== session)
+      this.#propose({ type: 'steerer.report', id, session, can: [ADDRESS.name], reasons: [], secretHash: 'aa' });
+  }
+
+  #yield(): void {
+    const { nodeId, session } = this;
+    const steered = { nodeId, session, returned: this.#returned, ready: true, leaving: false, takesOrphans: false };
+    const [address] = steeredAddresses(this.#machine.state, steered);
+    if (address?.task !== 'yield' || address.token === 0) return;
+    this.reliesUntilMs = 0;
+    this.#returned.add(address.token);
+    this.#propose({ type: 'lease.release', name: LEASE, token: address.token, link: '' });
+  }
+
+  #kept() {
+    return ownLeases(this.#machine.state, this).filter(({ token }) => !this.#returned.has(token));
+  }
+
+  #renew(): void {
+    const { state } = this.#machine;
+    const { hasStore, nowMs } = this.#world;
+    const leases = this.#kept();
+    for (const { token } of leases) if (!this.#loggedMs.has(token)) this.#loggedMs.set(token, -Infinity);
+    const view = leaseView(state, {
+      nodeId: this.nodeId,
+      raftVoters: hasStore ? null : [...state.members.entries()].map(([, { replica }]) => replica),
+      isCaughtUp: state.meta.index >= this.#startIndex,
+      own: leases.map(({ token }) => ({ token, loggedMs: this.#loggedMs.get(token) ?? -Infinity })),
+    });
+    const atMs = this.#clockMs;
+    this.#voter.update(view, atMs);
+    this.#holder.update(view);
+    this.#holder.renew(atMs);
+    this.#vote();
+    this.#renewingUntilMs = this.#renewingUntilMs.filter((untilMs) => untilMs > nowMs);
+    const [lease] = leases;
+    if (lease === undefined || this.#renewingUntilMs.length >= renewalsMax) return;
+    const { name, token, ttlMs } = lease;
+    this.#renewingUntilMs.push(nowMs + ttlMs);
+    this.#propose({ type: 'lease.renew', items: [{ name, token }] }, () => {
+      this.#renewingUntilMs.shift();
+      const renewed = renewedUntil(this.#machine.state, this, { asked: [token], atMs });
+      if (renewed === null) return;
+      this.#loggedMs.set(token, Math.max(atMs, this.#loggedMs.get(token) ?? -Infinity));
+      this.#rely(renewed.tokens, renewed.untilMs);
+    });
+  }
+
+  #vote(): void {
+    const waitMs = this.#voter.vote(this.#clockMs) - this.#clockMs;
+    if (waitMs < renewEveryMs) this.#world.after(Math.ceil(waitMs) + 1, () => this.whenAwake(() => this.#vote()));
+  }
+
+  #propose(command: TestCommand, onApplied?: () => void): void {
+    const world = this.#world;
+    const onCommit = (): void => void (onApplied && this.#awaited.push(onApplied));
+    const waitMs = this.mutedUntilMs - world.nowMs;
+    if (waitMs <= 0) world.propose(command, onCommit);
+    else if (world.isRough && world.dice.integer(0, 3) === 0)
+      world.after(waitMs, () => world.propose(command, onCommit));
+  }
+
+  #send(voters: readonly string[], message: KeepAlive): void {
+    const world = this.#world;
+    for (const to of voters) {
+      if (to === this.replica) this.#holder.acknowledged(this.#voter.acknowledge(message, this.#clockMs));
+      else
+        world.transmit(this.replica, to, (node) => {
+          const ack = node.#voter.acknowledge(message, node.#clockMs);
+          world.transmit(to, this.replica, (holder) => holder.#holder.acknowledged(ack));
+        });
+    }
+  }
+
+  #rely([token = 0]: readonly number[], untilMs: number): void {
+    const realMs = (untilMs - this.#clockOffsetMs) / this.#clockRate;
+    if (this.#returned.has(token) || realMs <= this.reliesUntilMs) return;
+    this.token = token;
+    this.reliesUntilMs = realMs;
+  }
+}

@@ -1,0 +1,254 @@
+/** One random schedule of faults in a `LeaseWorld`, followed by the checks of liveness. */
+import { addressLifetimeSeconds } from '@flotilla/shared';
+import { renewEveryMs, storeAbsentMaxMs } from '../../../limits.ts';
+import { clusterLevel, leaseEndMs, withSlackMs } from '../../../state-machine/index.ts';
+import { LeaseNode } from './lease-node.ts';
+import { ADDRESS, Dice, LEASE, LeaseWorld } from './lease-world.ts';
+
+const FAULTS_MS = 30_000;
+const LEASE_MS = 1_500;
+const LONG_LEASE_MS = 6_000;
+
+class Schedule {
+  readonly world: LeaseWorld<LeaseNode>;
+  readonly #dice: Dice;
+  #replicaCount = 0;
+  /** A removed node that has not noticed. */
+  #removed: LeaseNode | null = null;
+  #nextRemovalMs = 0;
+
+  constructor(seed: number, hasStore: boolean) {
+    const dice = (this.#dice = new Dice(seed));
+    const level = dice.pick([4, 5]);
+    this.world = new LeaseWorld(dice, { level, hasStore });
+    for (let count = dice.pick(hasStore ? [1, 2, 2, 3] : [2, 3, 3, 3, 5]); count > 0; count--) this.#join(null, level);
+    this.world.commit({ type: 'features.raise', level });
+    this.#configure(LEASE_MS);
+    this.#lead(0);
+  }
+
+  /** Injects faults for a while. Each schedule uses a random subset of them, which makes rare combinations more likely. */
+  disturb(): void {
+    const { world } = this;
+    const dice = this.#dice;
+    const faults = this.#faults().filter(() => dice.integer(0, 2) > 0);
+    const upgradeMs = dice.integer(0, FAULTS_MS / 4);
+    while (world.nowMs < FAULTS_MS) {
+      world.run(dice.pick([10, 100, 400, 1_500]));
+      if (world.nowMs >= upgradeMs) this.#upgrade();
+      const node = dice.pick([world.holder, undefined]) ?? dice.pick<LeaseNode | undefined>(world.running);
+      const untilMs = world.nowMs + dice.integer(0, dice.pick([2_000, 4_000, 12_000]));
+      if (node?.isRunning === true && faults.length > 0) dice.pick(faults)(node, untilMs);
+    }
+  }
+
+  /** Ends all faults, and waits until their effects are over. */
+  heal(): void {
+    const { world } = this;
+    this.#upgrade();
+    world.isRough = false;
+    world.stalledUntilMs = 0;
+    world.cutUntilMs.clear();
+    for (const node of world.running) {
+      if (world.isMember(node)) node.behindUntilMs = node.mutedUntilMs = 0;
+      else node.isRunning = false;
+    }
+    const pausesMs = world.running.map(({ pausedUntilMs }) => pausedUntilMs - world.nowMs);
+    world.run(Math.max(4_000, ...pausesMs));
+    this.#configure(LEASE_MS);
+    for (const [id] of world.log.state.members.entries())
+      world.commit({ type: 'member.status', id, ready: true, reasons: [] });
+    world.run(2 * LONG_LEASE_MS);
+    if (world.holder === undefined && world.hasStore) world.run(storeAbsentMaxMs);
+  }
+
+  #faults(): ((node: LeaseNode, untilMs: number) => void)[] {
+    const { world } = this;
+    const dice = this.#dice;
+    const cut = (from: LeaseNode, to: LeaseNode, untilMs: number) =>
+      world.cutUntilMs.set(`${from.replica} ${to.replica}`, untilMs);
+    const cutFromLog = (node: LeaseNode, untilMs: number) => (node.mutedUntilMs = node.behindUntilMs = untilMs);
+    return [
+      (node) => this.#restart(node, dice.pick([0, 0, 100, 3_000])),
+      () => {
+        for (const node of world.running) if (node !== world.holder) this.#restart(node, 0);
+      },
+      (node, untilMs) => (node.pausedUntilMs = untilMs),
+      (node, untilMs) => (node.behindUntilMs = untilMs),
+      (node, untilMs) => (node.mutedUntilMs = untilMs),
+      cutFromLog,
+      (node, untilMs) => cutFromLog(world.holder ?? node, untilMs),
+      (node, untilMs) => cut(node, dice.pick(world.running), untilMs),
+      (node, untilMs) => {
+        for (const other of world.running)
+          cut(node, other, Math.min(untilMs, world.nowMs + dice.integer(1_200, 2_200)));
+      },
+      (_, untilMs) => (world.stalledUntilMs = Math.min(untilMs, world.nowMs + 3_000)),
+      () => (world.isRough = !world.isRough),
+      () => (world.pace = dice.pick([0.9995, 1, 1.0005])),
+      // After a restart of all nodes, log time starts from a wall clock that may be hours ahead.
+      () => world.log.pass(dice.pick([2_100, 10_000, 3_600_000])),
+      () => this.#configure(dice.pick([LEASE_MS, LEASE_MS, LONG_LEASE_MS]), dice.integer(0, 5) > 0),
+      ({ nodeId: id }) => world.propose({ type: 'member.status', id, ready: dice.integer(0, 2) > 0, reasons: [] }),
+      () => void (world.log.state.members.size < 5 && this.#join(null, 5)),
+      (node) => this.#remove(node),
+      (node, untilMs) => this.#splitOff(node, untilMs),
+      () => world.holder && this.#stagger(world.holder),
+      () => world.holder && this.#shorten(world.holder),
+      () => world.hasStore && dice.integer(0, 3) === 0 && this.#loseStore(),
+    ];
+  }
+
+  /** The leader: ticks each second, and as soon as a lease is over. */
+  #lead(count: number): void {
+    const { world } = this;
+    const row = world.log.state.leases.get(LEASE);
+    const isDue = row !== undefined && leaseEndMs(world.log.state, row) <= world.logNowMs;
+    if ((isDue || count % 50 === 0) && world.nowMs >= world.stalledUntilMs) world.commit({ type: 'tick' });
+    world.after(20, () => this.#lead(count + 1));
+  }
+
+  #configure(leaseMs: number, hasAddress = true): void {
+    const steering = { leaseMs, addresses: hasAddress ? [ADDRESS] : [] };
+    this.world.commit({ type: 'config.replace', document: { steering } });
+  }
+
+  #announce(replica: string, featureLevel: number): void {
+    const [id = ''] = replica.split('#');
+    this.world.commit({ type: 'member.announce', id, replica, raft: 'a:1', api: 'a:2', version: '1', featureLevel });
+    this.world.commit({ type: 'member.status', id, ready: true, reasons: [] });
+  }
+
+  #join(id: string | null, level: number): void {
+    const count = ++this.#replicaCount;
+    const replica = `${id ?? `n${count}`}#${count}`;
+    this.#announce(replica, level);
+    new LeaseNode(this.world, replica).start();
+  }
+
+  #upgrade(): void {
+    const { state } = this.world.log;
+    if (clusterLevel(state) >= 5) return;
+    for (const [, { replica }] of [...state.members.entries()]) this.#announce(replica, 5);
+    this.world.commit({ type: 'features.raise', level: 5 });
+  }
+
+  #restart(node: LeaseNode, afterMs: number): void {
+    node.isRunning = false;
+    if (!this.world.isMember(node)) return;
+    this.world.after(afterMs, () => {
+      const next = new LeaseNode(this.world, node.replica).start();
+      next.behindUntilMs = this.#dice.pick([0, node.behindUntilMs]);
+    });
+  }
+
+  /** The node keeps running. With the built-in log, the operator stops it before removing the next one. */
+  #remove(node: LeaseNode): void {
+    const { world } = this;
+    if (!this.world.isMember(node)) return;
+    if (world.hasStore) {
+      // A new machine takes the name of one that seems to be dead.
+      node.mutedUntilMs = node.behindUntilMs = Infinity;
+      world.after(storeAbsentMaxMs / 2, () => (node.isRunning = false));
+      return this.#join(node.nodeId, 5);
+    }
+    if (this.#removed !== null) {
+      this.#removed.isRunning = false;
+      this.#removed = null;
+      this.#nextRemovalMs = world.nowMs + LONG_LEASE_MS;
+    } else if (world.log.state.members.size > 2 && world.nowMs >= this.#nextRemovalMs) {
+      this.#removed = node;
+      world.commit({ type: 'member.remove', id: node.nodeId });
+    }
+  }
+
+  /** Half of the voters vote, and are reachable again when the others stop hearing the holder. */
+  #stagger(holder: LeaseNode): void {
+    const { world } = this;
+    const others = world.running.filter((node) => node !== holder);
+    const early = others.splice(0, Math.ceil(others.length / 2));
+    const cut = (nodes: readonly LeaseNode[], forMs: number): void => {
+      holder.mutedUntilMs = Math.max(holder.mutedUntilMs, world.nowMs + forMs);
+      for (const { replica } of nodes) world.cutUntilMs.set(`${holder.replica} ${replica}`, world.nowMs + forMs);
+    };
+    cut(early, 1_900);
+    world.run(1_850);
+    const between = this.#dice.pick(['nothing', 'restart', 'renewal']);
+    if (between === 'restart') for (const node of early) if (node.isRunning) this.#restart(node, 0);
+    if (between === 'renewal') world.run(600);
+    cut(others, 2_500);
+    world.run(2_000);
+  }
+
+  /** A long lease lives on keep-alives alone. Then short terms are committed, on time or as a late duplicate. */
+  #shorten(holder: LeaseNode): void {
+    const { world } = this;
+    this.#configure(LONG_LEASE_MS);
+    world.run(600);
+    holder.mutedUntilMs = Math.max(holder.mutedUntilMs, world.nowMs + 1_000);
+    const late = world.proposedTerms.findLast(({ terms }) => terms.ttlMs === LEASE_MS);
+    if (late !== undefined && this.#dice.integer(0, 1) === 0) {
+      holder.mutedUntilMs = holder.behindUntilMs = Math.max(holder.behindUntilMs, world.nowMs + 8_000);
+      world.commit(late);
+    } else {
+      this.#configure(LEASE_MS);
+    }
+    world.run(1_000 + this.#dice.integer(0, 300));
+    holder.pausedUntilMs = world.nowMs + LONG_LEASE_MS;
+    world.run(LONG_LEASE_MS);
+  }
+
+  /** All nodes lose the database, which a new machine reaches. */
+  #loseStore(): void {
+    const { world } = this;
+    for (const node of world.running) node.mutedUntilMs = node.behindUntilMs = world.nowMs + storeAbsentMaxMs + 3_000;
+    this.#join(null, 5);
+    world.run(storeAbsentMaxMs + 3_000);
+  }
+
+  /** The cluster grows, and the node stops following the log at about the time that it proposes new terms. */
+  #splitOff(node: LeaseNode, untilMs: number): void {
+    const { world } = this;
+    const others = world.running.filter((other) => other !== node);
+    while (world.log.state.members.size < 5) this.#join(null, 5);
+    world.after(this.#dice.integer(0, 300), () => {
+      node.behindUntilMs = Math.max(node.behindUntilMs, untilMs);
+      world.after(renewEveryMs, () => (node.mutedUntilMs = Math.max(node.mutedUntilMs, untilMs)));
+      const reachable = this.#dice.pick(others);
+      for (const other of world.running)
+        if (other !== reachable) world.cutUntilMs.set(`${node.replica} ${other.replica}`, untilMs);
+    });
+  }
+}
+
+/** Throws if a check fails. Returns the number of runs that held the address during the faults. */
+export function playSchedule(seed: number, hasStore: boolean): number {
+  const schedule = new Schedule(seed, hasStore);
+  const { world } = schedule;
+  schedule.disturb();
+  const holderCount = world.runs.filter(({ token }) => token !== 0).length;
+  schedule.heal();
+  const { holder } = world;
+  if (holder === undefined) throw new Error('no node holds the address after the faults');
+  if (world.log.state.members.size === 1) return holderCount;
+
+  world.stalledUntilMs = world.nowMs + 5_000;
+  // As in the kernel, the address gets the whole seconds that are left of the lease.
+  let addressEndMs = world.nowMs + 1_000;
+  const isLapsing = (): boolean => {
+    const lifetimeMs = addressLifetimeSeconds(holder.reliesUntilMs, world.nowMs) * 1_000;
+    if (world.nowMs > addressEndMs) return true;
+    if (lifetimeMs > 0) addressEndMs = world.nowMs + lifetimeMs;
+    return false;
+  };
+  if (world.run(7_000, isLapsing)) throw new Error('the lease lapses while the log stalls');
+
+  // With a database, the last node takes over from all the others.
+  const survivor = world.running.findLast((node) => node !== holder && world.isMember(node));
+  for (const node of world.running) if (node === holder || (hasStore && node !== survivor)) node.isRunning = false;
+  const dead = [...world.log.state.members.keys()].filter((id) => !world.running.some(({ nodeId }) => nodeId === id));
+  world.commit({ type: 'member.liveness', items: dead.map((id) => ({ id, alive: false })) });
+  const isReplaced = (): boolean => world.holder?.isRunning === true;
+  if (!world.run(withSlackMs(LEASE_MS) + 50, isReplaced)) throw new Error('no node takes over in time');
+  return holderCount;
+}

@@ -1,0 +1,71 @@
+/** What a node waits for before its connections are touched: in a drain, and when it stops. */
+import { beforeEach, expect, it } from 'vitest';
+import { featureLevel } from '../../limits.ts';
+import { readConfig } from '../../state-machine/index.ts';
+import { WORLD } from '../../state-machine/testing/arbitrary.ts';
+import { TestLog } from '../../state-machine/testing/log.ts';
+import { drainView } from '../../views/status.ts';
+import { resolversLeftMs } from './withdrawal.ts';
+
+const dns = { zones: [{ name: 'lb.example.com', ttlSeconds: 10, records: [{ name: 'www', nodes: true }] }] };
+const addresses = [{ name: 'web', address: '10.99.0.1/32', mode: 'anycast' }];
+const bgp = { asn: 65_010, neighbors: [{ address: '10.0.0.1', asn: 65_000 }], gracefulShutdownMs: 4_000 };
+
+let log: TestLog;
+beforeEach(() => {
+  log = new TestLog();
+  for (const command of WORLD) log.run(command);
+  for (const [at, id] of ['n1', 'n2', 'n3'].entries()) {
+    const facts = { replica: `${id}#1`, raft: 'r', api: 'a', version: '1', featureLevel };
+    log.run({ type: 'member.announce', id, ...facts, publicAddresses: [`10.0.0.1${at}`] });
+  }
+});
+
+function steer(steering: object): void {
+  const document = { ...readConfig(log.state), steering };
+  expect(log.run({ type: 'config.replace', document })).toMatchObject({ ok: true });
+}
+
+function pass(ms: number): void {
+  log.pass(ms);
+  log.run({ type: 'tick' });
+}
+
+function awaited(): unknown {
+  const row = log.state.drains.get('n1');
+  return row && drainView(row, log.state).waitsFor;
+}
+
+it('a drain names each layer while it waits for it', () => {
+  steer({ addresses, bgp, dns });
+  log.run({ type: 'drain.set', id: 'n1', force: true, propagationMs: 20_000 });
+  expect(awaited()).toBe('routers');
+  pass(6_000);
+  expect(awaited()).toBe('resolvers');
+  pass(10_000);
+  expect(awaited()).toBe('balancers');
+  log.run({ type: 'drain.phase', id: 'n1', phase: 'draining' });
+  expect(awaited()).toBe('connections');
+  log.run({ type: 'drain.phase', id: 'n1', phase: 'drained' });
+  expect(awaited()).toBeNull();
+});
+
+it('a drain that lasts as long as resolvers need waits for nobody after them', () => {
+  steer({ dns });
+  log.run({ type: 'drain.set', id: 'n1', force: true });
+  pass(16_000);
+  expect(awaited()).toBe('resolvers');
+});
+
+it('a stop waits for resolvers only as long as they can know the node', () => {
+  expect(resolversLeftMs(log.state, 'n1')).toBe(0);
+  steer({ dns });
+  expect(resolversLeftMs(log.state, 'n1')).toBe(15_000);
+  log.run({ type: 'member.status', id: 'n2', ready: false, reasons: ['not caught up'] });
+  expect(resolversLeftMs(log.state, 'n2')).toBe(0);
+  log.run({ type: 'drain.set', id: 'n1', force: true });
+  pass(4_000);
+  expect(resolversLeftMs(log.state, 'n1')).toBe(11_000);
+  log.run({ type: 'drain.phase', id: 'n1', phase: 'draining' });
+  expect(resolversLeftMs(log.state, 'n1')).toBe(0);
+});

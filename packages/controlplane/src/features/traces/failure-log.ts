@@ -1,0 +1,36 @@
+/** The latest requests of this node that ended with a status of 500 or more. They are in memory only, and bounded. */
+import { failuresKeptCount, failureTextMaxChars } from '../../limits.ts';
+import type { FailureAnswers, FailureFilter, FailureLine } from './types.ts';
+import { shortened } from './trace-store.ts';
+
+export class OwnFailures implements FailureAnswers {
+  readonly #nodeId: string;
+  /** A ring. */
+  readonly #lines: FailureLine[] = [];
+  #count = 0;
+
+  constructor(nodeId: string) {
+    this.#nodeId = nodeId;
+  }
+
+  add(line: object): void {
+    const access = shortened(line, failureTextMaxChars);
+    this.#lines[this.#count++ % failuresKeptCount] = { node: this.#nodeId, time: new Date().toISOString(), access };
+  }
+
+  find(filter: FailureFilter, limit: number): FailureLine[] {
+    const found: FailureLine[] = [];
+    for (let back = 1; back <= this.#lines.length && found.length < limit; back++) {
+      const line = this.#lines[(this.#count - back) % failuresKeptCount] as FailureLine;
+      if (matches(line.access as Readonly<Record<string, unknown>>, filter)) found.push(line);
+    }
+    return found;
+  }
+}
+
+function matches(access: Readonly<Record<string, unknown>>, { requestId, path, ...exact }: FailureFilter): boolean {
+  const ids = [access['requestId'], access['clientRequestId'], access['traceId']];
+  if (requestId !== undefined && !ids.includes(requestId)) return false;
+  if (path !== undefined && !String(access['target']).startsWith(path)) return false;
+  return Object.entries(exact).every(([field, value]) => access[field] === value);
+}

@@ -1,0 +1,48 @@
+/** Recent failed requests of all nodes. Nothing of it is replicated, so the node that is asked asks the others. */
+import { closed } from '@flotilla/shared/schema';
+import type { FastifyInstance } from 'fastify';
+import Type from 'typebox';
+import { failuresShownCount, failuresShownMaxCount } from '../../limits.ts';
+import type { FailureFilter, FailureLine } from './types.ts';
+import type { ApiContext } from '../../api/context.ts';
+import { askOthers } from '../../api/fan-out.ts';
+
+const text = (description: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 256, description }));
+const FailuresQuery = closed({
+  requestId: text('`X-Request-Id` of the request or of its response, or the id of its trace.'),
+  client: text('IP address of the client.'),
+  host: text('Host header.'),
+  path: text('What the path begins with.'),
+  pool: text('Pool.'),
+  backend: text('Id of the backend.'),
+  status: Type.Optional(Type.Integer({ minimum: 500, maximum: 999 })),
+  limit: Type.Optional(
+    Type.Integer({ minimum: 1, maximum: failuresShownMaxCount, description: `Default: ${failuresShownCount}.` }),
+  ),
+  here: Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' })),
+});
+type Query = FailureFilter & { readonly limit?: number; readonly here?: boolean };
+
+export function failureRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/failures',
+    {
+      config: { role: 'operator' },
+      schema: {
+        tags: ['observation'],
+        summary: 'Search recent requests with a status of 500 or more on all nodes, newest first',
+        querystring: FailuresQuery,
+      },
+    },
+    async (request) => {
+      const { limit = failuresShownCount, here = false, ...filter } = request.query as Query;
+      const entries = Object.entries({ ...filter, limit, here: true });
+      const query = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
+      const call = { method: 'GET', path: `/v1/failures?${query}` } as const;
+      const others = here ? [] : await askOthers<{ items: FailureLine[] }>(context, request, call);
+      const all = [...context.failures.find(filter, limit), ...others.flatMap(({ answer }) => answer?.items ?? [])];
+      const items = all.sort((a, b) => b.time.localeCompare(a.time)).slice(0, limit);
+      return { items, nodes: others.map(({ id, error }) => ({ id, error })) };
+    },
+  );
+}

@@ -1,0 +1,138 @@
+/**
+ * Following the requests of one client, path or id on all nodes for some minutes. Nothing of it is replicated: it must work while the
+ * cluster has no quorum, so the node that is asked asks the others.
+ */
+import { randomBytes } from 'node:crypto';
+import { FlotillaError } from '@flotilla/shared';
+import { closed, isCidr } from '@flotilla/shared/schema';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import Type from 'typebox';
+import { traceDefaultSeconds, traceMaxSeconds } from '../../limits.ts';
+import type { TraceLine, TraceTerms, TraceView } from './types.ts';
+import type { ApiContext } from '../../api/context.ts';
+import { NoQuery } from '../../api/exchange.ts';
+import { askOthers, type Told } from '../../api/fan-out.ts';
+
+const ID_BYTES = 4;
+const traceId = Type.String({ pattern: '^[0-9a-f]{8}$' });
+const IdParameters = closed({ id: traceId });
+const here = Type.Optional(Type.Boolean({ description: 'Only this node; for calls between nodes.' }));
+const HereQuery = closed({ here });
+const ReadQuery = closed({
+  here,
+  after: Type.Optional(
+    Type.String({
+      maxLength: 4_096,
+      pattern: '^[a-z0-9-]+:\\d{1,15}(,[a-z0-9-]+:\\d{1,15})*$',
+      description: 'Last `number` that is known of each node: `n1:12,n2:7`.',
+    }),
+  ),
+});
+const text = (maxLength: number, description: string) =>
+  Type.Optional(Type.Union([Type.String({ minLength: 1, maxLength, description }), Type.Null()]));
+const StartBody = closed({
+  id: Type.Optional(traceId),
+  client: text(64, 'Address or network of clients, such as 203.0.113.7 or 2001:db8::/64.'),
+  path: text(1_024, 'What the path begins with.'),
+  requestId: text(128, '`X-Request-Id` as the client or a trusted proxy sends it.'),
+  seconds: Type.Optional(
+    Type.Integer({ minimum: 1, maximum: traceMaxSeconds, description: `Default: ${traceDefaultSeconds}.` }),
+  ),
+});
+const tags = ['observation'];
+
+export function traceRoutes(app: FastifyInstance, context: ApiContext): void {
+  const role = 'operator';
+  app.post(
+    '/v1/traces',
+    {
+      config: { role },
+      schema: { tags, summary: 'Follow requests on all nodes', querystring: HereQuery, body: StartBody },
+    },
+    async (request) => {
+      const terms = termsOf(request.body as Partial<TraceTerms>);
+      const call = { method: 'POST', path: '/v1/traces?here=true', body: terms } as const;
+      const own = context.traces.start(terms);
+      return { ...own, nodes: nodesOf(await others(context, request, call)) };
+    },
+  );
+  app.get(
+    '/v1/traces',
+    { config: { role }, schema: { tags, summary: 'List the traces that this node knows', querystring: NoQuery } },
+    () => ({ items: context.traces.list() }),
+  );
+  app.get(
+    '/v1/traces/:id',
+    {
+      config: { role },
+      schema: {
+        tags,
+        summary: 'Show the requests of a trace, from all nodes',
+        params: IdParameters,
+        querystring: ReadQuery,
+      },
+    },
+    (request) => read(context, request),
+  );
+  app.post(
+    '/v1/traces/:id/end',
+    {
+      config: { role },
+      schema: { tags, summary: 'End a trace; its requests stay', params: IdParameters, querystring: HereQuery },
+    },
+    async (request) => {
+      const { id } = request.params as { id: string };
+      const told = await others(context, request, { method: 'POST', path: `/v1/traces/${id}/end?here=true` });
+      return { ...context.traces.end(id), nodes: nodesOf(told) };
+    },
+  );
+}
+
+function termsOf(given: Partial<TraceTerms>): TraceTerms {
+  const { client = null, path = null, requestId = null, seconds = traceDefaultSeconds } = given;
+  if (client === null && path === null && requestId === null)
+    throw new FlotillaError('BAD_REQUEST', 'name a client, a path or a request id to follow');
+  if (client !== null && !isCidr(client))
+    throw new FlotillaError('BAD_REQUEST', `client: "${client}" is not an IP address or network`);
+  return { id: given.id ?? randomBytes(ID_BYTES).toString('hex'), client, path, requestId, seconds };
+}
+
+type Reading = TraceView & { readonly items: readonly TraceLine[] };
+
+async function read(context: ApiContext, request: FastifyRequest): Promise<object> {
+  const { id } = request.params as { id: string };
+  const { after = '' } = request.query as { after?: string };
+  const known = after === '' ? '' : `&after=${encodeURIComponent(after)}`;
+  const number = Number(
+    after
+      .split(',')
+      .find((part) => part.startsWith(`${context.nodeId}:`))
+      ?.split(':')[1] ?? 0,
+  );
+  const told = await others<Reading>(context, request, { method: 'GET', path: `/v1/traces/${id}?here=true${known}` });
+  const found = told.flatMap(({ answer }) => answer ?? []);
+  // This one may have restarted since: whoever still has the trace speaks for it.
+  const isHere = context.traces.list().some((trace) => trace.id === id);
+  const all = isHere || found.length === 0 ? [context.traces.read(id, number), ...found] : found;
+  const [first] = all as [Reading];
+  const sum = (of: (one: Reading) => number): number => all.reduce((total, one) => total + of(one), 0);
+  return {
+    ...first,
+    active: all.some(({ active }) => active),
+    count: sum(({ count }) => count),
+    skipped: sum(({ skipped }) => skipped),
+    items: all.flatMap(({ items }) => items).sort((a, b) => (a.time < b.time ? -1 : Number(a.time > b.time))),
+    nodes: nodesOf(told),
+  };
+}
+
+/** None where the caller is one of them. */
+async function others<T = object>(
+  context: ApiContext,
+  request: FastifyRequest,
+  call: { readonly method: 'GET' | 'POST'; readonly path: string; readonly body?: object },
+): Promise<readonly Told<T>[]> {
+  return (request.query as { here?: boolean }).here === true ? [] : askOthers<T>(context, request, call);
+}
+
+const nodesOf = (told: readonly Told<unknown>[]) => told.map(({ id, error }) => ({ id, error }));

@@ -1,0 +1,102 @@
+/**
+ * Requests of this node that somebody follows for some minutes: what the proxy threads are to report, and what they reported. In
+ * memory only, and bounded: the newest lines of a few traces.
+ */
+import { FlotillaError, type ProxyToControl, type TraceSpec } from '@flotilla/shared';
+import { traceLinesMaxCount, tracesMaxCount, traceTextMaxChars } from '../../limits.ts';
+import type { Publisher } from '../../publish/publisher.ts';
+import type { TraceAnswers, TraceLine, TraceTerms, TraceView } from './types.ts';
+
+interface Trace {
+  readonly terms: TraceTerms;
+  untilMs: number;
+  lines: TraceLine[];
+  count: number;
+  skipped: number;
+}
+
+export class OwnTraces implements TraceAnswers {
+  readonly #nodeId: string;
+  readonly #publisher: Publisher;
+  /** The oldest first. */
+  readonly #traces = new Map<string, Trace>();
+
+  constructor(nodeId: string, publisher: Publisher) {
+    this.#nodeId = nodeId;
+    this.#publisher = publisher;
+    publisher.followTraces({ specs: () => this.#specs(), onTraced: (message) => this.#traced(message) });
+  }
+
+  start(terms: TraceTerms): TraceView {
+    this.#traces.delete(terms.id);
+    if (this.#traces.size >= tracesMaxCount) {
+      const over = [...this.#traces.values()].find((trace) => !isActive(trace));
+      if (over === undefined)
+        throw new FlotillaError('CONFLICT', `${this.#nodeId} already follows ${tracesMaxCount} traces`, {
+          hint: `End one of them: flotilla trace ${[...this.#traces.keys()][0]} --end`,
+        });
+      this.#traces.delete(over.terms.id);
+    }
+    const trace = { terms, untilMs: Date.now() + terms.seconds * 1000, lines: [], count: 0, skipped: 0 };
+    this.#traces.set(terms.id, trace);
+    this.#publisher.tracesChanged();
+    return view(trace);
+  }
+
+  end(id: string): TraceView {
+    const trace = this.#get(id);
+    trace.untilMs = Math.min(trace.untilMs, Date.now());
+    this.#publisher.tracesChanged();
+    return view(trace);
+  }
+
+  list(): readonly TraceView[] {
+    return [...this.#traces.values()].map(view);
+  }
+
+  read(id: string, after: number): ReturnType<TraceAnswers['read']> {
+    const trace = this.#get(id);
+    return { ...view(trace), items: trace.lines.filter(({ number }) => number > after) };
+  }
+
+  #get(id: string): Trace {
+    const trace = this.#traces.get(id);
+    if (trace !== undefined) return trace;
+    throw new FlotillaError('NOT_FOUND', `${this.#nodeId} has no trace ${id}`, {
+      hint: 'Traces are kept in memory: a node that restarts forgets them, and new ones take the place of old ones.',
+    });
+  }
+
+  #specs(): TraceSpec[] {
+    return [...this.#traces.values()].filter(isActive).map(({ terms, untilMs }) => {
+      const { id, client, path, requestId } = terms;
+      return { id, client, path, requestId, leftMs: untilMs - Date.now() };
+    });
+  }
+
+  #traced({ trace: id, line, skipped }: Extract<ProxyToControl, { readonly type: 'traced' }>): void {
+    const trace = this.#traces.get(id);
+    if (trace === undefined) return;
+    trace.count++;
+    trace.skipped += skipped;
+    const kept = { node: this.#nodeId, number: trace.count, time: new Date().toISOString(), access: shortened(line) };
+    trace.lines.push(kept);
+    if (trace.lines.length > traceLinesMaxCount) trace.lines.shift();
+  }
+}
+
+const isActive = ({ untilMs }: Trace): boolean => untilMs > Date.now();
+
+function view(trace: Trace): TraceView {
+  const { terms, untilMs, count, skipped } = trace;
+  const { id, client, path, requestId } = terms;
+  const until = new Date(untilMs).toISOString();
+  return { id, client, path, requestId, active: isActive(trace), until, count, skipped };
+}
+
+/** Clients choose how long a target is. */
+export function shortened(line: object, maxChars = traceTextMaxChars): object {
+  const cut = (value: unknown): unknown =>
+    typeof value === 'string' && value.length > maxChars ? `${value.slice(0, maxChars)}…` : value;
+  return Object.fromEntries(Object.entries(line).map(([name, value]) => [name, cut(value)]));
+}

@@ -1,0 +1,147 @@
+/**
+ * The traffic of the last quarter of an hour, for charts. Each node knows its own backends: the one that is asked asks the others
+ * and adds up. Nothing of it is replicated, so it also works without a quorum.
+ */
+import { FlotillaError } from '@flotilla/shared';
+import { closed } from '@flotilla/shared/schema';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import Type from 'typebox';
+import {
+  seriesAskMs,
+  seriesLagMs,
+  seriesShownCount,
+  seriesShownMax,
+  seriesStepMs,
+  seriesStepsCount,
+} from '../../limits.ts';
+import type { SeriesQuestion, SeriesScope } from './series-store.ts';
+import { nodeSeries, seriesView, type Source } from './series-view.ts';
+import type { ApiContext } from '../../api/context.ts';
+import { idParameter } from '../../api/exchange.ts';
+import { askOthers } from '../../api/fan-out.ts';
+
+const scope = {
+  pool: Type.Optional(idParameter),
+  backend: Type.Optional(Type.String({ ...idParameter, description: 'Only this backend of `pool`.' })),
+};
+const KEY = /^[^/]{1,63}\/[^/]{1,63}$/;
+const key = Type.String({ pattern: KEY.source, maxLength: 127 });
+const show = Type.Optional(
+  Type.Union([Type.Array(key, { maxItems: seriesShownMax }), key], {
+    description: 'Backends to list, as `pool/backend`; default: those with the most traffic.',
+  }),
+);
+const SeriesQuery = closed({
+  node: Type.Optional(Type.String({ ...idParameter, description: 'Only what this node carried.' })),
+  ...scope,
+  show,
+  since: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      description: 'Only samples after this time, in ms since 1970: `lastMs` of the previous response.',
+    }),
+  ),
+});
+const OwnQuery = closed({ ...scope, show, steps: Type.Integer({ minimum: 1, maximum: seriesStepsCount }) });
+const RankingQuery = closed(scope);
+
+interface SeriesParameters extends SeriesScope {
+  readonly node?: string;
+  readonly show?: string | readonly string[];
+  readonly since?: number;
+}
+
+const GET = { method: 'GET', timeoutMs: seriesAskMs } as const;
+const tags = ['observation'];
+const role = 'viewer';
+
+export function seriesRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/series',
+    {
+      config: { role },
+      schema: {
+        tags,
+        summary:
+          'Traffic of the last 15 minutes in steps of `stepMs`: of the cluster, of each node, of the backends with the most requests. `requests` and `errors` are per second; `null`: not known',
+        querystring: SeriesQuery,
+      },
+    },
+    (request) => seriesOf(context, request),
+  );
+  app.get(
+    '/v1/series/own',
+    {
+      config: { role },
+      schema: { tags, summary: 'Samples of this node, for calls between nodes', querystring: OwnQuery },
+    },
+    (request) => {
+      const { show: shown = [], ...query } = request.query as SeriesParameters & { readonly steps: number };
+      return context.series.read({ ...query, shown: [shown].flat() });
+    },
+  );
+  app.get(
+    '/v1/series/ranking',
+    {
+      config: { role },
+      schema: { tags, summary: 'Backends of this node by traffic, for calls between nodes', querystring: RankingQuery },
+    },
+    (request) => ({ items: context.series.ranking(request.query as SeriesScope) }),
+  );
+}
+
+async function seriesOf(context: ApiContext, request: FastifyRequest): Promise<object> {
+  const { node, pool, backend, since = 0, show: asked } = request.query as SeriesParameters;
+  if (backend !== undefined && pool === undefined)
+    throw new FlotillaError('BAD_REQUEST', 'backend: its pool is missing', { hint: 'Name both: ?pool=api&backend=b1' });
+  const newest = Math.floor((Date.now() - seriesLagMs) / seriesStepMs);
+  const count = Math.min(seriesStepsCount, Math.max(0, newest - Math.floor(since / seriesStepMs)));
+  const chosen = backend === undefined ? asked : `${pool}/${backend}`;
+  const only = { pool, backend };
+  const shown = chosen === undefined ? await ranked(context, request, only) : [chosen].flat();
+  const sources = await sourcesOf(context, request, { ...only, shown, steps: Math.min(seriesStepsCount, count + 1) });
+  if (node !== undefined && sources.length === 0) throw new FlotillaError('NOT_FOUND', `${node} is not a member`);
+  return seriesView(sources, shown, { newest, count });
+}
+
+/** Backends with the most traffic in the cluster, or on the node that is meant. */
+async function ranked(context: ApiContext, request: FastifyRequest, only: SeriesScope): Promise<string[]> {
+  const { node } = request.query as SeriesParameters;
+  const path = `/v1/series/ranking${search({ ...only })}`;
+  const told = await askOthers<{ readonly items?: unknown }>(context, request, { ...GET, path }, node);
+  const own = node === undefined || node === context.nodeId ? context.series.ranking(only) : [];
+  const traffic = new Map<string, number>();
+  for (const item of [own, ...told.map(({ answer }) => answer?.items)].flat()) {
+    const [name, count] = Array.isArray(item) ? (item as unknown[]) : [];
+    if (typeof name === 'string' && KEY.test(name)) traffic.set(name, (traffic.get(name) ?? 0) + (Number(count) || 0));
+  }
+  const sorted = [...traffic].sort(([a, ofA], [b, ofB]) => ofB - ofA || (a < b ? -1 : 1));
+  return sorted.slice(0, seriesShownCount).map(([name]) => name);
+}
+
+async function sourcesOf(context: ApiContext, request: FastifyRequest, question: SeriesQuestion): Promise<Source[]> {
+  const { node } = request.query as SeriesParameters;
+  const { shown, ...rest } = question;
+  const path = `/v1/series/own${search({ ...rest, show: shown })}`;
+  const told = await askOthers(context, request, { ...GET, path }, node);
+  // Alone, it has no list of members yet.
+  const members = context.views.members().filter(({ witness }) => !witness);
+  const ids = members.length === 0 ? [context.nodeId] : members.map(({ id }) => id);
+  return ids
+    .filter((id) => node === undefined || id === node)
+    .map((id) => {
+      if (id === context.nodeId) return { id, error: null, series: context.series.read(question), remembered: null };
+      const remembered = question.pool === undefined ? context.series.remembered(id, question.steps) : null;
+      const { answer = null, error = 'down', code = null } = told.find((one) => one.id === id) ?? {};
+      const series = nodeSeries(answer);
+      const why = code === 'NOT_FOUND' ? 'its version has no charts' : error;
+      return { id, error: why ?? (series === null ? 'unknown response' : null), series, remembered };
+    });
+}
+
+function search(parameters: Readonly<Record<string, string | number | readonly string[] | undefined>>): string {
+  const pairs = Object.entries(parameters).flatMap(([name, value]) =>
+    value === undefined ? [] : [value].flat().map((one) => [name, String(one)]),
+  );
+  return pairs.length === 0 ? '' : `?${new URLSearchParams(pairs)}`;
+}

@@ -1,0 +1,124 @@
+/**
+ * Takes a sample of this node's traffic every few seconds, when all nodes do, and remembers the totals that the others tell of
+ * theirs: a node that is gone cannot be asked what it had carried.
+ */
+import type { ProxyStats, SharedMemory } from '@flotilla/shared';
+import type { SeriesAnswers } from '../../api/context.ts';
+import type { RecentLoad } from '../../rpc/peers.ts';
+import type { Session } from '../../node/member.ts';
+import { seriesCollectMs, seriesStepMs } from '../../limits.ts';
+import { type NodeNow, SeriesIntake } from './series-intake.ts';
+import { type NodeSeries, type SeriesQuestion, type SeriesScope, SeriesStore } from './series-store.ts';
+import { WallTicker } from './wall-ticker.ts';
+import type { Publisher } from '../../publish/publisher.ts';
+import { kernelStatsOf } from '../../node/scrape.ts';
+
+export interface OwnSeriesOptions {
+  readonly publisher: Publisher;
+  readonly memory: SharedMemory;
+  /** Null while there is no complete state. */
+  readonly session: () => Session | null;
+  /** Of clients. */
+  readonly connections: () => number;
+  /** What a sample was made of. */
+  readonly onStats: (stats: readonly ProxyStats[]) => void;
+}
+
+interface Remembered {
+  readonly store: SeriesStore;
+  /** Of the node's own count. */
+  step: number;
+}
+
+/** Samples are taken at the full step, the others' are read half a step later: each has told its newest one by then. */
+const HALF_STEP_MS = seriesStepMs / 2;
+
+export class OwnSeries implements SeriesAnswers {
+  readonly #options: OwnSeriesOptions;
+  readonly #inFlight: Int32Array;
+  readonly #intake = new SeriesIntake();
+  readonly #store = new SeriesStore();
+  readonly #others = new Map<string, Remembered>();
+  readonly #ticker = new WallTicker(HALF_STEP_MS, (halves) => {
+    if (halves % 2 === 0) void this.#sample(halves / 2);
+    else this.#remember((halves - 1) / 2);
+  });
+  #last: RecentLoad | null = null;
+  #sampledMs = 0;
+
+  constructor(options: OwnSeriesOptions) {
+    this.#options = options;
+    this.#inFlight = new Int32Array(options.memory.inFlight);
+  }
+
+  start(): void {
+    this.#ticker.start();
+  }
+
+  close(): void {
+    this.#ticker.close();
+  }
+
+  get last(): RecentLoad | null {
+    return this.#last;
+  }
+
+  read(question: SeriesQuestion): NodeSeries {
+    return this.#store.read(question);
+  }
+
+  ranking(scope: SeriesScope): readonly (readonly [key: string, traffic: number])[] {
+    return this.#store.ranking(scope);
+  }
+
+  remembered(id: string, steps: number): NodeSeries {
+    return (this.#others.get(id)?.store ?? new SeriesStore()).read({ steps, shown: [] });
+  }
+
+  async #sample(step: number): Promise<void> {
+    const proxied = await this.#options.publisher.collectAll(seriesCollectMs);
+    // The next sample covers this time, too.
+    if (proxied === null) return;
+    const stats = [...proxied, ...kernelStatsOf(this.#options.session())];
+    this.#options.onStats(stats);
+    const nowMs = performance.now();
+    const steps = Math.max(1, Math.round((nowMs - this.#sampledMs) / seriesStepMs));
+    this.#sampledMs = nowMs;
+    const frame = this.#intake.take(stats, this.#now(), steps);
+    if (frame === null) return;
+    this.#store.add(step, frame);
+    this.#last = { step, total: frame.total };
+  }
+
+  #now(): NodeNow {
+    const state = this.#options.session()?.host.state;
+    const backends: [string, number][] = [];
+    for (const [key, { slot }] of state?.backends.entries() ?? []) {
+      const connections = Atomics.load(this.#inFlight, slot);
+      if (connections > 0) backends.push([key, connections]);
+    }
+    return {
+      connections: this.#options.connections(),
+      backends,
+      isDown: (key) => !['up', 'unknown', undefined].includes(state?.verdicts.get(key)?.verdict),
+      isStream: (listener) => !['http', 'https', undefined].includes(state?.listeners.get(listener)?.protocol),
+    };
+  }
+
+  /** By this node's clock: that of another may be wrong. */
+  #remember(step: number): void {
+    const session = this.#options.session();
+    if (session === null) return;
+    const { state, nodeId } = session.host;
+    for (const id of this.#others.keys()) if (state.members.get(id) === undefined) this.#others.delete(id);
+    for (const [id] of state.members.entries()) {
+      if (id === nodeId) continue;
+      const { load } = session.peers.view(id);
+      const known = this.#others.get(id) ?? { store: new SeriesStore(), step: 0 };
+      const isNew = load !== null && load.step !== known.step;
+      known.store.add(step, isNew ? { total: load.total, keys: [], rows: new Uint32Array(0) } : null);
+      known.step = load?.step ?? 0;
+      this.#others.set(id, known);
+    }
+  }
+}

@@ -1,0 +1,73 @@
+/** Commands in both forms: the same results everywhere, and before its time a form is what it is to those who do not know it. */
+import { pack } from '@flotilla/shared/packed';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { decodeCommand, encodeCommand } from './codec.ts';
+import type { Command } from '../state/commands.ts';
+import { PACKED_LEVEL } from '../state/feature-level.ts';
+import { step } from './testing/arbitrary.ts';
+import { sampleDocument, TestLog } from './testing/log.ts';
+
+const OLD = PACKED_LEVEL - 1;
+const REPLACE: Command = { v: 1, type: 'config.replace', document: sampleDocument(3), author: 'admin' };
+
+describe('a command', () => {
+  it('is JSON text up to the level before, and packed from there on', () => {
+    expect(encodeCommand(REPLACE, OLD)[0]).toBe('{'.charCodeAt(0));
+    const packed = encodeCommand(REPLACE, PACKED_LEVEL);
+    expect(packed[0]).toBe(0x84);
+    expect(packed.length).toBeLessThan(encodeCommand(REPLACE, OLD).length);
+  });
+
+  it('is read the same from both forms, whatever is in it', () => {
+    fc.assert(
+      fc.property(step, ({ command }) => {
+        const whole = { v: 1, ...command } as Command;
+        expect(decodeCommand(encodeCommand(whole, PACKED_LEVEL))).toEqual(decodeCommand(encodeCommand(whole, OLD)));
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+
+  it('stays JSON text where MessagePack would change it', () => {
+    for (const odd of ['\ud800', `\uFEFF${'a'.repeat(99)}`]) {
+      const command: Command = { v: 1, type: 'member.status', id: 'n1', ready: false, reasons: [odd] };
+      const bytes = encodeCommand(command, PACKED_LEVEL);
+      expect(bytes[0]).toBe('{'.charCodeAt(0));
+      expect(decodeCommand(bytes)).toEqual({ ok: true, command });
+    }
+  });
+
+  it('is refused with the reason where it is packed wrongly', () => {
+    const packed = encodeCommand(REPLACE, PACKED_LEVEL);
+    const message = (bytes: Uint8Array): string => {
+      const decoded = decodeCommand(bytes);
+      return decoded.ok ? 'taken' : decoded.message;
+    };
+    let nested: unknown = 1;
+    for (let level = 0; level < 40; level++) nested = [nested];
+    expect([
+      message(packed.subarray(0, -1)),
+      message(Buffer.concat([packed, packed])),
+      message(pack([1]) ?? packed),
+      message(pack({ v: 1, type: 'tick', more: 1 }) ?? packed),
+      message(pack({ ...REPLACE, document: nested }) ?? packed),
+    ]).toEqual([
+      'the command is cut short',
+      'the command has more behind its end',
+      'the command is of a type that this version does not know',
+      'the command "tick" has wrong fields',
+      'the command is nested too deep',
+    ]);
+  });
+});
+
+it('a packed command that comes too early is refused in the words of the version that does not know it', () => {
+  const log = new TestLog(OLD);
+  log.join('n1');
+  const digest = log.machine.digest();
+  const result = log.append(encodeCommand({ v: 1, type: 'member.remove', id: 'n1' }, PACKED_LEVEL));
+  expect(result).toMatchObject({ ok: false, code: 'BAD_REQUEST', message: 'the command is not JSON text' });
+  expect(log.state.members.size).toBe(1);
+  expect(log.machine.digest()).not.toBe(digest);
+});

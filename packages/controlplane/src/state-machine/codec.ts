@@ -1,0 +1,81 @@
+/**
+ * Commands as bytes: MessagePack once the cluster has the feature level for it, UTF-8 JSON text before. Pure, and total when reading.
+ *
+ * The first byte tells which: a packed map begins with no character that JSON text could begin with. So one log holds both, and
+ * `flotilla log` shows both. What MessagePack cannot hold exactly stays JSON text for good; pins have a form of their own.
+ */
+import { checkShape, Faults, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
+import { isPacked, pack, unpack } from '@flotilla/shared/packed';
+import type { FaultDetail } from '@flotilla/shared';
+import { COMMAND_SCHEMAS } from '../state/command-schema.ts';
+import type { Command, CommandType } from '../state/commands.ts';
+import { isKnownAt, PACKED_LEVEL } from '../state/feature-level.ts';
+import { COMMAND_DEPTH_MAX_COUNT } from '../state/limits.ts';
+import { decodeBackendSet, unpackBackendSet } from '../features/configuration/state/backend-set/codec.ts';
+import { decodePinsPut, encodePinsPut, PINS_PUT_BYTE } from '../features/sessions/state/pin-codec.ts';
+
+const decoder = new TextDecoder('utf-8', { fatal: true });
+
+const SCHEMAS = new Map(Object.entries(COMMAND_SCHEMAS));
+
+export type Decoded =
+  | { readonly ok: true; readonly command: Command }
+  | { readonly ok: false; readonly message: string; readonly details: readonly FaultDetail[] };
+
+/** `level`: that of the cluster. Members that do not know a form must never get it. */
+export function encodeCommand(command: Command, level = 0): Uint8Array {
+  if (command.type === 'pins.put') return encodePinsPut(command);
+  return (level >= PACKED_LEVEL ? pack(command) : null) ?? Buffer.from(JSON.stringify(command));
+}
+
+/** `level`: that of the cluster. Before its time a form, or a field, is refused in the words of those who do not know it. */
+export function decodeCommand(bytes: Uint8Array, level = NEWEST_LEVEL): Decoded {
+  if (bytes[0] === PINS_PUT_BYTE) {
+    const command = decodePinsPut(bytes);
+    return typeof command === 'string' ? refused(command) : { ok: true, command };
+  }
+  if (level >= PACKED_LEVEL && isPacked(bytes)) {
+    const frequent = unpackBackendSet(bytes);
+    if (frequent !== null) return { ok: true, command: frequent };
+    const unpacked = unpack(bytes, COMMAND_DEPTH_MAX_COUNT);
+    return unpacked.ok ? checked(unpacked.value, level) : refused(`the command ${unpacked.fault}`);
+  }
+  const frequent = decodeBackendSet(bytes);
+  if (frequent !== null) return { ok: true, command: frequent };
+  let value: unknown;
+  try {
+    value = JSON.parse(decoder.decode(bytes));
+  } catch {
+    return refused('the command is not JSON text');
+  }
+  return checked(value, level);
+}
+
+function refused(message: string): Decoded {
+  return { ok: false, message, details: [] };
+}
+
+function checked(value: unknown, level: number): Decoded {
+  const type = typeof value === 'object' && value !== null ? (value as { readonly type?: unknown }).type : undefined;
+  const schema = typeof type === 'string' ? SCHEMAS.get(type) : undefined;
+  if (schema === undefined || !isKnownAt(level, type as CommandType))
+    return refused('the command is of a type that this version does not know');
+  if (!within(value, COMMAND_DEPTH_MAX_COUNT)) {
+    return refused(`the command is nested deeper than ${COMMAND_DEPTH_MAX_COUNT} levels`);
+  }
+  const faults = new Faults();
+  const command = checkShape(schemaAt(schema, level), value, faults);
+  if (faults.any)
+    return { ok: false, message: `the command "${String(type)}" has wrong fields`, details: faults.all() };
+  return { ok: true, command: command as Command };
+}
+
+function within(value: unknown, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return true;
+  if (levels === 0) return false;
+  if (Array.isArray(value)) return value.every((item) => within(item, levels - 1));
+  for (const key in value) {
+    if (!within((value as Record<string, unknown>)[key], levels - 1)) return false;
+  }
+  return true;
+}

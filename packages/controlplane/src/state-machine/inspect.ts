@@ -1,0 +1,55 @@
+/**
+ * What a state looks like at one index, small enough to be sent: a digest of each table, and of each row where they are few.
+ * Taken by every node at the entry that fences a replica, so that both sides are compared at the same place in the log.
+ */
+import { hashRow, hex, newLanes } from '../state/hash.ts';
+import { DIFFERING_KEYS_MAX_COUNT, INSPECTED_ROWS_MAX_COUNT, TEXT_MAX_CHARS } from '../state/limits.ts';
+import type { SectionDigest } from '../state/result.ts';
+import { metaLanes, type State, TABLE_NAMES, type TableName } from '../state/state.ts';
+import { byCodeUnit } from '../state/table.ts';
+
+const scratch = newLanes();
+/** Its keys are the idempotency keys of clients. */
+const WITHOUT_KEYS: ReadonlySet<TableName> = new Set(['outcomes']);
+
+export function inspect(state: State): readonly SectionDigest[] {
+  const { lo, hi } = metaLanes(state.meta);
+  const meta = { name: 'meta', digest: hex(lo, hi), rows: rowsOf(Object.entries(state.meta)) };
+  const tables = TABLE_NAMES.map((name) => {
+    const table = state[name];
+    const isShown = table.size <= INSPECTED_ROWS_MAX_COUNT && !WITHOUT_KEYS.has(name);
+    return { name, digest: hex(table.lo, table.hi), rows: isShown ? rowsOf(table.entries()) : [] };
+  });
+  return [meta, ...tables, { name: 'pins', digest: hex(state.pins.lo, state.pins.hi), rows: [] }];
+}
+
+function rowsOf(entries: Iterable<readonly [string, unknown]>): SectionDigest['rows'] {
+  return Array.from(entries, ([key, value]) => {
+    hashRow(key, value, 0, scratch);
+    return { key, digest: hex(scratch.lo, scratch.hi) };
+  });
+}
+
+/** Names what differs, e.g. `backends (api/b1), pins`; '' where nothing does. Says nothing of the values. */
+export function differences(ours: readonly SectionDigest[], theirs: readonly SectionDigest[]): string {
+  const others = new Map(theirs.map((section) => [section.name, section]));
+  const named = ours.flatMap((section) => {
+    const other = others.get(section.name);
+    if (other === undefined || other.digest === section.digest) return [];
+    const keys = differingKeys(section.rows, other.rows);
+    const shown = keys.slice(0, DIFFERING_KEYS_MAX_COUNT).join(', ');
+    if (shown === '') return [section.name];
+    return [`${section.name} (${shown}${keys.length > DIFFERING_KEYS_MAX_COUNT ? ' …' : ''})`];
+  });
+  return named.join(', ').slice(0, TEXT_MAX_CHARS);
+}
+
+function differingKeys(ours: SectionDigest['rows'], theirs: SectionDigest['rows']): string[] {
+  // One side has too many to be told: its missing rows are no difference.
+  if (ours.length === 0 || theirs.length === 0) return [];
+  const digests = new Map(theirs.map(({ key, digest }) => [key, digest]));
+  const keys = new Set(ours.filter(({ key, digest }) => digests.get(key) !== digest).map(({ key }) => key));
+  const known = new Set(ours.map(({ key }) => key));
+  for (const { key } of theirs) if (!known.has(key)) keys.add(key);
+  return [...keys].sort(byCodeUnit);
+}

@@ -1,0 +1,215 @@
+/**
+ * The state as bytes and back. A header, which is a line of JSON text in every format: the scalars, the sizes of the tables and the
+ * digest. Then the rows of each table, table by table in the order of the header, then the records of pins. Formats 1 and 2
+ * (with pins) have rows as lines of JSON text, `[key,value]`; they are written until the cluster has the feature level for format 3,
+ * which has them as MessagePack. All are read for ever.
+ *
+ * Capturing copies references to rows, which never change, and nothing else; bytes are made later, slice by slice. Both ways
+ * are synchronous here; `state-machine.ts` gives the event loop its turns in between.
+ */
+import { PIN_RECORD_BYTES } from '@flotilla/shared';
+import { clusterLevel, PACKED_LEVEL } from '../state/feature-level.ts';
+import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_ROW_MAX_BYTES } from '../state/limits.ts';
+import { rebuildDerived } from '../state/rebuild.ts';
+import { parseLine, RowReader, RowWriter } from './snapshot-rows.ts';
+import { emptyState, type Meta, type State, stateDigest, TABLE_NAMES, type TableName } from '../state/state.ts';
+import { rowText } from '../state/table.ts';
+
+const FORMAT = 1;
+const FORMAT_WITH_PINS = 2;
+const FORMAT_PACKED = 3;
+const NEWLINE = 0x0a;
+
+export interface SnapshotHeader {
+  readonly format: number;
+  readonly digest: string;
+  readonly meta: Meta;
+  /** Those that have rows: one that a version does not know is missing like one that is empty. */
+  readonly tables: readonly (readonly [name: TableName, rows: number])[];
+  /** Where there are any. */
+  readonly pins?: number;
+}
+
+export interface Captured {
+  /** Of rows that will be packed: what their JSON text would take, which is about a quarter more. */
+  readonly sizeBytes: number;
+  readonly digest: string;
+  /** The bytes, about `SNAPSHOT_CHUNK_BYTES` at a time: each step is one slice of work. */
+  readonly slices: Iterable<Uint8Array>;
+}
+
+export function captureState(state: State): Captured {
+  const digest = stateDigest(state);
+  const tables = TABLE_NAMES.filter((name) => state[name].size > 0).map((name) => [name, state[name].size] as const);
+  const pins = state.pins.capture();
+  const head = { digest, meta: { ...state.meta }, tables };
+  const isPacked = clusterLevel(state) >= PACKED_LEVEL;
+  const format = isPacked ? FORMAT_PACKED : pins.count === 0 ? FORMAT : FORMAT_WITH_PINS;
+  const header: SnapshotHeader = { format, ...head, ...(pins.count === 0 ? {} : { pins: pins.count }) };
+  const headerBytes = new TextEncoder().encode(`${JSON.stringify(header)}\n`);
+  const rows = TABLE_NAMES.map((name) => state[name].capture());
+  const textBytes = TABLE_NAMES.reduce((sum, name) => sum + state[name].bytes + state[name].size, headerBytes.length);
+  const sizeBytes = textBytes + pins.count * PIN_RECORD_BYTES;
+  return {
+    sizeBytes,
+    digest,
+    slices: chained([headerBytes], isPacked ? packRows(rows) : writeLines(rows), pins.slices),
+  };
+}
+
+type Rows = readonly { readonly keys: readonly string[]; readonly values: readonly unknown[] }[];
+
+function* chained(...parts: readonly Iterable<Uint8Array>[]): Generator<Uint8Array> {
+  for (const part of parts) yield* part;
+}
+
+function* packRows(tables: Rows): Generator<Uint8Array> {
+  const writer = new RowWriter();
+  for (const { keys, values } of tables) {
+    for (const [at, key] of keys.entries()) {
+      const full = writer.add(key, values[at]);
+      if (full !== null) yield full;
+    }
+  }
+  const rest = writer.rest();
+  if (rest !== null) yield rest;
+}
+
+function* writeLines(tables: Rows): Generator<Uint8Array> {
+  const encoder = new TextEncoder();
+  let text = '';
+  for (const { keys, values } of tables) {
+    for (const [at, key] of keys.entries()) {
+      text += `${rowText(key, values[at])}\n`;
+      if (text.length < SNAPSHOT_CHUNK_BYTES) continue;
+      yield encoder.encode(text);
+      text = '';
+    }
+  }
+  if (text !== '') yield encoder.encode(text);
+}
+
+/** Takes the bytes of a snapshot piece by piece and makes a new state of them. Throws where they are not exactly what was written. */
+export class SnapshotReader {
+  readonly #state: State;
+  readonly #decoder = new TextDecoder('utf-8', { fatal: true });
+  #rest = '';
+  #header: SnapshotHeader | null = null;
+  #table = 0;
+  /** Rows of the present table that are still to come. */
+  #left = 0;
+  /** Lines that are still to come: the header, and rows of the old formats. */
+  #lines = 1;
+  readonly #packed = new RowReader();
+  #pins = 0;
+  #record = new Uint8Array(0);
+
+  constructor(pinsMaxCount?: number) {
+    this.#state = emptyState(pinsMaxCount);
+  }
+
+  push(chunk: Uint8Array): void {
+    let rest = chunk;
+    // The header says how many rows follow: they may be in the same chunk.
+    while (this.#lines > 0 && rest.length > 0) {
+      const end = this.#endOfText(rest);
+      this.#pushText(rest.subarray(0, end));
+      rest = rest.subarray(end);
+    }
+    if (this.#packed.left > 0 && rest.length > 0) rest = this.#packed.push(rest, (row) => this.#take(row));
+    if (rest.length > 0) this.#pushPins(rest);
+  }
+
+  /** How much of a chunk is lines that are still to come. */
+  #endOfText(chunk: Uint8Array): number {
+    let at = 0;
+    for (let lines = this.#lines; lines > 0; lines--) {
+      const newline = chunk.indexOf(NEWLINE, at);
+      if (newline < 0) return chunk.length;
+      at = newline + 1;
+    }
+    return at;
+  }
+
+  #pushText(chunk: Uint8Array): void {
+    const complete = chunk.includes(NEWLINE);
+    this.#rest += this.#decoder.decode(chunk, { stream: true });
+    if (this.#rest.length > SNAPSHOT_ROW_MAX_BYTES) throw new Error('snapshot: a line is longer than any can be');
+    if (!complete) return;
+    const lines = this.#rest.split('\n');
+    this.#rest = lines.pop() ?? '';
+    this.#lines -= lines.length;
+    for (const line of lines) this.#take(parseLine(line));
+  }
+
+  #pushPins(chunk: Uint8Array): void {
+    const bytes = this.#record.length === 0 ? chunk : joined(this.#record, chunk);
+    const whole = bytes.length - (bytes.length % PIN_RECORD_BYTES);
+    this.#pins += whole / PIN_RECORD_BYTES;
+    if (this.#pins > (this.#header?.pins ?? 0)) throw new Error('snapshot: it has more rows than its header says');
+    this.#state.pins.addRecords(bytes.subarray(0, whole));
+    this.#record = bytes.slice(whole);
+  }
+
+  finish(): State {
+    if (this.#rest + this.#decoder.decode() !== '') throw new Error('snapshot: it ends in the middle of a line');
+    if (this.#header === null) throw new Error('snapshot: it is empty');
+    if (this.#lines + this.#packed.left > 0) throw new Error('snapshot: it has fewer rows than its header says');
+    if (this.#record.length > 0 || this.#pins !== (this.#header.pins ?? 0)) {
+      throw new Error('snapshot: its pins are not as many as its header says');
+    }
+    const digest = stateDigest(this.#state);
+    if (digest !== this.#header.digest) {
+      throw new Error(`snapshot: its digest is ${digest}, its header says ${this.#header.digest}`);
+    }
+    rebuildDerived(this.#state);
+    return this.#state;
+  }
+
+  #take(value: unknown): void {
+    if (this.#header === null) {
+      this.#header = readHeader(value);
+      Object.assign(this.#state.meta, this.#header.meta);
+      this.#left = this.#header.tables[0]?.[1] ?? 0;
+      const rows = this.#header.tables.reduce((sum, [, count]) => sum + count, 0);
+      if (this.#header.format === FORMAT_PACKED) this.#packed.left = rows;
+      else this.#lines += rows;
+      return;
+    }
+    const { tables } = this.#header;
+    while (this.#left === 0 && this.#table < tables.length) this.#left = tables[++this.#table]?.[1] ?? 0;
+    const name = tables[this.#table]?.[0];
+    if (name === undefined) throw new Error('snapshot: it has more rows than its header says');
+    if (!Array.isArray(value) || value.length !== 2 || typeof value[0] !== 'string')
+      throw new Error('snapshot: a row is not a key and its value');
+    this.#state[name].set(value[0], value[1] as never);
+    this.#left--;
+  }
+}
+
+function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
+  const both = new Uint8Array(a.length + b.length);
+  both.set(a);
+  both.set(b, a.length);
+  return both;
+}
+
+/** Of the first bytes of a snapshot, in which it always fits. */
+export function readSnapshotHeader(bytes: Uint8Array): SnapshotHeader {
+  const end = bytes.indexOf(NEWLINE);
+  return readHeader(parseLine(new TextDecoder().decode(bytes.subarray(0, Math.max(0, end)))));
+}
+
+function readHeader(value: unknown): SnapshotHeader {
+  const header = value as Partial<SnapshotHeader> | null;
+  if (![FORMAT, FORMAT_WITH_PINS, FORMAT_PACKED].includes(header?.format ?? 0)) {
+    throw new Error(
+      `snapshot: this version reads formats up to ${FORMAT_PACKED}, not ${header?.format}: install a newer one`,
+    );
+  }
+  for (const [name] of header?.tables ?? []) {
+    if (TABLE_NAMES.includes(name)) continue;
+    throw new Error(`snapshot: it has a table "${name}", which this version does not know; written by a newer one?`);
+  }
+  return header as SnapshotHeader;
+}
