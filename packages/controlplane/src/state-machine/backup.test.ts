@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Backup, captureBackup, restoreBackup } from './backup.ts';
 import { checkState } from './check-state.ts';
-import { stateDigest } from '../state/state.ts';
+import { stateDigest } from './digest.ts';
 import { pinsPut, step, WORLD } from './testing/arbitrary.ts';
 import { sampleDocument, TestLog } from './testing/log.ts';
 

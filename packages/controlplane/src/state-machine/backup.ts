@@ -4,22 +4,14 @@
  *
  * Secrets (private keys, the key that signs cookies) are left out unless asked for; the digest is then that of the rest.
  */
-import { redactConfig, readConfig } from '../features/configuration/state/reads.ts';
+import { readConfig, redactConfig } from '../features/configuration/state/reads.ts';
 import { hex } from '../state/hash.ts';
 import { SNAPSHOT_CHUNK_BYTES } from '../state/limits.ts';
-import { rebuildDerived } from '../state/rebuild.ts';
 import type { HistoryRow } from '../state/rows.ts';
-import {
-  emptyState,
-  metaLanes,
-  type Meta,
-  type ReadonlyState,
-  type State,
-  stateDigest,
-  TABLE_NAMES,
-  type TableName,
-} from '../state/state.ts';
+import type { Meta, ReadonlyState, State, TableName } from '../state/state.ts';
 import { rowText, Table } from '../state/table.ts';
+import { metaLanes, stateDigest } from './digest.ts';
+import { emptyState, rebuildDerived, TABLE_NAMES } from './registry.ts';
 
 export const BACKUP_KIND = 'flotilla-backup';
 export const BACKUP_VERSION = 2;

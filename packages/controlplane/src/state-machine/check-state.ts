@@ -3,20 +3,13 @@
  * slow for production, where the digest does the watching.
  */
 import { validateConfig } from '@flotilla/shared/schema';
-import { emptyDerived } from '../state/derived.ts';
-import { isDiscovered } from '../features/discovery/state/discovery.ts';
 import { readConfig } from '../features/configuration/state/reads.ts';
-import { rebuildDerived } from '../state/rebuild.ts';
-import {
-  backendIds,
-  backendKey,
-  type ReadonlyState,
-  type State,
-  stateDigest,
-  TABLE_NAMES,
-  type TableName,
-} from '../state/state.ts';
+import { isDiscovered } from '../features/discovery/state/discovery.ts';
+import { emptyDerived } from '../state/derived.ts';
+import { backendIds, backendKey, type ReadonlyState, type State, type TableName } from '../state/state.ts';
 import { byCodeUnit, Table } from '../state/table.ts';
+import { stateDigest } from './digest.ts';
+import { rebuildDerived, TABLE_NAMES } from './registry.ts';
 
 /** Everything that is wrong with a state; empty where nothing is. */
 export function checkState(readonly: ReadonlyState): string[] {

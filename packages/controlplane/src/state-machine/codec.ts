@@ -4,19 +4,17 @@
  * The first byte tells which: a packed map begins with no character that JSON text could begin with. So one log holds both, and
  * `flotilla log` shows both. What MessagePack cannot hold exactly stays JSON text for good; pins have a form of their own.
  */
-import { checkShape, Faults, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
-import { isPacked, pack, unpack } from '@flotilla/shared/packed';
 import type { FaultDetail } from '@flotilla/shared';
-import { COMMAND_SCHEMAS } from '../state/command-schema.ts';
-import type { Command, CommandType } from '../state/commands.ts';
-import { isKnownAt, PACKED_LEVEL } from '../state/feature-level.ts';
-import { COMMAND_DEPTH_MAX_COUNT } from '../state/limits.ts';
+import { isPacked, pack, unpack } from '@flotilla/shared/packed';
+import { checkShape, Faults, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
 import { decodeBackendSet, unpackBackendSet } from '../features/configuration/state/backend-set/codec.ts';
 import { decodePinsPut, encodePinsPut, PINS_PUT_BYTE } from '../features/sessions/state/pin-codec.ts';
+import type { Command, CommandType } from '../state/commands.ts';
+import { PACKED_LEVEL } from '../state/feature-level.ts';
+import { COMMAND_DEPTH_MAX_COUNT } from '../state/limits.ts';
+import { COMMAND_SCHEMAS, isKnownAt } from './registry.ts';
 
 const decoder = new TextDecoder('utf-8', { fatal: true });
-
-const SCHEMAS = new Map(Object.entries(COMMAND_SCHEMAS));
 
 export type Decoded =
   | { readonly ok: true; readonly command: Command }
@@ -57,7 +55,7 @@ function refused(message: string): Decoded {
 
 function checked(value: unknown, level: number): Decoded {
   const type = typeof value === 'object' && value !== null ? (value as { readonly type?: unknown }).type : undefined;
-  const schema = typeof type === 'string' ? SCHEMAS.get(type) : undefined;
+  const schema = typeof type === 'string' ? COMMAND_SCHEMAS.get(type) : undefined;
   if (schema === undefined || !isKnownAt(level, type as CommandType))
     return refused('the command is of a type that this version does not know');
   if (!within(value, COMMAND_DEPTH_MAX_COUNT)) {

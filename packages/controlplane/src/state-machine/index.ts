@@ -1,45 +1,70 @@
 /** The replicated state of the cluster: commands in, results and changes out. Entry for the cluster host and the simulator. */
+export type * from '../features/configuration/state/commands.ts';
+export { planConfigCommand } from '../features/configuration/state/config-commands.ts';
+export type { ConfigPlan } from '../features/configuration/state/config-plan.ts';
+export {
+  type ConfigChange,
+  type ConfigDiff,
+  type ConfigImpact,
+  diffConfig,
+} from '../features/configuration/state/diff.ts';
+export { readConfigAt } from '../features/configuration/state/history.ts';
+export { type Intent, keepCurrent } from '../features/configuration/state/keep-current.ts';
+export { KINDS } from '../features/configuration/state/kinds.ts';
+export type { ConfigCommand, ResourceCommand } from '../features/configuration/state/plan-result.ts';
+export { diffOfRevision, type Preview, previewConfigCommand } from '../features/configuration/state/preview.ts';
+export * from '../features/configuration/state/reads.ts';
+export { readRollback } from '../features/configuration/state/rollback.ts';
+export { backendDelta, compileRouting } from '../features/configuration/state/routing.ts';
+export type * from '../features/configuration/state/tables.ts';
 export { type Ahead, findAhead } from '../features/configuration/state/unsupported-fields.ts';
-export { type Backup, BACKUP_KIND, BACKUP_VERSION, captureBackup, restoreBackup } from './backup.ts';
-export { checkState } from './check-state.ts';
-export { decodeCommand, encodeCommand } from './codec.ts';
-export type * from '../state/commands.ts';
-export { type ConfigChange, type ConfigDiff, type ConfigImpact, diffConfig } from '../features/configuration/state/diff.ts';
+export type * from '../features/discovery/state/commands.ts';
 export { discoveredId, discoverySource, readDiscover } from '../features/discovery/state/discovery.ts';
-export { dnsSerial, propagationMs, resolversKeepMs, routersKeepMs } from '../features/steering/state/dns.ts';
+export type * from '../features/discovery/state/tables.ts';
+export type * from '../features/health/state/commands.ts';
+export { type HealthNow, readHealthNow } from '../features/health/state/current-health.ts';
+export * from '../features/health/state/reads.ts';
+export type * from '../features/health/state/tables.ts';
+export type * from '../features/locks/state/commands.ts';
+export { isAddressLease, leaseEndMs, leaseFreeMs, withSlackMs } from '../features/locks/state/leases.ts';
+export type * from '../features/locks/state/tables.ts';
+export type * from '../features/membership/state/commands.ts';
 export { fenceText, readFence } from '../features/membership/state/fence.ts';
+export { healFault, recentlyHealed } from '../features/membership/state/healing.ts';
+export { announceFault, interlock } from '../features/membership/state/members.ts';
+export type * from '../features/membership/state/tables.ts';
+export type * from '../features/sessions/state/commands.ts';
+export { PIN_WORDS } from '../features/sessions/state/pin-codec.ts';
+export * from '../features/sessions/state/pin-reads.ts';
+export type * from '../features/sessions/state/tables.ts';
+export {
+  addressLease,
+  foreignPlace,
+  heldAddresses,
+  planAddresses,
+  standInOf,
+} from '../features/steering/state/address-plan.ts';
+export type * from '../features/steering/state/commands.ts';
+export { dnsSerial, propagationMs, resolversKeepMs, routersKeepMs } from '../features/steering/state/dns.ts';
+export type * from '../features/steering/state/tables.ts';
 export { featureLevel } from '../limits.ts';
+export type * from '../state/commands.ts';
 export {
   CALL_KEY_LEVEL,
   clusterLevel,
-  commandLevel,
   IF_ABSENT_LEVEL,
   KEEP_LEVEL,
   raisableLevel,
   RELEASED_LEVEL,
 } from '../state/feature-level.ts';
-export { type HealthNow, readHealthNow } from '../features/health/state/current-health.ts';
-export { healFault, recentlyHealed } from '../features/membership/state/healing.ts';
-export { readConfigAt } from '../features/configuration/state/history.ts';
-export { differences } from './inspect.ts';
-export { KINDS } from '../features/configuration/state/kinds.ts';
-export { isAddressLease, leaseEndMs, leaseFreeMs, withSlackMs } from '../features/locks/state/leases.ts';
-export { addressLease, foreignPlace, heldAddresses, planAddresses, standInOf } from '../features/steering/state/address-plan.ts';
 export * from '../state/limits.ts';
-
-export { announceFault, interlock } from '../features/membership/state/members.ts';
-export type { ConfigCommand, ResourceCommand } from '../features/configuration/state/plan-result.ts';
-export { diffOfRevision, type Preview, previewConfigCommand } from '../features/configuration/state/preview.ts';
-export { PIN_WORDS } from '../features/sessions/state/pin-codec.ts';
-export * from '../features/sessions/state/pin-reads.ts';
-export * from '../features/configuration/state/reads.ts';
-export { captureState, readSnapshotHeader } from './snapshot.ts';
 export type * from '../state/result.ts';
-export { readRollback } from '../features/configuration/state/rollback.ts';
-export { planConfigCommand } from '../features/configuration/state/config-commands.ts';
-export type { ConfigPlan } from '../features/configuration/state/config-plan.ts';
-export { type Intent, keepCurrent } from '../features/configuration/state/keep-current.ts';
-export { backendDelta, compileRouting } from '../features/configuration/state/routing.ts';
 export type * from '../state/rows.ts';
-export { type Applied, ClusterStateMachine, type MachineOptions } from './machine.ts';
 export { backendIds, backendKey, type Meta, type ReadonlyState, type ReadonlyTable } from '../state/state.ts';
+export { type Backup, BACKUP_KIND, BACKUP_VERSION, captureBackup, restoreBackup } from './backup.ts';
+export { checkState } from './check-state.ts';
+export { decodeCommand, encodeCommand } from './codec.ts';
+export { differences } from './inspect.ts';
+export { type Applied, ClusterStateMachine, type MachineOptions } from './machine.ts';
+export { commandLevel } from './registry.ts';
+export { captureState, readSnapshotHeader } from './snapshot.ts';

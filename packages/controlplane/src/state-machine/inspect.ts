@@ -5,8 +5,10 @@
 import { hashRow, hex, newLanes } from '../state/hash.ts';
 import { DIFFERING_KEYS_MAX_COUNT, INSPECTED_ROWS_MAX_COUNT, TEXT_MAX_CHARS } from '../state/limits.ts';
 import type { SectionDigest } from '../state/result.ts';
-import { metaLanes, type State, TABLE_NAMES, type TableName } from '../state/state.ts';
+import type { State, TableName } from '../state/state.ts';
 import { byCodeUnit } from '../state/table.ts';
+import { metaLanes } from './digest.ts';
+import { TABLE_NAMES } from './registry.ts';
 
 const scratch = newLanes();
 /** Its keys are the idempotency keys of clients. */

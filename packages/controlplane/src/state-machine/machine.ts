@@ -4,15 +4,17 @@
  */
 import type { Entry, EntryKind, SnapshotMeta, StateMachine } from '@flotilla/raft';
 import { featureLevel } from '../limits.ts';
-import { advance, applyCommandBytes } from './apply.ts';
 import { ChangeSet } from '../state/change-set.ts';
 import { clusterLevel } from '../state/feature-level.ts';
-import { inspect } from './inspect.ts';
-import { Leadership } from './leadership.ts';
 import { INSPECTIONS_MAX_COUNT, RESTORE_SLICE_BYTES } from '../state/limits.ts';
 import type { Changes, CommandResult, SectionDigest } from '../state/result.ts';
+import type { ReadonlyState, State } from '../state/state.ts';
+import { advance, applyCommandBytes } from './apply.ts';
+import { stateDigest } from './digest.ts';
+import { inspect } from './inspect.ts';
+import { Leadership } from './leadership.ts';
+import { emptyState } from './registry.ts';
 import { captureState, SnapshotReader } from './snapshot.ts';
-import { emptyState, type ReadonlyState, type State, stateDigest } from '../state/state.ts';
 
 /** Kind of an entry that carries a command. Spelled here so that the simulator's imports stay free of sockets and disks. */
 const NORMAL: typeof EntryKind.normal = 0;

@@ -33,3 +33,11 @@ export function keepOutcome(context: Context, key: string, command: Command, res
   while (state.outcomes.size > OUTCOMES_MAX_COUNT || state.outcomes.bytes > OUTCOMES_MAX_BYTES)
     state.outcomes.deleteOldest();
 }
+
+export function expireOutcomes({ state, timeMs }: Context): void {
+  for (;;) {
+    const key = state.outcomes.oldestKey();
+    if (key === undefined || timeMs - (state.outcomes.get(key)?.timeMs ?? 0) <= OUTCOME_TTL_MS) return;
+    state.outcomes.deleteOldest();
+  }
+}

@@ -5,13 +5,13 @@
  * A difference means that something came without its level: `since`, `oneOf` and `widened` in the schemas give it one. When the
  * feature level goes up, the former one is released: the first run writes its file, to be committed.
  */
+import { existsSync, readFileSync } from 'node:fs';
 import { ConfigSchema, schemaAt } from '@flotilla/shared/schema';
 import type { TSchema } from 'typebox';
 import { expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
-import { COMMAND_SCHEMAS } from '../state/command-schema.ts';
 import type { CommandType } from '../state/commands.ts';
-import { commandLevel } from '../state/feature-level.ts';
+import { COMMAND_SCHEMAS, commandLevel } from './registry.ts';
 
 /** The first release: 43d2a31. */
 const FIRST_RELEASED = 3;
@@ -33,7 +33,12 @@ function* linesOf(path: string, { properties, items, anyOf, ...own }: Place): Ge
 }
 
 it.each(RELEASED)('level %i is what was released', async (level) => {
-  const commands = Object.entries(COMMAND_SCHEMAS).filter(([type]) => commandLevel(type as CommandType) <= level);
+  const file = new URL(`../../testdata/level-${level}.txt`, import.meta.url);
+  const recorded = existsSync(file) ? readFileSync(file, 'utf8') : '';
+  // The order in which features register their commands has no effect, so the commands are compared in the recorded order.
+  const commands = [...COMMAND_SCHEMAS]
+    .filter(([type]) => commandLevel(type as CommandType) <= level)
+    .sort(([a], [b]) => recorded.indexOf(`\n${a} `) - recorded.indexOf(`\n${b} `));
   const schemas: [string, TSchema][] = [['config', ConfigSchema], ...commands];
   const lines = schemas.flatMap(([name, schema]) => [...linesOf(name, schemaAt(schema, level))]);
   await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot(`../../testdata/level-${level}.txt`);

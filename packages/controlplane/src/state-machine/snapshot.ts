@@ -10,10 +10,11 @@
 import { PIN_RECORD_BYTES } from '@flotilla/shared';
 import { clusterLevel, PACKED_LEVEL } from '../state/feature-level.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_ROW_MAX_BYTES } from '../state/limits.ts';
-import { rebuildDerived } from '../state/rebuild.ts';
-import { parseLine, RowReader, RowWriter } from './snapshot-rows.ts';
-import { emptyState, type Meta, type State, stateDigest, TABLE_NAMES, type TableName } from '../state/state.ts';
+import type { Meta, State, TableName } from '../state/state.ts';
 import { rowText } from '../state/table.ts';
+import { stateDigest } from './digest.ts';
+import { emptyState, rebuildDerived, TABLE_NAMES } from './registry.ts';
+import { parseLine, RowReader, RowWriter } from './snapshot-rows.ts';
 
 const FORMAT = 1;
 const FORMAT_WITH_PINS = 2;

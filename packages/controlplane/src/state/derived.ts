@@ -1,4 +1,4 @@
-/** What follows from the tables and is kept beside them for speed. Never part of the digest; `rebuild.ts` makes it anew. */
+/** What follows from the tables and is kept beside them for speed. Never part of the digest; it is rebuilt after a restore. */
 import { BACKEND_SLOTS_MAX, hashPool } from '@flotilla/shared';
 
 /** The backend that has a slot. */

@@ -2,9 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
 import { ClusterStateMachine } from '../state-machine/machine.ts';
-import { clusterLevel, commandLevel, raisableLevel } from './feature-level.ts';
+import { commandLevel } from '../state-machine/registry.ts';
 import { pinsPut } from '../state-machine/testing/arbitrary.ts';
 import { sampleDocument, TEST_PINS_MAX_COUNT, TestLog } from '../state-machine/testing/log.ts';
+import { clusterLevel, raisableLevel } from './feature-level.ts';
 
 const OLD = commandLevel('pins.put') - 1;
 

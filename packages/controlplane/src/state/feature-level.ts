@@ -5,14 +5,14 @@
  * it, and is never undone. From then on no node with less is taken in. (LogCabin's versioned state machine, etcd's cluster
  * version.)
  */
-import type { CommandType, FeaturesRaise } from './commands.ts';
+import type { FeaturesRaise } from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
 import { recordAudit } from './journal.ts';
-import type { CommandRefused, CommandResult } from './result.ts';
+import type { CommandResult } from './result.ts';
 import type { ReadonlyState } from './state.ts';
 
 /** What every version speaks, and where a cluster begins. */
-const FIRST_LEVEL = 1;
+export const FIRST_LEVEL = 1;
 const ROW = 'cluster';
 /** From here on commands and snapshots are MessagePack. */
 export const PACKED_LEVEL = 4;
@@ -26,51 +26,17 @@ export const KEEP_LEVEL = 4;
 /** From here on members announce by what their calls to other nodes are known. */
 export const CALL_KEY_LEVEL = 4;
 
+/** From this level on, a fenced replica can replace itself. */
+export const HEALING_LEVEL = 4;
+
 /** The first release speaks this level, and knows no later command. */
 export const RELEASED_LEVEL = 3;
-
-/** Commands that came with a later level. A new command, or a new meaning of an old one, is entered here. */
-const LEVELS: Partial<Record<CommandType, number>> = {
-  'pins.put': 2,
-  'pins.delete': 2,
-  'pins.clear': 2,
-  'member.fence': 3,
-  'fence.inspect': 4,
-  'fence.explain': 4,
-  'fence.heal': 4,
-  'discovery.put': 4,
-  'lease.take': 4,
-  'lease.renew': 4,
-  'lease.release': 4,
-  'steerer.report': 4,
-  'steerer.leave': 4,
-  'lease.terms': 5,
-  'lease.vote': 5,
-};
 
 type Known = Pick<ReadonlyState, 'features' | 'members'>;
 
 /** The level to which the log has raised the cluster. Never falls. */
 export function clusterLevel(state: Known): number {
   return state.features.get(ROW)?.level ?? FIRST_LEVEL;
-}
-
-/** The level that the cluster must have for this command. */
-export function commandLevel(type: CommandType): number {
-  return LEVELS[type] ?? FIRST_LEVEL;
-}
-
-/** Whether versions that speak no more than this level know the command. Before its time it is refused in their words. */
-export function isKnownAt(level: number, type: CommandType): boolean {
-  return commandLevel(type) <= Math.max(level, RELEASED_LEVEL);
-}
-
-/** Why a command comes before its time; null where it does not. It must leave no trace: an older version cannot keep one. */
-export function heldBack(context: Pick<Context, 'state' | 'index'>, type: CommandType): CommandRefused | null {
-  const level = clusterLevel(context.state);
-  if (commandLevel(type) <= level) return null;
-  const message = `${type} needs feature level ${commandLevel(type)}, the cluster has ${level} until every member runs a version that knows it`;
-  return refuse(context, 'CONFLICT', message);
 }
 
 export function applyRaise(context: Context, { level }: FeaturesRaise): CommandResult {

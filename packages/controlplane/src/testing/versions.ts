@@ -3,21 +3,18 @@
  * the next one, which is this one with other lines in its source.
  */
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type * as present from '../state-machine/index.ts';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
-/** All that the state machine is made of. */
-const PARTS = [
-  'packages/shared/package.json',
-  'packages/shared/src',
-  'packages/controlplane/src/limits.ts',
-  'packages/controlplane/src/state-machine.ts',
-  'packages/controlplane/src/state',
-];
+const SOURCES = 'packages/controlplane/src';
+/** Everything that the state machine can import. */
+const PARTS = ['packages/shared/package.json', 'packages/shared/src', SOURCES];
+/** The entry of the state machine: now, and up to version 0.2.0. */
+const ENTRIES = ['state-machine/index.ts', 'state/index.ts'];
 
 export type Version = typeof present;
 
@@ -72,6 +69,7 @@ export class Versions {
 }
 
 function load(folder: string): Promise<Version> {
-  const entry = join(folder, 'packages/controlplane/src/state/index.ts');
+  const entry = ENTRIES.map((path) => join(folder, SOURCES, path)).find((path) => existsSync(path));
+  if (entry === undefined) throw new Error(`${folder} contains no state machine`);
   return import(pathToFileURL(entry).href) as Promise<Version>;
 }

@@ -58,10 +58,10 @@ export function checkRelations(config, context) {
   },
   // A field of a command.
   {
-    file: 'controlplane/src/state/command-schema.ts',
+    file: 'controlplane/src/features/membership/state/index.ts',
     more: `
 import { since as sinceNext } from '@flotilla/shared/schema';
-COMMAND_SCHEMAS['drain.cancel'].properties.why = sinceNext(${NEXT}, Type.Optional(text));`,
+membershipState.commands['drain.cancel'].schema.properties.why = sinceNext(${NEXT}, Type.Optional(textField));`,
   },
 ];
 

@@ -1,12 +1,12 @@
 /** The rows of backends: written, taken away, and given their places in the shared memory of the nodes. */
 import { BACKEND_SLOTS_MAX, type StoredBackend } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
-import { type SlotOwner, slotOwner } from '../../../state/derived.ts';
-import { forgetBackend } from '../../health/state/observations.ts';
-import { releaseAllSlots, restSlot } from '../../sessions/state/pinning.ts';
-import type { BackendRow } from '../../../state/rows.ts';
+import { emptyDerived, type SlotOwner, slotOwner } from '../../../state/derived.ts';
 import type { State } from '../../../state/state.ts';
+import { forgetBackend } from '../../health/state/observations.ts';
 import { UNKNOWN_VERDICT } from '../../health/state/verdict-rule.ts';
+import { releaseAllSlots, restSlot } from '../../sessions/state/pinning.ts';
+import type { BackendRow } from './tables.ts';
 
 function takesWork(config: StoredBackend): boolean {
   return config.state === 'enabled' && config.weight > 0;
@@ -60,4 +60,16 @@ function takeSlot(state: State, owner: SlotOwner): number {
   slotOwners[slot] = owner;
   state.meta.slotCursor = (slot + 1) % BACKEND_SLOTS_MAX;
   return slot;
+}
+
+/** Recomputes from the tables which slots are in use, and by which backends. */
+export function rebuildSlots(state: State): void {
+  const { usedSlots, slotOwners } = emptyDerived();
+  for (const [, row] of state.backends.entries()) {
+    usedSlots[row.slot] = 1;
+    slotOwners[row.slot] = slotOwner(row.pool, row.config.id);
+  }
+  for (const [, row] of state.restingSlots.entries()) usedSlots[row.slot] = 1;
+  state.derived.usedSlots = usedSlots;
+  state.derived.slotOwners = slotOwners;
 }

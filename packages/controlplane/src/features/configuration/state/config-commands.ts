@@ -4,18 +4,18 @@
  */
 import type { Config, FaultDetail } from '@flotilla/shared';
 import { validateConfig, validateRelations } from '@flotilla/shared/schema';
-import type { BackendSet, ConfigReplace, ConfigRollback } from '../../../state/commands.ts';
-import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
-import { privateKeys } from './kinds.ts';
+import type { CommandResult } from '../../../state/result.ts';
+import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { NumbersPlan } from './backend-set/plan.ts';
+import type { BackendSet, ConfigReplace, ConfigRollback } from './commands.ts';
+import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
+import { privateKeys } from './kinds.ts';
 import { type Unchanged, validatePartial } from './partial-document.ts';
 import type { ConfigCommand, Planned } from './plan-result.ts';
 import { planResource } from './resource-commands.ts';
-import type { CommandResult } from '../../../state/result.ts';
 import { readRollback } from './rollback.ts';
-import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { planSummary } from './summary.ts';
 
 /** Reads only: the same for a dry run and for the real thing. `level`: whose rules hold; the cluster's where it is not given. */

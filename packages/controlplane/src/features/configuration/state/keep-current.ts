@@ -3,9 +3,9 @@
  * certificates and the states of backends stay as they are now, unless the document asks to change them.
  */
 import type { CertificateConfig, Config } from '@flotilla/shared';
-import type { Kept } from '../../../state/commands.ts';
-import { readItem } from './reads.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+import type { Kept } from './commands.ts';
+import { readItem } from './reads.ts';
 
 /** Says whether a value that differs from the stored one is a request to change it. */
 export interface Intent {

@@ -7,7 +7,7 @@ import type {
   ResourceDelete,
   ResourcePatch,
   ResourcePut,
-} from '../../../state/commands.ts';
+} from './commands.ts';
 import type { ConfigPlan } from './config-plan.ts';
 
 export type ResourceCommand = ResourcePut | ResourcePatch | ResourceDelete;

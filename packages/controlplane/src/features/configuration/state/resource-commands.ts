@@ -8,14 +8,14 @@ import {
   validateRelations,
   validateSettings,
 } from '@flotilla/shared/schema';
-import type { ResourceRef } from '../../../state/commands.ts';
-import { emptyPlan, planDocument, planItem } from './config-plan.ts';
+import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { isDiscovered } from '../../discovery/state/discovery.ts';
+import type { ResourceRef } from './commands.ts';
+import { emptyPlan, planDocument, planItem } from './config-plan.ts';
+import { isUnused, validateAlone } from './item-relations.ts';
 import { KINDS } from './kinds.ts';
 import type { Planned, ResourceCommand } from './plan-result.ts';
 import { DEFAULT_SETTINGS, readBackend, readConfig, readItem, readSettings } from './reads.ts';
-import { isUnused, validateAlone } from './item-relations.ts';
-import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { backendConfigRow, settingsRow } from './stored.ts';
 import { planSummary } from './summary.ts';
 

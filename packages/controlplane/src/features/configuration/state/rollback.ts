@@ -3,10 +3,10 @@
  * backends are drained, whatever else is changed or undone.
  */
 import type { Config } from '@flotilla/shared';
-import type { ConfigRollback } from '../../../state/commands.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import type { ConfigRollback } from './commands.ts';
 import { readConfigAt } from './history.ts';
 import { keepCurrent, NO_INTENT } from './keep-current.ts';
-import type { ReadonlyState } from '../../../state/state.ts';
 
 /** With its private keys; undefined where the revision is not stored. */
 export function readRollback(

@@ -1,25 +1,27 @@
 /** Compiles the state into what proxy threads route by. Pure: the same at the same index on every node. */
-import {
-  type AffinitySpec,
-  type BackendDelta,
-  type BackendSpec,
-  type HashSource,
-  type ListenerConfig,
-  type ListenerSpec,
-  type ListName,
-  type PoolConfig,
-  type PoolSpec,
-  type RouteConfig,
-  type RouteSpec,
-  type RoutingSnapshot,
+import type {
+  AffinitySpec,
+  BackendDelta,
+  BackendSpec,
+  HashSource,
+  ListenerConfig,
+  ListenerSpec,
+  ListName,
+  PoolConfig,
+  PoolSpec,
+  RouteConfig,
+  RouteSpec,
+  RoutingSnapshot,
 } from '@flotilla/shared';
 import { listenerIps, type NamedAddress, parseAddress, virtualIp } from '@flotilla/shared/schema';
-import { readItem, readSettings, steeringOf } from './reads.ts';
 import type { Changes } from '../../../state/result.ts';
-import type { BackendRow, PoolRow, VerdictRow } from '../../../state/rows.ts';
+import type { PoolRow } from '../../../state/rows.ts';
 import { backendIds, backendKey, type ReadonlyState } from '../../../state/state.ts';
-import { completeBackend, completePool } from './stored.ts';
 import { byCodeUnit } from '../../../state/table.ts';
+import type { VerdictRow } from '../../health/state/tables.ts';
+import { readItem, readSettings, steeringOf } from './reads.ts';
+import { completeBackend, completePool } from './stored.ts';
+import type { BackendRow } from './tables.ts';
 
 const WHOLE_PERCENT = 100;
 const AFFINITY_COOKIE = 'FLOTILLA';

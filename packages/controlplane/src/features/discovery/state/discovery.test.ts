@@ -1,9 +1,9 @@
 /** Backends that a pool discovers by name, as the log has them. */
 import { expect, it } from 'vitest';
 import { compileRouting, readConfig, readHealth } from '../../../state-machine/index.ts';
-import type { DiscoveredItem } from '../../../state/commands.ts';
-import { ABSENTEE_KEPT_MS } from '../../../state/limits.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
+import { ABSENTEE_KEPT_MS } from '../../../state/limits.ts';
+import type { DiscoveredItem } from './commands.ts';
 
 const SOURCE = 'address pods.test 80 auto';
 const DISCOVER = { name: 'pods.test', port: 80 };

@@ -2,20 +2,21 @@
  * Backends that a pool finds by one DNS name. The leader asks, the log has the answer, so all nodes have the same set. An address
  * has the same id whenever it appears, and gets back what was set on it by hand if it does so soon.
  */
-import { isIpv4, isIpv6, parseAddress, PRIORITY_MAX } from '@flotilla/shared/schema';
-import type { DiscoverConfig } from '@flotilla/shared/schema';
-import { removeBackend, writeBackend } from '../../configuration/state/backend-rows.ts';
-import { changedNames } from '../../configuration/state/changed-names.ts';
-import type { DiscoveredItem, DiscoveryPut } from '../../../state/commands.ts';
+import { type DiscoverConfig, isIpv4, isIpv6, parseAddress, PRIORITY_MAX } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { ABSENTEE_KEPT_MS, ABSENTEES_MAX_COUNT, DISCOVERED_TOTAL_MAX_COUNT } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import type { BackendRow, DiscoveredRow, DiscoveryRow, PoolRow } from '../../../state/rows.ts';
+import type { PoolRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
-import { completePool } from '../../configuration/state/stored.ts';
 import { byCodeUnit } from '../../../state/table.ts';
+import { removeBackend, writeBackend } from '../../configuration/state/backend-rows.ts';
+import { changedNames } from '../../configuration/state/changed-names.ts';
+import { completePool } from '../../configuration/state/stored.ts';
+import type { BackendRow, DiscoveredRow } from '../../configuration/state/tables.ts';
 import { reviewBackend } from '../../health/state/voting.ts';
+import type { DiscoveredItem, DiscoveryPut } from './commands.ts';
+import type { DiscoveryRow } from './tables.ts';
 
 /** Of the heaviest records, and of those without a weight: the default of backends that are configured. */
 const FULL_WEIGHT = 100;

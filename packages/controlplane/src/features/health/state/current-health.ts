@@ -3,8 +3,8 @@
  * connections then may be answering 404 by now.
  */
 import type { BackendState } from '@flotilla/shared';
-import { type HealthItem, noVoteReason, readHealth } from '../../configuration/state/reads.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
+import { type HealthItem, noVoteReason, readHealth } from './reads.ts';
 import { reasonFor, tally } from './verdict-rule.ts';
 
 export interface HealthNow extends HealthItem {

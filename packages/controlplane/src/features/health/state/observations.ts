@@ -1,12 +1,12 @@
 /** Commands about health: what probes found, and ejections that nodes propose after failing traffic. */
-import type { Observe, ObservationInput, OutlierPropose } from '../../../state/commands.ts';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { EJECTION_FORGET_MS, EJECTION_MAX_MS } from '../../../state/limits.ts';
-import { noVoteReason } from '../../configuration/state/reads.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import type { Observation, ObservationsRow, ObserverRow, VerdictRow } from '../../../state/rows.ts';
 import { backendIds, backendKey, type State } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
+import type { ObservationInput, Observe, OutlierPropose } from './commands.ts';
+import { noVoteReason } from './reads.ts';
+import type { Observation, ObservationsRow, ObserverRow, VerdictRow } from './tables.ts';
 import { countRow, reviewBackend, reviewSuspects, reviewVoters } from './voting.ts';
 
 export function applyObserve(context: Context, command: Observe): CommandResult {

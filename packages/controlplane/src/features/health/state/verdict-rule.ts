@@ -6,7 +6,7 @@
  */
 import type { HealthSpec } from '@flotilla/shared';
 import { FLAP_FREE_COUNT, FLAP_WINDOW_MS, HOLD_DOWN_MAX_MS, HOLD_DOWN_STEP_MS } from '../../../state/limits.ts';
-import type { Observation, ObservationsRow, VerdictRow } from '../../../state/rows.ts';
+import type { Observation, ObservationsRow, VerdictRow } from './tables.ts';
 
 export interface Tally {
   /** Voters that see it up, and down. */

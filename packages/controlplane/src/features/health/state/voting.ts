@@ -5,9 +5,14 @@
  * most backends down while others see them up, for longer than their probes can lag behind its own.
  */
 import type { Context } from '../../../state/context.ts';
-import { ISOLATION_DELAY_MAX_MS, ISOLATION_DELAY_MIN_MS, ISOLATION_MIN_COUNT, ISOLATION_SLACK_MS } from '../../../state/limits.ts';
-import type { ObservationsRow } from '../../../state/rows.ts';
+import {
+  ISOLATION_DELAY_MAX_MS,
+  ISOLATION_DELAY_MIN_MS,
+  ISOLATION_MIN_COUNT,
+  ISOLATION_SLACK_MS,
+} from '../../../state/limits.ts';
 import type { State } from '../../../state/state.ts';
+import type { ObservationsRow } from './tables.ts';
 import { isTimed, judge, tally } from './verdict-rule.ts';
 
 /** Judges one backend anew. */
@@ -156,4 +161,12 @@ function isolationDelayMs(state: State): number {
     longest = Math.max(longest, pool.health.intervalMs + pool.health.timeoutMs);
   }
   return Math.min(Math.max(longest + ISOLATION_SLACK_MS, ISOLATION_DELAY_MIN_MS), ISOLATION_DELAY_MAX_MS);
+}
+
+/** Recomputes the health part of `state.derived` from the tables. */
+export function rebuildHealth(state: State): void {
+  state.derived.timed.clear();
+  for (const [key, row] of state.verdicts.entries()) if (isTimed(row)) state.derived.timed.add(key);
+  refreshVoters(state);
+  recount(state);
 }

@@ -1,9 +1,9 @@
 /** The fence of a replica whose state differs: a drain that only another disk ends. */
 import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
-import { readFence } from './fence.ts';
-import { noVoteReason } from '../../configuration/state/reads.ts';
 import { TestLog } from '../../../state-machine/testing/log.ts';
+import { noVoteReason } from '../../health/state/reads.ts';
+import { readFence } from './fence.ts';
 
 const FENCE = { type: 'member.fence', id: 'n2', replica: 'n2#1', index: 7, digest: 'aa', itsDigest: 'bb' } as const;
 

@@ -3,16 +3,16 @@
  * what it would serve and answer cannot be believed. Its log is right (Raft sees to that), so it goes on voting until
  * another one takes its place: by itself (healing.ts), or by a hand where its disk may be at fault.
  */
-import type { MemberFence } from '../../../state/commands.ts';
 import { type Context, ok, refuse } from '../../../state/context.ts';
-import { propagationMs } from '../../steering/state/dns.ts';
-import { clusterLevel, commandLevel } from '../../../state/feature-level.ts';
+import { clusterLevel, HEALING_LEVEL } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import type { DrainRow, FenceRow } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { reviewVoters } from '../../health/state/voting.ts';
+import { propagationMs } from '../../steering/state/dns.ts';
+import type { MemberFence } from './commands.ts';
+import type { DrainRow, FenceRow } from './tables.ts';
 
 export function applyFence(context: Context, command: MemberFence): CommandResult {
   const { state, timeMs, changes, author } = context;
@@ -48,7 +48,7 @@ export function applyFence(context: Context, command: MemberFence): CommandResul
 
 /** Remembers that somebody has the node drained, for this reason; undefined where nobody has. */
 export function alsoDrained(state: ReadonlyState, fence: FenceRow, reason: string | undefined): FenceRow {
-  const isKept = reason !== undefined && clusterLevel(state) >= commandLevel('fence.heal');
+  const isKept = reason !== undefined && clusterLevel(state) >= HEALING_LEVEL;
   return isKept ? { ...fence, drainedFor: reason } : fence;
 }
 

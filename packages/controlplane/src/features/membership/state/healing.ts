@@ -3,13 +3,13 @@
  * the identity under which it will return on an empty store. The log carries all of it, so that whoever leads goes on. Who
  * is fenced again soon after is not healed a second time: then it is more than one wrong state.
  */
-import type { FenceExplain, FenceHeal, FenceInspect } from '../../../state/commands.ts';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { HEAL_AGAIN_MS } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
-import type { DrainRow, FenceRow, HealedRow, MemberRow } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
+import type { FenceExplain, FenceHeal, FenceInspect } from './commands.ts';
+import type { DrainRow, FenceRow, HealedRow, MemberRow } from './tables.ts';
 
 type Fenced = DrainRow & { readonly fence: FenceRow };
 

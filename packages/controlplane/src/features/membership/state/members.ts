@@ -1,4 +1,13 @@
 /** Commands about nodes: who is there, who is ready, who is alive, who is being emptied. */
+import { type Context, ok, refuse } from '../../../state/context.ts';
+import { clusterLevel, HEALING_LEVEL } from '../../../state/feature-level.ts';
+import { recordAudit } from '../../../state/journal.ts';
+import { DRAIN_DEADLINE_DEFAULT_MS, MEMBERS_MAX_COUNT } from '../../../state/limits.ts';
+import type { CommandResult } from '../../../state/result.ts';
+import type { ReadonlyState } from '../../../state/state.ts';
+import { dropObservations, forgetObserver, hear, incarnationOf } from '../../health/state/observations.ts';
+import { reviewAll, reviewVoters } from '../../health/state/voting.ts';
+import { propagationMs, resolversKeepMs } from '../../steering/state/dns.ts';
 import type {
   DrainCancel,
   DrainProgress,
@@ -7,19 +16,10 @@ import type {
   MemberLiveness,
   MemberRemove,
   MemberStatus,
-} from '../../../state/commands.ts';
-import { type Context, ok, refuse } from '../../../state/context.ts';
-import { propagationMs, resolversKeepMs } from '../../steering/state/dns.ts';
+} from './commands.ts';
 import { alsoDrained, fenceText, liftFence } from './fence.ts';
-import { clusterLevel, commandLevel } from '../../../state/feature-level.ts';
 import { healedAs, healFault } from './healing.ts';
-import { recordAudit } from '../../../state/journal.ts';
-import { DRAIN_DEADLINE_DEFAULT_MS, MEMBERS_MAX_COUNT } from '../../../state/limits.ts';
-import { dropObservations, forgetObserver, hear, incarnationOf } from '../../health/state/observations.ts';
-import type { CommandResult } from '../../../state/result.ts';
-import type { DrainPhase, DrainRow, MemberRow } from '../../../state/rows.ts';
-import type { ReadonlyState } from '../../../state/state.ts';
-import { reviewAll, reviewVoters } from '../../health/state/voting.ts';
+import type { DrainPhase, DrainRow, MemberRow } from './tables.ts';
 
 export function applyAnnounce(context: Context, command: MemberAnnounce): CommandResult {
   const { state, timeMs } = context;
@@ -197,7 +197,7 @@ export function applyDrainCancel(context: Context, command: DrainCancel): Comman
   const row = state.drains.get(command.id);
   if (row === undefined) return refuse(context, 'NOT_FOUND', `${command.id} is not being drained`);
   if (row.fence !== undefined) {
-    const heals = clusterLevel(state) >= commandLevel('fence.heal') && healFault(state, command.id) === null;
+    const heals = clusterLevel(state) >= HEALING_LEVEL && healFault(state, command.id) === null;
     const told = heals ? { step: 'it is drained until then', fault: '' } : undefined;
     return refuse(context, 'CONFLICT', fenceText(row.fence, told));
   }

@@ -5,8 +5,8 @@
  * Two bytes that say what it is and its version, two of nothing, then six little-endian words per pin: hash of the pool's name,
  * four words of the key, slot of the backend. Total when reading.
  */
-import type { PinsPut } from '../../../state/commands.ts';
 import { PINS_PUT_MAX_COUNT } from '../../../state/limits.ts';
+import type { PinsPut } from './commands.ts';
 
 /** No other command begins with it, neither as JSON text nor packed. */
 export const PINS_PUT_BYTE = 0x50;

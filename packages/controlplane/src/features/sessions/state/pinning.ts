@@ -6,15 +6,15 @@
  * its partition of the key space, so that no entry ever costs a walk through the whole table.
  */
 import { encodeShownKey, hashWords, newPinKey, type StoredPin } from '@flotilla/shared';
-import type { PinsClear, PinsDelete, PinsPut } from '../../../state/commands.ts';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { SlotOwner } from '../../../state/derived.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { PIN_PARTITIONS_COUNT, PIN_SWEEP_PARTITIONS_COUNT } from '../../../state/limits.ts';
-import { PIN_WORDS } from './pin-codec.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import { backendIds, type ReadonlyState, type State } from '../../../state/state.ts';
+import type { PinsClear, PinsDelete, PinsPut } from './commands.ts';
+import { PIN_WORDS } from './pin-codec.ts';
 
 const SECOND_MS = 1_000;
 /** A pin is prolonged once this much of its time is gone. */

@@ -4,13 +4,14 @@
  */
 import type { VirtualAddress } from '@flotilla/shared';
 import { canonicalIp } from '@flotilla/shared/schema';
-import { limitToAnnouncers } from './bgp-reachability.ts';
 import { STEER_BACK_MS } from '../../../state/limits.ts';
-import { lostPoolCount } from './unreachable-pools.ts';
-import { isIsolated, steeringOf } from '../../configuration/state/reads.ts';
-import type { LeaseRow } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { byCodeUnit } from '../../../state/table.ts';
+import { steeringOf } from '../../configuration/state/reads.ts';
+import { isIsolated } from '../../health/state/reads.ts';
+import type { LeaseRow } from '../../locks/state/tables.ts';
+import { limitToAnnouncers } from './bgp-reachability.ts';
+import { lostPoolCount } from './unreachable-pools.ts';
 
 export type Plan = ReadonlyMap<string, string | null>;
 

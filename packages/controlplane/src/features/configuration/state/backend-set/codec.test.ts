@@ -1,12 +1,12 @@
 /** What is read without a parser is what the parser and the schema make of the same bytes. */
+import { unpack } from '@flotilla/shared/packed';
 import { checkShape, Faults } from '@flotilla/shared/schema';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { unpack } from '@flotilla/shared/packed';
 import { encodeCommand } from '../../../../state-machine/codec.ts';
-import { COMMAND_SCHEMAS } from '../../../../state/command-schema.ts';
-import type { BackendSet } from '../../../../state/commands.ts';
+import { COMMAND_SCHEMAS } from '../../../../state-machine/registry.ts';
 import { PACKED_LEVEL } from '../../../../state/feature-level.ts';
+import type { BackendSet } from '../commands.ts';
 import { decodeBackendSet, unpackBackendSet } from './codec.ts';
 
 const mostly = <T>(good: fc.Arbitrary<T>, odd: fc.Arbitrary<unknown>) =>
@@ -64,7 +64,7 @@ const FORMS = [
 
 function checked(parsed: unknown): unknown {
   const faults = new Faults();
-  const value = checkShape(COMMAND_SCHEMAS['backend.set'], parsed, faults);
+  const value = checkShape(COMMAND_SCHEMAS.get('backend.set')!, parsed, faults);
   return { value, faults: faults.all() };
 }
 

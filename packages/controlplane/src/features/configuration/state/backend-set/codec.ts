@@ -6,7 +6,7 @@
  * every weight that is written.
  */
 import { WEIGHT_MAX } from '@flotilla/shared/schema';
-import type { BackendSet } from '../../../../state/commands.ts';
+import type { BackendSet } from '../commands.ts';
 import { IDS, JsonReader, PackedReader, TEXTS } from './reader.ts';
 
 /** What stands between the values of the command's fields, in one of the two forms. */

@@ -2,14 +2,15 @@
  * The frequent change of the configuration: weight or state of one backend that exists. Planned and committed like any other one,
  * without the parts that it cannot touch; its texts and what undoes it are made when somebody reads them.
  */
-import type { StoredBackend, FaultDetail } from '@flotilla/shared';
+import type { FaultDetail, StoredBackend } from '@flotilla/shared';
 import { CHAR_MAX_BYTES, type Story } from '../../../../state/change.ts';
-import { numbersRow } from '../backend-rows.ts';
-import { type ConfigPlan, emptyPlan } from '../config-plan.ts';
 import type { Context } from '../../../../state/context.ts';
 import { recordAudit, recordRevision } from '../../../../state/journal.ts';
+import type { UndoRow } from '../../../../state/rows.ts';
+import { numbersRow } from '../backend-rows.ts';
+import { type ConfigPlan, emptyPlan } from '../config-plan.ts';
 import type { PlannedOk } from '../plan-result.ts';
-import type { BackendRow, UndoRow } from '../../../../state/rows.ts';
+import type { BackendRow } from '../tables.ts';
 
 const NOTHING: readonly FaultDetail[] = [];
 /** Names and numbers of the undo record and the summary. */

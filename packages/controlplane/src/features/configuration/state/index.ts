@@ -1,0 +1,83 @@
+/** What the configuration adds to the replicated state machine. */
+import { KIND_OF, LIST_NAMES } from '@flotilla/shared';
+import { ConfigSchema, id, laterProperties, oneOf, since, WEIGHT_MAX } from '@flotilla/shared/schema';
+import Type from 'typebox';
+import { commandSchema, countField } from '../../../state/command-schema.ts';
+import { IF_ABSENT_LEVEL, KEEP_LEVEL } from '../../../state/feature-level.ts';
+import type { StateFeature } from '../../../state/feature.ts';
+import { Table } from '../../../state/table.ts';
+import { rebuildSlots } from './backend-rows.ts';
+import { applyClusterInit } from './cluster-init.ts';
+import type { ConfigurationFeatureCommand } from './commands.ts';
+import { applyConfigCommand } from './config-commands.ts';
+import type { ConfigurationTables } from './tables.ts';
+
+const anything = Type.Unknown();
+
+/** Resource kinds added after the first release, with their feature levels. Older versions reject commands on them. */
+function laterKinds(): Record<string, number> | undefined {
+  const later = laterProperties(ConfigSchema);
+  const kinds = LIST_NAMES.flatMap((list) =>
+    later[list] === undefined ? [] : [[KIND_OF[list], later[list]] as const],
+  );
+  return kinds.length === 0 ? undefined : Object.fromEntries(kinds);
+}
+
+const ifMatch = Type.Optional(countField);
+const resource = {
+  kind: oneOf([...LIST_NAMES.map((list) => KIND_OF[list]), 'backend', 'settings'], undefined, laterKinds()),
+  name: Type.String({ maxLength: 63 }),
+  pool: Type.Optional(Type.String({ maxLength: 63 })),
+  ifMatch,
+};
+
+export const configurationState: StateFeature<ConfigurationFeatureCommand, ConfigurationTables> = {
+  tables: () => ({
+    listeners: new Table('listeners'),
+    pools: new Table('pools'),
+    certificates: new Table('certificates'),
+    backends: new Table('backends'),
+    settings: new Table('settings'),
+    order: new Table('order'),
+    steering: new Table('steering'),
+  }),
+  commands: {
+    'config.replace': {
+      schema: commandSchema({ document: anything, ifMatch, isPartial: since(5, Type.Optional(Type.Boolean())) }),
+      apply: applyConfigCommand,
+    },
+    'config.rollback': {
+      schema: commandSchema({
+        revision: countField,
+        ifMatch,
+        keep: since(KEEP_LEVEL, Type.Optional(Type.Array(oneOf(['certificates', 'states']), { maxItems: 2 }))),
+      }),
+      apply: applyConfigCommand,
+    },
+    'resource.put': {
+      schema: commandSchema({
+        ...resource,
+        value: anything,
+        ifAbsent: since(IF_ABSENT_LEVEL, Type.Optional(Type.Boolean())),
+      }),
+      apply: applyConfigCommand,
+    },
+    'resource.patch': { schema: commandSchema({ ...resource, patch: anything }), apply: applyConfigCommand },
+    'resource.delete': { schema: commandSchema(resource), apply: applyConfigCommand },
+    'backend.set': {
+      schema: commandSchema({
+        pool: id('Pool.'),
+        id: id('Backend.'),
+        weight: Type.Optional(Type.Integer({ minimum: 0, maximum: WEIGHT_MAX })),
+        state: Type.Optional(oneOf(['enabled', 'draining', 'maintenance'])),
+        ifMatch,
+      }),
+      apply: applyConfigCommand,
+    },
+    'cluster.init': {
+      schema: commandSchema({ affinityKey: Type.String({ minLength: 16, maxLength: 256 }) }),
+      apply: applyClusterInit,
+    },
+  },
+  rebuildDerived: rebuildSlots,
+};

@@ -1,0 +1,35 @@
+/** What DNS discovery adds to the replicated state machine. */
+import { closed, DISCOVERED_MAX_COUNT, id } from '@flotilla/shared/schema';
+import Type from 'typebox';
+import { commandSchema, textField } from '../../../state/command-schema.ts';
+import type { StateFeature } from '../../../state/feature.ts';
+import { Table } from '../../../state/table.ts';
+import type { DiscoveryFeatureCommand } from './commands.ts';
+import { applyDiscovery, expireAbsentees } from './discovery.ts';
+import type { DiscoveryTables } from './tables.ts';
+
+const srvNumber = Type.Integer({ minimum: 0, maximum: 65_535 });
+
+export const discoveryState: StateFeature<DiscoveryFeatureCommand, DiscoveryTables> = {
+  tables: () => ({
+    discoveries: new Table('discoveries'),
+    absentees: new Table('absentees'),
+  }),
+  commands: {
+    'discovery.put': {
+      level: 4,
+      schema: commandSchema({
+        pool: id('Pool.'),
+        source: textField,
+        items: Type.Optional(
+          Type.Array(closed({ address: textField, priority: srvNumber, weight: srvNumber }), {
+            maxItems: DISCOVERED_MAX_COUNT,
+          }),
+        ),
+        fault: textField,
+      }),
+      apply: applyDiscovery,
+    },
+  },
+  onTick: expireAbsentees,
+};

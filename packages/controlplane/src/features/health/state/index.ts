@@ -1,0 +1,46 @@
+/** What health checking adds to the replicated state machine. */
+import { closed, id } from '@flotilla/shared/schema';
+import Type from 'typebox';
+import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
+import type { StateFeature } from '../../../state/feature.ts';
+import { OBSERVATIONS_MAX_COUNT } from '../../../state/limits.ts';
+import { Table } from '../../../state/table.ts';
+import type { HealthFeatureCommand } from './commands.ts';
+import { applyObserve, applyOutlier } from './observations.ts';
+import type { HealthTables } from './tables.ts';
+import { reviewHealth } from './tick.ts';
+import { rebuildHealth } from './voting.ts';
+
+export const healthState: StateFeature<HealthFeatureCommand, HealthTables> = {
+  tables: () => ({
+    observations: new Table('observations'),
+    verdicts: new Table('verdicts'),
+    observers: new Table('observers'),
+  }),
+  commands: {
+    observe: {
+      schema: commandSchema({
+        node: nodeIdField,
+        incarnation: textField,
+        observations: Type.Array(
+          closed({
+            pool: id('Pool.'),
+            backend: id('Backend.'),
+            ok: Type.Boolean(),
+            latencyMs: Type.Number({ minimum: 0, maximum: 1e9 }),
+            detail: textField,
+            atMs: countField,
+          }),
+          { maxItems: OBSERVATIONS_MAX_COUNT },
+        ),
+      }),
+      apply: applyObserve,
+    },
+    'outlier.propose': {
+      schema: commandSchema({ pool: id('Pool.'), backend: id('Backend.'), node: nodeIdField }),
+      apply: applyOutlier,
+    },
+  },
+  onTick: reviewHealth,
+  rebuildDerived: rebuildHealth,
+};

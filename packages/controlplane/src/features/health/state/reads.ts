@@ -1,0 +1,82 @@
+/** Reads backend health and observer status from the replicated state. */
+import type { Verdict } from '@flotilla/shared';
+import { backendIds, backendKey, type ReadonlyState } from '../../../state/state.ts';
+import type { Observation, VerdictRow } from './tables.ts';
+
+export interface HealthItem {
+  readonly pool: string;
+  readonly backend: string;
+  readonly verdict: Verdict;
+  /** Log time, ms. */
+  readonly since: number;
+  readonly reason: string;
+  readonly observers: readonly {
+    readonly node: string;
+    readonly ok: boolean;
+    readonly at: number;
+    readonly latencyMs: number;
+    readonly detail: string;
+    /** Counts towards the verdict; where not, `why` says it. */
+    readonly counts: boolean;
+    readonly why: string;
+  }[];
+  /** Log time until which flapping holds it down; 0: not held. */
+  readonly holdUntilMs: number;
+  readonly flapCount: number;
+  readonly ejectedUntilMs: number;
+}
+
+/** For GET /v1/health, in the order of the document. */
+export function readHealth(state: ReadonlyState): HealthItem[] {
+  const items: HealthItem[] = [];
+  for (const pool of state.order.get('pools') ?? []) {
+    const row = state.pools.get(pool);
+    for (const id of row === undefined ? [] : backendIds(state, row)) {
+      const item = readBackendHealth(state, pool, id);
+      if (item !== undefined) items.push(item);
+    }
+  }
+  return items;
+}
+
+export function readBackendHealth(state: ReadonlyState, pool: string, id: string): HealthItem | undefined {
+  const key = backendKey(pool, id);
+  const verdict = state.verdicts.get(key);
+  if (verdict === undefined) return undefined;
+  const observers = (state.observations.get(key) ?? []).map((observation) => observerItem(state, observation));
+  return { pool, backend: id, ...verdictItem(verdict), observers };
+}
+
+function verdictItem(row: VerdictRow) {
+  return {
+    verdict: row.verdict,
+    since: row.sinceMs,
+    reason: row.reason,
+    holdUntilMs: row.holdUntilMs,
+    flapCount: row.flapCount,
+    ejectedUntilMs: row.ejectedUntilMs,
+  };
+}
+
+function observerItem(state: ReadonlyState, observation: Observation): HealthItem['observers'][number] {
+  const why = noVoteReason(state, observation.node);
+  const { node, ok, atMs, latencyMs, detail } = observation;
+  return { node, ok, at: atMs, latencyMs, detail, counts: why === '', why };
+}
+
+/** Why a node has no vote on health; '' where it has one. */
+export function noVoteReason(state: ReadonlyState, node: string): string {
+  const member = state.members.get(node);
+  if (member === undefined) return 'not a member';
+  if (!member.alive) return 'not alive';
+  if (state.drains.has(node)) return 'draining';
+  const observer = state.observers.get(node);
+  if (observer?.isolated === true) return 'isolated: alone in seeing most backends down';
+  if (observer?.fresh !== true) return 'silent';
+  return '';
+}
+
+/** Is this node an isolated observer, which must take itself out of rotation? */
+export function isIsolated(state: ReadonlyState, node: string): boolean {
+  return state.observers.get(node)?.isolated === true;
+}

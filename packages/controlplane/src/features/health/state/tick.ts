@@ -1,0 +1,27 @@
+/** Health changes that depend on time alone: observers time out or become isolated, and hold-downs and ejections end. */
+import type { Context } from '../../../state/context.ts';
+import { OBSERVER_FRESH_MS } from '../../../state/limits.ts';
+import { byCodeUnit } from '../../../state/table.ts';
+import { dropObservations } from './observations.ts';
+import { isolateSuspects, reviewBackend, reviewVoters } from './voting.ts';
+
+export function reviewHealth(context: Context, isAfterGap: boolean): void {
+  expireObservers(context, isAfterGap);
+  isolateSuspects(context);
+  reviewVoters(context);
+  for (const key of [...context.state.derived.timed].sort(byCodeUnit)) reviewBackend(context, key);
+}
+
+function expireObservers(context: Context, isAfterGap: boolean): void {
+  const { state, timeMs } = context;
+  for (const node of state.observers.sortedKeys()) {
+    const row = state.observers.get(node);
+    if (row?.fresh !== true) continue;
+    if (isAfterGap) {
+      state.observers.set(node, { ...row, heardMs: timeMs });
+    } else if (timeMs - row.heardMs > OBSERVER_FRESH_MS) {
+      state.observers.set(node, { ...row, fresh: false });
+      dropObservations(context, node);
+    }
+  }
+}

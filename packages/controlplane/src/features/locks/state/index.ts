@@ -1,0 +1,67 @@
+/** What the lock service adds to the replicated state machine. */
+import { closed, LEASE_MIN_MS } from '@flotilla/shared/schema';
+import Type from 'typebox';
+import { commandSchema, countField, textField } from '../../../state/command-schema.ts';
+import type { StateFeature } from '../../../state/feature.ts';
+import { LEASE_MAX_MS, LEASE_NAME_MAX_CHARS, LEASES_MAX_COUNT, MEMBERS_MAX_COUNT } from '../../../state/limits.ts';
+import { Table } from '../../../state/table.ts';
+import type { LocksFeatureCommand } from './commands.ts';
+import { applyLeaseRenew, applyLeaseTake, applyLeaseTerms, holdLeases } from './leases.ts';
+import { applyLeaseRelease, applyLeaseVote } from './release.ts';
+import type { LocksTables } from './tables.ts';
+
+const leaseName = Type.String({ minLength: 1, maxLength: LEASE_NAME_MAX_CHARS });
+
+export const locksState: StateFeature<LocksFeatureCommand, LocksTables> = {
+  tables: () => ({
+    leases: new Table('leases'),
+  }),
+  commands: {
+    'lease.take': {
+      level: 4,
+      schema: commandSchema({
+        name: leaseName,
+        holder: textField,
+        session: textField,
+        ttlMs: Type.Integer({ minimum: LEASE_MIN_MS, maximum: LEASE_MAX_MS }),
+      }),
+      apply: applyLeaseTake,
+    },
+    'lease.renew': {
+      level: 4,
+      schema: commandSchema({
+        items: Type.Array(closed({ name: leaseName, token: countField }), { maxItems: LEASES_MAX_COUNT }),
+      }),
+      apply: applyLeaseRenew,
+    },
+    'lease.terms': {
+      level: 5,
+      schema: commandSchema({
+        terms: closed({
+          voters: Type.Array(textField, { maxItems: MEMBERS_MAX_COUNT, uniqueItems: true }),
+          ackCount: Type.Integer({ minimum: 1, maximum: MEMBERS_MAX_COUNT }),
+          ttlMs: Type.Integer({ minimum: LEASE_MIN_MS, maximum: LEASE_MAX_MS }),
+          limitMs: Type.Integer({ minimum: 0, maximum: LEASE_MAX_MS }),
+        }),
+        items: Type.Array(closed({ name: leaseName, token: countField, epoch: countField }), {
+          maxItems: LEASES_MAX_COUNT,
+        }),
+      }),
+      apply: applyLeaseTerms,
+    },
+    'lease.vote': {
+      level: 5,
+      schema: commandSchema({
+        voter: textField,
+        items: Type.Array(closed({ name: leaseName, round: countField }), { maxItems: LEASES_MAX_COUNT }),
+      }),
+      apply: applyLeaseVote,
+    },
+    'lease.release': {
+      level: 4,
+      schema: commandSchema({ name: leaseName, token: countField, link: Type.Optional(textField) }),
+      apply: applyLeaseRelease,
+    },
+  },
+  beforeTimeAdvances: holdLeases,
+};

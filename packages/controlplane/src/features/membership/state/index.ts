@@ -1,0 +1,122 @@
+/** What cluster membership adds to the replicated state machine. */
+import { closed, oneOf, since } from '@flotilla/shared/schema';
+import Type from 'typebox';
+import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
+import { CALL_KEY_LEVEL, HEALING_LEVEL } from '../../../state/feature-level.ts';
+import type { StateFeature } from '../../../state/feature.ts';
+import {
+  DRAIN_MAX_MS,
+  INSPECTED_ROWS_MAX_COUNT,
+  MEMBERS_MAX_COUNT,
+  PUBLIC_ADDRESSES_MAX_COUNT,
+} from '../../../state/limits.ts';
+import { Table } from '../../../state/table.ts';
+import type { MembershipFeatureCommand } from './commands.ts';
+import { applyFence } from './fence.ts';
+import { applyExplain, applyHeal, applyInspect } from './healing.ts';
+import {
+  applyAnnounce,
+  applyDrainCancel,
+  applyDrainPhase,
+  applyDrainSet,
+  applyLiveness,
+  applyRemove,
+  applyStatus,
+} from './members.ts';
+import type { MembershipTables } from './tables.ts';
+
+export const membershipState: StateFeature<MembershipFeatureCommand, MembershipTables> = {
+  tables: () => ({
+    members: new Table('members'),
+    drains: new Table('drains'),
+  }),
+  commands: {
+    'member.announce': {
+      schema: commandSchema({
+        id: nodeIdField,
+        replica: textField,
+        raft: textField,
+        api: textField,
+        version: textField,
+        featureLevel: countField,
+        callKey: since(CALL_KEY_LEVEL, Type.Optional(textField)),
+        publicAddresses: since(
+          CALL_KEY_LEVEL,
+          Type.Optional(Type.Array(textField, { maxItems: PUBLIC_ADDRESSES_MAX_COUNT })),
+        ),
+      }),
+      apply: applyAnnounce,
+    },
+    'member.status': {
+      schema: commandSchema({
+        id: nodeIdField,
+        ready: Type.Boolean(),
+        reasons: Type.Array(textField, { maxItems: 64 }),
+      }),
+      apply: applyStatus,
+    },
+    'member.liveness': {
+      schema: commandSchema({
+        items: Type.Array(closed({ id: nodeIdField, alive: Type.Boolean() }), { maxItems: MEMBERS_MAX_COUNT }),
+      }),
+      apply: applyLiveness,
+    },
+    'member.remove': { schema: commandSchema({ id: nodeIdField }), apply: applyRemove },
+    'member.fence': {
+      level: 3,
+      schema: commandSchema({
+        id: nodeIdField,
+        replica: textField,
+        index: countField,
+        digest: textField,
+        itsDigest: textField,
+      }),
+      apply: applyFence,
+    },
+    'fence.inspect': {
+      level: HEALING_LEVEL,
+      schema: commandSchema({
+        id: nodeIdField,
+        replica: textField,
+        sections: Type.Array(
+          closed({
+            name: textField,
+            digest: textField,
+            rows: Type.Array(closed({ key: textField, digest: textField }), { maxItems: INSPECTED_ROWS_MAX_COUNT }),
+          }),
+          { maxItems: 64 },
+        ),
+      }),
+      apply: applyInspect,
+    },
+    'fence.explain': {
+      level: HEALING_LEVEL,
+      schema: commandSchema({ id: nodeIdField, replica: textField, differs: textField }),
+      apply: applyExplain,
+    },
+    'fence.heal': {
+      level: HEALING_LEVEL,
+      schema: commandSchema({ id: nodeIdField, replica: textField, successor: textField }),
+      apply: applyHeal,
+    },
+    'drain.set': {
+      schema: commandSchema({
+        id: nodeIdField,
+        deadlineMs: Type.Optional(Type.Integer({ minimum: 0, maximum: DRAIN_MAX_MS })),
+        propagationMs: Type.Optional(Type.Integer({ minimum: 0, maximum: DRAIN_MAX_MS })),
+        reason: Type.Optional(textField),
+        force: Type.Optional(Type.Boolean()),
+      }),
+      apply: applyDrainSet,
+    },
+    'drain.phase': {
+      schema: commandSchema({
+        id: nodeIdField,
+        phase: oneOf(['withdrawing', 'draining', 'drained']),
+        connections: Type.Optional(countField),
+      }),
+      apply: applyDrainPhase,
+    },
+    'drain.cancel': { schema: commandSchema({ id: nodeIdField }), apply: applyDrainCancel },
+  },
+};

@@ -1,0 +1,19 @@
+/** The pure parts of all features. They have their own list because the simulator must not load the runtime parts. */
+import { configurationState } from './configuration/state/index.ts';
+import { discoveryState } from './discovery/state/index.ts';
+import { healthState } from './health/state/index.ts';
+import { locksState } from './locks/state/index.ts';
+import { membershipState } from './membership/state/index.ts';
+import { sessionsState } from './sessions/state/index.ts';
+import { steeringState } from './steering/state/index.ts';
+
+/** Hooks run in this order on every replica. Add new features at the end, and do not reorder the released ones. */
+export const STATE_FEATURES = [
+  configurationState,
+  membershipState,
+  healthState,
+  discoveryState,
+  locksState,
+  steeringState,
+  sessionsState,
+] as const;

@@ -1,0 +1,90 @@
+/** Grants the leases of virtual addresses, and applies the reports of the steering agents. */
+import type { BgpSession } from '@flotilla/shared';
+import { type Context, ok, refuse } from '../../../state/context.ts';
+import { recordAudit } from '../../../state/journal.ts';
+import type { CommandResult } from '../../../state/result.ts';
+import { steeringOf } from '../../configuration/state/reads.ts';
+import { dropLease, grantLease, isLeaseExpired } from '../../locks/state/leases.ts';
+import type { FormerHolder } from '../../locks/state/tables.ts';
+import { addressLease, planAddresses, singleAddresses } from './address-plan.ts';
+import type { SteererLeave, SteererReport } from './commands.ts';
+
+/** A node says which addresses it can hold. A new session of it holds nothing yet: what the former one had ends by itself. */
+export function applySteererReport(context: Context, command: SteererReport): CommandResult {
+  const { state, timeMs } = context;
+  const { id, session, can, reasons, secretHash, foreign, bgp, unreachable, drained } = command;
+  if (!state.members.has(id)) return refuse(context, 'NOT_FOUND', `there is no member ${id}`);
+  const before = state.steerers.get(id);
+  const sinceMs = before?.session === session ? before.sinceMs : timeMs;
+  const row = {
+    session,
+    sinceMs,
+    can,
+    reasons,
+    secretHash,
+    ...(unreachable && { unreachable }),
+    ...(drained && { drained }),
+  };
+  state.steerers.set(id, { ...row, ...(foreign && { foreign }), ...(bgp && { bgp }) });
+  noteSessions(context, command, before?.bgp ?? []);
+  context.changes.leases.add('');
+  reviewAddresses(context);
+  return ok(context, true);
+}
+
+/** Not in the audit trail: a router that comes and goes would push out what people did. */
+function noteSessions(context: Context, { id, bgp = [] }: SteererReport, before: readonly BgpSession[]): void {
+  const { changes, index, timeMs } = context;
+  for (const one of bgp) {
+    const { neighbor, established, reason } = one;
+    if (established === before.some((known) => known.neighbor === neighbor && known.established)) continue;
+    changes.bgp.push({ node: id, ...one });
+    const summary = `BGP session with ${neighbor} ${established ? 'established' : `ended: ${reason}`}`;
+    changes.happened.push({ index, timeMs, kind: 'steering', target: id, summary });
+  }
+}
+
+/** All that a session holds is free at once: it is off its interfaces. */
+export function applySteererLeave(context: Context, { id, session }: SteererLeave): CommandResult {
+  const { state } = context;
+  if (state.steerers.get(id)?.session === session) state.steerers.delete(id);
+  const held = [...state.leases.entries()].filter(([, row]) => row.session === session && row.holder === id);
+  for (const [name] of held) dropLease(context, name);
+  context.changes.leases.add('');
+  reviewAddresses(context, new Map(held.map(([name]) => [name, { why: `the process of ${id} ended` }])));
+  return ok(context, true);
+}
+
+/** How a lease ended. */
+interface Ended {
+  readonly why: string;
+  readonly former?: FormerHolder;
+}
+
+/** Gives free addresses to whom the plan names, and forgets leases of users that are over. `ended`: by this command, by name. */
+export function reviewAddresses(context: Context, ended = new Map<string, Ended>()): void {
+  const { state } = context;
+  const addresses = singleAddresses(state);
+  const wanted = new Set(addresses.map(({ address }) => addressLease(address)));
+  for (const [name, row] of [...state.leases.entries()]) {
+    if (!isLeaseExpired(context, row)) continue;
+    dropLease(context, name);
+    ended.set(name, { why: `${row.holder} did not renew its lease` });
+    // It did not renew, so it is not there, whatever else is known of it. It reports again when it is. Nobody renews what was
+    // taken out of the configuration.
+    if (wanted.has(name) && state.steerers.get(row.holder)?.session === row.session) state.steerers.delete(row.holder);
+  }
+  const free = addresses.filter(({ address }) => !state.leases.has(addressLease(address)));
+  if (free.length === 0) return;
+  const plan = planAddresses(state);
+  const { leaseMs: ttlMs } = steeringOf(state);
+  for (const { name, address } of free) {
+    const holder = plan.get(name) ?? null;
+    const session = holder === null ? undefined : state.steerers.get(holder)?.session;
+    if (holder === null || session === undefined) continue;
+    const key = addressLease(address);
+    const { why, ...before } = ended.get(key) ?? { why: 'no node had it' };
+    grantLease(context, key, { holder, session, ttlMs, ...before });
+    recordAudit(context, holder, `holds ${address} (${name}): ${why}`);
+  }
+}

@@ -1,0 +1,57 @@
+/** What steering adds to the replicated state machine. */
+import { ADDRESSES_MAX_COUNT, BGP_NEIGHBORS_MAX_COUNT, closed, id, since } from '@flotilla/shared/schema';
+import Type from 'typebox';
+import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
+import type { StateFeature } from '../../../state/feature.ts';
+import { Table } from '../../../state/table.ts';
+import { applySteererLeave, applySteererReport, reviewAddresses } from './address-leases.ts';
+import type { SteeringFeatureCommand } from './commands.ts';
+import { followSerial } from './dns.ts';
+import type { SteeringTables } from './tables.ts';
+
+export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables> = {
+  tables: () => ({
+    steerers: new Table('steerers'),
+    serials: new Table('serials'),
+  }),
+  commands: {
+    'steerer.report': {
+      level: 4,
+      schema: commandSchema({
+        id: nodeIdField,
+        session: textField,
+        can: Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }),
+        reasons: Type.Array(textField, { maxItems: ADDRESSES_MAX_COUNT }),
+        secretHash: textField,
+        foreign: Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT })),
+        unreachable: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
+        drained: since(5, Type.Optional(Type.Array(id('Address.'), { maxItems: ADDRESSES_MAX_COUNT }))),
+        bgp: Type.Optional(
+          Type.Array(
+            closed({
+              neighbor: textField,
+              asn: countField,
+              established: Type.Boolean(),
+              since: countField,
+              reason: textField,
+            }),
+            {
+              maxItems: BGP_NEIGHBORS_MAX_COUNT,
+            },
+          ),
+        ),
+      }),
+      apply: applySteererReport,
+    },
+    'steerer.leave': {
+      level: 4,
+      schema: commandSchema({ id: nodeIdField, session: textField }),
+      apply: applySteererLeave,
+    },
+  },
+  afterCommand: followSerial,
+  onTick(context) {
+    // This also removes the expired leases of users.
+    if (context.state.leases.size + context.state.steerers.size > 0) reviewAddresses(context);
+  },
+};

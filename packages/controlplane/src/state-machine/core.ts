@@ -1,0 +1,27 @@
+/** The tables and commands that belong to no feature: the journals, idempotency, log time and the feature level. */
+import Type from 'typebox';
+import { auditRow, historyRow, writeAuditRow, writeHistoryRow } from '../state/change.ts';
+import { commandSchema } from '../state/command-schema.ts';
+import type { CoreCommand } from '../state/commands.ts';
+import { applyRaise } from '../state/feature-level.ts';
+import type { StateFeature } from '../state/feature.ts';
+import { JournalTable } from '../state/journal-table.ts';
+import type { CoreTables } from '../state/state.ts';
+import { Table } from '../state/table.ts';
+import { applyTick } from './tick.ts';
+
+export const coreState: StateFeature<CoreCommand, CoreTables> = {
+  tables: () => ({
+    history: new JournalTable('history', historyRow, writeHistoryRow),
+    audit: new JournalTable('audit', auditRow, writeAuditRow),
+    outcomes: new Table('outcomes'),
+    features: new Table('features'),
+  }),
+  commands: {
+    tick: { schema: commandSchema({}), apply: applyTick },
+    'features.raise': {
+      schema: commandSchema({ level: Type.Integer({ minimum: 1, maximum: 1_000_000 }) }),
+      apply: applyRaise,
+    },
+  },
+};

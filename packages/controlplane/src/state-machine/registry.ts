@@ -1,0 +1,85 @@
+/** Combines the core and the features into one set of tables and commands. */
+import type { TSchema } from 'typebox';
+import { STATE_FEATURES } from '../features/state.ts';
+import type { Command, CommandType } from '../state/commands.ts';
+import { emptyDerived } from '../state/derived.ts';
+import { FIRST_LEVEL, RELEASED_LEVEL } from '../state/feature-level.ts';
+import type { CommandDefinition } from '../state/feature.ts';
+import { PinStore } from '../state/pin-store.ts';
+import type { State, TableName, Tables } from '../state/state.ts';
+import { coreState } from './core.ts';
+
+const FEATURES = [coreState, ...STATE_FEATURES] as const;
+
+/**
+ * The order of tables in snapshots, backups and inspections, as released. Tables that are not listed here follow in the order of
+ * their features.
+ */
+const RELEASED_TABLE_ORDER: readonly TableName[] = [
+  'listeners',
+  'pools',
+  'backends',
+  'certificates',
+  'settings',
+  'order',
+  'history',
+  'audit',
+  'observations',
+  'verdicts',
+  'observers',
+  'members',
+  'drains',
+  'outcomes',
+  'restingSlots',
+  'pinSweeps',
+  'features',
+  'discoveries',
+  'absentees',
+  'steering',
+  'leases',
+  'steerers',
+  'serials',
+];
+
+function emptyTables(): Tables {
+  return Object.assign({}, ...FEATURES.map((feature) => feature.tables())) as Tables;
+}
+
+export const TABLE_NAMES: readonly TableName[] = [
+  ...new Set([...RELEASED_TABLE_ORDER, ...(Object.keys(emptyTables()) as TableName[])]),
+];
+
+/** `pinsMaxCount` must be the same on every node. */
+export function emptyState(pinsMaxCount?: number): State {
+  return {
+    meta: { index: 0, logTimeMs: 0, revision: 0, tickMs: 0, slotCursor: 0, affinityKey: '' },
+    derived: emptyDerived(),
+    pins: new PinStore(pinsMaxCount),
+    ...emptyTables(),
+  };
+}
+
+/** Recomputes `state.derived` from the tables, after a restore. */
+export function rebuildDerived(state: State): void {
+  for (const feature of FEATURES) feature.rebuildDerived?.(state);
+}
+
+/** The definition of every command, by type. */
+export const COMMANDS = Object.fromEntries(FEATURES.flatMap((feature) => Object.entries(feature.commands))) as Readonly<
+  Record<CommandType, CommandDefinition<Command>>
+>;
+
+/** The schema of every command that has one, by type. */
+export const COMMAND_SCHEMAS: ReadonlyMap<string, TSchema> = new Map(
+  Object.entries(COMMANDS).flatMap(([type, { schema }]) => (schema === null ? [] : [[type, schema] as const])),
+);
+
+/** The feature level that the cluster needs for this command. */
+export function commandLevel(type: CommandType): number {
+  return COMMANDS[type].level ?? FIRST_LEVEL;
+}
+
+/** Whether a version that supports at most `level` knows the command. If not, newer versions must reject it with the same error. */
+export function isKnownAt(level: number, type: CommandType): boolean {
+  return commandLevel(type) <= Math.max(level, RELEASED_LEVEL);
+}

@@ -1,0 +1,35 @@
+/** The interface between the replicated state machine and the pure part of a feature. `features/state.ts` lists the features. */
+import type { TSchema } from 'typebox';
+import { ChangeSet } from './change-set.ts';
+import type { Command } from './commands.ts';
+import type { Context } from './context.ts';
+import type { CommandResult } from './result.ts';
+import type { State } from './state.ts';
+
+export interface CommandDefinition<C> {
+  /** The feature level that the cluster needs for this command. The default is the first level. */
+  readonly level?: number;
+  /** Null if the command has its own binary encoding, whose decoder validates it. */
+  readonly schema: TSchema | null;
+  /** Must be deterministic, must not throw, and must change nothing if it rejects the command. */
+  readonly apply: (context: Context, command: C) => CommandResult;
+}
+
+/** Hooks run in the order in which the features are listed. They change replicated state, so that order must stay the same. */
+export interface StateHooks {
+  /** Called for every log entry, before log time moves to `nextMs`. */
+  readonly beforeTimeAdvances?: (state: State, nextMs: number) => void;
+  /** Called after every command that could be decoded, even if it was rejected. */
+  readonly afterCommand?: (state: State, changes: ChangeSet) => void;
+  /** Called about once a second. `isAfterGap` is true if ticks were missing, for example because there was no leader. */
+  readonly onTick?: (context: Context, isAfterGap: boolean) => void;
+  /** Recomputes the feature's part of `state.derived` after a snapshot or backup was restored. */
+  readonly rebuildDerived?: (state: State) => void;
+}
+
+/** `C` is the union of the feature's commands, and `T` is the interface of its tables. */
+export interface StateFeature<C extends Command, T> extends StateHooks {
+  /** Creates the empty tables. The name of a table must equal its key. */
+  readonly tables: () => T;
+  readonly commands: { readonly [K in C['type']]: CommandDefinition<Extract<C, { readonly type: K }>> };
+}
