@@ -17,7 +17,7 @@ const RELEASE_TIMEOUT_MS = 1_800_000;
 
 /** Tests beside the sources that start databases, processes or many clusters, and mostly wait for them. */
 const COMPONENT_TESTS = [
-  'packages/controlplane/src/cluster/healing.test.ts',
+  'packages/controlplane/src/features/membership/healing.test.ts',
   'packages/steering/src/*.test.ts',
   'packages/store/src/{etcd/etcd,dynamodb/faults,log/databases,log/faults}.test.ts',
 ];

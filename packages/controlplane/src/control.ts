@@ -8,29 +8,30 @@
 import { hostname } from 'node:os';
 import type { MessagePort } from 'node:worker_threads';
 import { RaftError } from '@flotilla/raft';
-import { errorText, EXIT, type NodeCondition, PIN_PROPOSAL_WORDS } from '@flotilla/shared';
+import { errorText, EXIT, type NodeCondition } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { FastifyInstance } from 'fastify';
 import { Authenticator } from './api/auth.ts';
+import { coreRoutes } from './api/routes/index.ts';
 import { createServer, type Noted, renewCertificate } from './api/server.ts';
-import { routes } from './api/routes/index.ts';
+import { FEATURES } from './features/index.ts';
 import { WatchHub } from './host/watch-hub.ts';
-import { EventList } from './views/events.ts';
-import { Boot } from './node/boot.ts';
-import { FullDisk } from './node/full-disk.ts';
-import { Session } from './node/member.ts';
-import { withdraw } from './features/steering/withdrawal.ts';
-import { formatHostPort } from './rpc/host-port.ts';
-import { NodeIdentity } from './rpc/node-identity.ts';
-import { NodeContext } from './node/node-context.ts';
-import { whenAddressExists } from './node/when-address-exists.ts';
-import { Prober } from './features/health/prober.ts';
 import { apiCloseMs, expiryWarnEveryMs, threadsHeardMs } from './limits.ts';
 import { ControlMetrics } from './metrics/control-metrics.ts';
+import { Boot } from './node/boot.ts';
+import type { FeatureHooks } from './node/feature-hooks.ts';
+import type { NodeServices } from './node/feature.ts';
+import { FullDisk } from './node/full-disk.ts';
+import { Member } from './node/member.ts';
+import { createNodeServices } from './node/node-context.ts';
+import { whenAddressExists } from './node/when-address-exists.ts';
 import type { ControlHandle, ControlLinks, ControlSettings, Credentials, HostPort } from './ports.ts';
 import { Publisher } from './publish/publisher.ts';
-import { CredentialStore, certificateWarnings } from './secrets/credential-store.ts';
+import { formatHostPort } from './rpc/host-port.ts';
+import { NodeIdentity } from './rpc/node-identity.ts';
+import { certificateWarnings, CredentialStore } from './secrets/credential-store.ts';
 import { type Sealing, sealingOf } from './secrets/seal-draft.ts';
+import { EventList } from './views/events.ts';
 
 export async function startControl(
   settings: ControlSettings,
@@ -50,15 +51,14 @@ class Control implements ControlHandle {
   readonly #watch = new WatchHub();
   readonly #events = new EventList();
   readonly #authenticator: Authenticator;
-  readonly #identity: NodeIdentity;
   readonly #credentials: CredentialStore;
   readonly #sealing: Sealing;
   readonly #publisher: Publisher;
-  readonly #prober: Prober;
-  readonly #context: NodeContext;
+  readonly #node: NodeServices;
+  readonly #features: readonly FeatureHooks[];
   readonly #boot: Boot;
   readonly #fullDisk: FullDisk;
-  #session: Session | null = null;
+  #member: Member | null = null;
   #server: FastifyInstance | null = null;
   #opening: Promise<void> = Promise.resolve();
   #closed: Promise<void> | null = null;
@@ -68,26 +68,18 @@ class Control implements ControlHandle {
   constructor(settings: ControlSettings, links: ControlLinks, log: Logger) {
     this.#settings = settings;
     this.#metrics = new ControlMetrics(settings.version);
-    const identity = (this.#identity = new NodeIdentity(() => this.#session?.host ?? null));
+    const identity = new NodeIdentity(() => this.#member?.host ?? null);
     this.#authenticator = new Authenticator(settings.tokens, { ownNames: ownNames(settings), identity });
     this.#credentials = new CredentialStore(settings, () => this.#configuredCertificates());
     this.#sealing = sealingOf(settings);
     this.#links = links;
     this.#log = log;
-    this.#publisher = new Publisher(() => this.#session?.feed.current() ?? null, {
+    this.#publisher = new Publisher(() => this.#member?.feed.current() ?? null, {
       onListener: (threadId, report) => {
         if (!report.bound) log.error({ threadId, ...report }, 'cannot open the port of a listener');
-        this.#session?.duties.run();
+        this.#member?.tasks.run();
       },
-      onFailure: (line) => this.#context.failures.add(line),
-      onOutlier: (pool, backend) => this.#session?.outlier(pool, backend),
-      onPins: (words, skipped) => this.#pinsOffered(words, skipped),
       onPropagated: (seconds) => this.#metrics.propagated(seconds),
-    });
-    this.#prober = new Prober({
-      onOpinion: (opinion) => this.#session?.observer.note(opinion),
-      onProbe: (pool, seconds) => this.#metrics.probed(pool, seconds),
-      onPoolRemoved: (pool) => this.#metrics.forgetProbes(pool),
     });
     this.#boot = new Boot(settings, {
       log,
@@ -97,9 +89,10 @@ class Control implements ControlHandle {
     });
     const onSpace = (): void => links.onStartAgain?.();
     this.#fullDisk = new FullDisk({ dataDir: settings.dataDir, onSpace, log });
-    this.#context = new NodeContext({
+    this.#node = createNodeServices({
       settings,
       links,
+      log,
       publisher: this.#publisher,
       metrics: this.#metrics,
       watch: this.#watch,
@@ -107,11 +100,13 @@ class Control implements ControlHandle {
       sealing: this.#sealing,
       identity,
       credentials: this.#credentials,
-      session: () => this.#session,
+      features: () => this.#features,
+      member: () => this.#member,
       progress: () => this.#boot.progress,
       unformed: () => this.#boot.unformed,
       fullDisk: () => this.#fullDisk.text,
     });
+    this.#features = FEATURES.map((feature) => feature(this.#node));
   }
 
   get apiUrl(): string {
@@ -123,7 +118,7 @@ class Control implements ControlHandle {
   }
 
   get condition(): NodeCondition {
-    return this.#context.views.condition;
+    return this.#node.status.condition;
   }
 
   async start(): Promise<void> {
@@ -132,13 +127,17 @@ class Control implements ControlHandle {
     for (const { threadId, port } of this.#links.proxyPorts) this.addProxyPort(threadId, port);
     const { apiListen, apiTls, version } = this.#settings;
     const authenticator = this.#authenticator;
-    const { pages } = this.#context;
+    const { pages } = this.#node.api;
     const onNoted = (note: Noted): void => this.#log.warn(note, 'API');
     const onInternalError = (error: unknown, request: object): void =>
       this.#log.error({ err: error, ...request }, 'unexpected error in the API');
-    const host = () => this.#session?.host ?? null;
+    const host = () => this.#member?.host ?? null;
     const options = { authenticator, tls: apiTls, version, pages, host, onNoted, onInternalError };
-    const server = (this.#server = await createServer(options, (app) => routes(app, this.#context)));
+    const addRoutes = (app: FastifyInstance): void => {
+      coreRoutes(app, this.#node.api);
+      for (const feature of this.#features) feature.routes?.(app);
+    };
+    const server = (this.#server = await createServer(options, addRoutes));
     await whenAddressExists(
       () => server.listen({ host: apiListen.host, port: apiListen.port }),
       (reason) => this.#log.warn({ reason }, 'waiting for this machine to get the address in apiListen'),
@@ -158,7 +157,7 @@ class Control implements ControlHandle {
 
   diverge(by?: number): void {
     this.#log.warn('changing the state of this node so that it differs from the others, as requested');
-    this.#session?.host.machine.diverge(by);
+    this.#member?.host.machine.diverge(by);
   }
 
   renew(credentials: Credentials): void {
@@ -172,7 +171,8 @@ class Control implements ControlHandle {
   }
 
   async withdraw(onWait: (waitMs: number) => void): Promise<void> {
-    if (this.#session?.opened === true) await withdraw(this.#session, this.#log, onWait);
+    const hooks = this.#node.gate.member?.hooks ?? [];
+    await Promise.all(hooks.flatMap((feature) => feature.withdraw?.(onWait) ?? []));
   }
 
   close(options: { readonly deadlineMs: number }): Promise<void> {
@@ -185,32 +185,23 @@ class Control implements ControlHandle {
     // Closed meanwhile: nothing was started that would have to be stopped, except the store.
     if (opened === null) return;
     // In the last moment: the state would be read for nobody.
-    if (this.#context.stopping) return opened.raft.close({ transfer: false });
-    this.#session = new Session({
+    if (this.#node.gate.stopping) return opened.raft.close({ transfer: false });
+    this.#member = new Member({
       ...opened,
       api,
       settings: this.#settings,
       log: this.#log,
       publisher: this.#publisher,
-      prober: this.#prober,
       watch: this.#watch,
       events: this.#events,
-      own: this.#context,
       sealing: this.#sealing,
-      identity: this.#identity,
-      startSteering: this.#settings.witness === true ? undefined : this.#links.steering,
+      tls: this.#node.tls,
+      attach: (member) => this.#features.flatMap((feature) => feature.attach?.(member) ?? []),
       onLongWork: (isActive) => this.#links.onLongWork?.(isActive),
-      onPinsSkipped: (count) => this.#metrics.pinsSkipped(count),
       onHalt: (error: unknown) => this.#fatal(error),
-      onRestart: () => this.#links.onEnd?.('restart'),
     });
-    await this.#session.open();
-    this.#log.info({ replica: this.#session.host.raft.replica }, 'member of the cluster');
-  }
-
-  #pinsOffered(words: Int32Array, skipped: number): void {
-    if (this.#session === null) this.#metrics.pinsSkipped(words.length / PIN_PROPOSAL_WORDS + skipped);
-    else this.#session.pins.offer(words, skipped);
+    await this.#member.open();
+    this.#log.info({ replica: this.#member.host.raft.replica }, 'member of the cluster');
   }
 
   *#configuredCertificates(): IterableIterator<{
@@ -218,7 +209,7 @@ class Control implements ControlHandle {
     readonly certPem: string;
     readonly keyPem: string;
   }> {
-    const certificates = this.#session?.opened === true ? this.#session.host.state.certificates : undefined;
+    const certificates = this.#member?.opened === true ? this.#member.host.state.certificates : undefined;
     for (const [, certificate] of certificates?.entries() ?? []) yield certificate;
   }
 
@@ -251,18 +242,17 @@ class Control implements ControlHandle {
   }
 
   async #closeAll(): Promise<void> {
-    this.#context.stop();
+    this.#node.gate.stopping = true;
     this.#fullDisk.close();
     clearInterval(this.#expiry);
     this.#boot.abort();
     // A state that is still being read is not waited for.
-    if (this.#session?.opened === false) await this.#session.close();
+    if (this.#member?.opened === false) await this.#member.close();
     await this.#opening;
-    await this.#session?.close();
-    this.#prober.close();
+    await this.#member?.close();
+    for (const feature of this.#features) feature.close?.();
     const server = this.#server;
     if (server !== null) await Promise.race([server.close(), pause(apiCloseMs)]);
-    this.#context.close();
     this.#publisher.close();
     this.#metrics.close();
   }

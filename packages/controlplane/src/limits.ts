@@ -141,7 +141,7 @@ export const fencedStoresKeptCount = 2;
 export const promotionLagMax = 512;
 /** A learner that was silent for so long gets no vote yet. */
 export const promotionSilenceMs = 1_000;
-export const nodeDutiesMs = 500;
+export const nodeTasksMs = 500;
 /** Reasons for not being ready that are told to the others. */
 export const reasonsMaxCount = 10;
 /** The same backend is proposed for ejection at most this often by one node. */

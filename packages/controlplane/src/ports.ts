@@ -79,7 +79,7 @@ export interface ControlSettings extends Credentials {
   readonly forgetAfterMs?: number;
   /** Entries of the log from one snapshot to the next; null: as raft does by itself. */
   readonly snapshotEvery?: number | null;
-  /** What this version speaks, see state/features.ts. Given only where an older version is played. */
+  /** What this version speaks, see state/feature-level.ts. Given only where an older version is played. */
   readonly featureLevel?: number;
 }
 

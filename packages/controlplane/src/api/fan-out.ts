@@ -16,7 +16,7 @@ export interface Told<T> {
 }
 
 /** `only`: one of them; absent: all. */
-export async function askOthers<T>(
+export async function fanOut<T>(
   context: ApiContext,
   request: FastifyRequest,
   call: Omit<MemberCall, 'caller'>,

@@ -3,7 +3,7 @@
  * reads that say how fresh they are. Everything that must be agreed passes through here.
  */
 import { setImmediate as immediate } from 'node:timers/promises';
-import type { RaftStatus, ReplicatedLog } from '@flotilla/raft';
+import type { ConfState, RaftStatus, ReplicatedLog } from '@flotilla/raft';
 import { FlotillaError } from '@flotilla/shared';
 import {
   busyAfterApplyMs,
@@ -188,4 +188,9 @@ export function nameOf(replica: string): string {
 /** `n1#9f2c` → `9f2c`. */
 export function incarnationOf(replica: string): string {
   return replica.slice(replica.indexOf('#') + 1);
+}
+
+/** All replicas in a Raft configuration: voters and learners, incoming and outgoing. */
+export function replicasOf(conf: ConfState): string[] {
+  return [...new Set([...conf.voters, ...conf.votersOutgoing, ...conf.learners, ...conf.learnersNext])];
 }

@@ -2,7 +2,6 @@
  * Prometheus families about backends: what the cluster decided about them and what this node has open to them.
  */
 import type { RoutingSnapshot, SharedMemory } from '@flotilla/shared';
-import type { DiscoveryRow } from '../state-machine/index.ts';
 import { type Family, sample } from './exposition.ts';
 import type { Shares } from './shares.ts';
 
@@ -15,30 +14,6 @@ const HELP = {
 
 type Name = keyof typeof HELP;
 const UP: Readonly<Record<string, number>> = { up: 1, unknown: -1 };
-
-/** Pins of the pools that have affinity, whatever its kind. */
-export function pinFamily(snapshot: RoutingSnapshot | null, countOf: (pool: string) => number): Family {
-  const pools = (snapshot?.pools ?? []).filter(({ affinity }) => affinity !== null && affinity.type !== 'cookie');
-  const lines = pools.map(({ name }) => sample('flotilla_pins', { pool: name }, countOf(name)));
-  return { name: 'flotilla_pins', type: 'gauge', help: 'Sticky sessions.', lines };
-}
-
-/** Of pools that find their backends by DNS. */
-export function discoveryFamilies(discoveries: Iterable<readonly [pool: string, DiscoveryRow]>): Family[] {
-  const rows = [...discoveries];
-  const family = (name: string, help: string, valueOf: (row: DiscoveryRow) => number): Family => ({
-    name,
-    type: 'gauge',
-    help,
-    lines: rows.map(([pool, row]) => sample(name, { pool }, valueOf(row))),
-  });
-  return [
-    family('flotilla_discovered_backends', 'Backends discovered by DNS.', (row) => row.backends.length),
-    family('flotilla_discovery_fault', '1: the DNS name has no answer, or too many addresses.', (row) =>
-      row.fault === '' ? 0 : 1,
-    ),
-  ];
-}
 
 /** What this node sends to one backend. */
 export interface BackendLoad {

@@ -2,9 +2,10 @@
 import { DURATION_BUCKETS_SECONDS } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
+import { expiryFamily } from '../features/certificates/metrics.ts';
 import { TestCluster } from '../testing/index.ts';
 import { metricFaults } from '../testing/metric-faults.ts';
-import { expiryFamily, render } from './exposition.ts';
+import { render } from './exposition.ts';
 
 /** Released: a metric keeps its name, type and labels. */
 const RELEASED_FAULTS = [

@@ -4,11 +4,10 @@
  * out; it will announce itself when it reaches us.
  */
 import type { ConfState, PeerAddress, Place } from '@flotilla/raft';
-import { formatHostPort, parseHostPort } from '../rpc/host-port.ts';
+import { nameOf, replicasOf } from '../host/cluster-host.ts';
 import type { HostPort } from '../ports.ts';
-import { type ReadonlyState, readFence } from '../state-machine/index.ts';
-import { nameOf } from '../host/cluster-host.ts';
-import { replicasOf } from '../features/membership/membership.ts';
+import { formatHostPort, parseHostPort } from '../rpc/host-port.ts';
+import { readFence, type ReadonlyState } from '../state-machine/index.ts';
 
 export interface AddressSources {
   /** This node. */

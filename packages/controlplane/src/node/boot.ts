@@ -8,13 +8,13 @@ import {
   type Index,
   LevelStorage,
   type PeerContact,
-  RaftNode,
+  RaftError,
   type RaftMetrics,
+  RaftNode,
   type RaftNodeOptions,
   type Recovered,
-  type ReplicatedLog,
-  RaftError,
   replicaOf,
+  type ReplicatedLog,
   type SeedAddress,
   STORE_REPLICA,
   TcpTransport,
@@ -22,16 +22,16 @@ import {
 } from '@flotilla/raft';
 import { errorText, FlotillaError } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
+import { replicasOf } from '../host/cluster-host.ts';
 import { digestEveryCount, featureLevel, joinRetryMs } from '../limits.ts';
 import type { ControlSettings, Credentials, HostPort, OpenOutsideLog } from '../ports.ts';
-import { ClusterStateMachine } from '../state-machine/index.ts';
 import { finishRecovery } from '../recovery/recover.ts';
 import { foundFromRestored } from '../recovery/restore.ts';
 import { becomeSuccessor, type Successor } from '../recovery/successor.ts';
 import { formatHostPort, parseHostPort } from '../rpc/host-port.ts';
 import { askToJoin } from '../rpc/node-call.ts';
 import { nodeTlsOf } from '../rpc/node-tls.ts';
-import { replicasOf } from '../features/membership/membership.ts';
+import { ClusterStateMachine } from '../state-machine/index.ts';
 import { whenAddressExists } from './when-address-exists.ts';
 
 export interface Opened {

@@ -4,13 +4,9 @@
  * go on with the last configuration, and it takes part again as soon as there is space.
  */
 import type { RaftError } from '@flotilla/raft';
-import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import type { Peers } from '../rpc/peers.ts';
-import { type ClusterHost, nameOf } from '../host/cluster-host.ts';
-import { spaceCheckMs, spaceToReturnBytes, transferTimeoutMs } from '../limits.ts';
+import { spaceCheckMs, spaceToReturnBytes } from '../limits.ts';
 import { freeBytesOf } from '../metrics/free-space.ts';
-import { heirs } from '../features/membership/replacement.ts';
 
 const MIB = 1_048_576;
 
@@ -55,44 +51,5 @@ export class FullDisk {
     this.close();
     log.info({ freeBytes }, 'the disk has free space again; opening the store');
     onSpace();
-  }
-}
-
-/** A voter that can lead at once and has space on its disk, as far as it has said; null where there is none. */
-export function roomyHeir(host: ClusterHost, peers: Peers): string | null {
-  return (
-    heirs(host).find((replica) => {
-      const { reachable, diskFull } = peers.view(nameOf(replica));
-      return reachable && !diskFull;
-    }) ?? null
-  );
-}
-
-/** Hands leadership over for want of space, one attempt at a time. */
-export class HandOver {
-  readonly #host: ClusterHost;
-  readonly #peers: Peers;
-  readonly #log: Logger;
-  #busy = false;
-
-  constructor(host: ClusterHost, peers: Peers, log: Logger) {
-    this.#host = host;
-    this.#peers = peers;
-    this.#log = log;
-  }
-
-  /** To be called while this node leads and its disk is nearly full. */
-  async run(): Promise<void> {
-    const heir = this.#busy ? null : roomyHeir(this.#host, this.#peers);
-    if (heir === null) return;
-    this.#busy = true;
-    try {
-      const leader = await this.#host.raft.transferLeadership(heir, { timeoutMs: transferTimeoutMs });
-      this.#log.warn({ leader }, 'the disk is nearly full; another node leads now');
-    } catch (error) {
-      this.#log.debug({ heir, reason: errorText(error) }, 'cannot hand leadership over yet');
-    } finally {
-      this.#busy = false;
-    }
   }
 }

@@ -4,12 +4,13 @@ import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flot
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
-import { Keyring } from '../secrets/keyring.ts';
+import { Fencing } from '../features/membership/fencing.ts';
+import { membershipLeaderTasks } from '../features/membership/leader-tasks.ts';
+import { ClusterHost } from '../host/cluster-host.ts';
+import { Peers } from '../rpc/peers.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';
 import { TestCluster } from '../testing/index.ts';
-import { ClusterHost } from '../host/cluster-host.ts';
-import { LeaderDuties } from './leader-tasks.ts';
-import { Peers } from '../rpc/peers.ts';
+import { LeaderTasks } from './leader-tasks.ts';
 
 let cluster: TestCluster | null = null;
 afterEach(async () => cluster?.close());
@@ -85,20 +86,22 @@ it('none is done by a state that lacks what was committed before: a new leader c
     () => [],
     () => null,
   );
-  const duties = new LeaderDuties({
+  const log = createLogger({ level: 'silent', nodeId: 'n1', thread: 'control' });
+  const self = () => ({ connections: 3, drained: false });
+  const leaderTasks = membershipLeaderTasks({
     host,
     peers,
-    self: () => ({ connections: 3, drained: false }),
-    seedConfig: null,
+    fencing: new Fencing(host, log),
+    self,
     forgetAfterMs: 0,
-    sealing: { keyring: new Keyring({ keys: [], clusterSecret: 'secret', clusterName: 'test' }), required: false },
-    log: createLogger({ level: 'silent', nodeId: 'n1', thread: 'control' }),
+    log,
   });
-  host.raft.on('role', () => duties.run());
+  const tasks = new LeaderTasks({ host, hooks: [{ leaderTasks }], log });
+  host.raft.on('role', () => tasks.run());
   await host.raft.open();
   await waitFor('the duties after the drains', () => host.state.meta.tickMs > 0);
   expect(host.state.drains.get('n1')).toMatchObject({ phase: 'withdrawing', propagationMs: 600_000 });
-  duties.close();
+  tasks.close();
   peers.close();
   await host.raft.close({ transfer: false });
 });

@@ -1,19 +1,16 @@
 /**
  * What this node shows of itself and of the members: readiness, status, open connections. Never waits for anybody.
  */
-import type { BgpNeighborStatus, NodeCondition } from '@flotilla/shared';
+import type { NodeCondition } from '@flotilla/shared';
 import type { NodeViews } from '../api/context.ts';
-import { healedWarnings } from '../features/membership/healing.ts';
 import { nameOf } from '../host/cluster-host.ts';
 import type { ControlMetrics } from '../metrics/control-metrics.ts';
-import { discoveryWarnings } from '../features/discovery/views.ts';
 import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
-import { type CredentialStore, certificateWarnings, worthShowing } from '../secrets/credential-store.ts';
+import { certificateWarnings, type CredentialStore, worthShowing } from '../secrets/credential-store.ts';
 import { isIsolated, readSettings } from '../state-machine/index.ts';
 import { conditionOf } from '../views/condition.ts';
 import { diskWarnings } from '../views/disk-warnings.ts';
-import { type DnsOverlay, NO_OVERLAY } from '../features/steering/dns/endpoints.ts';
 import {
   Readiness,
   type ReadyView,
@@ -22,29 +19,31 @@ import {
   type TrafficView,
   unknownBackends,
 } from '../views/readiness.ts';
-import { storeFaultText } from '../views/store-error.ts';
-import { leaderView, memberViews, type MemberView, ownRole, type StatusView } from '../views/status.ts';
-import type { Opening } from './startup-gate.ts';
+import { leaderView, type MemberView, memberViews, ownRole, type StatusView } from '../views/status.ts';
+import { storeErrorText } from '../views/store-error.ts';
+import type { FeatureHooks } from './feature-hooks.ts';
+import type { StartupGate } from './startup-gate.ts';
 
-export interface OwnViewsOptions {
+export interface NodeStatusOptions {
   readonly settings: ControlSettings;
   readonly links: ControlLinks;
   readonly publisher: Publisher;
   readonly metrics: ControlMetrics;
   readonly credentials: CredentialStore;
+  readonly features: () => readonly FeatureHooks[];
 }
 
-export class OwnViews implements NodeViews {
-  readonly #options: OwnViewsOptions;
-  readonly #opening: Opening;
+export class NodeStatus implements NodeViews {
+  readonly #options: NodeStatusOptions;
+  readonly #gate: StartupGate;
   readonly #readiness = new Readiness();
   readonly #startedAt = new Date().toISOString();
   readonly #startedMs = performance.now();
   readonly #open: Int32Array;
 
-  constructor(options: OwnViewsOptions, opening: Opening) {
+  constructor(options: NodeStatusOptions, gate: StartupGate) {
     this.#options = options;
-    this.#opening = opening;
+    this.#gate = gate;
     this.#open = new Int32Array(options.links.memory.connections);
   }
 
@@ -57,24 +56,25 @@ export class OwnViews implements NodeViews {
 
   ready(): ReadyView {
     const { publisher, settings } = this.#options;
-    const session = this.#opening.session;
+    const member = this.#gate.member;
     const view = { connections: this.connections, drained: publisher.drained };
-    if (session === null) {
-      const reasons = [this.#opening.stopping ? 'stopping' : this.#opening.progress];
+    if (member === null) {
+      const reasons = [this.#gate.stopping ? 'stopping' : this.#gate.progress];
       const unknown = { stale: true, configured: false, activeRevision: 0, appliedIndex: 0 };
-      return { ready: false, reasons, diskFull: this.#opening.fullDisk !== '', ...unknown, ...view };
+      return { ready: false, reasons, diskFull: this.#gate.fullDisk !== '', ...unknown, ...view };
     }
-    const { state, nodeId } = session.host;
-    const { quorum, disk, store } = session.host.status();
-    const storeFault = storeFaultText(store);
-    const { fullDisk } = this.#opening;
+    const { state, nodeId } = member.host;
+    const { quorum, disk, store } = member.host.status();
+    const storeFault = storeErrorText(store);
+    const { fullDisk } = this.#gate;
+    const conditions = member.conditions();
     const reasons = this.#readiness.reasons({
-      caughtUp: session.duties.caughtUp,
-      notFound: () => (storeFault === null ? session.search.reasons() : [storeFault]),
+      caughtUp: member.tasks.caughtUp,
+      notFound: () => (storeFault === null ? conditions.notFound() : [storeFault]),
       listenerFaults: [
-        ...session.feed.faults,
+        ...member.feed.faults,
         ...publisher.listenerFaults(state.listeners.keys()),
-        ...session.steering.refusals,
+        ...conditions.listenerFaults,
       ],
       unknownBackends: () => unknownBackends(state),
       awaitsConfig: state.meta.revision === 0 && settings.seedConfig !== null,
@@ -82,11 +82,11 @@ export class OwnViews implements NodeViews {
       isolated: isIsolated(state, nodeId),
       noQuorum: quorum ? null : (storeFault ?? 'no quorum'),
       readyWithoutQuorum: readSettings(state).readyWithoutQuorum,
-      stopping: this.#opening.stopping || session.steering.isLeaving,
-      quarantine: session.healing.text,
+      stopping: this.#gate.stopping || conditions.stopping,
+      quarantine: conditions.quarantine,
       witness: settings.witness === true,
-      fullDisk: session.peers.someoneServes ? fullDisk : '',
-      removed: session.removal.isKnown,
+      fullDisk: member.peers.someoneServes ? fullDisk : '',
+      removed: conditions.removed,
     });
     return {
       ready: reasons.length === 0,
@@ -102,18 +102,18 @@ export class OwnViews implements NodeViews {
   }
 
   traffic(): TrafficView {
-    return trafficView(this.ready(), servicesCount(this.#opening.session?.host.state));
+    return trafficView(this.ready(), servicesCount(this.#gate.member?.host.state));
   }
 
   /** For the service manager of the machine. */
   get condition(): NodeCondition {
     const { settings, publisher } = this.#options;
-    const { session, blank, fullDisk } = this.#opening;
+    const { member, blank, fullDisk } = this.#gate;
     const view = this.traffic();
-    const isServed = session !== null && publisher.activeRevision >= session.host.state.meta.revision;
+    const isServed = member !== null && publisher.activeRevision >= member.host.state.meta.revision;
     return conditionOf({
       view,
-      isRead: session !== null || fullDisk !== '',
+      isRead: member !== null || fullDisk !== '',
       isServed: (isServed && this.#readiness.hasBegun) || fullDisk !== '',
       joins: blank && settings.join !== null,
       forms: blank && settings.join === null && settings.peers.length > 1,
@@ -123,8 +123,8 @@ export class OwnViews implements NodeViews {
   status(): StatusView {
     const { settings, publisher, metrics } = this.#options;
     // Where there is none, there is nothing to hide; where there is one, zeros would be taken for it.
-    if (!this.#opening.blank) this.#opening.refuseUnopened();
-    const host = this.#opening.session?.host;
+    if (!this.#gate.blank) this.#gate.refuseUnopened();
+    const host = this.#gate.member?.host;
     const raft = host?.status();
     const { ready, operational, reasons } = this.traffic();
     const certificates = this.#options.credentials.ages(Date.now()).filter(worthShowing);
@@ -153,11 +153,9 @@ export class OwnViews implements NodeViews {
       certificates,
       warnings: [
         ...certificates.flatMap(certificateWarnings),
-        ...(this.#opening.fullDisk === '' ? diskWarnings(raft?.disk) : [this.#opening.fullDisk]),
-        ...[storeFaultText(raft?.store), raft?.store?.warning ?? null].filter((text) => text !== null),
-        ...(host === undefined ? [] : healedWarnings(host.state, settings.nodeId)),
-        ...(this.#opening.session?.steering.status?.faults.map((fault) => `steering: ${fault}`) ?? []),
-        ...(host === undefined ? [] : discoveryWarnings(host.state)),
+        ...(this.#gate.fullDisk === '' ? diskWarnings(raft?.disk) : [this.#gate.fullDisk]),
+        ...[storeErrorText(raft?.store), raft?.store?.warning ?? null].filter((text) => text !== null),
+        ...this.#featureWarnings(),
       ],
       proxyThreads: publisher.threads.map(({ id, activeRevision }) => ({
         id,
@@ -170,28 +168,25 @@ export class OwnViews implements NodeViews {
   }
 
   members(): MemberView[] {
-    const session = this.#opening.session;
-    if (session === null) return [];
-    const { state } = session.host;
-    const peer = (id: string) => session.peers.view(id);
-    return memberViews({ state, status: session.host.status(), peer, self: this.ready(), nowMs: performance.now() });
+    const member = this.#gate.member;
+    if (member === null) return [];
+    const { state } = member.host;
+    const peer = (id: string) => member.peers.view(id);
+    return memberViews({ state, status: member.host.status(), peer, self: this.ready(), nowMs: performance.now() });
   }
 
   apiOf(replica: string | null): string {
     if (replica === null) return '';
-    return this.#opening.session?.host.state.members.get(nameOf(replica))?.api ?? '';
+    return this.#gate.member?.host.state.members.get(nameOf(replica))?.api ?? '';
   }
 
-  avoids(pool: string, backend: string): boolean {
-    return this.#options.publisher.overlay.some((one) => one.pool === pool && one.id === backend);
-  }
-
-  get dnsOverlay(): DnsOverlay {
-    return this.#opening.session?.steering.dns.overlay ?? NO_OVERLAY;
-  }
-
-  get neighbors(): readonly BgpNeighborStatus[] {
-    return this.#opening.session?.steering.status?.neighbors ?? [];
+  #featureWarnings(): string[] {
+    const { member } = this.#gate;
+    if (member === null) return [];
+    return [
+      ...member.hooks.flatMap((hooks) => hooks.warnings?.() ?? []),
+      ...this.#options.features().flatMap((feature) => feature.clusterWarnings?.(member.host.state) ?? []),
+    ];
   }
 
   #connectionsOf(threadId: number): number {

@@ -1,12 +1,10 @@
-/**
- * Whether this node has its state yet, and what everybody hears who asks for it before: half a state would answer wrongly.
- */
+/** Keeps API requests away from the replicated state until it is complete, because a partial state would give wrong results. */
 import { FlotillaError } from '@flotilla/shared';
-import type { Session } from './member.ts';
+import type { Member } from './member.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
 
-export interface OpeningOptions {
-  readonly session: () => Session | null;
+export interface StartupGateOptions {
+  readonly member: () => Member | null;
   /** What the start waits for. */
   readonly progress: () => string;
   /** There is no state on the disk that it could wait for. */
@@ -15,27 +13,27 @@ export interface OpeningOptions {
   readonly fullDisk: () => string;
 }
 
-export class Opening {
-  readonly #options: OpeningOptions;
+export class StartupGate {
+  readonly #options: StartupGateOptions;
   stopping = false;
 
-  constructor(options: OpeningOptions) {
+  constructor(options: StartupGateOptions) {
     this.#options = options;
   }
 
   host(): ClusterHost {
-    const session = this.session;
+    const member = this.member;
     if (this.stopping) throw new FlotillaError('STOPPING', 'this node is stopping');
     if (this.fullDisk !== '') throw new FlotillaError('DISK_FULL', this.fullDisk);
-    if (session === null) throw this.#notOpen();
-    if (session.healing.fence !== null) throw new FlotillaError('QUARANTINED', session.healing.text);
-    return session.host;
+    if (member === null) throw this.#notOpen();
+    for (const hooks of member.hooks) hooks.checkAvailable?.();
+    return member.host;
   }
 
   /** Null until its state is complete: what is asked of half a state would be answered wrongly. */
-  get session(): Session | null {
-    const session = this.#options.session();
-    return session?.opened === true ? session : null;
+  get member(): Member | null {
+    const member = this.#options.member();
+    return member?.opened === true ? member : null;
   }
 
   get fullDisk(): string {
@@ -44,16 +42,16 @@ export class Opening {
 
   get progress(): string {
     if (this.fullDisk !== '') return this.fullDisk;
-    return this.#options.session()?.progress ?? this.#options.progress();
+    return this.#options.member()?.progress ?? this.#options.progress();
   }
 
   /** There is no state on the disk that could be taken for empty. */
   get blank(): boolean {
-    return this.#options.session()?.blank ?? this.#options.unformed();
+    return this.#options.member()?.blank ?? this.#options.unformed();
   }
 
   refuseUnopened(): void {
-    if (this.session === null && !this.stopping) throw this.#notOpen();
+    if (this.member === null && !this.stopping) throw this.#notOpen();
   }
 
   #notOpen(): FlotillaError {

@@ -3,10 +3,10 @@ import { MessageChannel } from 'node:worker_threads';
 import type { RoutingSnapshot } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
-import { OwnDrain } from '../features/membership/drain.ts';
 import { Overlay } from '../features/health/overlay.ts';
 import { Prober } from '../features/health/prober.ts';
 import { TestProxyThread } from '../testing/proxy-thread.ts';
+import { LocalDrain } from './local-drain.ts';
 import { Publisher } from './publisher.ts';
 
 const threads: TestProxyThread[] = [];
@@ -108,7 +108,7 @@ describe('publisher', () => {
     one.pins = new SharedArrayBuffer(8);
     made.addPort(1, one.controlPort);
     const prober = new Prober({ onOpinion: () => undefined, onProbe: () => undefined });
-    new OwnDrain(made).follow(undefined, 1);
+    new LocalDrain(made).follow(undefined, 1);
     new Overlay(prober, made).update(true, 1);
     made.setPins(null);
     await waitFor('the end of all that', () => !one.draining && one.overlay.length === 0 && one.pins === null);

@@ -6,16 +6,19 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
-import { joinStats, routingUpdate } from '@flotilla/shared';
-import type {
-  BackendDelta,
-  ControlToProxy,
-  ProxyStats,
-  ProxyToControl,
-  RemovedNames,
-  RoutingSnapshot,
-  TraceSpec,
+import {
+  type BackendDelta,
+  type ControlToProxy,
+  joinStats,
+  type ProxyStats,
+  type ProxyToControl,
+  type RemovedNames,
+  type RoutingSnapshot,
+  routingUpdate,
+  type TraceSpec,
 } from '@flotilla/shared';
+import { RevisionWaiters } from './revision-waiters.ts';
+import { StatsCollector } from './stats-collector.ts';
 import { type ListenerReport, ThreadLink } from './thread-link.ts';
 
 export interface BackendRef {
@@ -48,26 +51,13 @@ export interface TraceFollower {
   readonly onTraced: (message: Extract<ProxyToControl, { readonly type: 'traced' }>) => void;
 }
 
-interface Waiter {
-  readonly revision: number;
-  readonly done: (served: boolean) => void;
-  readonly timer: NodeJS.Timeout;
-}
-
-interface Collection {
-  missing: number;
-  done: () => void;
-}
-
 export class Publisher {
-  readonly #events: PublisherEvents;
+  readonly #subscribers: PublisherEvents[];
   /** The newest whole picture: asked for only when a thread appears. */
   readonly #current: () => RoutingSnapshot | null;
   readonly #links = new Map<number, ThreadLink>();
-  readonly #retired: ProxyStats[] = [];
-  readonly #collections = new Map<number, Collection>();
-  #waiters: Waiter[] = [];
-  #collectId = 0;
+  readonly #stats = new StatsCollector(this.#links);
+  readonly #waiters = new RevisionWaiters();
   #overlay: readonly BackendRef[] = [];
   #drain: { readonly deadlineAtMs: number } | null = null;
   /** Undefined: not known yet. */
@@ -77,7 +67,11 @@ export class Publisher {
 
   constructor(current: () => RoutingSnapshot | null, events: PublisherEvents = {}) {
     this.#current = current;
-    this.#events = events;
+    this.#subscribers = [events];
+  }
+
+  subscribe(events: PublisherEvents): void {
+    this.#subscribers.push(events);
   }
 
   addPort(threadId: number, port: MessagePort): void {
@@ -205,61 +199,30 @@ export class Publisher {
 
   /** Somebody waits for a revision that is not served yet. */
   get isAwaited(): boolean {
-    return this.#waiters.length > 0;
+    return this.#waiters.size > 0;
   }
 
   /** Resolves true when all threads serve `revision` or later, false when that takes longer than `timeoutMs`. */
   whenActive(revision: number, timeoutMs: number): Promise<boolean> {
     if (this.activeRevision >= revision) return Promise.resolve(true);
-    return new Promise((resolve) => {
-      const timer = setTimeout(() => {
-        this.#waiters = this.#waiters.filter((each) => each !== waiter);
-        resolve(false);
-      }, timeoutMs);
-      const waiter: Waiter = { revision, done: resolve, timer };
-      this.#waiters.push(waiter);
-    });
+    return this.#waiters.wait(revision, timeoutMs);
   }
 
-  /** Counters of all threads, those that ended included; a thread that does not answer in time counts with its last ones. */
+  /** The counters of all threads, including ended ones. For a thread that does not respond in time, its last counters are used. */
   async collect(timeoutMs: number): Promise<readonly ProxyStats[]> {
-    await this.#hear(timeoutMs);
-    return this.#counted();
+    await this.#stats.refresh(timeoutMs);
+    return this.#stats.current();
   }
 
-  /** The same, but null where a thread does not answer in time: what it counted meanwhile would show later, all at once. */
+  /** Like `collect`, but returns null if a thread does not respond in time. Its traffic would otherwise appear later as a spike. */
   async collectAll(timeoutMs: number): Promise<readonly ProxyStats[] | null> {
-    return (await this.#hear(timeoutMs)) ? this.#counted() : null;
-  }
-
-  #counted(): ProxyStats[] {
-    const live = [...this.#links.values()].flatMap(({ lastStats }) => (lastStats === null ? [] : [lastStats]));
-    return [...this.#retired, ...live];
-  }
-
-  /** Asks all threads for their counters; whether all of them answered. */
-  async #hear(timeoutMs: number): Promise<boolean> {
-    const id = (this.#collectId += 1);
-    const collection: Collection = { missing: this.#links.size, done: () => undefined };
-    if (collection.missing > 0) {
-      await new Promise<void>((resolve) => {
-        const timer = setTimeout(resolve, timeoutMs);
-        collection.done = () => {
-          clearTimeout(timer);
-          resolve();
-        };
-        this.#collections.set(id, collection);
-        this.#post({ type: 'collect', id });
-      });
-      this.#collections.delete(id);
-    }
-    return collection.missing <= 0;
+    return (await this.#stats.refresh(timeoutMs)) ? this.#stats.current() : null;
   }
 
   close(): void {
     for (const link of this.#links.values()) link.close();
     this.#links.clear();
-    this.#settle(Infinity);
+    this.#waiters.settle(Infinity);
   }
 
   #post(message: ControlToProxy): void {
@@ -273,9 +236,8 @@ export class Publisher {
   #retire(link: ThreadLink): void {
     if (this.#links.get(link.threadId) !== link) return;
     this.#links.delete(link.threadId);
-    // Counters must not fall when a thread is replaced; what is open on it now is open no more.
-    if (link.lastStats !== null) this.#retired.push({ ...link.lastStats, connections: [], gauges: [] });
-    this.#settle(this.activeRevision);
+    this.#stats.retire(link);
+    this.#waiters.settle(this.activeRevision);
   }
 
   #onMessage(link: ThreadLink, message: ProxyToControl): void {
@@ -290,25 +252,26 @@ export class Publisher {
         break;
       case 'listener':
         link.listeners.set(message.name, message);
-        this.#events.onListener?.(link.threadId, message);
+        for (const events of this.#subscribers) events.onListener?.(link.threadId, message);
         break;
       case 'stats':
         link.statsParts.push(message.stats);
         if (message.hasMore === true) break;
         link.lastStats = joinStats(link.statsParts.splice(0));
-        this.#onStats(message.id);
+        this.#stats.onResponse(message.id);
         break;
       case 'outlier':
-        this.#events.onOutlier?.(message.pool, message.backend, message.consecutiveErrors);
+        for (const events of this.#subscribers)
+          events.onOutlier?.(message.pool, message.backend, message.consecutiveErrors);
         break;
       case 'pin-proposals':
-        this.#events.onPins?.(message.words, message.skipped);
+        for (const events of this.#subscribers) events.onPins?.(message.words, message.skipped);
         break;
       case 'traced':
         this.#traces?.onTraced(message);
         break;
       case 'failed':
-        this.#events.onFailure?.(message.line);
+        for (const events of this.#subscribers) events.onFailure?.(message.line);
         break;
       case 'drained':
         link.drained = message.connections;
@@ -319,31 +282,10 @@ export class Publisher {
   #onActive(): void {
     const active = this.activeRevision;
     if (this.#posted !== null && active >= this.#posted.revision) {
-      this.#events.onPropagated?.((performance.now() - this.#posted.atMs) / 1000);
+      for (const events of this.#subscribers) events.onPropagated?.((performance.now() - this.#posted.atMs) / 1000);
       this.#posted = null;
     }
-    this.#settle(active);
-  }
-
-  #settle(active: number): void {
-    if (this.#waiters.length === 0) return;
-    const rest: Waiter[] = [];
-    for (const waiter of this.#waiters) {
-      if (waiter.revision > active) {
-        rest.push(waiter);
-        continue;
-      }
-      clearTimeout(waiter.timer);
-      waiter.done(true);
-    }
-    this.#waiters = rest;
-  }
-
-  #onStats(id: number): void {
-    const collection = this.#collections.get(id);
-    if (collection === undefined) return;
-    collection.missing -= 1;
-    if (collection.missing <= 0) collection.done();
+    this.#waiters.settle(active);
   }
 }
 

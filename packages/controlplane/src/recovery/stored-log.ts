@@ -38,7 +38,7 @@ export interface StoredSnapshot {
   readonly sizeBytes: number;
   readonly digest: string;
   readonly voters: readonly string[];
-  /** What its rows are written as; see state/snapshot.ts. */
+  /** What its rows are written as; see state-machine/snapshot.ts. */
   readonly format: number;
   readonly timeMs: number;
   readonly revision: number;

@@ -23,7 +23,7 @@ export interface NodePortFault extends PortFault {
   readonly node: string;
 }
 
-export interface FellowNodesOptions {
+export interface PeerClientOptions {
   readonly host: () => ClusterHost;
   readonly tls: () => NodeTls | null;
   readonly callAs: CallAs;
@@ -31,10 +31,10 @@ export interface FellowNodesOptions {
   readonly portFaults: (ports: readonly ListenerPort[]) => Promise<readonly PortFault[]>;
 }
 
-export class FellowNodes {
-  readonly #options: FellowNodesOptions;
+export class PeerClient {
+  readonly #options: PeerClientOptions;
 
-  constructor(options: FellowNodesOptions) {
+  constructor(options: PeerClientOptions) {
     this.#options = options;
   }
 

@@ -5,7 +5,7 @@
  * which has them as MessagePack. All are read for ever.
  *
  * Capturing copies references to rows, which never change, and nothing else; bytes are made later, slice by slice. Both ways
- * are synchronous here; `state-machine.ts` gives the event loop its turns in between.
+ * are synchronous here; `machine.ts` gives the event loop its turns in between.
  */
 import { PIN_RECORD_BYTES } from '@flotilla/shared';
 import { clusterLevel, PACKED_LEVEL } from '../state/feature-level.ts';

@@ -21,7 +21,7 @@ export interface Tick extends Envelope {
   readonly type: 'tick';
 }
 
-/** Proposed by the leader once every member has announced the level; see features.ts. */
+/** Proposed by the leader once every member has announced the level; see feature-level.ts. */
 export interface FeaturesRaise extends Envelope {
   readonly type: 'features.raise';
   readonly level: number;

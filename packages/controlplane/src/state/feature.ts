@@ -1,6 +1,6 @@
 /** The interface between the replicated state machine and the pure part of a feature. `features/state.ts` lists the features. */
 import type { TSchema } from 'typebox';
-import { ChangeSet } from './change-set.ts';
+import type { ChangeSet } from './change-set.ts';
 import type { Command } from './commands.ts';
 import type { Context } from './context.ts';
 import type { CommandResult } from './result.ts';

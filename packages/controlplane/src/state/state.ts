@@ -5,10 +5,12 @@
  * them, is not part of the digest, and is rebuilt after a restore.
  */
 import type { Derived } from './derived.ts';
-import { JournalTable } from './journal-table.ts';
-import { PinStore, type ReadonlyPins } from './pin-store.ts';
+import type { JournalTable } from './journal-table.ts';
+import type { PinStore} from './pin-store.ts';
+import { type ReadonlyPins } from './pin-store.ts';
 import type { AuditRow, FeatureRow, HistoryRow, OutcomeRow, PoolRow } from './rows.ts';
-import { type Section, Table } from './table.ts';
+import type { Table } from './table.ts';
+import { type Section } from './table.ts';
 
 /** Scalars of the state; part of the digest. */
 export interface Meta {

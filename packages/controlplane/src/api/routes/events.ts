@@ -1,28 +1,16 @@
-/**
- * Looking at what the cluster thinks: health with its evidence, the audit trail, and changes as they happen.
- */
+/** The audit trail, the event list, and the stream of changes. */
 import { FlotillaError } from '@flotilla/shared';
 import { closed, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
+import { type WatchEvent, watchIndex } from '../../host/watch-hub.ts';
 import { watchBacklogMaxBytes, watchHeartbeatMs } from '../../limits.ts';
-import { discoveryViews } from '../../features/discovery/views.ts';
-import { readHealthNow } from '../../state-machine/index.ts';
 import { auditTarget } from '../../secrets/session-names.ts';
 import { EVENT_KINDS, type EventKind } from '../../views/events.ts';
 import type { ApiContext } from '../context.ts';
-import { fresh, idParameter, list, ReadQuery, watchedList } from '../exchange.ts';
+import { fresh, list, watchedList } from '../exchange.ts';
 import { chosenRows, JOURNAL_PARAMETERS, type JournalQuery } from '../journal-query.ts';
-import { type WatchEvent, watchIndex } from '../../host/watch-hub.ts';
 
-const HealthQuery = closed({
-  ...ReadQuery.properties,
-  pool: Type.Optional({ ...idParameter, description: 'Only backends of this pool.' }),
-  backend: Type.Optional({ ...idParameter, description: 'Only backends with this id.' }),
-  observers: Type.Optional(
-    oneOf(['all', 'failing'] as const, 'failing: only results of nodes whose check fails. The default is all.'),
-  ),
-});
 const AuditQuery = closed(JOURNAL_PARAMETERS);
 const kind = oneOf(EVENT_KINDS, 'What it is about.');
 const EventsQuery = closed({
@@ -37,54 +25,9 @@ const WatchQuery = closed({
   ),
   sessions: Type.Optional(Type.Boolean({ description: 'Include session events.' })),
 });
-interface HealthParameters {
-  readonly pool?: string;
-  readonly backend?: string;
-  readonly observers?: 'all' | 'failing';
-}
 const tags = ['observation'];
 
-export function observeRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/health',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags,
-        summary:
-          'Health of all backends, with the result of each node. `state`: whether it is drained. `avoidedHere`: this node avoids the backend while there is no quorum',
-        querystring: HealthQuery,
-      },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
-      const { pool, backend, observers } = request.query as HealthParameters;
-      const items = readHealthNow(host.state).filter(
-        (item) => (pool === undefined || item.pool === pool) && (backend === undefined || item.backend === backend),
-      );
-      const shown = items.map((item) => ({
-        ...item,
-        observers: observers === 'failing' ? item.observers.filter(({ ok }) => !ok) : item.observers,
-        avoidedHere: context.views.avoids(item.pool, item.backend),
-      }));
-      return watchedList(host, { request, reply }, shown);
-    },
-  );
-  app.get(
-    '/v1/discoveries',
-    {
-      config: { role: 'viewer' },
-      schema: {
-        tags,
-        summary: 'Backends that pools discover by DNS. `fault`: why they may be out of date, or incomplete',
-        querystring: ReadQuery,
-      },
-    },
-    async (request, reply) => {
-      const host = await fresh(context, request, reply);
-      return list(host, request, discoveryViews(host.state));
-    },
-  );
+export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
   app.get(
     '/v1/audit',
     { config: { role: 'viewer' }, schema: { tags, summary: 'Audit trail, newest first', querystring: AuditQuery } },

@@ -61,7 +61,7 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
       if (!view.ready) void reply.header('retry-after', '1');
       // For the other nodes, which ask every second. Whatever else balancers ask with goes unheeded.
       const isPeer = (request.query as { readonly load?: string }).load === 'true';
-      return reply.code(view.ready ? 200 : 503).send(isPeer ? { ...view, load: context.series.last } : view);
+      return reply.code(view.ready ? 200 : 503).send(isPeer ? { ...view, load: context.recentLoad() } : view);
     },
   );
 

@@ -1,4 +1,4 @@
-/** Ends the drains of backends whose pool has a deadline for them: their maintenance begins. Drains of nodes are in `drain.ts`. */
+/** Ends the drains of backends whose pool has a deadline for them: their maintenance begins. Drains of nodes are in `membership/drain.ts`. */
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { backendIds, backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { Durations } from '../../host/durations.ts';

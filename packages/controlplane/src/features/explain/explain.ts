@@ -3,7 +3,7 @@
  */
 import { canonicalIp, type ExplainRequest, FlotillaError } from '@flotilla/shared';
 import { virtualAddressesOf } from '@flotilla/shared/schema';
-import type { Session } from '../../node/member.ts';
+import type { Member } from '../../node/member.ts';
 import { sessionName } from '../../secrets/session-names.ts';
 import type { ControlLinks } from '../../ports.ts';
 import { readSession } from '../../state-machine/index.ts';
@@ -11,18 +11,18 @@ import { dnsNameOf } from '../steering/dns/name-status.ts';
 import { kernelServices } from '../steering/kernel-services.ts';
 import { steeringStatus } from '../steering/status.ts';
 
-export function explainHere(
+export function explainLocally(
   { explain, kernelChoice }: Pick<ControlLinks, 'explain' | 'kernelChoice'>,
-  session: Session | null,
+  member: Member | null,
   request: ExplainRequest,
 ): object {
-  const snapshot = session?.feed.current() ?? null;
-  if (explain === undefined || session === null || snapshot === null)
+  const snapshot = member?.feed.current() ?? null;
+  if (explain === undefined || member === null || snapshot === null)
     throw new FlotillaError('NOT_FOUND', 'this node has no proxy threads that could explain the request');
-  const pinOf = (pool: string, key: string) => readSession(session.host.state, pool, key)?.backend ?? null;
+  const pinOf = (pool: string, key: string) => readSession(member.host.state, pool, key)?.backend ?? null;
   const answer = explain(snapshot, { ...request, pinOf });
   if (answer === null) throw new FlotillaError('NOT_FOUND', `there is no listener ${request.listener}`);
-  const { state } = session.host;
+  const { state } = member.host;
   const { pools = [] } = answer as { readonly pools?: readonly { readonly pool: string; readonly key: string }[] };
   // What a pool without sessions hashes by is the caller's own question.
   const isLearned = (pool: string): boolean => state.pools.get(pool)?.affinity?.type === 'cookie-learn';
@@ -35,7 +35,7 @@ export function explainHere(
   // A listener of the kernel engine has one pool.
   const byKernel = choices.length === 0 ? {} : { choice: choices[0], key: clientIp, deterministic: true };
   // The way of a request begins with its name, and at the node that its address leads to.
-  const { addresses, dns } = steeringStatus(state, session.steering.dns.overlay);
+  const { addresses, dns } = steeringStatus(state, member.service('steering').dns.overlay);
   const resolvedBy = dnsNameOf(dns, request.host.replace(/:\d+$/, ''));
   const listeners = [...state.listeners.entries()].map(([, one]) => one);
   const asked = state.listeners.get(request.listener);

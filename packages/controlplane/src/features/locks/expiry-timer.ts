@@ -5,7 +5,7 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import { leaseLookMaxMs, leaseLookMinMs } from '../../limits.ts';
 import { leaseEndMs, leaseFreeMs, type LeaseRow } from '../../state-machine/index.ts';
 
-export class LeaseWatch {
+export class LeaseExpiryTimer {
   readonly #host: ClusterHost;
   readonly #log: Logger;
   #timer: NodeJS.Timeout;

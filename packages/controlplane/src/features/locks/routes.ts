@@ -23,7 +23,7 @@ const TakeBody = closed({
 const RenewBody = closed({ token });
 const ReleaseQuery = closed({ token });
 
-export function leaseRoutes(app: FastifyInstance, context: ApiContext): void {
+export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
   app.get(
     '/v1/leases',
     { config: { role: 'viewer' }, schema: { tags, summary: 'List leases', querystring: ReadQuery } },

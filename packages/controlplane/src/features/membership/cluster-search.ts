@@ -13,7 +13,7 @@ import { nameOf } from '../../host/cluster-host.ts';
 import { callNode } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 
-export interface SearchOptions {
+export interface ClusterSearchOptions {
   readonly contacts: () => readonly PeerContact[];
   /** False once this node was in touch with a quorum, or as long as it is with a leader. */
   readonly isLost: () => boolean;
@@ -27,15 +27,15 @@ export interface SearchOptions {
   readonly log: Logger;
 }
 
-export class Search {
-  readonly #options: SearchOptions;
+export class ClusterSearch {
+  readonly #options: ClusterSearchOptions;
   readonly #startedMs = performance.now();
   readonly #timer: NodeJS.Timeout;
   #askFault = '';
   #asking = false;
   #loggedMs = -Infinity;
 
-  constructor(options: SearchOptions) {
+  constructor(options: ClusterSearchOptions) {
     this.#options = options;
     this.#timer = setInterval(() => this.#look(), searchEveryMs);
   }

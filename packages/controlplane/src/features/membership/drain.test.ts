@@ -1,8 +1,9 @@
 /** Planned drain of a node: the order of the phases, the deadline, and what the node itself does. */
 import { describe, expect, it } from 'vitest';
 import { addressesMoveMaxMs } from '../../limits.ts';
+import { LocalDrain } from '../../publish/local-drain.ts';
 import type { DrainRow } from '../../state-machine/index.ts';
-import { drainStep, OwnDrain } from './drain.ts';
+import { drainStep } from './drain.ts';
 
 const propagationMs = 3_000;
 
@@ -59,7 +60,7 @@ describe('drain', () => {
 
   it('makes the proxy threads follow, once each way, with what is left of the deadline', () => {
     const calls: string[] = [];
-    const own = new OwnDrain({ drain: (ms) => calls.push(`drain ${ms}`), undrain: () => calls.push('undrain') });
+    const own = new LocalDrain({ drain: (ms) => calls.push(`drain ${ms}`), undrain: () => calls.push('undrain') });
     own.follow(undefined, 1_000);
     own.follow(row({}), 1_500);
     own.follow(row({ phase: 'draining' }), 3_000);

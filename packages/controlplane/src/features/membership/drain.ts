@@ -1,5 +1,5 @@
 /**
- * Planned drain of a node: what the leader decides next, and what the draining node itself does in each phase.
+ * Planned drain of a node: what the leader decides next. `publish/local-drain.ts` applies each phase on the node.
  *
  * The order is the mission's: readiness down first (the committed drain alone does that), a wait for whatever distributes
  * traffic to notice, then connections are drained to a deadline, then it stands by. Phases are in the log, so whoever
@@ -39,28 +39,4 @@ export function drainStep(row: DrainRow, logTimeMs: number, view: DrainView): Dr
     return connections === null || connections === row.connections ? null : { phase: 'draining', connections };
   }
   return null;
-}
-
-export interface DrainTarget {
-  drain(deadlineMs: number): void;
-  undrain(): void;
-}
-
-/** Makes this node's proxy threads follow the drain that is committed for it. */
-export class OwnDrain {
-  readonly #target: DrainTarget;
-  /** What the threads were told; null: nothing yet, and they may still follow a control thread that died. */
-  #draining: boolean | null = null;
-
-  constructor(target: DrainTarget) {
-    this.#target = target;
-  }
-
-  follow(row: Pick<DrainRow, 'phase' | 'phaseSinceMs' | 'deadlineMs'> | undefined, logTimeMs: number): void {
-    const wanted = row !== undefined && row.phase !== 'withdrawing';
-    if (wanted === this.#draining) return;
-    this.#draining = wanted;
-    if (!wanted) this.#target.undrain();
-    else this.#target.drain(Math.max(0, row.deadlineMs - (logTimeMs - row.phaseSinceMs)));
-  }
 }

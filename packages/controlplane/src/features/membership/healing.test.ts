@@ -40,7 +40,7 @@ const write = (node: TestNode, weight: number) =>
 const remove = (node: TestNode, id: string) => node.ask(`/v1/members/${id}`, { method: 'DELETE' });
 
 /** Restarts it as the supervisor would, when it asks for that. */
-async function comeBack(node: TestNode): Promise<TestNode> {
+async function rejoin(node: TestNode): Promise<TestNode> {
   await waitFor(`${idOf(node)} to restart`, () => node.ended === 'restart', WITHIN);
   return cluster.restart(node);
 }
@@ -62,7 +62,7 @@ it('a follower that diverges comes back as another replica; the second time with
   const odd = nodes.find((node) => node !== leader)!;
   const former = (await memberOf(leader, idOf(odd))).incarnation;
   odd.handle?.diverge();
-  const again = await comeBack(odd);
+  const again = await rejoin(odd);
   await voterAgain(leader, idOf(odd), former);
   const stores = readdirSync(odd.settings.dataDir).filter((name) => name.startsWith('raft.fenced-'));
   expect(stores).toHaveLength(1);
@@ -97,7 +97,7 @@ it('finds out for itself that it was replaced while it was down, though its own 
   writeFileSync(record, JSON.stringify({ ...JSON.parse(readFileSync(record, 'utf8')), isMember: false }));
   rmSync(join(dataDir, 'raft'), { recursive: true });
   renameSync(join(dataDir, 'before'), join(dataDir, 'raft'));
-  await comeBack(await cluster.restart(replaced));
+  await rejoin(await cluster.restart(replaced));
   await voterAgain(leader, idOf(odd), former);
 });
 
@@ -106,7 +106,7 @@ it('a leader that diverges hands over first', async () => {
   const odd = await cluster.leader();
   const former = (await memberOf(odd, idOf(odd))).incarnation;
   odd.handle?.diverge();
-  await comeBack(odd);
+  await rejoin(odd);
   const next = await cluster.leader();
   expect(idOf(next)).not.toBe(idOf(odd));
   await voterAgain(next, idOf(odd), former);
@@ -124,7 +124,7 @@ it('two of five come back one after the other, and the group never lacks more th
   await waitFor('the other to wait', async () => (await second.ask('/ready')).text.includes('waiting for'), WITHIN);
   expect(second.ended).toBeNull();
   await cluster.restart(first);
-  await comeBack(second);
+  await rejoin(second);
   await Promise.all(odd.map((node, at) => voterAgain(leader, idOf(node), formers[at])));
 });
 
@@ -139,7 +139,7 @@ it('waits while a majority would hang on a node that is away', async () => {
   expect((await memberOf(leader, idOf(odd))).voter).toBe(true);
   expect(odd.ended).toBeNull();
   await cluster.restart(away);
-  await comeBack(odd);
+  await rejoin(odd);
 });
 
 it('two of three that differ from everybody wait, without harm to the quorum, until a hand has replaced one', async () => {
@@ -161,7 +161,7 @@ it('two of three that differ from everybody wait, without harm to the quorum, un
   await waitFor('its removal', async () => (await remove(leader, idOf(first))).status === 200, WITHIN);
   cluster.nodes.splice(cluster.nodes.indexOf(first), 1);
   await (await cluster.join('n4', leader)).whenReady();
-  await (await comeBack(second)).whenReady();
+  await (await rejoin(second)).whenReady();
 });
 
 it.each(['a follower', 'the leader'])(
@@ -196,7 +196,7 @@ it('one that was not told that it is exchanged asks, and never comes back as bot
   const again = await cluster.restart(odd);
   const incarnation = async () => (await again.ask('/v1/status')).body.node.incarnation;
   expect(await waitFor('its store', incarnation)).toBe(former);
-  await comeBack(again);
+  await rejoin(again);
   await voterAgain(leader, idOf(odd), former);
 });
 
@@ -207,5 +207,5 @@ it('where an older version is a member a hand is needed, until it is upgraded', 
   odd.handle?.diverge();
   await waitFor('the advice', async () => (await odd.ask('/ready')).text.includes('members remove'), WITHIN);
   for (const node of nodes) await (await cluster.restart(node, { featureLevel })).ask('/ready');
-  await comeBack(cluster.nodes.find((node) => idOf(node) === idOf(odd))!);
+  await rejoin(cluster.nodes.find((node) => idOf(node) === idOf(odd))!);
 });

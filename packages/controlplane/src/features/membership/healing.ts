@@ -7,22 +7,21 @@ import { randomBytes } from 'node:crypto';
 import type { ConfState } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import { healingCheckMs, incarnationBytes, inspectionsSentCount, inspectionSentMs } from '../../limits.ts';
+import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
+import { healingCheckMs, incarnationBytes, inspectionSentMs, inspectionsSentCount } from '../../limits.ts';
 import type { HostPort } from '../../ports.ts';
 import { forgetSuccessor, readSuccessor, type Successor, writeSuccessor } from '../../recovery/successor.ts';
+import { parseHostPort } from '../../rpc/host-port.ts';
 import {
   clusterLevel,
   commandLevel,
   type FenceRow,
   fenceText,
   healFault,
-  type ReadonlyState,
   readFence,
+  type ReadonlyState,
   recentlyHealed,
 } from '../../state-machine/index.ts';
-import { parseHostPort } from '../../rpc/host-port.ts';
-import type { ClusterHost } from '../../host/cluster-host.ts';
-import { replicasOf } from './membership.ts';
 import { awaitedNodes, isUndecided } from './replacement.ts';
 
 /** For a day: what a node should be looked at for, though all is well again. */

@@ -2,42 +2,41 @@
  * Members coming, going and leading, on behalf of a caller: what needs to be asked of the others first is asked here.
  */
 import { FlotillaError } from '@flotilla/shared';
-import type { MemberChanges } from '../../api/context.ts';
+import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
+import { removalTimeoutMs, transferTimeoutMs } from '../../limits.ts';
+import type { NodeStatus } from '../../node/node-status.ts';
+import type { StartupGate } from '../../node/startup-gate.ts';
+import type { ControlSettings, HostPort } from '../../ports.ts';
 import type { CallAs, Caller } from '../../rpc/delegated-call.ts';
 import { formatHostPort, parseHostPort } from '../../rpc/host-port.ts';
 import type { JoinAnswer, JoinRequest } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
-import { type By, join, remove } from './membership.ts';
-import { roomyHeir } from '../../node/full-disk.ts';
+import { successorWithSpace } from './handover.ts';
 import { callRoll, refuseUnsafeDrain, type RollCall } from './liveness-probe.ts';
-import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
-import { removalTimeoutMs, transferTimeoutMs } from '../../limits.ts';
-import type { ControlSettings, HostPort } from '../../ports.ts';
-import type { Opening } from '../../node/startup-gate.ts';
-import type { OwnViews } from '../../node/node-status.ts';
+import { type By, join, remove } from './membership.ts';
 
-export interface OwnMemberChangesOptions {
+export interface MemberChangesOptions {
   readonly settings: ControlSettings;
-  readonly opening: Opening;
-  readonly views: OwnViews;
+  readonly gate: StartupGate;
+  readonly views: NodeStatus;
   readonly tls: () => NodeTls | null;
   readonly callAs: CallAs;
 }
 
-export class OwnMemberChanges implements MemberChanges {
-  readonly #options: OwnMemberChangesOptions;
+export class MemberChanges {
+  readonly #options: MemberChangesOptions;
 
-  constructor(options: OwnMemberChangesOptions) {
+  constructor(options: MemberChangesOptions) {
     this.#options = options;
   }
 
   join(request: JoinRequest, by: By): Promise<JoinAnswer> {
-    return join(this.#options.opening.host(), request, this.#options.settings.clusterName, by);
+    return join(this.#options.gate.host(), request, this.#options.settings.clusterName, by);
   }
 
   /** A node cannot see its own removal through: another one does that, asked on the caller's behalf. */
   async remove(id: string, force: boolean, by: By, caller: Caller): Promise<void> {
-    const host = this.#options.opening.host();
+    const host = this.#options.gate.host();
     const other = id === host.nodeId ? await this.#otherVoter(host) : null;
     if (other === null) return remove(host, id, { force, callRoll: () => this.#callRoll(), by });
     const { api } = other;
@@ -62,17 +61,19 @@ export class OwnMemberChanges implements MemberChanges {
     return null;
   }
 
-  async refuseUnsafeDrain(id: string): Promise<void> {
+  /** Throws CONFLICT if draining the node would be unsafe, judged by the current status of all members. */
+  async refuseUnsafeDrain(id: string, caller: Caller): Promise<void> {
     const roll = await this.#callRoll();
-    const host = this.#options.opening.host();
+    const host = this.#options.gate.host();
     // This node may not have heard yet of who came back.
     await host.read('linearizable');
     refuseUnsafeDrain(host, id, roll);
+    for (const hooks of this.#options.gate.member?.hooks ?? []) await hooks.checkDrain?.(id, caller);
   }
 
   /** Only the leader can: another node passes the question on. */
   async transferLeadership(to: string | null, caller: Caller): Promise<string> {
-    const host = this.#options.opening.host();
+    const host = this.#options.gate.host();
     const { leader } = host.status();
     if (leader === null) throw new FlotillaError('NO_LEADER', 'there is currently no leader');
     if (leader === host.raft.replica) {
@@ -91,10 +92,10 @@ export class OwnMemberChanges implements MemberChanges {
 
   /** Who has no space left would refuse every write of the cluster. */
   async #heir(host: ClusterHost, to: string | null): Promise<string | null> {
-    const peers = this.#options.opening.session?.peers;
+    const peers = this.#options.gate.member?.peers;
     // What was heard last may be from before the disk was full.
     await peers?.callRoll();
-    const roomy = peers === undefined ? null : roomyHeir(host, peers);
+    const roomy = peers === undefined ? null : successorWithSpace(host, peers);
     if (to === null) return roomy;
     const target = replicaOf(host, to);
     const isFull = to !== host.nodeId && peers?.view(to).diskFull === true;
@@ -110,9 +111,9 @@ export class OwnMemberChanges implements MemberChanges {
   }
 
   async #callRoll(): Promise<RollCall> {
-    const { settings, opening, views } = this.#options;
+    const { settings, gate, views } = this.#options;
     const id = settings.nodeId;
-    const peers = opening.session?.peers;
+    const peers = gate.member?.peers;
     return peers === undefined
       ? { present: new Set([id]), ready: new Set() }
       : callRoll(peers, { id, ready: views.ready().ready });

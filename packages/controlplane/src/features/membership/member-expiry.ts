@@ -9,7 +9,7 @@ import { changeMembers, remove } from './membership.ts';
 
 const NODE_AUTHOR = 'node:';
 
-export class Forgetting {
+export class MemberExpiry {
   readonly #host: ClusterHost;
   readonly #afterMs: number;
   readonly #durations = new Durations();
@@ -36,7 +36,7 @@ export class Forgetting {
 }
 
 /** To be called by a node that is no member. Its state must be the newest. */
-export async function comeBack(host: ClusterHost): Promise<boolean> {
+export async function rejoin(host: ClusterHost): Promise<boolean> {
   if (!wasForgotten(host.state, host.nodeId)) return false;
   await changeMembers(host, [{ op: 'add-voter', id: host.raft.replica }]);
   return true;

@@ -7,6 +7,7 @@ import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConfState, RaftError, type RaftStatus } from '@flotilla/raft';
 import { FlotillaError } from '@flotilla/shared';
+import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import {
   confPendingRetryMs,
   incarnationBytes,
@@ -16,7 +17,6 @@ import {
 } from '../../limits.ts';
 import type { JoinAnswer, JoinRequest } from '../../rpc/node-call.ts';
 import { announceFault } from '../../state-machine/index.ts';
-import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import type { RollCall } from './liveness-probe.ts';
 
 const NO_CONTEXT = new Uint8Array(0);
@@ -105,10 +105,6 @@ export async function promoteReady(host: ClusterHost): Promise<string | null> {
 /** It answers, and has nearly all of the log. */
 export function isCurrent({ state, match, silentMs }: RaftStatus['peers'][number], lastIndex: number): boolean {
   return state === 'replicate' && silentMs < promotionSilenceMs && lastIndex - match <= promotionLagMax;
-}
-
-export function replicasOf(conf: ConfState): string[] {
-  return [...new Set([...conf.voters, ...conf.votersOutgoing, ...conf.learners, ...conf.learnersNext])];
 }
 
 /** Counted are those who answer now: the log may not know yet who died a moment ago. */

@@ -4,12 +4,11 @@
  */
 import type { PeerContact } from '@flotilla/raft';
 import type { Logger } from '@flotilla/shared/runtime';
-import type { ClusterHost } from '../../host/cluster-host.ts';
+import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { removalAskedCount, searchEveryMs } from '../../limits.ts';
 import type { HostPort } from '../../ports.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS, type DrainRow, propagationMs } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
-import { replicasOf } from './membership.ts';
 
 export interface RemovalOptions {
   readonly host: ClusterHost;

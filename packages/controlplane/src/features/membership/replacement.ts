@@ -59,7 +59,7 @@ export function isUndecided(state: ReadonlyState, conf: ConfState): boolean {
 }
 
 /** To whom a leader hands over whose own state is wrong: the voter with most of the log whose state is not. */
-export function soundHeir(host: ClusterHost): string | null {
+export function healthySuccessor(host: ClusterHost): string | null {
   return heirs(host)[0] ?? null;
 }
 

@@ -5,12 +5,6 @@ import { FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { parseHostPort } from '../../rpc/host-port.ts';
-import { drainView } from '../../views/status.ts';
-import { drainPropagationMaxMs } from '../../limits.ts';
-import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
-import type { JoinRequest } from '../../rpc/node-call.ts';
-import type { By } from './membership.ts';
 import type { ApiContext } from '../../api/context.ts';
 import {
   callerOf,
@@ -24,7 +18,17 @@ import {
   ReadQuery,
   WriteQuery,
 } from '../../api/exchange.ts';
-import { refuseLastRoute } from './last-route.ts';
+import { drainPropagationMaxMs } from '../../limits.ts';
+import { parseHostPort } from '../../rpc/host-port.ts';
+import type { JoinRequest } from '../../rpc/node-call.ts';
+import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
+import { drainView } from '../../views/status.ts';
+import type { MemberChanges } from './member-changes.ts';
+import type { By } from './membership.ts';
+
+export interface MembershipContext extends ApiContext {
+  readonly members: MemberChanges;
+}
 
 const IdParameters = closed({ id: idParameter });
 const address = Type.String({ minLength: 3, maxLength: 280, pattern: '^[^\\s/]+:\\d{1,5}$', description: 'HOST:PORT' });
@@ -49,7 +53,7 @@ const TransferBody = Type.Union([Type.Null(), closed({ to: Type.Optional(idParam
 const DrainQuery = closed({ ...WriteQuery.properties, ...ForceQuery.properties });
 const tags = ['cluster'];
 
-export function clusterRoutes(app: FastifyInstance, context: ApiContext): void {
+export function membershipRoutes(app: FastifyInstance, context: MembershipContext): void {
   memberRoutes(app, context);
   drainRoutes(app, context);
   app.post(
@@ -80,7 +84,7 @@ function refuseNoAddress(field: string, text: string): void {
     });
 }
 
-function memberRoutes(app: FastifyInstance, context: ApiContext): void {
+function memberRoutes(app: FastifyInstance, context: MembershipContext): void {
   app.get(
     '/v1/members',
     { config: { role: 'viewer' }, schema: { tags, summary: 'List members', querystring: ReadQuery } },
@@ -119,7 +123,7 @@ interface DrainTerms {
   readonly reason?: string;
 }
 
-function drainRoutes(app: FastifyInstance, context: ApiContext): void {
+function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
   const path = '/v1/members/:id/drain';
   app.get(
     path,
@@ -152,10 +156,7 @@ function drainRoutes(app: FastifyInstance, context: ApiContext): void {
       const { id } = request.params as { id: string };
       const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainTerms;
       const force = (request.query as { force?: boolean }).force === true;
-      if (!force) {
-        await context.members.refuseUnsafeDrain(id);
-        await refuseLastRoute(context, id, callerOf(request));
-      }
+      if (!force) await context.members.refuseUnsafeDrain(id, callerOf(request));
       return commit(context, request, reply, {
         type: 'drain.set',
         id,

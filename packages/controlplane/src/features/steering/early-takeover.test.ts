@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { addressLease } from '../../state-machine/index.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
-import { StandIn } from './early-takeover.ts';
+import { EarlyTakeover } from './early-takeover.ts';
 
 const ADDRESS = { name: 'web', address: '10.0.0.100/24', prefer: ['n1', 'n3'] };
 const NODES = ['n1', 'n2', 'n3'];
@@ -34,7 +34,7 @@ async function heldByFirst() {
   };
   const nodes = NODES.map(
     (nodeId) =>
-      new StandIn({
+      new EarlyTakeover({
         nodeId,
         state: () => log.state,
         catchUp: async () => void (await world.catchUp()),

@@ -8,7 +8,7 @@ import { LEASE_OVERDUE_LEFT_MS } from '@flotilla/shared';
 import { standInValidMs } from '../../limits.ts';
 import { addressLease, type ReadonlyState, standInOf, steeringOf } from '../../state-machine/index.ts';
 
-export interface StandInOptions {
+export interface EarlyTakeoverOptions {
   readonly nodeId: string;
   readonly state: () => ReadonlyState;
   /** Resolves when the state has all that was committed before. A node that is cut off misses renewals, too, but gets no further. */
@@ -28,13 +28,13 @@ interface Renewal {
   stage: 'awaited' | 'suspected' | 'answered';
 }
 
-export class StandIn {
-  readonly #options: StandInOptions;
+export class EarlyTakeover {
+  readonly #options: EarlyTakeoverOptions;
   /** The last one of each address. */
   #renewals = new Map<string, Renewal>();
   #isAsking = false;
 
-  constructor(options: StandInOptions) {
+  constructor(options: EarlyTakeoverOptions) {
     this.#options = options;
   }
 

@@ -7,18 +7,18 @@ import type { MemberCall } from '../../rpc/peer-client.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { recallAgainMs, recallLookMs, recallMaxMs } from '../../limits.ts';
 
-export interface RecallOptions {
+export interface FlowSyncOptions {
   readonly host: ClusterHost;
   readonly askMember: (id: string, call: MemberCall) => Promise<unknown>;
 }
 
-export class Recall {
-  readonly #options: RecallOptions;
+export class FlowSync {
+  readonly #options: FlowSyncOptions;
   /** Questions to the process beside this node. */
   readonly #open = new Map<number, (memory: KernelRecall) => void>();
   #questions = 0;
 
-  constructor(options: RecallOptions) {
+  constructor(options: FlowSyncOptions) {
     this.#options = options;
   }
 

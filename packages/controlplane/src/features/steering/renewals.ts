@@ -1,6 +1,6 @@
 /**
  * Renews everything that the steering process holds for a limited time. A lease is renewed in two independent ways, through the log
- * and by keep-alives; either is enough. It does not decide which addresses the node should have: steering-view.ts does.
+ * and by keep-alives; either is enough. It does not decide which addresses the node should have: agent-view.ts does.
  */
 import { addressLifetimeSeconds, errorText, type ToSteering } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';

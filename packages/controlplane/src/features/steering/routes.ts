@@ -4,9 +4,16 @@ import { FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
-import { steeringStatus } from './status.ts';
 import type { ApiContext } from '../../api/context.ts';
 import { fresh, idParameter, NoQuery, ReadQuery } from '../../api/exchange.ts';
+import { NO_OVERLAY } from './dns/endpoints.ts';
+import { steeringStatus } from './status.ts';
+import type { Steering } from './steering.ts';
+
+export interface SteeringContext extends ApiContext {
+  /** Undefined until the state is complete. */
+  steering(): Steering | undefined;
+}
 
 const hex = (maxLength: number) => Type.String({ pattern: '^[0-9a-f]+$', maxLength });
 const LeaveBody = closed({ node: idParameter, session: hex(64), secret: hex(128) });
@@ -19,7 +26,7 @@ const MemoryQuery = closed({
 });
 const tags = ['steering'];
 
-export function steeringRoutes(app: FastifyInstance, context: ApiContext): void {
+export function steeringRoutes(app: FastifyInstance, context: SteeringContext): void {
   app.get(
     '/v1/steering',
     {
@@ -32,9 +39,9 @@ export function steeringRoutes(app: FastifyInstance, context: ApiContext): void 
     },
     async (request, reply) => {
       const { state } = await fresh(context, request, reply);
-      const { nodeId, views } = context;
-      const sessions = views.neighbors.map((one) => ({ node: nodeId, ...one }));
-      return { ...steeringStatus(state, views.dnsOverlay), sessions };
+      const steering = context.steering();
+      const sessions = (steering?.status?.neighbors ?? []).map((neighbor) => ({ node: context.nodeId, ...neighbor }));
+      return { ...steeringStatus(state, steering?.dns.overlay ?? NO_OVERLAY), sessions };
     },
   );
   app.get(
@@ -47,7 +54,10 @@ export function steeringRoutes(app: FastifyInstance, context: ApiContext): void 
         querystring: MemoryQuery,
       },
     },
-    async (request) => ({ memory: await context.recall((request.query as { service: string }).service) }),
+    async (request) => {
+      const { service } = request.query as { service: string };
+      return { memory: await (context.steering()?.recall(service) ?? 'silent') };
+    },
   );
   // Without a token: the secret, whose hash is in the replicated state, says who speaks. It frees nothing but that node's own addresses.
   app.post(

@@ -9,15 +9,13 @@ import {
   type KernelRecall,
   type KernelService,
   ORPHAN_TOKEN,
+  type StartSteering,
   type SteeredAddress,
   type SteeringPort,
   type SteeringReport,
   type SteeringView,
-  type StartSteering,
 } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import type { MemberCall } from '../../rpc/peer-client.ts';
-import type { NodeTls } from '../../rpc/node-tls.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import {
   incarnationBytes,
@@ -30,19 +28,20 @@ import {
   steeringClosingMaxMs,
   steeringHeardMs,
   steeringLookMs,
-  steeringSettledMs,
 } from '../../limits.ts';
-import { clusterLevel, commandLevel, type SteererRow, steeringOf } from '../../state-machine/index.ts';
-import type { AnswersChange } from './dns/name-status.ts';
-import { kernelServices } from './kernel-services.ts';
+import type { NodeTls } from '../../rpc/node-tls.ts';
+import type { MemberCall } from '../../rpc/peer-client.ts';
+import { clusterLevel, commandLevel, steeringOf } from '../../state-machine/index.ts';
+import { AgentReporter } from './agent-reporter.ts';
+import { anycastTask, isTrusted, ownLeases, type Steered, steeredAddresses, steeredBgp } from './agent-view.ts';
 import { DnsFeed, type DnsPlace } from './dns/feed.ts';
 import type { LocalDns } from './dns/local.ts';
+import type { AnswersChange } from './dns/name-status.ts';
+import { EarlyTakeover } from './early-takeover.ts';
+import { FlowSync } from './flow-sync.ts';
 import { type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
-import { Recall } from './flow-sync.ts';
+import { kernelServices } from './kernel-services.ts';
 import { type Kept, Renewals } from './renewals.ts';
-import { StandIn } from './early-takeover.ts';
-import { steererFacts, unknownFacts } from './agent-report.ts';
-import { anycastTask, isTrusted, ownLeases, type Steered, steeredAddresses, steeredBgp } from './agent-view.ts';
 import { UnservedAddresses } from './unserved-address-tracker.ts';
 
 export interface SteeringOptions {
@@ -62,16 +61,13 @@ export interface SteeringOptions {
   readonly log: Logger;
 }
 
-/** A copy that is tried beside the original would take the addresses of that, and clients would find nothing there. */
-const OFFSET_FAULT = 'holds no virtual addresses: its portOffset puts the listeners on other ports than clients use';
-
 export class Steering {
   readonly session = randomBytes(incarnationBytes).toString('hex');
   readonly #options: SteeringOptions;
   readonly #timers: readonly NodeJS.Timeout[];
-  readonly #startedMs = performance.now();
+  readonly #reporter: AgentReporter;
   readonly dns: DnsFeed;
-  readonly #recall: Recall;
+  readonly #flowSync: FlowSync;
   readonly #unserved = new UnservedAddresses();
   readonly #renewals: Renewals;
   #port: SteeringPort | null = null;
@@ -84,7 +80,6 @@ export class Steering {
   readonly #releasing = new Set<number>();
   /** Of leases whose addresses are off the interface. Another node may have them before this one hears of it. */
   #returned: ReadonlySet<number> = new Set<number>();
-  #reporting = false;
   #quorumMs = performance.now();
   #leaving = false;
   #isClosed = false;
@@ -92,7 +87,15 @@ export class Steering {
 
   constructor(options: SteeringOptions) {
     this.#options = options;
-    this.#recall = new Recall(options);
+    this.#reporter = new AgentReporter({
+      host: options.host,
+      session: this.session,
+      status: () => this.#status && this.#unserved.amend(this.#status),
+      isLeaving: () => this.#leaving,
+      hasPortOffset: this.#hasPortOffset,
+      log: options.log,
+    });
+    this.#flowSync = new FlowSync(options);
     this.dns = new DnsFeed({ node: options.host.nodeId, ...options.listen }, options.dns, options.onAnswers);
     this.#renewals = new Renewals({
       ...options,
@@ -101,7 +104,7 @@ export class Steering {
       send: (message) => this.#port?.send(message),
       onStandings: () => this.follow(),
     });
-    const standIn = new StandIn({
+    const takeover = new EarlyTakeover({
       nodeId: options.host.nodeId,
       state: () => options.host.state,
       catchUp: () => options.host.read('linearizable'),
@@ -113,7 +116,7 @@ export class Steering {
       },
     });
     this.#timers = [
-      setInterval(() => (this.#services.length === 0 ? undefined : void standIn.look()), standInLookMs),
+      setInterval(() => (this.#services.length === 0 ? undefined : void takeover.look()), standInLookMs),
       // Log time goes on without a change, and a plan may follow it.
       setInterval(() => this.follow(), steeringCheckMs),
     ];
@@ -135,7 +138,7 @@ export class Steering {
 
   /** What this node remembers of the connections of a listener that the kernel serves, for another node. */
   recall(service: string): Promise<KernelRecall> {
-    return this.#recall.own(this.#port, service);
+    return this.#flowSync.own(this.#port, service);
   }
 
   /** To be called whenever something changed that may matter. */
@@ -148,7 +151,7 @@ export class Steering {
       if (addresses.length === 0 && dns === null) return;
       this.#port = start((message) => this.#hear(message));
     }
-    const isServing = !this.#isBeside && isTrusted(host.state, host.nodeId);
+    const isServing = !this.#hasPortOffset && isTrusted(host.state, host.nodeId);
     this.#services = isServing ? kernelServices(host.state) : [];
     this.#unserved.update(host.state, this.#options);
     const view = this.#view();
@@ -165,7 +168,7 @@ export class Steering {
     this.#addresses = view.addresses;
     this.#returned = new Set([...this.#returned].filter((token) => tokens.has(token)));
     if (isNew) this.#renewals.renew();
-    void this.#report();
+    void this.#reporter.report();
   }
 
   /** The node is about to stop. */
@@ -182,7 +185,7 @@ export class Steering {
     const endMs = performance.now() + deadlineMs;
     const isOver = (): boolean => !this.hasAnycast && names.every((name) => this.#isTaken(name));
     while (!isOver() && performance.now() < endMs) {
-      await this.#report();
+      await this.#reporter.report();
       this.follow();
       await pause(steeringLookMs);
     }
@@ -226,7 +229,7 @@ export class Steering {
       .catch(() => undefined);
   }
 
-  get #isBeside(): boolean {
+  get #hasPortOffset(): boolean {
     return this.#options.listen.portOffset !== 0;
   }
 
@@ -256,7 +259,7 @@ export class Steering {
     return {
       node: host.nodeId,
       session: this.session,
-      addresses: this.#isBeside ? [] : this.#unserved.restrict(steeredAddresses(host.state, this.#own())),
+      addresses: this.#hasPortOffset ? [] : this.#unserved.restrict(steeredAddresses(host.state, this.#own())),
       peers: peers().flatMap(({ id, api }) => (isAlive(id) ? [{ id, url: `${scheme}://${api}` }] : [])),
       hasQuorum: host.status().quorum,
       ca: secure?.ca ?? [],
@@ -268,7 +271,7 @@ export class Steering {
 
   #hear(message: FromSteering): void {
     if (message.type === 'closed') return this.#closed();
-    if (message.type === 'recalled') return this.#recall.answered(message.id, message.memory);
+    if (message.type === 'recalled') return this.#flowSync.answered(message.id, message.memory);
     if (message.type === 'ask') return void this.#ask(message);
     if (message.type === 'released') return void this.#release(message.token, message.link);
     for (const fault of message.faults)
@@ -277,11 +280,11 @@ export class Steering {
     for (const { name, foreign, fault } of message.addresses)
       if (foreign && !known.has(name)) this.#options.log.warn(`steering: ${name}: ${fault}`);
     this.#status = message;
-    void this.#report();
+    void this.#reporter.report();
   }
 
   async #ask({ id, node, service }: Extract<FromSteering, { type: 'ask' }>): Promise<void> {
-    const memory = await this.#recall.ask(node, service);
+    const memory = await this.#flowSync.ask(node, service);
     this.#port?.send({ type: 'answer', id, memory });
   }
 
@@ -308,47 +311,6 @@ export class Steering {
     } finally {
       this.#releasing.delete(token);
     }
-  }
-
-  /** Which addresses this node can hold, where the others do not know it yet. */
-  async #report(): Promise<void> {
-    const { host, log } = this.#options;
-    if (this.#reporting || !host.state.members.has(host.nodeId)) return;
-    const row = host.state.steerers.get(host.nodeId);
-    const wanted = this.#wantedRow(row);
-    if (wanted === null || JSON.stringify({ ...row, sinceMs: 0 }) === JSON.stringify({ ...wanted, sinceMs: 0 })) return;
-    this.#reporting = true;
-    try {
-      const { sinceMs: _, ...report } = wanted;
-      await host.proposeOwn({ type: 'steerer.report', id: host.nodeId, ...report });
-    } catch (error) {
-      log.debug({ reason: errorText(error) }, 'cannot report which addresses this node can hold yet');
-    } finally {
-      this.#reporting = false;
-    }
-  }
-
-  /** Null: nothing is to be said yet. */
-  #wantedRow(row: SteererRow | undefined): SteererRow | null {
-    const { session } = this;
-    // Whatever an earlier run of this node had on its interfaces has ended by then.
-    const isSettled = performance.now() - this.#startedMs >= steeringSettledMs;
-    if (this.#status === null || !isSettled) {
-      // Others would give addresses to the earlier run, and nobody would have them until those leases are over.
-      const isEarlier = row !== undefined && row.session !== session;
-      return isEarlier ? { session, sinceMs: 0, ...unknownFacts(row) } : null;
-    }
-    const beside = this.#isBeside && steeringOf(this.#options.host.state).addresses.length > 0 ? [OFFSET_FAULT] : [];
-    return {
-      session,
-      sinceMs: 0,
-      ...steererFacts(
-        this.#unserved.amend(this.#status),
-        this.#leaving,
-        beside,
-        clusterLevel(this.#options.host.state),
-      ),
-    };
   }
 }
 

@@ -1,4 +1,4 @@
-/** Remembers and logs the virtual addresses on which this node accepts nothing. The decision is in `views/unserved-addresses.ts`. */
+/** Remembers and logs the virtual addresses on which this node accepts nothing. The decision is in `unserved-addresses.ts`. */
 import type { SteeredAddress, SteeringReport } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ReadonlyState } from '../../state-machine/index.ts';

@@ -8,13 +8,13 @@ import type { ClusterHost } from '../../host/cluster-host.ts';
 import { steeringCheckMs, withdrawMaxMs, withdrawWaitMaxMs } from '../../limits.ts';
 import { type ReadonlyState, resolversKeepMs, routersKeepMs } from '../../state-machine/index.ts';
 import { answeredNodes } from './dns/zones.ts';
-import type { NodeDuties } from '../../node/node-tasks.ts';
+import type { NodeTasks } from '../../node/node-tasks.ts';
 import type { Steering } from './steering.ts';
 
 interface Parts {
   readonly host: ClusterHost;
   readonly steering: Steering;
-  readonly duties: NodeDuties;
+  readonly tasks: NodeTasks;
 }
 
 /** `onWait`: called at once where routers or resolvers need time, with how much. */
@@ -49,9 +49,9 @@ export function resolversLeftMs(state: ReadonlyState, id: string): number {
 }
 
 /** It does not wait without a quorum, which would have to confirm that it has left the answers, or when no node is left that clients could go to. */
-async function leaveAnswers({ host, duties }: Parts, keptMs: number): Promise<void> {
+async function leaveAnswers({ host, tasks }: Parts, keptMs: number): Promise<void> {
   if (keptMs === 0) return;
-  duties.run();
+  tasks.run();
   const isLeft = await until(() => !answeredNodes(host.state).includes(host.nodeId), withdrawMaxMs);
   if (isLeft) await until(() => answeredNodes(host.state).length === 0, keptMs);
 }

@@ -1,9 +1,9 @@
 /** The latest requests of this node that ended with a status of 500 or more. They are in memory only, and bounded. */
 import { failuresKeptCount, failureTextMaxChars } from '../../limits.ts';
-import type { FailureAnswers, FailureFilter, FailureLine } from './types.ts';
 import { shortened } from './trace-store.ts';
+import type { FailureFilter, FailureLine } from './types.ts';
 
-export class OwnFailures implements FailureAnswers {
+export class FailureLog {
   readonly #nodeId: string;
   /** A ring. */
   readonly #lines: FailureLine[] = [];
@@ -18,6 +18,7 @@ export class OwnFailures implements FailureAnswers {
     this.#lines[this.#count++ % failuresKeptCount] = { node: this.#nodeId, time: new Date().toISOString(), access };
   }
 
+  /** Returns the newest matches first. */
   find(filter: FailureFilter, limit: number): FailureLine[] {
     const found: FailureLine[] = [];
     for (let back = 1; back <= this.#lines.length && found.length < limit; back++) {

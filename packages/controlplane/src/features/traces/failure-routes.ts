@@ -2,10 +2,15 @@
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
-import { failuresShownCount, failuresShownMaxCount } from '../../limits.ts';
-import type { FailureFilter, FailureLine } from './types.ts';
 import type { ApiContext } from '../../api/context.ts';
-import { askOthers } from '../../api/fan-out.ts';
+import { fanOut } from '../../api/fan-out.ts';
+import { failuresShownCount, failuresShownMaxCount } from '../../limits.ts';
+import type { FailureLog } from './failure-log.ts';
+import type { FailureFilter, FailureLine } from './types.ts';
+
+export interface FailureContext extends ApiContext {
+  readonly failures: FailureLog;
+}
 
 const text = (description: string) => Type.Optional(Type.String({ minLength: 1, maxLength: 256, description }));
 const FailuresQuery = closed({
@@ -23,7 +28,7 @@ const FailuresQuery = closed({
 });
 type Query = FailureFilter & { readonly limit?: number; readonly here?: boolean };
 
-export function failureRoutes(app: FastifyInstance, context: ApiContext): void {
+export function failureRoutes(app: FastifyInstance, context: FailureContext): void {
   app.get(
     '/v1/failures',
     {
@@ -39,7 +44,7 @@ export function failureRoutes(app: FastifyInstance, context: ApiContext): void {
       const entries = Object.entries({ ...filter, limit, here: true });
       const query = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
       const call = { method: 'GET', path: `/v1/failures?${query}` } as const;
-      const others = here ? [] : await askOthers<{ items: FailureLine[] }>(context, request, call);
+      const others = here ? [] : await fanOut<{ items: FailureLine[] }>(context, request, call);
       const all = [...context.failures.find(filter, limit), ...others.flatMap(({ answer }) => answer?.items ?? [])];
       const items = all.sort((a, b) => b.time.localeCompare(a.time)).slice(0, limit);
       return { items, nodes: others.map(({ id, error }) => ({ id, error })) };

@@ -7,11 +7,16 @@ import { FlotillaError } from '@flotilla/shared';
 import { closed, isCidr } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
-import { traceDefaultSeconds, traceMaxSeconds } from '../../limits.ts';
-import type { TraceLine, TraceTerms, TraceView } from './types.ts';
 import type { ApiContext } from '../../api/context.ts';
 import { NoQuery } from '../../api/exchange.ts';
-import { askOthers, type Told } from '../../api/fan-out.ts';
+import { fanOut, type Told } from '../../api/fan-out.ts';
+import { traceDefaultSeconds, traceMaxSeconds } from '../../limits.ts';
+import type { TraceStore } from './trace-store.ts';
+import type { TraceLine, TraceTerms, TraceView } from './types.ts';
+
+export interface TraceContext extends ApiContext {
+  readonly traces: TraceStore;
+}
 
 const ID_BYTES = 4;
 const traceId = Type.String({ pattern: '^[0-9a-f]{8}$' });
@@ -41,7 +46,7 @@ const StartBody = closed({
 });
 const tags = ['observation'];
 
-export function traceRoutes(app: FastifyInstance, context: ApiContext): void {
+export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
   const role = 'operator';
   app.post(
     '/v1/traces',
@@ -99,7 +104,7 @@ function termsOf(given: Partial<TraceTerms>): TraceTerms {
 
 type Reading = TraceView & { readonly items: readonly TraceLine[] };
 
-async function read(context: ApiContext, request: FastifyRequest): Promise<object> {
+async function read(context: TraceContext, request: FastifyRequest): Promise<object> {
   const { id } = request.params as { id: string };
   const { after = '' } = request.query as { after?: string };
   const known = after === '' ? '' : `&after=${encodeURIComponent(after)}`;
@@ -128,11 +133,11 @@ async function read(context: ApiContext, request: FastifyRequest): Promise<objec
 
 /** None where the caller is one of them. */
 async function others<T = object>(
-  context: ApiContext,
+  context: TraceContext,
   request: FastifyRequest,
   call: { readonly method: 'GET' | 'POST'; readonly path: string; readonly body?: object },
 ): Promise<readonly Told<T>[]> {
-  return (request.query as { here?: boolean }).here === true ? [] : askOthers<T>(context, request, call);
+  return (request.query as { here?: boolean }).here === true ? [] : fanOut<T>(context, request, call);
 }
 
 const nodesOf = (told: readonly Told<unknown>[]) => told.map(({ id, error }) => ({ id, error }));

@@ -5,7 +5,7 @@
 import { FlotillaError, type ProxyToControl, type TraceSpec } from '@flotilla/shared';
 import { traceLinesMaxCount, tracesMaxCount, traceTextMaxChars } from '../../limits.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import type { TraceAnswers, TraceLine, TraceTerms, TraceView } from './types.ts';
+import type { TraceLine, TraceTerms, TraceView } from './types.ts';
 
 interface Trace {
   readonly terms: TraceTerms;
@@ -15,7 +15,7 @@ interface Trace {
   skipped: number;
 }
 
-export class OwnTraces implements TraceAnswers {
+export class TraceStore {
   readonly #nodeId: string;
   readonly #publisher: Publisher;
   /** The oldest first. */
@@ -54,7 +54,8 @@ export class OwnTraces implements TraceAnswers {
     return [...this.#traces.values()].map(view);
   }
 
-  read(id: string, after: number): ReturnType<TraceAnswers['read']> {
+  /** Throws NOT_FOUND. `after` is the number of the last line that the caller has. */
+  read(id: string, after: number): TraceView & { readonly items: readonly TraceLine[] } {
     const trace = this.#get(id);
     return { ...view(trace), items: trace.lines.filter(({ number }) => number > after) };
   }

@@ -26,14 +26,6 @@ export interface TraceLine {
   readonly access: object;
 }
 
-export interface TraceAnswers {
-  start(terms: TraceTerms): TraceView;
-  end(id: string): TraceView;
-  list(): readonly TraceView[];
-  /** Throws NOT_FOUND. `after`: number of the last line that is known. */
-  read(id: string, after: number): TraceView & { readonly items: readonly TraceLine[] };
-}
-
 export type FailureLine = Omit<TraceLine, 'number'>;
 
 export interface FailureFilter {
@@ -44,9 +36,4 @@ export interface FailureFilter {
   readonly pool?: string;
   readonly backend?: string;
   readonly status?: number;
-}
-
-export interface FailureAnswers {
-  /** Newest first. */
-  find(filter: FailureFilter, limit: number): readonly FailureLine[];
 }

@@ -6,6 +6,9 @@ import { FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
+import type { ApiContext } from '../../api/context.ts';
+import { idParameter } from '../../api/exchange.ts';
+import { fanOut } from '../../api/fan-out.ts';
 import {
   seriesAskMs,
   seriesLagMs,
@@ -14,11 +17,13 @@ import {
   seriesStepMs,
   seriesStepsCount,
 } from '../../limits.ts';
+import type { TrafficSampler } from './sampler.ts';
 import type { SeriesQuestion, SeriesScope } from './series-store.ts';
 import { nodeSeries, seriesView, type Source } from './series-view.ts';
-import type { ApiContext } from '../../api/context.ts';
-import { idParameter } from '../../api/exchange.ts';
-import { askOthers } from '../../api/fan-out.ts';
+
+export interface TrafficContext extends ApiContext {
+  readonly series: TrafficSampler;
+}
 
 const scope = {
   pool: Type.Optional(idParameter),
@@ -55,7 +60,7 @@ const GET = { method: 'GET', timeoutMs: seriesAskMs } as const;
 const tags = ['observation'];
 const role = 'viewer';
 
-export function seriesRoutes(app: FastifyInstance, context: ApiContext): void {
+export function seriesRoutes(app: FastifyInstance, context: TrafficContext): void {
   app.get(
     '/v1/series',
     {
@@ -90,7 +95,7 @@ export function seriesRoutes(app: FastifyInstance, context: ApiContext): void {
   );
 }
 
-async function seriesOf(context: ApiContext, request: FastifyRequest): Promise<object> {
+async function seriesOf(context: TrafficContext, request: FastifyRequest): Promise<object> {
   const { node, pool, backend, since = 0, show: asked } = request.query as SeriesParameters;
   if (backend !== undefined && pool === undefined)
     throw new FlotillaError('BAD_REQUEST', 'backend: its pool is missing', { hint: 'Name both: ?pool=api&backend=b1' });
@@ -105,10 +110,10 @@ async function seriesOf(context: ApiContext, request: FastifyRequest): Promise<o
 }
 
 /** Backends with the most traffic in the cluster, or on the node that is meant. */
-async function ranked(context: ApiContext, request: FastifyRequest, only: SeriesScope): Promise<string[]> {
+async function ranked(context: TrafficContext, request: FastifyRequest, only: SeriesScope): Promise<string[]> {
   const { node } = request.query as SeriesParameters;
   const path = `/v1/series/ranking${search({ ...only })}`;
-  const told = await askOthers<{ readonly items?: unknown }>(context, request, { ...GET, path }, node);
+  const told = await fanOut<{ readonly items?: unknown }>(context, request, { ...GET, path }, node);
   const own = node === undefined || node === context.nodeId ? context.series.ranking(only) : [];
   const traffic = new Map<string, number>();
   for (const item of [own, ...told.map(({ answer }) => answer?.items)].flat()) {
@@ -119,11 +124,15 @@ async function ranked(context: ApiContext, request: FastifyRequest, only: Series
   return sorted.slice(0, seriesShownCount).map(([name]) => name);
 }
 
-async function sourcesOf(context: ApiContext, request: FastifyRequest, question: SeriesQuestion): Promise<Source[]> {
+async function sourcesOf(
+  context: TrafficContext,
+  request: FastifyRequest,
+  question: SeriesQuestion,
+): Promise<Source[]> {
   const { node } = request.query as SeriesParameters;
   const { shown, ...rest } = question;
   const path = `/v1/series/own${search({ ...rest, show: shown })}`;
-  const told = await askOthers(context, request, { ...GET, path }, node);
+  const told = await fanOut(context, request, { ...GET, path }, node);
   // Alone, it has no list of members yet.
   const members = context.views.members().filter(({ witness }) => !witness);
   const ids = members.length === 0 ? [context.nodeId] : members.map(({ id }) => id);

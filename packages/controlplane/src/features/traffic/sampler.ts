@@ -3,21 +3,19 @@
  * theirs: a node that is gone cannot be asked what it had carried.
  */
 import type { ProxyStats, SharedMemory } from '@flotilla/shared';
-import type { SeriesAnswers } from '../../api/context.ts';
-import type { RecentLoad } from '../../rpc/peers.ts';
-import type { Session } from '../../node/member.ts';
 import { seriesCollectMs, seriesStepMs } from '../../limits.ts';
+import type { Member } from '../../node/member.ts';
+import type { Publisher } from '../../publish/publisher.ts';
+import type { RecentLoad } from '../../rpc/peers.ts';
 import { type NodeNow, SeriesIntake } from './series-intake.ts';
 import { type NodeSeries, type SeriesQuestion, type SeriesScope, SeriesStore } from './series-store.ts';
 import { WallTicker } from './wall-ticker.ts';
-import type { Publisher } from '../../publish/publisher.ts';
-import { kernelStatsOf } from '../../node/scrape.ts';
 
-export interface OwnSeriesOptions {
+export interface TrafficSamplerOptions {
   readonly publisher: Publisher;
   readonly memory: SharedMemory;
   /** Null while there is no complete state. */
-  readonly session: () => Session | null;
+  readonly member: () => Member | null;
   /** Of clients. */
   readonly connections: () => number;
   /** What a sample was made of. */
@@ -33,8 +31,8 @@ interface Remembered {
 /** Samples are taken at the full step, the others' are read half a step later: each has told its newest one by then. */
 const HALF_STEP_MS = seriesStepMs / 2;
 
-export class OwnSeries implements SeriesAnswers {
-  readonly #options: OwnSeriesOptions;
+export class TrafficSampler {
+  readonly #options: TrafficSamplerOptions;
   readonly #inFlight: Int32Array;
   readonly #intake = new SeriesIntake();
   readonly #store = new SeriesStore();
@@ -46,7 +44,7 @@ export class OwnSeries implements SeriesAnswers {
   #last: RecentLoad | null = null;
   #sampledMs = 0;
 
-  constructor(options: OwnSeriesOptions) {
+  constructor(options: TrafficSamplerOptions) {
     this.#options = options;
     this.#inFlight = new Int32Array(options.memory.inFlight);
   }
@@ -67,10 +65,12 @@ export class OwnSeries implements SeriesAnswers {
     return this.#store.read(question);
   }
 
+  /** The backends with the most traffic on this node. */
   ranking(scope: SeriesScope): readonly (readonly [key: string, traffic: number])[] {
     return this.#store.ranking(scope);
   }
 
+  /** The latest totals that another node has reported, without its backends. */
   remembered(id: string, steps: number): NodeSeries {
     return (this.#others.get(id)?.store ?? new SeriesStore()).read({ steps, shown: [] });
   }
@@ -79,7 +79,7 @@ export class OwnSeries implements SeriesAnswers {
     const proxied = await this.#options.publisher.collectAll(seriesCollectMs);
     // The next sample covers this time, too.
     if (proxied === null) return;
-    const stats = [...proxied, ...kernelStatsOf(this.#options.session())];
+    const stats = [...proxied, ...(this.#options.member()?.trafficStats() ?? [])];
     this.#options.onStats(stats);
     const nowMs = performance.now();
     const steps = Math.max(1, Math.round((nowMs - this.#sampledMs) / seriesStepMs));
@@ -91,7 +91,7 @@ export class OwnSeries implements SeriesAnswers {
   }
 
   #now(): NodeNow {
-    const state = this.#options.session()?.host.state;
+    const state = this.#options.member()?.host.state;
     const backends: [string, number][] = [];
     for (const [key, { slot }] of state?.backends.entries() ?? []) {
       const connections = Atomics.load(this.#inFlight, slot);
@@ -107,13 +107,13 @@ export class OwnSeries implements SeriesAnswers {
 
   /** By this node's clock: that of another may be wrong. */
   #remember(step: number): void {
-    const session = this.#options.session();
-    if (session === null) return;
-    const { state, nodeId } = session.host;
+    const member = this.#options.member();
+    if (member === null) return;
+    const { state, nodeId } = member.host;
     for (const id of this.#others.keys()) if (state.members.get(id) === undefined) this.#others.delete(id);
     for (const [id] of state.members.entries()) {
       if (id === nodeId) continue;
-      const { load } = session.peers.view(id);
+      const { load } = member.peers.view(id);
       const known = this.#others.get(id) ?? { store: new SeriesStore(), step: 0 };
       const isNew = load !== null && load.step !== known.step;
       known.store.add(step, isNew ? { total: load.total, keys: [], rows: new Uint32Array(0) } : null);

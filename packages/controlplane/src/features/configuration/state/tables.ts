@@ -1,7 +1,7 @@
 /** The replicated tables of the configuration, and their rows. */
 import type { ListName, StoredBackend, StoredSettings, StoredSteering } from '@flotilla/shared';
 import type { ListRows } from '../../../state/rows.ts';
-import { Table } from '../../../state/table.ts';
+import type { Table } from '../../../state/table.ts';
 
 export interface BackendRow {
   readonly pool: string;

@@ -1,6 +1,6 @@
 /** The replicated tables of DNS discovery, and their rows. */
 import type { StoredBackend } from '@flotilla/shared';
-import { Table } from '../../../state/table.ts';
+import type { Table } from '../../../state/table.ts';
 
 /** What the name of a pool stands for. */
 export interface DiscoveryRow {

@@ -1,6 +1,6 @@
 /** The replicated tables of health checking, and their rows. */
 import type { Verdict } from '@flotilla/shared';
-import { Table } from '../../../state/table.ts';
+import type { Table } from '../../../state/table.ts';
 
 /** What one node's probes last said of a backend. */
 export interface Observation {

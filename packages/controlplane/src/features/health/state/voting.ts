@@ -62,7 +62,7 @@ export function reviewVoters(context: Context): void {
 }
 
 /** Sets who may vote and who takes part, from the tables alone. */
-export function refreshVoters(state: State): void {
+function refreshVoters(state: State): void {
   const voters = new Set<string>();
   const participants = new Set<string>();
   for (const id of state.members.sortedKeys()) {
@@ -104,7 +104,7 @@ function add(map: Map<string, number>, node: string, by: number): void {
 }
 
 /** Counts from nothing: who takes part has changed. */
-export function recount(state: State): void {
+function recount(state: State): void {
   state.derived.disputed.clear();
   state.derived.observed.clear();
   for (const [, row] of state.observations.entries()) countRow(state, row, 1);

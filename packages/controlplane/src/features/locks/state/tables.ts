@@ -1,5 +1,5 @@
 /** The replicated tables of the lock service, and their rows. */
-import { Table } from '../../../state/table.ts';
+import type { Table } from '../../../state/table.ts';
 
 /** The right to something that only one may have. It ends by itself unless it is renewed. */
 export interface LeaseRow {

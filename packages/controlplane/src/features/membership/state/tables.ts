@@ -1,5 +1,5 @@
 /** The replicated tables of cluster membership, and their rows. */
-import { Table } from '../../../state/table.ts';
+import type { Table } from '../../../state/table.ts';
 
 export interface MemberRow {
   readonly id: string;

@@ -1,5 +1,5 @@
 /** The replicated tables of session affinity, and their rows. */
-import { Table } from '../../../state/table.ts';
+import type { Table } from '../../../state/table.ts';
 
 /** A slot whose backend is gone, while pins may still name it. */
 export interface RestingSlotRow {

@@ -1,11 +1,11 @@
 /** What this node adds to the replicated state for DNS: its own checks without a quorum, and whether its state is current. */
-import { isIP } from 'node:net';
-import type { Peers } from '../../../rpc/peers.ts';
-import type { Overlay } from '../../health/overlay.ts';
 import type { ClusterHost } from '../../../host/cluster-host.ts';
 import { dnsConfirmEveryMs, dnsCurrentForMs } from '../../../limits.ts';
+import { servedAddresses } from '../../../node/public-addresses.ts';
 import type { ControlSettings } from '../../../ports.ts';
+import type { Peers } from '../../../rpc/peers.ts';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
+import type { Overlay } from '../../health/overlay.ts';
 import { type DnsOverlay, NO_OVERLAY } from './endpoints.ts';
 
 type Settings = Pick<ControlSettings, 'bindAddress' | 'publicAddresses'>;
@@ -16,11 +16,6 @@ export interface LocalDnsOptions {
   readonly overlay: Overlay;
   readonly peers: Peers;
   readonly ready: () => { readonly ready: boolean };
-}
-
-/** The public addresses on which listeners can accept connections. Only `::` serves both address families. */
-export function servedAddresses({ bindAddress, publicAddresses = [] }: Settings): readonly string[] {
-  return publicAddresses.filter((address) => bindAddress === '::' || isIP(address) === isIP(bindAddress));
 }
 
 export class LocalDns {

@@ -1,4 +1,4 @@
-/** Builds the zones that the DNS server answers from. `dns-view-names.ts` describes them for people. */
+/** Builds the zones that the DNS server answers from. `name-status.ts` describes them for people. */
 import type {
   DnsConfig,
   DnsEndpoint,

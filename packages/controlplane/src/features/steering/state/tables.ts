@@ -1,6 +1,6 @@
 /** The replicated tables of steering, and their rows. */
 import type { BgpSession } from '@flotilla/shared';
-import { Table } from '../../../state/table.ts';
+import type { Table } from '../../../state/table.ts';
 
 /** Of the answers of all DNS servers. Grows without end; messages have its last 32 bits. */
 export interface SerialRow {

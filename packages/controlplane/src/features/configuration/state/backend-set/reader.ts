@@ -1,5 +1,5 @@
 /**
- * Bytes of the frequent command, read piece by piece: what `numbers-codec.ts` expects next is there, or is not. One reader for JSON
+ * Bytes of the frequent command, read piece by piece: what `codec.ts` expects next is there, or is not. One reader for JSON
  * text, one for MessagePack.
  *
  * A text is that of an earlier command where it is equal: nothing is allocated, and tables know it at a look.

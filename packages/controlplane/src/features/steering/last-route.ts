@@ -13,13 +13,21 @@ export type SessionsByNode = ReadonlyMap<
   readonly (Pick<BgpNeighborStatus, 'announced'> & Partial<Pick<BgpNeighborStatus, 'families'>>)[]
 >;
 
-/** Throws CONFLICT. */
-export async function refuseLastRoute(context: ApiContext, id: string, caller: Caller): Promise<void> {
+/** Throws CONFLICT. `localSessions` are the BGP sessions of this node. */
+export async function refuseLastRoute(
+  context: ApiContext,
+  localSessions: readonly BgpNeighborStatus[],
+  id: string,
+  caller: Caller,
+): Promise<void> {
   const { state } = context.host();
   if (steeringOf(state).bgp === null || state.drains.has(id)) return;
   const running = [...state.members.entries()].flatMap(([node, { alive }]) => (alive ? [node] : []));
   const sessions = await Promise.all(
-    running.map(async (node) => [node, await sessionsOf(context, node, caller)] as const),
+    running.map(
+      async (node) =>
+        [node, node === context.nodeId ? localSessions : await sessionsOf(context, node, caller)] as const,
+    ),
   );
   const lost = addressesLostWith(state, id, new Map(sessions));
   if (lost.length === 0) return;
@@ -31,7 +39,6 @@ export async function refuseLastRoute(context: ApiContext, id: string, caller: C
 
 /** A node that does not respond counts as announcing nothing. */
 async function sessionsOf(context: ApiContext, node: string, caller: Caller): Promise<readonly BgpNeighborStatus[]> {
-  if (node === context.nodeId) return context.views.neighbors;
   const call = { method: 'GET', path: '/v1/steering?consistency=local', caller } as const;
   const response = await context.askMember(node, call).catch(() => ({}));
   return (response as { readonly sessions?: readonly BgpNeighborStatus[] }).sessions ?? [];

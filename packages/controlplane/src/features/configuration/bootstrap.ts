@@ -1,0 +1,51 @@
+/** The leader task that initializes a new cluster: it creates the affinity key and applies the initial configuration. */
+import { randomBytes } from 'node:crypto';
+import { errorText, FlotillaError } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
+import type { ClusterHost } from '../../host/cluster-host.ts';
+import { affinityKeyBytes } from '../../limits.ts';
+import { sealDraft, type Sealing } from '../../secrets/seal-draft.ts';
+import { findAhead } from '../../state-machine/index.ts';
+import { refuseControlCharacters } from './control-characters.ts';
+import { refuseDnsErrors } from './dns-errors.ts';
+
+export interface BootstrapOptions {
+  readonly host: ClusterHost;
+  readonly seedConfig: unknown;
+  readonly sealing: Sealing;
+  readonly log: Logger;
+}
+
+export class Bootstrap {
+  readonly #options: BootstrapOptions;
+  #seedRefused = false;
+
+  constructor(options: BootstrapOptions) {
+    this.#options = options;
+  }
+
+  async run(): Promise<void> {
+    const { host, seedConfig, sealing, log } = this.#options;
+    if (host.state.meta.affinityKey === '')
+      await host.proposeOwn({ type: 'cluster.init', affinityKey: randomBytes(affinityKeyBytes).toString('hex') });
+    if (host.revision > 0 || seedConfig === null || seedConfig === undefined || this.#seedRefused) return;
+    const draft = { type: 'config.replace', document: seedConfig, ifMatch: 0 } as const;
+    const ahead = findAhead(host.state, { v: 1, ...draft });
+    if (ahead?.isAll === true) throw new FlotillaError('CONFLICT', ahead.message, { details: ahead.details });
+    try {
+      refuseControlCharacters(host, draft);
+      refuseDnsErrors(host.state, draft);
+      await host.proposeOwn(sealDraft(sealing, draft));
+      log.info({ revision: host.revision }, 'initial configuration applied');
+    } catch (error) {
+      const code = (error as { code?: string }).code;
+      // An invalid document is a permanent failure. All other errors are retried.
+      if (code !== 'INVALID_CONFIG' && code !== 'TOO_LARGE') throw error;
+      this.#seedRefused = true;
+      log.error(
+        { reason: errorText(error), details: (error as { details?: unknown }).details },
+        'the initial configuration is invalid',
+      );
+    }
+  }
+}

@@ -1,0 +1,25 @@
+/** `GET /v1/discoveries`: the backends that pools have discovered through DNS. */
+import type { FastifyInstance } from 'fastify';
+import type { ApiContext } from '../../api/context.ts';
+import { fresh, list, ReadQuery } from '../../api/exchange.ts';
+import { discoveryViews } from './views.ts';
+
+const tags = ['observation'];
+
+export function discoveryRoutes(app: FastifyInstance, context: ApiContext): void {
+  app.get(
+    '/v1/discoveries',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary: 'Backends that pools discover by DNS. `fault`: why they may be out of date, or incomplete',
+        querystring: ReadQuery,
+      },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      return list(host, request, discoveryViews(host.state));
+    },
+  );
+}

@@ -1,0 +1,69 @@
+/** Health checking: every node probes the backends and reports its observations, from which the state machine derives verdicts. */
+import { nameOf } from '../../host/cluster-host.ts';
+import type { Feature } from '../../node/feature.ts';
+import type { Member } from '../../node/member.ts';
+import { Observer } from './observer.ts';
+import { OutlierReporter } from './outliers.ts';
+import { Overlay } from './overlay.ts';
+import { Prober } from './prober.ts';
+import { healthRoutes } from './routes.ts';
+import { probeTargets } from './target.ts';
+
+declare module '../../node/member-hooks.ts' {
+  interface MemberServices {
+    readonly healthOverlay: Overlay;
+  }
+}
+
+export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
+  const isProbing = settings.witness !== true;
+  let observer: Observer | undefined;
+  const prober = new Prober({
+    onOpinion: (opinion) => observer?.note(opinion),
+    onProbe: (pool, seconds) => metrics.probed(pool, seconds),
+    onPoolRemoved: (pool) => metrics.forgetProbes(pool),
+  });
+  const avoids = (pool: string, id: string): boolean =>
+    publisher.overlay.some((down) => down.pool === pool && down.id === id);
+  return {
+    routes: (app) => healthRoutes(app, { ...api, avoids }),
+    attach(member) {
+      const { host } = member;
+      const overlay = new Overlay(prober, publisher);
+      member.provide('healthOverlay', overlay);
+      const outliers = new OutlierReporter(host, log);
+      publisher.subscribe({ onOutlier: (pool, backend) => outliers.report(pool, backend) });
+      observer = new Observer({
+        prober,
+        propose: (observations) =>
+          host.proposeOwn({ type: 'observe', node: host.nodeId, incarnation: host.incarnation, observations }),
+        quiet: () => !member.opened || host.status().leader === null || !host.state.members.has(host.nodeId),
+      });
+      return {
+        start() {
+          if (isProbing) observer?.start();
+        },
+        onRouting({ pools }, removed) {
+          const replaced = removed && [...removed.pools, ...pools.map(({ name }) => name)];
+          if (isProbing) prober.setTargets(probeTargets(pools, member.certificates), replaced);
+        },
+        onChange(changes) {
+          // The state has no observations from a node that was cut off, and none for a backend that was added again.
+          if (changes.forgotten.includes(host.nodeId)) observer?.repeatAll();
+          else if (changes.config) observer?.repeat(changes.backends);
+        },
+        onRestore: () => observer?.repeatAll(),
+        onNodeRound: () => overlay.update(canCommitVerdicts(member), performance.now()),
+        close: () => observer?.close(),
+      };
+    },
+    close: () => prober.close(),
+  };
+};
+
+/** Verdicts need a quorum, and a leader with disk space for the observations. */
+function canCommitVerdicts({ host, peers }: Member): boolean {
+  const { quorum, role, leader, disk } = host.status();
+  const isFull = role === 'leader' ? disk.full : leader !== null && peers.view(nameOf(leader)).diskFull;
+  return quorum && !isFull;
+}

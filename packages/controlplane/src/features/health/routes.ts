@@ -1,0 +1,57 @@
+/** `GET /v1/health`: the verdict on each backend, with the observations behind it. */
+import { closed, oneOf } from '@flotilla/shared/schema';
+import type { FastifyInstance } from 'fastify';
+import Type from 'typebox';
+import type { ApiContext } from '../../api/context.ts';
+import { fresh, idParameter, ReadQuery, watchedList } from '../../api/exchange.ts';
+import { readHealthNow } from '../../state-machine/index.ts';
+
+export interface HealthContext extends ApiContext {
+  /** Whether this node avoids the backend because of its own checks, while there is no quorum. */
+  avoids(pool: string, backend: string): boolean;
+}
+
+const HealthQuery = closed({
+  ...ReadQuery.properties,
+  pool: Type.Optional({ ...idParameter, description: 'Only backends of this pool.' }),
+  backend: Type.Optional({ ...idParameter, description: 'Only backends with this id.' }),
+  observers: Type.Optional(
+    oneOf(['all', 'failing'] as const, 'failing: only results of nodes whose check fails. The default is all.'),
+  ),
+});
+
+interface HealthParameters {
+  readonly pool?: string;
+  readonly backend?: string;
+  readonly observers?: 'all' | 'failing';
+}
+
+const tags = ['observation'];
+
+export function healthRoutes(app: FastifyInstance, context: HealthContext): void {
+  app.get(
+    '/v1/health',
+    {
+      config: { role: 'viewer' },
+      schema: {
+        tags,
+        summary:
+          'Health of all backends, with the result of each node. `state`: whether it is drained. `avoidedHere`: this node avoids the backend while there is no quorum',
+        querystring: HealthQuery,
+      },
+    },
+    async (request, reply) => {
+      const host = await fresh(context, request, reply);
+      const { pool, backend, observers } = request.query as HealthParameters;
+      const items = readHealthNow(host.state).filter(
+        (item) => (pool === undefined || item.pool === pool) && (backend === undefined || item.backend === backend),
+      );
+      const shown = items.map((item) => ({
+        ...item,
+        observers: observers === 'failing' ? item.observers.filter(({ ok }) => !ok) : item.observers,
+        avoidedHere: context.avoids(item.pool, item.backend),
+      }));
+      return watchedList(host, { request, reply }, shown);
+    },
+  );
+}

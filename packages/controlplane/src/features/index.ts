@@ -1,0 +1,28 @@
+/** The runtime parts of all features. Features with replicated state are also listed in `state.ts`. */
+import type { Feature } from '../node/feature.ts';
+import { certificates } from './certificates/index.ts';
+import { configuration } from './configuration/index.ts';
+import { discovery } from './discovery/index.ts';
+import { explain } from './explain/index.ts';
+import { health } from './health/index.ts';
+import { locks } from './locks/index.ts';
+import { membership } from './membership/index.ts';
+import { sessions } from './sessions/index.ts';
+import { steering } from './steering/index.ts';
+import { traces } from './traces/index.ts';
+import { traffic } from './traffic/index.ts';
+
+/** Routes, metrics and hooks follow this order. A feature must come after those whose services it needs in `attach`. */
+export const FEATURES: readonly Feature[] = [
+  membership,
+  configuration,
+  health,
+  discovery,
+  traffic,
+  sessions,
+  certificates,
+  steering,
+  locks,
+  explain,
+  traces,
+];

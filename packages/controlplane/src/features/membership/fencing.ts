@@ -1,0 +1,60 @@
+/** The leader's part in fencing: it fences replicas whose state has diverged, and reports which tables differ. */
+import type { Divergence } from '@flotilla/raft';
+import { errorText } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
+import type { ClusterHost} from '../../host/cluster-host.ts';
+import { nameOf } from '../../host/cluster-host.ts';
+import { transferTimeoutMs } from '../../limits.ts';
+import { clusterLevel, commandLevel, differences, type Inspection, readFence } from '../../state-machine/index.ts';
+import { healthySuccessor } from './replacement.ts';
+
+export class Fencing {
+  readonly #options: { readonly host: ClusterHost; readonly log: Logger };
+  /** Diverged replicas that are not fenced yet. */
+  readonly #diverged = new Map<string, Divergence>();
+
+  constructor(host: ClusterHost, log: Logger) {
+    this.#options = { host, log };
+  }
+
+  /** Records a divergence for the next round. It need not be handed over: a new leader detects it again. */
+  add(divergence: Divergence): void {
+    this.#diverged.set(divergence.replica, divergence);
+  }
+
+  /** Compares the digests that a fenced replica has reported with the leader's, and records the differences. */
+  compare({ id, replica, sections }: Inspection): void {
+    const { host, log } = this.#options;
+    const ours = host.machine.inspection(id);
+    if (host.status().role !== 'leader' || id === host.nodeId || ours === undefined) return;
+    const differs = differences(ours, sections);
+    const where = differs === '' ? 'nothing any more' : differs;
+    log.error({ id, replica, where }, 'differences between the state of a fenced node and this node');
+    host.proposeOwn({ type: 'fence.explain', id, replica, differs }).catch((error: unknown) => {
+      log.debug({ reason: errorText(error) }, 'cannot report the differences yet');
+    });
+  }
+
+  /** A fenced leader also transfers its leadership, because it would serve reads and snapshots from a wrong state. */
+  async run(): Promise<void> {
+    const { host, log } = this.#options;
+    const { state, raft, nodeId } = host;
+    if (clusterLevel(state) < commandLevel('member.fence')) return;
+    for (const [replica, { index, ours, theirs }] of this.#diverged) {
+      this.#diverged.delete(replica);
+      const id = nameOf(replica);
+      if (state.members.get(id)?.replica !== replica || readFence(state, id)?.replica === replica) continue;
+      try {
+        const [digest, itsDigest] = replica === raft.replica ? [theirs, ours] : [ours, theirs];
+        await host.proposeOwn({ type: 'member.fence', id, replica, index, digest, itsDigest });
+        log.error({ id, index }, 'node fenced: its state differs from the other nodes');
+      } catch (error) {
+        this.#diverged.set(replica, { replica, index, ours, theirs });
+        throw error;
+      }
+    }
+    if (readFence(state, nodeId)?.replica !== raft.replica) return;
+    const successor = healthySuccessor(host);
+    if (successor !== null) await raft.transferLeadership(successor, { timeoutMs: transferTimeoutMs });
+  }
+}

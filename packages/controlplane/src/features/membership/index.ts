@@ -1,0 +1,100 @@
+/** Membership: joining and removing nodes, liveness, drains, and the fencing and healing of diverged replicas. */
+import { FlotillaError } from '@flotilla/shared';
+import type { Feature, NodeServices } from '../../node/feature.ts';
+import type { MemberHooks } from '../../node/member-hooks.ts';
+import type { Member } from '../../node/member.ts';
+import { ClusterSearch } from './cluster-search.ts';
+import { Fencing } from './fencing.ts';
+import { LeaderHandover } from './handover.ts';
+import { healedWarnings, Healing } from './healing.ts';
+import { membershipLeaderTasks } from './leader-tasks.ts';
+import { MemberChanges } from './member-changes.ts';
+import { rejoin } from './member-expiry.ts';
+import { announceMember, reportReadiness } from './node-tasks.ts';
+import { Removal } from './removal.ts';
+import { membershipRoutes } from './routes.ts';
+
+export const membership: Feature = (node) => {
+  const { settings, gate, status, tls, callAs } = node;
+  const members = new MemberChanges({ settings, gate, views: status, tls, callAs });
+  return {
+    routes: (app) => membershipRoutes(app, { ...node.api, members }),
+    attach: (member) => attach(node, member),
+  };
+};
+
+function attach(node: NodeServices, member: Member): MemberHooks {
+  const { settings, links, publisher, status, log } = node;
+  const { host, peers } = member;
+  const { contacts, membersBy, raftAddress, recovered, successor } = member.options;
+  const fencing = new Fencing(host, log);
+  const handover = new LeaderHandover(host, peers, log);
+  const search = new ClusterSearch({
+    contacts,
+    isLost: () => !member.tasks.caughtUp && host.status().leader === null,
+    ownAddress: raftAddress,
+    join: settings.join,
+    joinToken: settings.joinToken ?? null,
+    tls: node.tls,
+    onFound: (addresses) => member.learnAddresses(addresses),
+    log,
+  });
+  const healing = new Healing({
+    host,
+    dataDir: settings.dataDir,
+    initialConf: recovered.initialConf,
+    successor,
+    membersBy,
+    isOpen: () => member.opened,
+    restart: () => links.onEnd?.('restart'),
+    log,
+  });
+  const removal = new Removal({
+    host,
+    contacts,
+    membersBy,
+    caughtUp: () => member.tasks.caughtUp,
+    isBetween: () => member.blank || healing.text !== '',
+    drained: () => publisher.drained,
+    onChange: (accepts) => {
+      member.reconcileDrain();
+      member.feed.accept(accepts);
+    },
+    log,
+  });
+  host.raft.on('diverged', (divergence) => {
+    log.error({ ...divergence }, 'state differs at the same index');
+    fencing.add(divergence);
+    member.leaderTasks.run();
+  });
+  const self = () => ({ connections: status.connections, drained: publisher.drained });
+  return {
+    nodeTasks: [() => announceMember(node, member), () => reportReadiness(host, status.ready())],
+    leaderTasks: membershipLeaderTasks({ host, peers, fencing, self, forgetAfterMs: settings.forgetAfterMs ?? 0, log }),
+    async onNotMember() {
+      if (await rejoin(host)) log.info({}, 'a member again: it was away for long');
+    },
+    onLeaderRound() {
+      // This cannot be a leader task: those propose commands, which a leader with a full disk rejects.
+      if (host.status().disk.full) void handover.run();
+    },
+    onChange({ inspections }) {
+      for (const inspection of inspections) fencing.compare(inspection);
+    },
+    conditions: () => ({
+      notFound: () => search.reasons(),
+      quarantine: healing.text,
+      removed: removal.isKnown,
+      drain: removal.drain,
+    }),
+    checkAvailable() {
+      if (healing.fence !== null) throw new FlotillaError('QUARANTINED', healing.text);
+    },
+    warnings: () => healedWarnings(host.state, settings.nodeId),
+    close() {
+      search.close();
+      healing.close();
+      removal.close();
+    },
+  };
+}

@@ -1,0 +1,76 @@
+/** The leader tasks of membership: fencing, liveness, drain phases, and replacing, promoting and removing members. */
+import type { Logger } from '@flotilla/shared/runtime';
+import type { ClusterHost } from '../../host/cluster-host.ts';
+import type { LeaderTask } from '../../node/member-hooks.ts';
+import type { Peers } from '../../rpc/peers.ts';
+import { heldAddresses } from '../../state-machine/index.ts';
+import { drainStep } from './drain.ts';
+import type { Fencing } from './fencing.ts';
+import { countsAsAlive } from './liveness.ts';
+import { MemberExpiry } from './member-expiry.ts';
+import { promoteReady } from './membership.ts';
+import { replaceFenced } from './replacement.ts';
+
+export interface MembershipTaskOptions {
+  readonly host: ClusterHost;
+  readonly peers: Peers;
+  readonly fencing: Fencing;
+  /** The drain progress of this node, which `peers` does not cover. */
+  readonly self: () => { readonly connections: number; readonly drained: boolean };
+  /** If the log is in an external database, members that are down for longer are removed. 0 disables this. */
+  readonly forgetAfterMs: number;
+  readonly log: Logger;
+}
+
+export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTask[] {
+  const { host, fencing, log } = options;
+  const expiry = new MemberExpiry(host, options.forgetAfterMs);
+  const replace = async (): Promise<void> => {
+    const id = await replaceFenced(host);
+    if (id !== null) log.warn({ id }, 'replacing a fenced replica with a new one');
+  };
+  const promote = async (): Promise<void> => {
+    const replica = await promoteReady(host);
+    if (replica !== null) log.info({ replica }, 'learner caught up; it is now a voter');
+  };
+  const expire = async (): Promise<void> => {
+    const id = await expiry.run();
+    if (id !== null) log.info({ id }, 'removed a member that was away for long');
+  };
+  return [
+    { order: 30, run: () => fencing.run() },
+    { order: 40, run: (leaderSinceMs) => updateLiveness(host, leaderSinceMs) },
+    { order: 50, run: () => advanceDrains(options) },
+    { order: 80, run: replace },
+    { order: 90, run: promote },
+    { order: 100, run: expire },
+  ];
+}
+
+async function updateLiveness(host: ClusterHost, leaderSinceMs: number): Promise<void> {
+  const { peers, linked } = host.status();
+  const silentMs = new Map(peers.map((peer) => [peer.id, peer.silentMs]));
+  const items: { id: string; alive: boolean }[] = [];
+  for (const [id, row] of host.state.members.entries()) {
+    const facts = {
+      wasAlive: row.alive,
+      silentMs: silentMs.get(row.replica) ?? Infinity,
+      linked: linked.includes(row.replica),
+      leadsMs: performance.now() - leaderSinceMs,
+    };
+    const alive = id === host.nodeId || countsAsAlive(facts);
+    if (alive !== row.alive) items.push({ id, alive });
+  }
+  if (items.length > 0) await host.proposeOwn({ type: 'member.liveness', items });
+}
+
+async function advanceDrains({ host, peers, self }: MembershipTaskOptions): Promise<void> {
+  for (const [id, row] of host.state.drains.entries()) {
+    const { reachable, drained, connections } = id === host.nodeId ? { ...self(), reachable: true } : peers.view(id);
+    const alive = host.state.members.get(id)?.alive === true;
+    const addressCount = heldAddresses(host.state, id).length;
+    const view = { alive, drained, connections: reachable ? connections : null, addressCount };
+    const step = drainStep(row, host.state.meta.logTimeMs, view);
+    if (step !== null) await host.proposeOwn({ type: 'drain.phase', id, ...step });
+  }
+}

@@ -1,0 +1,40 @@
+/** The tasks by which each member keeps its own row in the member table up to date. */
+import type { ClusterHost } from '../../host/cluster-host.ts';
+import { featureLevel, reasonsMaxCount } from '../../limits.ts';
+import type { NodeServices } from '../../node/feature.ts';
+import type { Member } from '../../node/member.ts';
+import { servedAddresses } from '../../node/public-addresses.ts';
+import { CALL_KEY_LEVEL, clusterLevel, type MemberRow } from '../../state-machine/index.ts';
+import type { ReadyView } from '../../views/readiness.ts';
+
+/** Announces the addresses, version and feature level of this node, unless the cluster already has them. */
+export async function announceMember({ settings, identity }: NodeServices, member: Member): Promise<void> {
+  const { host } = member;
+  const { raftAddress: raft, api } = member.options;
+  const facts = { raft, api, version: settings.version, featureLevel: settings.featureLevel ?? featureLevel };
+  const hasCallKeys = clusterLevel(host.state) >= CALL_KEY_LEVEL;
+  const later = hasCallKeys ? { callKey: identity.publicKey, publicAddresses: servedAddresses(settings) } : {};
+  const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...later };
+  const row = host.state.members.get(host.nodeId);
+  if (row !== undefined && sameFacts(row, wanted)) return;
+  await host.proposeOwn({ type: 'member.announce', ...wanted });
+}
+
+/** Reports the readiness of this node if it has changed. */
+export async function reportReadiness(host: ClusterHost, view: ReadyView): Promise<void> {
+  const reasons = view.reasons.slice(0, reasonsMaxCount);
+  const row = host.state.members.get(host.nodeId);
+  if (row === undefined || (row.ready === view.ready && row.reasons.join('\n') === reasons.join('\n'))) return;
+  await host.proposeOwn({ type: 'member.status', id: host.nodeId, ready: view.ready, reasons });
+}
+
+function sameFacts(
+  row: MemberRow,
+  wanted: Pick<MemberRow, 'replica' | 'raft' | 'api' | 'version' | 'featureLevel' | 'callKey' | 'publicAddresses'>,
+): boolean {
+  return (
+    (['replica', 'raft', 'api', 'version', 'featureLevel', 'callKey'] as const).every(
+      (field) => row[field] === wanted[field],
+    ) && String(row.publicAddresses) === String(wanted.publicAddresses)
+  );
+}

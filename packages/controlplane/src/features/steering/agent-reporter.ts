@@ -1,0 +1,64 @@
+/** Keeps this node's row in the `steerers` table up to date: which virtual addresses its steering agent can hold. */
+import { errorText, type SteeringReport } from '@flotilla/shared';
+import type { Logger } from '@flotilla/shared/runtime';
+import type { ClusterHost } from '../../host/cluster-host.ts';
+import { steeringSettledMs } from '../../limits.ts';
+import { clusterLevel, type SteererRow, steeringOf } from '../../state-machine/index.ts';
+import { steererFacts, unknownFacts } from './agent-report.ts';
+
+/** A test instance with a port offset must not take the addresses of the real node: clients would find no listener on them. */
+const PORT_OFFSET_REASON =
+  'holds no virtual addresses: its portOffset puts the listeners on other ports than clients use';
+
+export interface AgentReporterOptions {
+  readonly host: ClusterHost;
+  readonly session: string;
+  /** The latest status of the agent, or null if it has not reported yet. */
+  readonly status: () => SteeringReport | null;
+  readonly isLeaving: () => boolean;
+  readonly hasPortOffset: boolean;
+  readonly log: Logger;
+}
+
+export class AgentReporter {
+  readonly #options: AgentReporterOptions;
+  readonly #startedMs = performance.now();
+  #reporting = false;
+
+  constructor(options: AgentReporterOptions) {
+    this.#options = options;
+  }
+
+  /** Proposes a report if the stored row is out of date. */
+  async report(): Promise<void> {
+    const { host, log } = this.#options;
+    if (this.#reporting || !host.state.members.has(host.nodeId)) return;
+    const row = host.state.steerers.get(host.nodeId);
+    const wanted = this.#wantedRow(row);
+    if (wanted === null || JSON.stringify({ ...row, sinceMs: 0 }) === JSON.stringify({ ...wanted, sinceMs: 0 })) return;
+    this.#reporting = true;
+    try {
+      const { sinceMs: _, ...report } = wanted;
+      await host.proposeOwn({ type: 'steerer.report', id: host.nodeId, ...report });
+    } catch (error) {
+      log.debug({ reason: errorText(error) }, 'cannot report which addresses this node can hold yet');
+    } finally {
+      this.#reporting = false;
+    }
+  }
+
+  /** Returns null if there is nothing to report yet. */
+  #wantedRow(row: SteererRow | undefined): SteererRow | null {
+    const { host, session, isLeaving, hasPortOffset } = this.#options;
+    // After this time, any address that a previous run of this node left on an interface has expired.
+    const isSettled = performance.now() - this.#startedMs >= steeringSettledMs;
+    const status = isSettled ? this.#options.status() : null;
+    if (status === null) {
+      // Replace the row of a previous run, or addresses would be granted to it and be unreachable until their leases expire.
+      const isPreviousRun = row !== undefined && row.session !== session;
+      return isPreviousRun ? { session, sinceMs: 0, ...unknownFacts(row) } : null;
+    }
+    const reasons = hasPortOffset && steeringOf(host.state).addresses.length > 0 ? [PORT_OFFSET_REASON] : [];
+    return { session, sinceMs: 0, ...steererFacts(status, isLeaving(), reasons, clusterLevel(host.state)) };
+  }
+}

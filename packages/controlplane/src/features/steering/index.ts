@@ -1,0 +1,72 @@
+/** Steering: directs clients to healthy nodes with virtual addresses, BGP, DNS and the kernel engine. */
+import type { Feature, NodeServices } from '../../node/feature.ts';
+import type { Member } from '../../node/member.ts';
+import { affectsReadiness } from '../../node/member.ts';
+import { parseHostPort } from '../../rpc/host-port.ts';
+import { LocalDns } from './dns/local.ts';
+import { dnsNames } from './dns/name-status.ts';
+import { kernelStats } from './kernel-stats.ts';
+import { refuseLastRoute } from './last-route.ts';
+import { steeringFamilies } from './metrics.ts';
+import { steeringRoutes } from './routes.ts';
+import { Steering } from './steering.ts';
+import { withdraw } from './withdrawal.ts';
+
+declare module '../../node/member-hooks.ts' {
+  interface MemberServices {
+    readonly steering: Steering;
+  }
+}
+
+export const steering: Feature = (node) => ({
+  routes: (app) => steeringRoutes(app, { ...node.api, steering: () => node.gate.member?.service('steering') }),
+  metrics(member) {
+    if (member === null) return steeringFamilies(null, []);
+    const { status, dns } = member.service('steering');
+    return steeringFamilies(status, dnsNames(member.host.state, dns.overlay));
+  },
+  attach(member) {
+    const { host } = member;
+    const controller = createSteering(node, member);
+    member.provide('steering', controller);
+    return {
+      onChange(changes) {
+        if (affectsReadiness(changes) || changes.leases.length > 0 || changes.config) controller.follow();
+      },
+      conditions: () => ({ listenerFaults: controller.refusals, stopping: controller.isLeaving }),
+      checkDrain: (id, caller) => refuseLastRoute(node.api, controller.status?.neighbors ?? [], id, caller),
+      warnings: () => controller.status?.faults.map((error) => `steering: ${error}`) ?? [],
+      trafficStats() {
+        const counts = controller.status?.counts ?? [];
+        return counts.length === 0 ? [] : [kernelStats(host.state, counts)];
+      },
+      withdraw: (onWait) => withdraw({ host, steering: controller, tasks: member.tasks }, node.log, onWait),
+      stop: () => controller.close(),
+    };
+  },
+});
+
+function createSteering(node: NodeServices, member: Member): Steering {
+  const { settings, links, status, api, identity, tls, log } = node;
+  const { host, peers } = member;
+  const overlay = member.service('healthOverlay');
+  const apiPort = settings.apiListen.port || (parseHostPort(member.options.api)?.port ?? 0);
+  return new Steering({
+    host,
+    start: settings.witness === true ? undefined : links.steering,
+    listen: { bindAddress: settings.bindAddress, portOffset: settings.portOffset },
+    dns: new LocalDns({ host, settings, overlay, peers, ready: () => status.ready() }),
+    ready: () => status.traffic().ready,
+    isOpen: () => member.opened,
+    peers: () => member.peerApis(),
+    askMember: (id, call) => api.askMember(id, call),
+    tls,
+    keepAlive: {
+      privateKey: identity.privateKey,
+      listen: { ...settings.apiListen, port: apiPort },
+      isCaughtUp: () => member.tasks.caughtUp,
+    },
+    onAnswers: (data) => api.watch.noticed({ type: 'dns', data }, host.state.meta.index),
+    log,
+  });
+}

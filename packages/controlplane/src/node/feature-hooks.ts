@@ -1,0 +1,21 @@
+/** What the runtime part of a feature adds to a node. All hooks are optional, and run in the order of the feature list. */
+import type { FastifyInstance } from 'fastify';
+import type { Family } from '../metrics/exposition.ts';
+import type { RecentLoad } from '../rpc/peers.ts';
+import type { ReadonlyState } from '../state-machine/index.ts';
+import type { MemberHooks } from './member-hooks.ts';
+import type { Member } from './member.ts';
+
+export interface FeatureHooks {
+  readonly routes?: (app: FastifyInstance) => void;
+  /** Families for `GET /metrics`. `member` is null until the state is complete. */
+  readonly metrics?: (member: Member | null) => readonly Family[];
+  /** Warnings about the cluster, for `GET /v1/status`. */
+  readonly clusterWarnings?: (state: ReadonlyState) => readonly string[];
+  /** The latest traffic sample, which peers fetch with their readiness checks. */
+  readonly recentLoad?: () => RecentLoad | null;
+  /** Called once the log store is open, before any entry is applied. Creates the feature's background tasks. */
+  readonly attach?: (member: Member) => MemberHooks;
+  /** Called when the control thread stops, after the member was closed. */
+  readonly close?: () => void;
+}

@@ -1,0 +1,61 @@
+/** How the runtime part of a feature takes part in the life of a cluster member. All hooks are optional. */
+import type { ProxyStats, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
+import type { Caller } from '../rpc/delegated-call.ts';
+import type { Changes, DrainRow } from '../state-machine/index.ts';
+import type { ReadinessFacts } from '../views/readiness.ts';
+
+/** Objects that features share through `Member.provide`. Each feature adds its own by declaration merging. */
+export interface MemberServices {}
+
+/** Work that only the leader does. It must be idempotent, because the next leader may repeat it. */
+export interface LeaderTask {
+  /** Tasks run one after the other, in ascending order. The tick has order 60. Tasks without an order run last. */
+  readonly order?: number;
+  /** An error is logged, and the task runs again in the next round. `leaderSinceMs` is a value of `performance.now()`. */
+  readonly run: (leaderSinceMs: number) => Promise<void> | void;
+}
+
+/** Conditions that affect the readiness of this node and its traffic. */
+export interface NodeConditions
+  extends Partial<Pick<ReadinessFacts, 'notFound' | 'listenerFaults' | 'stopping' | 'quarantine' | 'removed'>> {
+  /** A drain that takes precedence over the one in the replicated state. */
+  readonly drain?: Pick<DrainRow, 'phase' | 'phaseSinceMs' | 'deadlineMs'> | null;
+}
+
+export interface MemberHooks {
+  /** Called once, after the state has been read from disk. */
+  readonly start?: () => void;
+  /** Called after each batch of log entries. */
+  readonly onChange?: (changes: Changes) => void;
+  /** Called after a snapshot from another node has replaced the whole state. */
+  readonly onRestore?: () => void;
+  /** Called for each routing snapshot that goes to the proxy threads. See `RoutingUpdate` for `removed`. */
+  readonly onRouting?: (snapshot: RoutingSnapshot, removed?: RemovedNames) => void;
+
+  /** Called at the start of each round of node tasks, even without a leader. */
+  readonly onNodeRound?: () => void;
+  /** Periodic work of every member that has caught up. An error is logged and ends the round. */
+  readonly nodeTasks?: readonly (() => Promise<void>)[];
+  /** Called instead of the node tasks if the log is in an external database and this node is not in the member list. */
+  readonly onNotMember?: () => Promise<void>;
+  /** Called periodically on the leader, even without a quorum and while leader tasks are still running. */
+  readonly onLeaderRound?: () => void;
+  readonly leaderTasks?: readonly LeaderTask[];
+
+  readonly conditions?: () => NodeConditions;
+  /** Throws if the API must not use the state of this node. */
+  readonly checkAvailable?: () => void;
+  /** Throws CONFLICT if draining the node `id` would be unsafe. Not called for forced drains. */
+  readonly checkDrain?: (id: string, caller: Caller) => Promise<void>;
+  /** Warnings about this node, for `GET /v1/status`. */
+  readonly warnings?: () => readonly string[];
+  /** Counters of traffic that does not pass through the proxy threads. */
+  readonly trafficStats?: () => readonly ProxyStats[];
+
+  /** Moves clients to other nodes before a shutdown. Calls `onWait` at once if that will take time. */
+  readonly withdraw?: (onWait: (waitMs: number) => void) => Promise<void>;
+  /** The first step of closing. All other features are still running, and commands can still be proposed. */
+  readonly stop?: () => Promise<void>;
+  /** The second step of closing: cancels timers and pending work. */
+  readonly close?: () => void;
+}
