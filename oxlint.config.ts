@@ -97,15 +97,41 @@ const pureImports = {
   },
 };
 
-function pureFolder(name: Name, folder: string, may: keyof typeof pureImports = 'none'): OxlintOverride {
+interface ImportPattern {
+  group: string[];
+  message: string;
+}
+
+/** The pure files of the control plane, as globs below its `src`. */
+export const pureControlPlane = [
+  'state/**/*.ts',
+  'state-machine/**/*.ts',
+  'features/state.ts',
+  'features/*/state/**/*.ts',
+  '**/limits.ts',
+];
+
+/** Rejects relative imports that match `paths`, unless they lead to a pure file of the control plane or match one of `allowed`. */
+function onlyPureFiles(paths: string, ...allowed: string[]): ImportPattern {
+  const exceptions = ['**/state/**', '**/features/state.ts', '**/limits.ts', ...allowed];
+  return { group: [paths, ...exceptions.map((glob) => `!${glob}`)], message: `${pure} It may import only pure files.` };
+}
+
+function pureFolder(
+  name: Name,
+  globs: readonly string[],
+  may: keyof typeof pureImports = 'none',
+  ...more: ImportPattern[]
+): OxlintOverride {
   const { libraries, entries, words } = pureImports[may];
   const patterns = [
     ...importRules(name),
     { regex: libraries, message: `${pure} It imports its own files and what is pure itself. ${words}` },
     { regex: entries, message: `${pure} ${words}` },
+    ...more,
   ];
   return {
-    files: [`packages/${name}/src/${folder}/**/*.ts`],
+    files: globs.map((glob) => `packages/${name}/src/${glob}`),
     excludeFiles: ['**/*.test.ts', '**/testing/**'],
     rules: {
       'no-restricted-imports': ['error', { patterns }],
@@ -167,8 +193,10 @@ export default defineConfig({
       rules: { 'no-restricted-imports': ['error', { patterns: deepImports }] },
     },
     // The later override of the same rule wins, so the pure folders stand after their packages.
-    pureFolder('raft', 'core'),
-    pureFolder('controlplane', 'state', 'schemas'),
+    pureFolder('raft', ['core/**/*.ts']),
+    pureFolder('controlplane', pureControlPlane, 'schemas', onlyPureFiles('../**')),
+    pureFolder('controlplane', ['features/*/state/*/*.ts'], 'schemas', onlyPureFiles('../**', '../*.ts')),
+    pureFolder('controlplane', ['features/state.ts', '**/limits.ts'], 'schemas', onlyPureFiles('**/*.ts')),
     {
       files: ['**/*.test.ts', 'test/**', 'bench/**', '**/testing/**'],
       rules: { 'max-lines-per-function': 'off', 'typescript/no-non-null-assertion': 'off' },

@@ -23,10 +23,11 @@ function tableRows(text: string): string[][] {
 function architectureTable(): Map<string, string[]> {
   const rows = tableRows(read('ARCHITECTURE.md'));
   const start = rows.findIndex((cells) => cells.at(-1) === 'may import');
+  const end = rows.findIndex((cells, at) => at > start && cells.length === 0);
   const known = new Set(packages().map(({ name }) => name));
   return new Map(
     rows
-      .slice(start + 2)
+      .slice(start + 2, end)
       .map((cells): [string, string[]] => [
         cells[0]?.replace('packages/', '') ?? '',
         (cells.at(-1) ?? '').split(/,\s*/),
@@ -99,17 +100,23 @@ describe.each([
   ['control plane', 'packages/controlplane/src/'],
   ['data plane', 'packages/dataplane/src/'],
 ])('layers of the %s', (plane, sources) => {
-  /** Of a file right in the sources, as of what lies outside: ''. */
-  const folderOf = (path: string): string => /^([\w-]+)\//.exec(path.replace(sources, ''))?.[1] ?? '';
+  /** The folder by which the table of layers lists a file, or '' for a file in no folder. */
+  const folderOf = (path: string): string => {
+    const relative = path.replace(sources, '');
+    if (/^features\/(state\.ts$|[\w-]+\/state\/)/.test(relative)) return 'features/*/state';
+    return /^([\w-]+)\//.exec(relative)?.[1] ?? '';
+  };
   const section = read('ARCHITECTURE.md').split(`\n## Layers of the ${plane}\n`)[1]?.split('\n## ')[0] ?? '';
   const layers = tableRows(section)
     .filter((cells) => cells.length > 0)
     .slice(2);
   const layerOf = new Map(layers.flatMap(([names = ''], at) => names.split(', ').map((name) => [name, at] as const)));
-  const files = sourceFiles().filter((path) => path.startsWith(sources) && !isTest(path));
+  const files = sourceFiles().filter(
+    (path) => path.startsWith(sources) && !isTest(path) && !path.includes('/testing/'),
+  );
 
   test('every folder has its place in ARCHITECTURE.md, and every place its folder', () => {
-    const folders = new Set(files.map(folderOf).filter((folder) => folder !== '' && folder !== 'testing'));
+    const folders = new Set(files.map(folderOf).filter((folder) => folder !== ''));
     expect([...layerOf.keys()].toSorted()).toEqual([...folders].toSorted());
   });
 
@@ -118,7 +125,7 @@ describe.each([
       const own = folderOf(path);
       const from = layerOf.get(own);
       return importsOf(path)
-        .filter((specifier) => specifier.startsWith('../'))
+        .filter((specifier) => specifier.startsWith('.'))
         .filter((specifier) => {
           const folder = folderOf(resolveImport(path, specifier));
           const to = layerOf.get(folder);
@@ -127,6 +134,20 @@ describe.each([
         .map((specifier) => `${path} imports ${specifier}`);
     });
     expect(report(faults, 'take the code to where both may use it: the layers are in ARCHITECTURE.md')).toBe('');
+  });
+});
+
+describe('features of the control plane', () => {
+  const root = 'packages/controlplane/src/features/';
+
+  test.each([
+    ['index.ts', /^[\w-]+\/index\.ts$/],
+    ['state.ts', /^[\w-]+\/state\/index\.ts$/],
+  ])('features/%s imports every feature that has such a part', (list, pattern) => {
+    const parts = sourceFiles().filter((path) => path.startsWith(root) && pattern.test(path.slice(root.length)));
+    const imported = importsOf(root + list).map((specifier) => resolveImport(root + list, specifier));
+    expect(parts.length).toBeGreaterThan(0);
+    expect(parts.filter((path) => !imported.includes(path))).toEqual([]);
   });
 });
 

@@ -2,12 +2,27 @@
  * The habits of STYLE.md that no linter knows: sizes, file headers, banned words and calls, pure folders. Each failure says
  * what to do instead.
  */
+import { matchesGlob } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { codeFiles, filesBelow, isTest, read, report, sourceFiles, withoutComments } from './workspace.ts';
+import { pureControlPlane } from '../../oxlint.config.ts';
+import {
+  codeFiles,
+  filesBelow,
+  importsOf,
+  isTest,
+  read,
+  report,
+  resolveImport,
+  sourceFiles,
+  withoutComments,
+} from './workspace.ts';
 
 const LINES_MAX = 400;
 
-const PURE_FOLDERS = ['packages/raft/src/core/', 'packages/controlplane/src/state/'];
+const PURE_FILES = [
+  'packages/raft/src/core/**',
+  ...pureControlPlane.map((glob) => `packages/controlplane/src/${glob}`),
+];
 
 /** Spelled in two halves, so that this file does not find itself. */
 const word = (...parts: string[]): string => parts.join('');
@@ -23,7 +38,7 @@ interface Ban {
 const everywhere = (): boolean => true;
 const inSources = (path: string): boolean =>
   path.startsWith('packages/') && !isTest(path) && !path.includes('/testing/');
-const isPure = (path: string): boolean => !isTest(path) && PURE_FOLDERS.some((folder) => path.startsWith(folder));
+const isPure = (path: string): boolean => !isTest(path) && PURE_FILES.some((glob) => matchesGlob(path, glob));
 
 const BANS: Readonly<Record<string, Ban>> = {
   'marks of unfinished work': {
@@ -139,6 +154,17 @@ describe('tidy', () => {
       expect(report(faults, fix)).toBe('');
     });
   }
+
+  test('pure files of the control plane import only pure files', () => {
+    const violations = sourceFiles()
+      .filter((path) => path.startsWith('packages/controlplane/') && inSources(path) && isPure(path))
+      .flatMap((path) =>
+        importsOf(path)
+          .filter((specifier) => specifier.startsWith('.') && !isPure(resolveImport(path, specifier)))
+          .map((specifier) => `${path} imports ${specifier}`),
+      );
+    expect(report(violations, 'move the imported code into a state folder, or pass its result in a command')).toBe('');
+  });
 
   test('names of test files say what they test', () => {
     const faults = sourceFiles()
