@@ -82,7 +82,7 @@ export default defineConfig({
       project('smoke', FAST_GROUP, PROCESS_TIMEOUT_MS, { include: ['test/smoke/**/*.test.ts'] }),
       project('component', PROCESS_GROUP, PROCESS_TIMEOUT_MS, { include: COMPONENT_TESTS }),
       project('integration', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
-        include: ['test/{fuzz,harness,integration,strangers}/**/*.test.ts'],
+        include: ['test/{fuzz,harness,integration,interop}/**/*.test.ts'],
       }),
       project('long', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
         include: ['test/{linearizability,long}/**/*.test.ts'],

@@ -109,7 +109,7 @@ async function faults(): Promise<void> {
       const reports = await Promise.all(groups.map(({ end }) => end()));
       const opened = reports.reduce((sum, report) => sum + report.opened, 0);
       const lost = reports.flatMap(({ broken }) => Object.values(broken)).reduce((sum, count) => sum + count, 0);
-      return { kind, opened, lost, 'longest stall, ms': Math.max(...reports.map((report) => report.silenceMs)) };
+      return { kind, opened, lost, 'longest stall, ms': Math.max(...reports.map((report) => report.longestGapMs)) };
     }),
   );
   console.table(rows);

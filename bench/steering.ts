@@ -119,7 +119,7 @@ const CASES: readonly Case[] = [
       side.lan.plug(holder, false);
       side.lan.powerOff(holder);
       // A machine without power has no addresses.
-      side.lan.forget(holder, ADDRESS);
+      side.lan.removeAddress(holder, ADDRESS);
     },
     async recover(side, holder) {
       side.lan.plug(holder, true);
@@ -133,8 +133,8 @@ const CASES: readonly Case[] = [
   },
   {
     name: 'cut off from the other nodes',
-    inject: (side, holder) => side.lan.separate(NAMES.filter((name) => name !== holder).map((name) => [holder, name])),
-    recover: (side) => side.lan.separate([]),
+    inject: (side, holder) => side.lan.partition(NAMES.filter((name) => name !== holder).map((name) => [holder, name])),
+    recover: (side) => side.lan.partition([]),
   },
   { name: 'stopped gracefully', inject: (side, holder) => side.signal(holder, 'SIGTERM'), recover: restart },
   {
@@ -148,7 +148,7 @@ const CASES: readonly Case[] = [
 async function restart(side: Side, name: string): Promise<void> {
   side.signal(name, 'SIGKILL');
   await sleep(500);
-  side.lan.forget(name, ADDRESS);
+  side.lan.removeAddress(name, ADDRESS);
   side.start(name);
 }
 
@@ -165,7 +165,7 @@ for (const kind of (values.only ?? '').split(',')) {
         await sleep(BEFORE_MS);
         await inject(side, holder);
         await sleep(AFTER_MS);
-        const { silenceMs, failed } = await side.client.stopTraffic();
+        const { longestGapMs: silenceMs, failed } = await side.client.stopTraffic();
         await recover(side, holder);
         await side.settled();
         const twoMs = side.watch.overlaps.slice(overlapsBefore).reduce((sum, { ms }) => sum + ms, 0);

@@ -6,7 +6,7 @@
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { waitFor } from '@flotilla/shared/testing';
-import type { ApiReply } from '../harness/api.ts';
+import type { TestResponse } from '../harness/api.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
 import type { FaultCluster } from '../harness/fault-cluster.ts';
 import type { SeededRandom } from '../harness/random.ts';
@@ -139,7 +139,7 @@ async function members({ faulty }: FaultContext): Promise<readonly Member[]> {
   );
 }
 
-function requireOk(reply: ApiReply): ApiReply {
+function requireOk(reply: TestResponse): TestResponse {
   if (reply.status !== 200) throw new Error(`status ${reply.status}`);
   return reply;
 }

@@ -35,7 +35,7 @@ export async function clusterFacts(clone: string): Promise<ClusterFacts> {
     process.start();
   }
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   const leader = await cluster.leader();
   const [other] = await cluster.followers();
   const watcher = new AbortController();

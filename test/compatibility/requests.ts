@@ -4,13 +4,13 @@
  * and `:token` for the token of the last lease. Routes that a version does not have are skipped.
  */
 import { CERTIFICATE_TWO } from '@flotilla/shared/testing';
-import type { ApiSend } from '../harness/api.ts';
+import type { ApiRequestOptions } from '../harness/api.ts';
 
 /** A request that is repeated until it returns `status`. */
-export type RecordedRequest = readonly [method: string, path: string, status: number, options?: ApiSend];
+export type RecordedRequest = readonly [method: string, path: string, status: number, options?: ApiRequestOptions];
 
 const BACKEND = '/v1/pools/{api}/backends/{b1}';
-const drain = (ms: number): ApiSend => ({ body: { deadlineMs: ms, propagationMs: ms, reason: 'recorded' } });
+const drain = (ms: number): ApiRequestOptions => ({ body: { deadlineMs: ms, propagationMs: ms, reason: 'recorded' } });
 const LISTENER = { port: 8083, protocol: 'tcp', routes: [{ pool: 'api' }] };
 const NEW_BACKEND = { address: '127.0.0.1:9' };
 

@@ -8,7 +8,7 @@ import { runCombined } from '../chaos/schedule.ts';
 import { Compose, composeCommand } from '../harness/compose.ts';
 import type { ComposeDocument } from '../harness/compose.ts';
 import { SeededRandom } from '../harness/random.ts';
-import { OPERATIONS_MIN, Story } from '../linearizability/story.ts';
+import { OPERATIONS_MIN, Scenario } from '../linearizability/scenario.ts';
 import { CONTAINER_FAULTS, ContainerLab, EXTRA_NODE } from './faults.ts';
 
 const FAULTS_COUNT = rounds(6, 30);
@@ -50,14 +50,14 @@ describe.skipIf(command === null)('a cluster of containers', () => {
   });
 
   it('keeps a cluster of containers linearizable under combined faults', async () => {
-    const scenario = await Story.start(compose.nodes);
+    const scenario = await Scenario.start(compose.nodes);
     const counts = await runCombined(
       { compose, lab, random: new SeededRandom() },
       { isDone: (count) => count === FAULTS_COUNT, atOnce: 2, nodes: compose.nodes, faults: CONTAINER_FAULTS },
     );
     await compose.waitReady();
     const end = await scenario.end(counts, lab.missing);
-    expect(end.faults).toEqual([]);
+    expect(end.errors).toEqual([]);
     expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
     expect(end.injected).toBe(FAULTS_COUNT);

@@ -1,19 +1,19 @@
 /** A minimal API client for one node. It does not retry or fail over, and does not throw on error statuses. */
 
-export interface ApiReply {
+export interface TestResponse {
   readonly status: number;
   // oxlint-disable-next-line typescript/no-explicit-any -- tests assert on the shape of each response
   readonly body: any;
   readonly headers: Headers;
 }
 
-export interface ApiSend {
+export interface ApiRequestOptions {
   readonly body?: unknown;
   readonly headers?: Readonly<Record<string, string>>;
   readonly timeoutMs?: number;
 }
 
-export type ApiCall = (method: string, path: string, options?: ApiSend) => Promise<ApiReply>;
+export type ApiCall = (method: string, path: string, options?: ApiRequestOptions) => Promise<TestResponse>;
 
 /** Creates a client for `http://host:port`. A call rejects only if no response arrives. */
 export function apiOf(base: string, defaults: Readonly<Record<string, string>> = {}): ApiCall {

@@ -223,7 +223,7 @@ export class Cluster {
    * Waits until the replicated state lists every node as alive and ready. Until then the cluster rejects drains, even
    * if each node reports itself ready.
    */
-  async countedIn(): Promise<void> {
+  async waitAllListedReady(): Promise<void> {
     const leader = await this.leader();
     await waitFor('every node to be listed as ready', async () => {
       const { items } = (await leader.call('GET', '/v1/members')).body as {

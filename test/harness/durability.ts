@@ -4,7 +4,7 @@
  * reads must reflect every write that was acknowledged before they started.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ApiCall, ApiReply } from './api.ts';
+import type { ApiCall, TestResponse } from './api.ts';
 import { SeededRandom } from './random.ts';
 
 /** Long enough for any response from a node that has a quorum, including one that is still starting. */
@@ -20,7 +20,7 @@ export interface Register {
   readonly name: string;
   /** Returns the value for the nth write. Consecutive values must differ. */
   readonly valueOf: (number: number) => unknown;
-  readonly write: (call: ApiCall, value: unknown, timeoutMs: number) => Promise<ApiReply>;
+  readonly write: (call: ApiCall, value: unknown, timeoutMs: number) => Promise<TestResponse>;
   /** Reads the value from the node's local state. */
   readonly read: (call: ApiCall) => Promise<unknown>;
   /** The name of the changed object in the configuration history, or null if the write is not recorded there. */

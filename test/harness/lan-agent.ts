@@ -29,7 +29,7 @@ export interface TrafficReport {
   /** Start time, end time and reason of the first failures, to compare with logs. */
   readonly failures: readonly string[];
   /** The longest gap between two successful responses. */
-  readonly silenceMs: number;
+  readonly longestGapMs: number;
   /** The highest latency of a successful request. */
   readonly slowestMs: number;
 }
@@ -61,7 +61,7 @@ class Traffic {
   answered = 0;
   failed: Record<string, number> = {};
   readonly failures: string[] = [];
-  silenceMs = 0;
+  longestGapMs = 0;
   slowestMs = 0;
   #lastMs = performance.now();
   readonly #timer: NodeJS.Timeout;
@@ -73,13 +73,13 @@ class Traffic {
   end(): TrafficReport {
     clearInterval(this.#timer);
     this.#recordGap();
-    const { answered, failed, failures, silenceMs: longestGapMs, slowestMs } = this;
-    return { answered, failed, failures, silenceMs: Math.round(longestGapMs), slowestMs: Math.round(slowestMs) };
+    const { answered, failed, failures, longestGapMs, slowestMs } = this;
+    return { answered, failed, failures, longestGapMs: Math.round(longestGapMs), slowestMs: Math.round(slowestMs) };
   }
 
   #recordGap(): void {
     const nowMs = performance.now();
-    this.silenceMs = Math.max(this.silenceMs, nowMs - this.#lastMs);
+    this.longestGapMs = Math.max(this.longestGapMs, nowMs - this.#lastMs);
     this.#lastMs = nowMs;
   }
 

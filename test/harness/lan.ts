@@ -98,12 +98,12 @@ export class Lan {
   }
 
   /** Removes an address from a machine if it is present. */
-  forget(name: string, address: string): void {
+  removeAddress(name: string, address: string): void {
     run('ip', ['-n', this.machine(name).namespace, 'addr', 'flush', 'dev', 'eth0', 'to', address]);
   }
 
   /** Drops all frames between each pair of machines, replacing earlier partitions. An empty list heals the network. */
-  separate(pairs: readonly (readonly [string, string])[]): void {
+  partition(pairs: readonly (readonly [string, string])[]): void {
     const rules = pairs.flatMap(([a, b]) => [
       `  iifname "to-${a}" oifname "to-${b}" drop`,
       `  iifname "to-${b}" oifname "to-${a}" drop`,

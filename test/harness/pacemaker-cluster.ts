@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import { stringify } from 'yaml';
-import { run as runTool } from '../strangers/tools.ts';
+import { run as runTool } from '../interop/tools.ts';
 import { AddressWatch, Agent, Lan } from './lan.ts';
 import { flotilla, REPOSITORY } from './process.ts';
 

@@ -55,5 +55,5 @@ export async function returnToService(cluster: Cluster, node: ClusterNode, traff
   await waitFor(`${id} to be undrained`, undrain, { timeoutMs: STEP_TIMEOUT_MS, everyMs: 50 });
   await node.waitReady();
   traffic.restore(id);
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 }

@@ -117,7 +117,7 @@ export async function populateState(cluster: Cluster, writesCount: number): Prom
   if (certificate.status !== 200) throw new Error(`no certificate was stored: ${JSON.stringify(certificate.body)}`);
   for (let at = 0; at < IDEMPOTENT_WRITES; at += 1) await idempotentWrite(leader.call, at);
   await waitFor('the verdict', async () => (await verdicts(leader.call)).some((verdict) => verdict.includes('down')));
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   await leader.call('PUT', '/v1/members/n3/drain', { body: { propagationMs: 0, deadlineMs: 0, reason: 'kept' } });
   await waitFor('n3 to be drained', async () => (await drains(leader.call)).join() === 'n3 drained kept');
   return users;

@@ -11,6 +11,7 @@ import { createSocket } from 'node:dgram';
 import { connect, createServer, isIPv6, type Socket } from 'node:net';
 
 export type StreamKind = 'echo' | 'idle' | 'udp' | 'download';
+
 /**
  * Benchmarks and release runs send densely. An ordinary test run sends less, because 250 dense streams take half a
  * core, and on a busy machine the starved servers then accept no connection within the timeout.
@@ -23,12 +24,11 @@ const SEND_INTERVAL_MS: Readonly<Record<StreamKind, number>> = {
   idle: 25_000,
   download: 0,
 };
-const SEND_INTERVAL_MS: Readonly<Record<StreamKind, number>> = { echo: 50, udp: 50, idle: 25_000, download: 0 };
 const TIMEOUT_MS = 10_000;
 const SLOW_MS = 200;
 const DOWNLOAD = 'd';
+const CHUNK = Buffer.alloc(4_096, DOWNLOAD);
 const CHUNK_INTERVAL_MS = IS_DENSE ? 5 : 25;
-const CHUNK_INTERVAL_MS = 5;
 
 export interface StreamReport {
   readonly opened: number;
@@ -36,7 +36,7 @@ export interface StreamReport {
   readonly broken: Readonly<Record<string, number>>;
   readonly echoes: number;
   /** The longest time that a connection had to wait for data, once it was open. */
-  readonly silenceMs: number;
+  readonly longestGapMs: number;
 }
 
 /** The interface that TCP and UDP connections share. */
@@ -117,7 +117,7 @@ function hold(host: string, port: number, { count, kind }: { count: number; kind
     // Wait until slow connections recover or time out. Otherwise a hung connection would be reported as healthy.
     if (waits.some((waitMs) => waitMs() > SLOW_MS)) return void setTimeout(end, SLOW_MS);
     isFinished = true;
-    const report: StreamReport = { opened, broken, echoes, silenceMs: Math.round(longestGapMs) };
+    const report: StreamReport = { opened, broken, echoes, longestGapMs: Math.round(longestGapMs) };
     process.send?.(report, () => process.exit());
   };
   process.on('message', end);

@@ -1,8 +1,8 @@
 /** Tests the access log on stdout: one line per request, even after the control thread crashes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { expectIncidents, waitFor } from '@flotilla/shared/testing';
-import { Edge } from '../strangers/edge.ts';
-import { startOrigin } from '../strangers/origin.ts';
+import { Edge } from '../interop/edge.ts';
+import { startOrigin } from '../interop/origin.ts';
 
 let edge: Edge;
 let close: () => Promise<void>;

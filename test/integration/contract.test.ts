@@ -18,7 +18,7 @@ let cluster: Cluster;
 let node: ClusterNode;
 beforeAll(async () => {
   cluster = await Cluster.start({ pool: { affinity: AFFINITY, retry: { attempts: 2 } } });
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   node = (await cluster.followers())[0] as ClusterNode;
   for (let index = 0; index < 20; index += 1)
     await fetch(`http://127.0.0.1:${node.webPort}/`, { headers: { 'x-user': `user-${index}`, connection: 'close' } });

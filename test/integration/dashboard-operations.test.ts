@@ -23,7 +23,7 @@ let errors: readonly string[];
 beforeAll(async () => {
   if (!hasBrowser) return;
   cluster = await Cluster.start({ pool: { affinity: { type: 'header', name: HEADER, ttlMs: 3_600_000 } } });
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   [near, far] = (await cluster.followers()) as [ClusterNode, ClusterNode];
   browser = await openBrowser();
   ({ page, errors } = await browser.open(`http://${near.api}/`));
@@ -67,10 +67,7 @@ it.runIf(hasBrowser)("explains a client's backend, finds its session and removes
   await go('explain');
   await page.locator('textarea[name="headers"]').fill(`${HEADER}: alice`);
   await page.locator('form button', { hasText: 'Explain' }).click();
-  await page
-    .locator('main', { hasText: 'Route 1 matches.' })
-    .locator('h3', { hasText: /b\d$/ })
-    .waitFor();
+  await page.locator('main', { hasText: 'Route 1 matches.' }).locator('h3', { hasText: /b\d$/ }).waitFor();
 
   await go('sessions');
   const rows = page.locator('main tbody tr');

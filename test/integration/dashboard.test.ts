@@ -10,7 +10,7 @@ let browser: OpenBrowser;
 beforeAll(async () => {
   if (!hasBrowser) return;
   cluster = await Cluster.start();
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   browser = await openBrowser();
 });
 afterAll(async () => {

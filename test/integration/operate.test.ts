@@ -13,7 +13,7 @@ const run = (...args: string[]) => {
 
 beforeAll(async () => {
   cluster = await Cluster.start();
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
@@ -44,7 +44,7 @@ it('drains and stops a node, and undrains it after a restart', async () => {
   node.process.start();
   await waitFor('n2 to respond', async () => (await node.call('GET', '/ready')).body.reasons.join() === 'draining');
   expect((await run('undrain', 'n2')).code).toBe(0);
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 });
 
 it('cancels a drain in its first phase, and completes a drain whose leader died', async () => {
@@ -53,7 +53,7 @@ it('cancels a drain in its first phase, and completes a drain whose leader died'
   expect((await run('drain', other.id, '--propagation', '10m', '--deadline', '30')).stderr).toContain('30 means 30 ms');
   await waitFor('readiness down', async () => !(await other.isReady()));
   expect((await run('undrain', other.id)).code).toBe(0);
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 
   expect((await run('drain', other.id, '--propagation', '1500', '--deadline', '1000')).code).toBe(0);
   await leader.process.end('SIGKILL');
@@ -63,7 +63,7 @@ it('cancels a drain in its first phase, and completes a drain whose leader died'
   expect((await run('undrain', other.id)).code).toBe(0);
   leader.process.start();
   await leader.waitReady();
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 });
 
 it('reports the remaining connections of a drain and cancels it without breaking them', async () => {

@@ -20,7 +20,7 @@ beforeAll(async () => {
   await Promise.all(cluster.backends.map((backend) => backend.start()));
   for (const { process } of cluster.nodes) process.start();
   await Promise.all(cluster.nodes.map((each) => each.waitReady()));
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 
@@ -46,7 +46,7 @@ async function restart(): Promise<{ readonly version: string; readonly stderr: s
   const server = cluster.node('n1').api;
   const result = await flotilla(['rolling-restart', '--nodes', 'n2', '--propagation', '0', '--server', server]);
   expect(result.code, result.stderr + result.stdout).toBe(0);
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   return { version: (await node.status()).node.version, stderr: result.stderr };
 }
 

@@ -14,7 +14,7 @@ import { flotilla, FlotillaProcess } from '../harness/process.ts';
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start({ backends: 1 });
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 

@@ -114,7 +114,7 @@ describe.skipIf(!Object.values(RELEASES).every(({ commit }) => hasRelease(commit
         const result = await flotilla(command);
         expect(result.code, result.stderr + result.stdout).toBe(0);
         expect(n1.process.pid).toBe(pid);
-        await cluster.countedIn();
+        await cluster.waitAllListedReady();
         const raised = `feature level ${CURRENT_FEATURE_LEVEL}`;
         await waitFor(raised, async () => (await summaries(n1)).includes(raised));
         await expectAgreement(cluster, [n1]);

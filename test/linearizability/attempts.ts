@@ -2,7 +2,7 @@
  * Performs one API read or write and classifies its outcome for the history. Relies on the API's contract: 503 means
  * that nothing changed, while 504 or a broken connection means that the outcome is unknown.
  */
-import type { ApiCall, ApiSend } from '../harness/api.ts';
+import type { ApiCall, ApiRequestOptions } from '../harness/api.ts';
 import type { SeededRandom } from '../harness/random.ts';
 
 const ATTEMPT_TIMEOUT_MS = 2_500;
@@ -39,7 +39,7 @@ export async function change(call: ApiCall, { key, weight, ifMatch, idempotencyK
   });
 }
 
-async function attempt(call: ApiCall, method: string, path: string, send: ApiSend): Promise<Attempt> {
+async function attempt(call: ApiCall, method: string, path: string, send: ApiRequestOptions): Promise<Attempt> {
   try {
     const { status, body, headers } = await call(method, path, { ...send, timeoutMs: ATTEMPT_TIMEOUT_MS });
     if (status === 200) return { kind: 'done', revision: revisionOf(headers), weight: body.weight as number };

@@ -8,7 +8,7 @@ import { FAULTS } from '../chaos/faults.ts';
 import { runCombined } from '../chaos/schedule.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
-import { OPERATIONS_MIN, Story } from './story.ts';
+import { OPERATIONS_MIN, Scenario } from './scenario.ts';
 
 const FAULTS_COUNT = rounds(12, 60);
 
@@ -20,7 +20,7 @@ afterAll(() => faulty?.[Symbol.asyncDispose]());
 
 it('keeps a cluster of processes linearizable under combined faults', async () => {
   const { nodes } = faulty.cluster;
-  const scenario = await Story.start(nodes);
+  const scenario = await Scenario.start(nodes);
   const counts = await runCombined(
     {
       faulty,
@@ -40,7 +40,7 @@ it('keeps a cluster of processes linearizable under combined faults', async () =
   faulty.heal();
   await faulty.cluster.leader();
   const end = await scenario.end(counts, faulty.machine.missing);
-  expect(end.faults).toEqual([]);
+  expect(end.errors).toEqual([]);
   expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
   expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
   expect(end.injected).toBe(FAULTS_COUNT);

@@ -160,7 +160,7 @@ it('shows a gap for a restarted node, and no spike from its counter reset', asyn
 });
 
 it.runIf(hasBrowser)('marks a leader change, a configuration change and a drain on the charts', async () => {
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   const leader = await cluster.leader();
   const [n1, n2] = cluster.nodes as [ClusterNode, ClusterNode];
   const next = leader === n2 ? n1 : n2;

@@ -6,9 +6,9 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { TestBackend } from '@flotilla/dataplane/testing';
 import { freePorts } from '@flotilla/shared/testing';
-import { Beside, WEB_WAYS } from '../strangers/beside.ts';
-import { startOrigin } from '../strangers/origin.ts';
-import { ForeignServer, has, run, Scratch } from '../strangers/tools.ts';
+import { ProxyPair, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
+import { startOrigin } from '../interop/origin.ts';
+import { ExternalServer, has, run, Scratch } from '../interop/tools.ts';
 
 /**
  * A Go client and server. The server closes connections after one idle second, reports request trailers and sends one.
@@ -146,15 +146,15 @@ const JAVA_OUTPUT = `0 0 70000 70000 3000000 3000000 100000 100
 describe.skipIf(!has('go'))('Go', () => {
   const scratch = new Scratch();
   const program = `${scratch.directory}/program`;
-  let server: ForeignServer;
-  let proxies: Beside;
+  let server: ExternalServer;
+  let proxies: ProxyPair;
 
   beforeAll(async () => {
     const built = await run('go', ['build', '-o', program, scratch.file('main.go', GO)]);
     if (built.code !== 0) throw new Error(built.stderr);
     const [port = 0] = await freePorts(1);
-    server = await ForeignServer.start(program, ['serve', `127.0.0.1:${port}`], [port]);
-    proxies = await Beside.start(scratch, { go: { port } });
+    server = await ExternalServer.start(program, ['serve', `127.0.0.1:${port}`], [port]);
+    proxies = await ProxyPair.start(scratch, { go: { port } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();
@@ -162,7 +162,7 @@ describe.skipIf(!has('go'))('Go', () => {
     scratch.remove();
   });
 
-  it.concurrent.each(WEB_WAYS)(
+  it.concurrent.each(WEB_VARIANTS)(
     'passes Go trailers, 100-continue, truncated responses and idle reuse through $by over $scheme',
     async (variant) => {
       // Skip two cases for HAProxy: it can stall the request after a rejected body, and over HTTP/2 it forwards a
@@ -177,7 +177,7 @@ describe.skipIf(!has('go'))('Go', () => {
 describe.skipIf(!has('javac'))('Java', () => {
   const scratch = new Scratch();
   let origin: TestBackend;
-  let proxies: Beside;
+  let proxies: ProxyPair;
 
   beforeAll(async () => {
     writeFileSync(`${scratch.directory}/Client.java`, JAVA);
@@ -189,7 +189,7 @@ describe.skipIf(!has('javac'))('Java', () => {
     ]);
     if (built.code !== 0) throw new Error(built.stderr);
     origin = await startOrigin('origin');
-    proxies = await Beside.start(scratch, { app: { port: origin.port } });
+    proxies = await ProxyPair.start(scratch, { app: { port: origin.port } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();
@@ -197,7 +197,7 @@ describe.skipIf(!has('javac'))('Java', () => {
     scratch.remove();
   });
 
-  it.concurrent.each(WEB_WAYS)(
+  it.concurrent.each(WEB_VARIANTS)(
     'passes all body types from both Java clients through $by over $scheme',
     async (variant) => {
       // The optimizing compiler would take more time than it saves.

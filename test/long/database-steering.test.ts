@@ -64,8 +64,8 @@ describe.skipIf(!isPossible).each(['etcd', 'DynamoDB'] as const)('virtual addres
       return Promise.resolve(() => cluster.node(holder).signal('SIGCONT'));
     },
     'cut off from the database': (holder) => {
-      cluster.lan.separate([[holder, 'store']]);
-      return Promise.resolve(() => cluster.lan.separate([]));
+      cluster.lan.partition([[holder, 'store']]);
+      return Promise.resolve(() => cluster.lan.partition([]));
     },
   };
 

@@ -138,7 +138,7 @@ const STEPS = [
 ];
 
 it('deposes a diverged leader, which heals even if it is killed at every step', async () => {
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   const leader = await cluster.leader();
   const oldIncarnation = await incarnationOf(leader);
   await corruptAndWait(leader);

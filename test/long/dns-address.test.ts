@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { canMakeNetworks } from '../harness/lan.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
-import { has, run } from '../strangers/tools.ts';
+import { has, run } from '../interop/tools.ts';
 
 const VIRTUAL = '10.77.0.100';
 const ZONE = 'lb.example.com';

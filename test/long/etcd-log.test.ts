@@ -11,7 +11,7 @@ import { storeFaults } from '../chaos/store-faults.ts';
 import { FaultCluster } from '../harness/fault-cluster.ts';
 import { SeededRandom } from '../harness/random.ts';
 import { StoreLinks } from '../harness/store-links.ts';
-import { OPERATIONS_MIN, Story } from '../linearizability/story.ts';
+import { OPERATIONS_MIN, Scenario } from '../linearizability/scenario.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
 if (!hasEtcd) console.log('skipping the etcd store tests: etcd is not installed');
@@ -42,7 +42,7 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
 
   it('keeps reads and writes linearizable under combined node, etcd and network faults', async () => {
     const { nodes } = faulty.cluster;
-    const scenario = await Story.start(nodes);
+    const scenario = await Scenario.start(nodes);
     const counts = await runCombined(
       {
         faulty,
@@ -58,7 +58,7 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
     links.heal();
     await faulty.cluster.leader(30_000);
     const end = await scenario.end(counts, faulty.machine.missing);
-    expect(end.faults).toEqual([]);
+    expect(end.errors).toEqual([]);
     expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
     expect(end.injected).toBe(FAULTS_COUNT);

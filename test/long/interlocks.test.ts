@@ -15,7 +15,7 @@ afterAll(() => cluster?.[Symbol.asyncDispose]());
 async function restartAll(): Promise<readonly [leader: ClusterNode, second: ClusterNode, third: ClusterNode]> {
   for (const node of cluster.nodes) if (!node.isRunning) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   const leader = await cluster.leader();
   const [second, third] = (await cluster.followers()) as [ClusterNode, ClusterNode];
   return [leader, second, third];

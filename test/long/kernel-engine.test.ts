@@ -91,7 +91,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       for (const [reason, count] of reports.flatMap((report) => Object.entries(report.broken)))
         broken[reason] = (broken[reason] ?? 0) + count;
       const opened = reports.reduce((sum, report) => sum + report.opened, 0);
-      return { broken, opened, longestGapMs: Math.max(...reports.map((report) => report.silenceMs)) };
+      return { broken, opened, longestGapMs: Math.max(...reports.map((report) => report.longestGapMs)) };
     };
   }
   const opened = 2 * (STREAMS + 2 * DOWNLOADS);
@@ -251,7 +251,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
       list(name, `map netdev flotilla_${name}_kernel l_tcp_v4_flows`).match(
         /(?<= \. )\d+(?= [^,]*expires (1h|59m))/g,
       ) ?? [];
-    cluster.lan.separate([
+    cluster.lan.partition([
       [absent, holder],
       [absent, other],
     ]);
@@ -261,7 +261,7 @@ describe.skipIf(!isPossible)('connections through the kernel engine', () => {
     await waitFor('slots to be marked as moved', () => list(holder, 'ruleset').includes(' : 0x0001'));
     const end = await holdStreams(cluster.lan.machine('client'), { host: V4, port: PORT, count: 2 * STREAMS });
     await change('b1', 'enabled', holder);
-    cluster.lan.separate([]);
+    cluster.lan.partition([]);
     const isSynced = (): boolean => new Set(flowPorts(holder)).isSubsetOf(new Set(flowPorts(absent)));
     expect(flowPorts(holder)).not.toEqual([]);
     await waitFor('the node to catch up', isSynced, { timeoutMs: 10_000, everyMs: 200 });

@@ -98,7 +98,7 @@ describe.skipIf(!isPossible)('the kernel engine with a gateway address', () => {
     }
     for (const end of ends) {
       const report = await end();
-      console.log(`through a gateway: longest gap ${report.silenceMs} ms`);
+      console.log(`through a gateway: longest gap ${report.longestGapMs} ms`);
       expectUnbroken(report, STREAMS);
     }
   });

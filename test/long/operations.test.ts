@@ -123,7 +123,7 @@ it('replaces a lost node, adds two and removes one without failing a request', a
   (cluster.nodes as ClusterNode[]).splice(2, 1);
   for (const id of ['n3', 'n4', 'n5']) (await cluster.addJoining(id, cluster.node('n1'))).process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 
   const leaving = cluster.node('n2');
   await run('drain', 'n2', '--wait', '--propagation', '2000');
@@ -140,7 +140,7 @@ it('keeps the configuration when all machines lose power', async () => {
   for (const node of cluster.nodes) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));
   traffic.markUp('n1');
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   for (const node of cluster.nodes) expect(await weightOf(node, 'b1')).toBe(40);
   await expectNoErrors();
   await cluster.converge();

@@ -5,7 +5,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { canMakeNetworks } from '../harness/lan.ts';
 import { PacemakerCluster } from '../harness/pacemaker-cluster.ts';
-import { has } from '../strangers/tools.ts';
+import { has } from '../interop/tools.ts';
 
 const WEB = '10.77.0.100';
 /** The address that docs/pacemaker.md assigns to Pacemaker. */

@@ -24,7 +24,7 @@ import { Cluster, type ClusterNode, TEST_SETTINGS } from '../harness/cluster.ts'
 import { MachineFaults } from '../harness/machine-faults.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { Traffic } from '../harness/traffic.ts';
-import { has } from '../strangers/tools.ts';
+import { has } from '../interop/tools.ts';
 
 const SOURCE = join(REPOSITORY, 'deploy/pacemaker/flotilla-node');
 /** The agent is copied to a world-readable directory, which ocf-tester requires. */
@@ -110,7 +110,7 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
 
   it('drains the node on stop and undrains it on start', async () => {
     expect(await agent('start')).toMatchObject({ code: 0 });
-    await cluster.countedIn();
+    await cluster.waitAllListedReady();
     const traffic = new Traffic({ targets: [{ id: 'n3', host: '127.0.0.1', port: node.webPort }] }).start();
     await waitFor('traffic', () => traffic.okCount > 50);
     const stopped = agent('stop');
@@ -137,7 +137,7 @@ describe.skipIf(!isPossible)('the Pacemaker resource agent', () => {
   });
 
   it("keeps an operator's drain across stop and start", async () => {
-    await cluster.countedIn();
+    await cluster.waitAllListedReady();
     const path = '/v1/members/n3/drain';
     await cluster.node('n1').call('PUT', path, { body: { reason: 'new disk' } });
     expect(await agent('stop')).toMatchObject({ code: 0 });

@@ -3,8 +3,8 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
-import { Edge } from '../strangers/edge.ts';
-import { ForeignServer, has, run, Scratch } from '../strangers/tools.ts';
+import { Edge } from '../interop/edge.ts';
+import { ExternalServer, has, run, Scratch } from '../interop/tools.ts';
 
 const SECONDS = 6;
 const RELOAD_MS = 1_000;
@@ -41,7 +41,7 @@ print(failed, len(sent) > 100)
 describe.skipIf(!has('nginx') || !has('gunicorn') || !has('python3'))('servers that reload', () => {
   const scratch = new Scratch();
   const { directory } = scratch;
-  const servers: Record<string, ForeignServer> = {};
+  const servers: Record<string, ExternalServer> = {};
   let edge: Edge;
 
   beforeAll(async () => {
@@ -54,11 +54,11 @@ describe.skipIf(!has('nginx') || !has('gunicorn') || !has('python3'))('servers t
       `daemon off; pid ${directory}/pid; error_log stderr; events {} http { access_log off; keepalive_requests 50; ${paths} ${site} }`,
     );
     scratch.file('app.py', APP);
-    const serve = (port: number, ...more: string[]): Promise<ForeignServer> => {
+    const serve = (port: number, ...more: string[]): Promise<ExternalServer> => {
       const args = ['-k', 'gthread', '-w', '2', '--threads', '8', '--chdir', directory, '-b', `127.0.0.1:${port}`];
-      return ForeignServer.start('gunicorn', [...args, ...more, 'app:app'], [port]);
+      return ExternalServer.start('gunicorn', [...args, ...more, 'app:app'], [port]);
     };
-    servers['nginx'] = await ForeignServer.start('nginx', ['-c', file, '-p', directory], [nginx]);
+    servers['nginx'] = await ExternalServer.start('nginx', ['-c', file, '-p', directory], [nginx]);
     servers['gunicorn'] = await serve(gunicorn, '--keep-alive', '1');
     servers['recycled'] = await serve(recycled, '--max-requests', '200');
     const ports = { nginx, gunicorn, recycled };

@@ -13,7 +13,7 @@ import { Writer } from '../harness/writer.ts';
 let cluster: Cluster;
 beforeAll(async () => {
   cluster = await Cluster.start();
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 

@@ -165,7 +165,7 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
     );
     await cluster.client.call('DELETE', drain);
     await waitFor('the address', () => cluster.watch.holders(WEB)[0] === holder, { timeoutMs: LONG_LEASE_MS * 3 });
-    const { failed, failures, silenceMs: longestGapMs } = await cluster.client.stopTraffic();
+    const { failed, failures, longestGapMs } = await cluster.client.stopTraffic();
     expect(failed, [...cluster.watch.events, ...failures].join('\n')).toEqual({});
     expect(longestGapMs).toBeLessThan(LONG_LEASE_MS / 2);
     await cluster.configure({ addresses: BOTH });
@@ -196,9 +196,9 @@ describe.skipIf(!isPossible)('virtual addresses', () => {
       cluster.node(name).signal('SIGCONT');
     };
     const cutOff = async (name: string, random: SeededRandom): Promise<void> => {
-      cluster.lan.separate(names.filter((other) => other !== name).map((other) => [name, other]));
+      cluster.lan.partition(names.filter((other) => other !== name).map((other) => [name, other]));
       await pause(random.integer(0, 3_000));
-      cluster.lan.separate([]);
+      cluster.lan.partition([]);
     };
     const unplug = async (name: string, random: SeededRandom): Promise<void> => {
       cluster.lan.plug(name, false);

@@ -13,7 +13,7 @@ import { canMakeNetworks, holdStreams, streamAgent } from '../harness/lan.ts';
 import { flotilla, FlotillaProcess, REPOSITORY } from '../harness/process.ts';
 import { hasRelease, CURRENT_FEATURE_LEVEL, releasedCode, RELEASES } from '../harness/released-code.ts';
 import { SteeredCluster } from '../harness/steered-cluster.ts';
-import { has, run } from '../strangers/tools.ts';
+import { has, run } from '../interop/tools.ts';
 import { expectUnbroken } from './expect-unbroken.ts';
 
 const RELEASE = RELEASES['0.2.0'].commit;

@@ -21,11 +21,11 @@ const SLOWEST = [
   'test/linearizability/linearizability.test.ts',
   'test/integration/sessions.test.ts',
   'test/integration/dashboard.test.ts',
-  'test/strangers/dns-server.test.ts',
+  'test/interop/dns-server.test.ts',
   'test/long/charts.test.ts',
   'test/long/database-steering.test.ts',
   'test/long/no-quorum.test.ts',
-  'packages/controlplane/src/cluster/healing.test.ts',
+  'packages/controlplane/src/features/membership/healing.test.ts',
   'packages/store/src/etcd/etcd.test.ts',
 ];
 

@@ -15,7 +15,7 @@ let cluster: Cluster;
 let traffic: Traffic;
 beforeAll(async () => {
   cluster = await Cluster.start();
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   traffic = new Traffic({ targets: targetsOf(cluster.nodes) }).start();
 });
 afterAll(async () => {
@@ -52,7 +52,7 @@ it('accepts changes after the leader is killed, and the killed node catches up',
 });
 
 it('drains and restarts a node without failed requests or divergence', async () => {
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   await restartNode(cluster, cluster.node('n2'), traffic);
   expect(await traffic.stop()).toMatchObject({ failed: 0, wrong: 0, errors: [] });
   await cluster.converge();

@@ -63,7 +63,7 @@ export const SUSPECT_MS = 2_000;
 /** After an HTTP/1.0 response, HTTP/1.1 features are not used with that backend for this long. */
 export const HTTP10_REMEMBERED_MS = 60_000;
 /** Rate limit for logging proxy errors to the access log on listeners that have access logging off. */
-export const FAULTS_LOGGED_PER_SECOND_COUNT = 10;
+export const ERRORS_LOGGED_PER_SECOND_COUNT = 10;
 /** Rate limit per thread for reporting failed requests to `flotilla failures`. */
 export const FAILURES_REPORTED_PER_SECOND_COUNT = 100;
 /** Maximum number of backends whose counters are sent in one message to the control thread. */

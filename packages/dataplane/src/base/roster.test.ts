@@ -1,9 +1,9 @@
 /** Tests Roster membership as items are added and removed. */
 import { expect, test } from 'vitest';
 import { Roster } from './roster.ts';
-import type { Placed } from './roster.ts';
+import type { RosterItem } from './roster.ts';
 
-interface Named extends Placed {
+interface Named extends RosterItem {
   readonly name: string;
 }
 

@@ -7,12 +7,12 @@
  */
 
 /** An item that can be stored in a {@link Roster}. */
-export interface Placed {
+export interface RosterItem {
   /** The item's index in the roster, or -1 if it is not in one. */
   position: number;
 }
 
-export class Roster<T extends Placed> {
+export class Roster<T extends RosterItem> {
   readonly #items: T[] = [];
 
   get count(): number {

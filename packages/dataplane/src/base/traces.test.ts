@@ -1,12 +1,12 @@
 /** Tests request traces: filters by client, path and ID, the rate limit, and expiry. */
 import { expect, test } from 'vitest';
-import { bed, get } from '../testing/http-bed.ts';
+import { startFixture, get } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 
 const ANY = { client: null, path: null, requestId: null, leftMs: 60_000 };
 
 test('reports and logs matching requests even if the access log is disabled', async () => {
-  const { proxy, port } = await bed();
+  const { proxy, port } = await startFixture();
   await rawRequest(port, get('', '/shop/before'));
   proxy.traces.replace([
     { ...ANY, id: 'path', path: '/shop' },
@@ -26,14 +26,14 @@ test('reports and logs matching requests even if the access log is disabled', as
 });
 
 test('matches malformed requests by client address', async () => {
-  const { proxy, port } = await bed();
+  const { proxy, port } = await startFixture();
   proxy.traces.replace([{ ...ANY, id: 'client', client: '127.0.0.1' }]);
   await rawRequest(port, 'GET / HTTP/1.1\r\nBad Header: x\r\n\r\n');
   expect(proxy.traced[0]?.line).toMatchObject({ status: 400, client: '127.0.0.1', reason: 'space-before-colon' });
 });
 
 test('rate-limits a trace, counts skipped entries and stops when it expires', async () => {
-  const { proxy, port } = await bed();
+  const { proxy, port } = await startFixture();
   const many = (count: number): string => 'GET / HTTP/1.1\r\nHost: a\r\n\r\n'.repeat(count) + get();
   proxy.traces.replace([{ ...ANY, id: 'all' }]);
   await rawRequest(port, many(99));

@@ -3,14 +3,14 @@ import { once } from 'node:events';
 import { connect } from 'node:tls';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, test } from 'vitest';
-import { bed, get } from '../testing/http-bed.ts';
-import type { HttpBedOptions } from '../testing/http-bed.ts';
+import { startFixture, get } from '../testing/http-fixture.ts';
+import type { HttpFixtureOptions } from '../testing/http-fixture.ts';
 import { getFields, headers, RawHttp2 } from '../testing/raw-http2.ts';
 import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 
 test('cancels in-flight requests when an HTTP/2 client closes its connection', async () => {
-  const { backend, port } = await bed(() => null);
+  const { backend, port } = await startFixture(() => null);
   const client = await RawHttp2.connect(port);
   client.send(headers(1, getFields()));
   const peer = await backend.peer();
@@ -30,8 +30,8 @@ describe('HTTP/1.1', () => {
   const timeouts = { headerMs: NEVER_MS, idleMs: NEVER_MS, requestMs: NEVER_MS, tunnelMs: 20, udpIdleMs: NEVER_MS };
 
   /** Sends a request and waits until the backend has received it. */
-  async function request(text: string, listener: HttpBedOptions['listener'] = {}) {
-    const { backend, port } = await bed(() => null, { listener: { timeouts, ...listener } });
+  async function request(text: string, listener: HttpFixtureOptions['listener'] = {}) {
+    const { backend, port } = await startFixture(() => null, { listener: { timeouts, ...listener } });
     const client = await rawClient(port);
     client.send(text);
     const peer = await backend.peer();
@@ -61,7 +61,7 @@ describe('HTTP/1.1', () => {
     'cancels a request when its TLS client disconnects after the response %j',
     async (response) => {
       const tls = { cert: CERTIFICATE_ONE.certPem, key: CERTIFICATE_ONE.keyPem };
-      const { backend, port } = await bed(() => null, { listener: { timeouts }, tls });
+      const { backend, port } = await startFixture(() => null, { listener: { timeouts }, tls });
       const client = connect({ port, host: '127.0.0.1', rejectUnauthorized: false });
       client.write(get());
       const peer = await backend.peer();

@@ -1,14 +1,14 @@
 /** Tests that connections close immediately if no data can be lost, and otherwise linger until the response is read. */
 import { expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed } from '../testing/http-bed.ts';
+import { startFixture } from '../testing/http-fixture.ts';
 import { LINGER_MAX_MS } from '../limits.ts';
 import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\n';
 
 test('closes after the response to Connection: close without waiting for FIN', async () => {
-  const { proxy, port } = await bed();
+  const { proxy, port } = await startFixture();
   const client = await rawClient(port);
   client.send(`${GET}Connection: close\r\n\r\n`);
   const response = await client.toEnd();
@@ -20,7 +20,7 @@ test('closes after the response to Connection: close without waiting for FIN', a
 });
 
 test('delivers the response without a reset if the client keeps sending after Connection: close', async () => {
-  const { backend, proxy, port } = await bed();
+  const { backend, proxy, port } = await startFixture();
   const client = await rawClient(port);
   client.send(`${GET}Connection: close\r\n\r\n${GET}\r\n${'x'.repeat(50_000)}`);
   expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 200 [^]*Connection: close\r\n/);
@@ -33,7 +33,7 @@ test('delivers the response without a reset if the client keeps sending after Co
 });
 
 test('delivers 413 without a reset to a client that sends an oversized body before reading', async () => {
-  const { port } = await bed(() => OK_RESPONSE, { listener: { maxRequestBodyBytes: 1_000 } });
+  const { port } = await startFixture(() => OK_RESPONSE, { listener: { maxRequestBodyBytes: 1_000 } });
   const client = await rawClient(port);
   client.socket.pause();
   client.send('POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 8000000\r\n\r\n');
@@ -49,7 +49,7 @@ test('delivers 413 without a reset to a client that sends an oversized body befo
 
 test('delivers the whole response to a slow client before closing', async () => {
   const body = 'b'.repeat(3_000_000);
-  const { port } = await bed(() => `HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
+  const { port } = await startFixture(() => `HTTP/1.1 200 OK\r\nContent-Length: ${body.length}\r\n\r\n${body}`);
   const client = await rawClient(port);
   client.socket.pause();
   client.send(`${GET}Connection: close\r\n\r\n`);
@@ -63,7 +63,7 @@ test('delivers the whole response to a client that reads it after the linger tim
   // Kernel buffer sizes vary, so try many lengths. For at least one, the end of the response is still in the proxy's
   // buffer.
   const lengths = Array.from({ length: 32 }, (_, at) => (at + 1) * 200_000);
-  const { port } = await bed((_request, peer) => {
+  const { port } = await startFixture((_request, peer) => {
     const length = Number(/.*GET \/(\d+)/s.exec(peer.received)?.[1]);
     return `HTTP/1.1 200 OK\r\nContent-Length: ${length}\r\n\r\n${'b'.repeat(length)}`;
   });

@@ -4,8 +4,8 @@
  * the response head.
  */
 import type { ListenerSpec } from '@flotilla/shared';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import type { Exchange } from '../request/exchange.ts';
 
 export interface ExchangeWait {
@@ -18,17 +18,17 @@ export interface ExchangeWait {
   readonly readsBody: boolean;
 }
 
-export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): Fault | null {
+export function exchangeTimeout(exchange: Exchange, wait: ExchangeWait): HttpError | null {
   const { idleMs, requestMs } = exchange.listener.spec.timeouts;
   const { nowMs, clientSinceMs, backendSinceMs, readsBody } = wait;
   const inactiveMs = nowMs - Math.max(clientSinceMs, backendSinceMs);
-  if (exchange.responseSent) return inactiveMs >= idleMs ? FAULT.upstreamTimeout : null;
+  if (exchange.responseSent) return inactiveMs >= idleMs ? ERROR.upstreamTimeout : null;
   // A client that is waiting for 100 (Continue) sends nothing more until the backend responds.
   const awaitsContinue = exchange.head.expectContinue && exchange.bytesIn === exchange.head.end;
   if (exchange.requestDone || awaitsContinue)
-    return nowMs - exchange.requestDoneMs >= requestMs ? FAULT.upstreamTimeout : null;
+    return nowMs - exchange.requestDoneMs >= requestMs ? ERROR.upstreamTimeout : null;
   if (inactiveMs < idleMs) return null;
-  return readsBody ? FAULT.timeout : FAULT.upstreamTimeout;
+  return readsBody ? ERROR.timeout : ERROR.upstreamTimeout;
 }
 
 /** The maximum interval between timeout checks. There is one timer per connection and none per request. */

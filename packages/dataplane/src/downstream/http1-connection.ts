@@ -9,9 +9,9 @@ import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import type { Timer } from '../base/timers.ts';
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
-import { FIRST_LOOK_BYTES, giveRequestHead, takeRequestHead } from '../http1/head.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
+import { FIRST_READ_BYTES, releaseRequestHead, takeRequestHead } from '../http1/head.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { DONE, MORE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
@@ -127,7 +127,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   abort(): void {
     this.#releaseHead();
     // Use a reset, because after a FIN a close-delimited body would look complete.
-    this.out.handOver();
+    this.out.writeFlushed();
     if (this.scheme === 'http') this.#socket.resetAndDestroy();
     else this.#socket.destroy();
   }
@@ -200,7 +200,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   #readHead(buffer: Buffer, start: number, length: number): number {
     const head = (this.#head ??= takeRequestHead());
     const before = head.raw.length;
-    const taken = Math.min(length - start, before === 0 ? FIRST_LOOK_BYTES : HEAD_MAX_BYTES);
+    const taken = Math.min(length - start, before === 0 ? FIRST_READ_BYTES : HEAD_MAX_BYTES);
     head.feed(buffer, start, start + taken);
     const result = parseRequest(head);
     if (result === MORE) {
@@ -208,7 +208,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
       return start + taken;
     }
     if (result !== DONE) {
-      this.#reject(head.error ?? FAULT.badRequestLine);
+      this.#reject(head.error ?? ERROR.badRequestLine);
       return length;
     }
     if (head.chunked) (this.#chunked ??= new ChunkedDecoder()).reset(true);
@@ -234,8 +234,8 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     const at = decoder.decode(buffer, start, length, this);
     this.#isPipelined = at < length;
     const { maxRequestBodyBytes } = this.listener().spec;
-    if (decoder.fault !== null) this.#failBody(decoder.fault);
-    else if (maxRequestBodyBytes > 0 && decoder.contentBytes > maxRequestBodyBytes) this.#failBody(FAULT.bodyTooLarge);
+    if (decoder.error !== null) this.#failBody(decoder.error);
+    else if (maxRequestBodyBytes > 0 && decoder.contentBytes > maxRequestBodyBytes) this.#failBody(ERROR.bodyTooLarge);
     else if (decoder.done) this.#requestEnd(decoder.trailers);
     else return at;
     return this.#state === STATE.response || this.#state === STATE.head ? at : length;
@@ -247,11 +247,11 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   }
 
   #requestEnd(trailers: string): void {
-    if (!this.#pipeline.requestEnd(trailers)) this.#failBody(FAULT.badTrailer);
+    if (!this.#pipeline.requestEnd(trailers)) this.#failBody(ERROR.badTrailer);
     else if (this.#state === STATE.body) this.#state = STATE.response;
   }
 
-  #failBody(error: Fault): void {
+  #failBody(error: HttpError): void {
     this.#pipeline.fail(error);
     this.#startClosing();
   }
@@ -261,10 +261,10 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     if (this.#rest !== null) return;
     if (this.#state === STATE.response && this.listener().spec.abortOnClose) this.destroy();
     else if (this.#state === STATE.response) this.#context.timers.restart(this.#watch, HALF_CLOSE_PROBE_MS);
-    else if (this.#state === STATE.body) this.#failBody(FAULT.incomplete);
+    else if (this.#state === STATE.body) this.#failBody(ERROR.incomplete);
     else if (this.#state === STATE.tunnel) this.#pipeline.clientTunnelEnd();
     else if (this.#state === STATE.closing) this.#socket.destroySoon();
-    else if (this.#head !== null && this.#state === STATE.head) this.#reject(FAULT.incomplete);
+    else if (this.#head !== null && this.#state === STATE.head) this.#reject(ERROR.incomplete);
     else if (this.#state === STATE.head) this.#startClosing();
   }
 
@@ -288,7 +288,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   // ---- closing ----
 
   /** Responds to a malformed request with an error and closes the connection. */
-  #reject(error: Fault): void {
+  #reject(error: HttpError): void {
     refuse(this, error, engineOf(this.#context));
     this.#releaseHead();
     this.#startClosing();
@@ -314,7 +314,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   /** Closes without lingering, which is safe if no more input is expected. Returns false with TLS or unsent output. */
   #closeAtOnce(): boolean {
     this.out.flush();
-    this.out.handOver();
+    this.out.writeFlushed();
     if (this.scheme !== 'http' || !this.out.isDelivered) return false;
     this.#state = STATE.closing;
     this.#socket.destroy();
@@ -328,7 +328,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
   #releaseHead(): void {
     const head = this.#head;
     this.#head = null;
-    if (head !== null) giveRequestHead(head);
+    if (head !== null) releaseRequestHead(head);
   }
 
   // ---- timeouts ----
@@ -348,7 +348,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
         if (this.#head === null) {
           // Wait briefly when closing, so that a request in transit still gets a response with `Connection: close`.
           if (waitedMs >= idleMs || (this.isEnding && waitedMs >= WATCH_MAX_MS)) this.#startClosing();
-        } else if (waitedMs >= headerMs) this.#reject(FAULT.timeout);
+        } else if (waitedMs >= headerMs) this.#reject(ERROR.timeout);
         break;
       case STATE.body:
       case STATE.response:

@@ -78,7 +78,7 @@ export class Http2Connection extends HttpConnection implements ClientConnection,
     return new ServerStream(stream, this);
   }
 
-  settled(): void {}
+  settingsReceived(): void {}
 
   released(): void {
     if (this.#session.streams.size === 0) this.#idleSinceMs = this.accepted.context.timers.nowMs;

@@ -37,7 +37,7 @@ async function start(maxConnectionAgeMs = 0) {
     listeners: [listenerSpec('secure', { port, protocol: 'https', tls, maxConnectionAgeMs })],
     pools: [{ ...plain, upstream: { ...plain.upstream, protocol: 'h2c' } }],
   });
-  await threads.follow(snapshot);
+  await threads.apply(snapshot);
   const connect = async () => {
     const session = await http2Client(port, { ca: authority.certPem }, 'https');
     cleanups.push(() => session.destroy());
@@ -63,7 +63,7 @@ async function serve(connect: () => Promise<ClientHttp2Session>, until: (served:
 it('keeps serving HTTP/2 over ALPN through 100 configuration changes', async () => {
   const { threads, snapshot, connect, backend } = await start();
   const load = serve(connect, () => threads.threads[0]?.of('active').some((message) => message.index >= 101) ?? false);
-  for (let index = 2; index <= 101; index++) await threads.follow({ ...snapshot, index, revision: index });
+  for (let index = 2; index <= 101; index++) await threads.apply({ ...snapshot, index, revision: index });
   expect(await load).toBeGreaterThan(0);
   expect(backend.sessions.length).toBe(1);
 });

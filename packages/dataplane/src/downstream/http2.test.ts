@@ -4,9 +4,9 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import type { ClientHttp2Session } from 'node:http2';
 import { FLAG, FRAME, SETTING, STREAM_ID_MAX } from '../http2/protocol.ts';
-import { bed, startProxy } from '../testing/http-bed.ts';
-import type { HttpBedOptions } from '../testing/http-bed.ts';
-import { answerOf, http2Client, http2Get } from '../testing/http2-peers.ts';
+import { startFixture, startProxy } from '../testing/http-fixture.ts';
+import type { HttpFixtureOptions } from '../testing/http-fixture.ts';
+import { readHttp2Response, http2Client, http2Get } from '../testing/http2-peers.ts';
 import { frame, getFields, headers, RawHttp2, word } from '../testing/raw-http2.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 import { OK_RESPONSE, rawRequest } from '../testing/raw-tcp.ts';
@@ -19,9 +19,9 @@ afterEach(() => {
 
 async function http2Fixture(
   respond: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
-  options: HttpBedOptions = {},
+  options: HttpFixtureOptions = {},
 ) {
-  const parts = await bed(respond, options);
+  const parts = await startFixture(respond, options);
   const session = await http2Client(parts.port);
   sessions.push(session);
   return { ...parts, session };
@@ -68,7 +68,7 @@ it('forwards trailers in both directions', async () => {
   } as never);
   stream.on('wantTrailers', () => stream.sendTrailers({ 'x-sum': '42' }));
   stream.end('body');
-  const response = await answerOf(stream);
+  const response = await readHttp2Response(stream);
   expect(response.body).toBe('ok');
   expect(response.trailers['x-end']).toBe('yes');
   expect(backend.received).toContain('0\r\nx-sum: 42\r\n\r\n');
@@ -162,7 +162,7 @@ it('closes the backend connection when the client resets its stream', async () =
 it('resets the stream if the backend disconnects in the middle of the body', async () => {
   const { session, backend } = await http2Fixture(() => 'HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\npart');
   const stream = session.request({ ':path': '/' });
-  const response = answerOf(stream);
+  const response = readHttp2Response(stream);
   await new Promise((resolve) => stream.once('data', resolve));
   (await backend.peer()).socket.resetAndDestroy();
   expect((await response).code).toBe(2);
@@ -200,7 +200,7 @@ describe('two-phase GOAWAY on drain', () => {
   it.each([true, false])(
     'serves a request sent before the client saw GOAWAY (client acknowledges the PING: %s)',
     async (acksPing) => {
-      const { port, proxy, backend } = await bed(() => null);
+      const { port, proxy, backend } = await startFixture(() => null);
       const client = await RawHttp2.connect(port);
       client.send(headers(1, getFields()));
       const peer = await backend.peer();
@@ -228,7 +228,7 @@ it('delivers the whole last response to a slow client during a drain', async () 
   // Kernel buffer sizes vary, so try many lengths. For at least one, the end of the response is still in the proxy's
   // buffer.
   const lengths = Array.from({ length: 32 }, (_, at) => (at + 1) * 200_000);
-  const { port, proxy, backend } = await bed((_request, peer) => {
+  const { port, proxy, backend } = await startFixture((_request, peer) => {
     const length = Number(/.*GET \/(\d+)/s.exec(peer.received)?.[1]);
     return `HTTP/1.1 200 OK\r\nContent-Length: ${length}\r\n\r\n${'b'.repeat(length)}`;
   });

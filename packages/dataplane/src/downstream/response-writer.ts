@@ -2,7 +2,7 @@
  * Translates the pipeline's HTTP/1.1 output into an HTTP/2 stream: heads become HEADERS, and content becomes DATA. A
  * message of unknown length is ended by {@link trailers}, because there is no connection close to delimit it.
  */
-import { giveResponseHead, takeResponseHead } from '../http1/head.ts';
+import { releaseResponseHead, takeResponseHead } from '../http1/head.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
 import { DONE } from '../http1/parse-fields.ts';
@@ -120,7 +120,7 @@ export class ResponseWriter implements MessageWriter {
     this.#bytes += text.length - rest.length;
     if (isComplete) this.#head(head);
     else this.#rejectResponse();
-    giveResponseHead(head);
+    releaseResponseHead(head);
     if (rest !== '') this.#text(rest);
   }
 

@@ -3,9 +3,9 @@
  * to the same pipeline that HTTP/1.1 uses. `response-writer.ts` writes the response.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
-import { giveRequestHead, takeRequestHead } from '../http1/head.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
+import { releaseRequestHead, takeRequestHead } from '../http1/head.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseRequest } from '../http1/parse-request.ts';
@@ -92,7 +92,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     this.#sinceMs = this.#client.engine.context.timers.nowMs;
     if (this.#isOverdue) return;
     if (this.#head !== null || this.#stream.localEnded) this.#trailers(fields, endStream, tooLarge);
-    else if (tooLarge) this.#reject(FAULT.headTooLarge);
+    else if (tooLarge) this.#reject(ERROR.headTooLarge);
     else this.#begin(fields, endStream);
   }
 
@@ -106,8 +106,8 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     head.feedText(text);
     // Validate the assembled head again with the HTTP/1.1 parser, which must consume exactly this text.
     if (parseRequest(head) !== DONE || head.end !== text.length) {
-      const error = head.error ?? FAULT.headTooLarge;
-      giveRequestHead(head);
+      const error = head.error ?? ERROR.headTooLarge;
+      releaseRequestHead(head);
       this.#reject(error);
       return;
     }
@@ -120,7 +120,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   /** Responds with 408. Headers that arrive later are ignored. */
   headTimedOut(): void {
     this.#isOverdue = true;
-    this.#reject(FAULT.timeout);
+    this.#reject(ERROR.timeout);
   }
 
   data(buffer: Buffer, start: number, end: number): void {
@@ -135,7 +135,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
     this.#bodyBytes += length;
     const { maxRequestBodyBytes } = this.listener().spec;
     if (maxRequestBodyBytes > 0 && this.#bodyBytes > maxRequestBodyBytes) {
-      this.#pipeline.fail(FAULT.bodyTooLarge);
+      this.#pipeline.fail(ERROR.bodyTooLarge);
       return;
     }
     if (head.chunked) {
@@ -192,11 +192,11 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   /** Handles a malformed message: sends an error response if still possible, and always resets the stream. */
   #rejectMalformed(): void {
     this.#isMalformed = true;
-    this.#pipeline.fail(FAULT.badContentLength);
+    this.#pipeline.fail(ERROR.badContentLength);
     this.#stream.resetMalformed();
   }
 
-  #reject(error: Fault): void {
+  #reject(error: HttpError): void {
     refuse(this, error, this.#client.engine);
     // Oversized or slow headers are not protocol errors, and a reset would make clients discard the response.
     if (error.status === 431 || error.status === 408) this.#stream.linger((bytes) => this.#lingering().discard(bytes));
@@ -241,7 +241,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   #releaseHead(): void {
     const head = this.#head;
     this.#head = null;
-    if (head !== null) giveRequestHead(head);
+    if (head !== null) releaseRequestHead(head);
   }
 
   // ---- timeouts ----

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { CODE, FLAG, FRAME } from '../http2/protocol.ts';
-import { bed } from '../testing/http-bed.ts';
+import { startFixture } from '../testing/http-fixture.ts';
 import { block, frame, getFields, headers, RawHttp2 } from '../testing/raw-http2.ts';
 import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
@@ -22,7 +22,7 @@ const timeouts = (overrides: object) => ({
 const H = 'Host: a\r\n';
 
 test('responds with 408 to an incomplete request head', async () => {
-  const { backend, port } = await bed(undefined, timeouts({ headerMs: 60 }));
+  const { backend, port } = await startFixture(undefined, timeouts({ headerMs: 60 }));
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}`);
   const drip = setInterval(() => client.send('X: a\r\n'), 20);
@@ -32,7 +32,7 @@ test('responds with 408 to an incomplete request head', async () => {
 });
 
 test('responds with 408 and closes the backend connection if the request body stalls', async () => {
-  const { backend, port } = await bed(() => null, timeouts({ idleMs: 60 }));
+  const { backend, port } = await startFixture(() => null, timeouts({ idleMs: 60 }));
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 10\r\n\r\nabc`);
   expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 408 /);
@@ -41,7 +41,7 @@ test('responds with 408 and closes the backend connection if the request body st
 });
 
 test('lets a slow upload outlast the header and request timeouts', async () => {
-  const { port } = await bed(() => OK_RESPONSE, timeouts({ headerMs: 250, requestMs: 250, idleMs: 5_000 }));
+  const { port } = await startFixture(() => OK_RESPONSE, timeouts({ headerMs: 250, requestMs: 250, idleMs: 5_000 }));
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 4\r\n\r\n`);
   const sentMs = performance.now();
@@ -55,7 +55,7 @@ test('lets a slow upload outlast the header and request timeouts', async () => {
 
 test('starts the response timeout at the end of the request', async () => {
   const options = { ...timeouts({ requestMs: 5_000 }), upstream: { responseTimeoutMs: 300 } };
-  const { port } = await bed(() => null, options);
+  const { port } = await startFixture(() => null, options);
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 2\r\n\r\nx`);
   const sentMs = performance.now();
@@ -67,14 +67,14 @@ test('starts the response timeout at the end of the request', async () => {
 });
 
 test('responds with 504 if the backend never sends 100 Continue', async () => {
-  const { port } = await bed(() => null, timeouts({ requestMs: 60 }));
+  const { port } = await startFixture(() => null, timeouts({ requestMs: 60 }));
   const client = await rawClient(port);
   client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 2\r\nExpect: 100-continue\r\n\r\n`);
   expect(await client.contains('\r\n\r\n')).toMatch(/^HTTP\/1\.1 504 /);
 });
 
 test('responds with 504 when the request timeout expires', async () => {
-  const { port } = await bed(() => null, timeouts({ requestMs: 60 }));
+  const { port } = await startFixture(() => null, timeouts({ requestMs: 60 }));
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}\r\n`);
   await client.contains('\r\n\r\n{');
@@ -82,7 +82,7 @@ test('responds with 504 when the request timeout expires', async () => {
 });
 
 test('closes an idle connection without sending a response', async () => {
-  const { port } = await bed(undefined, timeouts({ idleMs: 400 }));
+  const { port } = await startFixture(undefined, timeouts({ idleMs: 400 }));
   const fresh = await rawClient(port);
   expect(await fresh.toEnd()).toBe('');
   const used = await rawClient(port);
@@ -91,7 +91,10 @@ test('closes an idle connection without sending a response', async () => {
 });
 
 test('closes the connection if the response body stalls', async () => {
-  const { port } = await bed(() => 'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc', timeouts({ idleMs: 400 }));
+  const { port } = await startFixture(
+    () => 'HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nabc',
+    timeouts({ idleMs: 400 }),
+  );
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}\r\n`);
   await waitFor('the cut', () => client.closed);
@@ -99,7 +102,7 @@ test('closes the connection if the response body stalls', async () => {
 });
 
 test('closes an idle tunnel', async () => {
-  const { backend, port } = await bed(
+  const { backend, port } = await startFixture(
     () => 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: x\r\n\r\n',
     timeouts({ tunnelMs: 60 }),
   );
@@ -112,7 +115,7 @@ test('closes an idle tunnel', async () => {
 });
 
 test('closes the connection if the client leaves it open after the last response', async () => {
-  const { port, proxy } = await bed(() => OK_RESPONSE);
+  const { port, proxy } = await startFixture(() => OK_RESPONSE);
   const client = await rawClient(port);
   client.send(`GET / HTTP/1.1\r\n${H}Connection: close\r\n\r\n`);
   await client.toEnd();
@@ -129,7 +132,7 @@ describe('incomplete HTTP/2 header block', () => {
     ['CONTINUATION frames', frame(FRAME.headers, FLAG.endStream, 1, halves[0]), frame(FRAME.continuation, 0, 1)],
     ['a HEADERS frame', whole.subarray(0, 40), whole.subarray(40, 41)],
   ])('responds with 408 and closes the connection if a client trickles %s', async (_name, beginning, drop) => {
-    const { backend, port, proxy } = await bed(undefined, timeouts({ headerMs: 60 }));
+    const { backend, port, proxy } = await startFixture(undefined, timeouts({ headerMs: 60 }));
     const client = await RawHttp2.connect(port);
     client.send(beginning);
     const drip = setInterval(() => client.send(drop), 40);
@@ -144,7 +147,7 @@ describe('incomplete HTTP/2 header block', () => {
   });
 
   test('finishes earlier streams and ignores the rest of a timed-out header block', async () => {
-    const { backend, port } = await bed(() => null, timeouts({ headerMs: 60 }));
+    const { backend, port } = await startFixture(() => null, timeouts({ headerMs: 60 }));
     const client = await RawHttp2.connect(port);
     client.send(headers(1, getFields()), frame(FRAME.headers, FLAG.endStream, 3, halves[0]));
     await waitFor('the 408', () => client.of(FRAME.headers).some(({ streamId }) => streamId === 3));

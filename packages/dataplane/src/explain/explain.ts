@@ -16,12 +16,12 @@ import type {
 import { decodeCookie } from '../affinity/cookie.ts';
 import { sessionKey } from '../affinity/session-key.ts';
 import { cookieValue, hashKey } from '../balancing/hash-key.ts';
-import { FAULT } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
 import { hostName } from '../http1/host.ts';
 import { canonicalAddress } from '../routing/address.ts';
 import type { BackendPool } from '../routing/backend-pool.ts';
 import { buildTable } from '../routing/build-table.ts';
-import { refusal } from '../routing/pick-plan.ts';
+import { ineligibleReason } from '../routing/pick-plan.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { PickContext, RouteTable } from '../routing/table.ts';
 
@@ -83,7 +83,7 @@ export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Exp
     : { path, route: listener.matchSni(host) };
   const { index, revision } = snapshot;
   if (located === null || located.route === null) {
-    const refusal = (located === null ? FAULT.ambiguousPath : FAULT.noRoute).reason;
+    const refusal = (located === null ? ERROR.ambiguousPath : ERROR.noRoute).reason;
     return { index, revision, route: -1, refusal, match: null, action: null, pools: [] };
   }
   const { route } = located;
@@ -126,7 +126,7 @@ function explainPool(pool: BackendPool, splitRatio: number, input: DecisionInput
     const at = first?.backends.indexOf(backend) ?? -1;
     const { priority, weight, state, verdict } = backend.spec;
     const reason =
-      refusal(backend, failingOpen) ?? (at < 0 ? 'backends with a lower priority number are available' : '');
+      ineligibleReason(backend, failingOpen) ?? (at < 0 ? 'backends with a lower priority number are available' : '');
     const shareRatio = at < 0 ? 0 : (first?.weights[at] ?? 0) / total;
     return { backend: backend.id, priority, weight, state, verdict, shareRatio, reason };
   });

@@ -15,8 +15,8 @@ import {
   mayExtensionEnd,
   nextExtensionState,
 } from './chunk-extension.ts';
-import { FAULT } from './faults.ts';
-import type { Fault } from './faults.ts';
+import { ERROR } from './errors.ts';
+import type { HttpError } from './errors.ts';
 
 export interface BodySink {
   /** `buffer` is valid only during the call. */
@@ -51,7 +51,7 @@ export class ChunkedDecoder {
   #tail = 0;
   /** Content bytes decoded so far, excluding framing. */
   contentBytes = 0;
-  fault: Fault | null = null;
+  error: HttpError | null = null;
   /** The unparsed trailer lines including the final empty line, or '' if there are none. */
   trailers = '';
 
@@ -74,7 +74,7 @@ export class ChunkedDecoder {
     this.#tail = 0;
     this.#extensionBytes = 0;
     this.contentBytes = 0;
-    this.fault = null;
+    this.error = null;
     this.trailers = '';
   }
 
@@ -97,7 +97,7 @@ export class ChunkedDecoder {
       }
       const before = this.#state;
       this.#step(buffer[at] as number);
-      if (this.fault !== null) return at;
+      if (this.error !== null) return at;
       // Leave extensions and trailers out of the emitted spans.
       if (this.#raw && before !== this.#state) {
         if (this.#state === STATE.extension || before === STATE.trailerStart) {
@@ -120,7 +120,7 @@ export class ChunkedDecoder {
       case STATE.sizeFirst:
         this.#size = 0;
         this.#digits = 0;
-        if ((HEX_VALUE[code] as number) > 15) this.fault = FAULT.badChunkSize;
+        if ((HEX_VALUE[code] as number) > 15) this.error = ERROR.badChunkSize;
         this.#state = STATE.size;
         this.#sizeByte(code);
         break;
@@ -131,17 +131,17 @@ export class ChunkedDecoder {
         this.#extensionByte(code);
         break;
       case STATE.sizeLf:
-        if (code !== LF) this.fault = FAULT.bareCr;
+        if (code !== LF) this.error = ERROR.bareCr;
         this.#left = this.#size;
         this.#extensionBytes = Math.max(0, this.#extensionBytes - this.#size);
         this.#state = this.#size === 0 ? STATE.trailerStart : STATE.data;
         break;
       case STATE.dataCr:
-        if (code !== CR) this.fault = FAULT.badChunk;
+        if (code !== CR) this.error = ERROR.badChunk;
         this.#state = STATE.dataLf;
         break;
       case STATE.dataLf:
-        if (code !== LF) this.fault = FAULT.badChunk;
+        if (code !== LF) this.error = ERROR.badChunk;
         this.#state = STATE.sizeFirst;
         break;
       default:
@@ -154,7 +154,7 @@ export class ChunkedDecoder {
     if (digit <= 15) {
       this.#size = this.#size * 16 + digit;
       if (++this.#digits > CHUNK_SIZE_MAX_DIGITS || this.#size > Number.MAX_SAFE_INTEGER)
-        this.fault = FAULT.badChunkSize;
+        this.error = ERROR.badChunkSize;
     } else if (code === CR) this.#state = STATE.sizeLf;
     else if (code === SEMICOLON) {
       this.#state = STATE.extension;
@@ -162,7 +162,7 @@ export class ChunkedDecoder {
     } else if (isBlank(code) && this.#digits > 0) {
       this.#state = STATE.extension;
       this.#extension = EXTENSION_BLANK;
-    } else this.fault = code === LF ? FAULT.bareLf : FAULT.badChunkSize;
+    } else this.error = code === LF ? ERROR.bareLf : ERROR.badChunkSize;
   }
 
   #extensionByte(code: number): void {
@@ -173,7 +173,7 @@ export class ChunkedDecoder {
     }
     this.#extension = nextExtensionState(this.#extension, code);
     if (this.#extension === EXTENSION_ERROR || ++this.#extensionBytes > CHUNK_EXTENSIONS_MAX_BYTES)
-      this.fault = isPadding ? FAULT.badChunkSize : FAULT.badChunkExtension;
+      this.error = isPadding ? ERROR.badChunkSize : ERROR.badChunkExtension;
   }
 
   #trailerByte(code: number): void {
@@ -190,7 +190,7 @@ export class ChunkedDecoder {
         if (this.#tail === END_OF_TRAILERS) this.#state = STATE.done;
         break;
       default:
-        if (code !== LF) this.fault = FAULT.bareCr;
+        if (code !== LF) this.error = ERROR.bareCr;
         this.#state = STATE.done;
     }
   }
@@ -198,6 +198,6 @@ export class ChunkedDecoder {
   #collect(code: number): void {
     this.trailers += String.fromCharCode(code);
     this.#tail = ((this.#tail << 8) | code) >>> 0;
-    if (this.trailers.length > TRAILERS_MAX_BYTES) this.fault = FAULT.trailersTooLarge;
+    if (this.trailers.length > TRAILERS_MAX_BYTES) this.error = ERROR.trailersTooLarge;
   }
 }

@@ -6,10 +6,10 @@
  */
 import { FIELDS_MAX_COUNT } from '../limits.ts';
 import { equalsIgnoreCase } from './bytes.ts';
-import type { Fault } from './faults.ts';
+import type { HttpError } from './errors.ts';
 
 /** How much of the first read is converted to text. Most heads fit, and a large body is not converted needlessly. */
-export const FIRST_LOOK_BYTES = 2_048;
+export const FIRST_READ_BYTES = 2_048;
 const NO_BYTES = new Uint8Array(0);
 
 export class MessageHead {
@@ -22,7 +22,7 @@ export class MessageHead {
   position = 0;
   startLineDone = false;
   /** Why parsing failed, or null if it has not. */
-  error: Fault | null = null;
+  error: HttpError | null = null;
   /** The offset of the start line. Nonzero if the client sent an empty line first. */
   startLine = 0;
   fieldsStart = 0;
@@ -160,7 +160,7 @@ export function takeRequestHead(): RequestHead {
   return freeRequests.pop() ?? new RequestHead();
 }
 
-export function giveRequestHead(head: RequestHead): void {
+export function releaseRequestHead(head: RequestHead): void {
   head.reset();
   if (freeRequests.length < FREE_MAX_COUNT) freeRequests.push(head);
 }
@@ -169,7 +169,7 @@ export function takeResponseHead(): ResponseHead {
   return freeResponses.pop() ?? new ResponseHead();
 }
 
-export function giveResponseHead(head: ResponseHead): void {
+export function releaseResponseHead(head: ResponseHead): void {
   head.reset();
   if (freeResponses.length < FREE_MAX_COUNT) freeResponses.push(head);
 }

@@ -6,8 +6,8 @@
  */
 import { FIELDS_MAX_COUNT, HEAD_MAX_BYTES } from '../limits.ts';
 import { BYTE_CLASS, COLON, CR, DEL, HTAB, LF, SP, TOKEN } from './bytes.ts';
-import { FAULT } from './faults.ts';
-import type { Fault } from './faults.ts';
+import { ERROR } from './errors.ts';
+import type { HttpError } from './errors.ts';
 import type { MessageHead } from './head.ts';
 import { fieldId } from './known-fields.ts';
 
@@ -16,7 +16,7 @@ export const DONE = 1;
 export const FAILED = 2;
 export type ParseResult = typeof MORE | typeof DONE | typeof FAILED;
 
-export function fail(head: MessageHead, error: Fault): typeof FAILED {
+export function fail(head: MessageHead, error: HttpError): typeof FAILED {
   head.error = error;
   return FAILED;
 }
@@ -29,7 +29,7 @@ export function readableEnd(head: MessageHead): number {
 /** Saves the position and returns `MORE`, or fails if the head has reached its size limit. */
 export function needMore(head: MessageHead, position: number): ParseResult {
   head.position = position;
-  return head.raw.length >= head.startLine + HEAD_MAX_BYTES ? fail(head, FAULT.headTooLarge) : MORE;
+  return head.raw.length >= head.startLine + HEAD_MAX_BYTES ? fail(head, ERROR.headTooLarge) : MORE;
 }
 
 /**
@@ -46,14 +46,14 @@ export function parseFields(head: MessageHead, lenient: boolean): ParseResult {
     const first = head.at(start);
     if (first === CR || (first === LF && bareLf)) {
       if (first === CR && start + 1 >= end) return needMore(head, start);
-      if (first === CR && head.at(start + 1) !== LF) return fail(head, FAULT.bareCr);
+      if (first === CR && head.at(start + 1) !== LF) return fail(head, ERROR.bareCr);
       head.fieldsEnd = start;
       head.nameStart[head.fieldCount] = start;
       head.end = first === CR ? start + 2 : start + 1;
       return DONE;
     }
     if (lenient && isBlank(first) && head.fieldCount > 0) {
-      if (head.foldCount >= FIELDS_MAX_COUNT) return fail(head, FAULT.tooManyFields);
+      if (head.foldCount >= FIELDS_MAX_COUNT) return fail(head, ERROR.tooManyFields);
       unfold(head);
     }
     const result = parseLine(head, end, lenient, bareLf);
@@ -86,7 +86,7 @@ function parseLine(head: MessageHead, readable: number, lenient: boolean, bareLf
     if (at >= end) return needMore(head, lineStart);
     if (bytes[at] !== COLON || nameEnd === start) return fail(head, nameError(bytes[nameEnd], nameEnd === start));
   } else if (nameEnd === start) {
-    return fail(head, FAULT.badHeaderName);
+    return fail(head, ERROR.badHeaderName);
   }
   const colon = at++;
   while (at < end && isBlank(bytes[at] as number)) at++;
@@ -96,14 +96,14 @@ function parseLine(head: MessageHead, readable: number, lenient: boolean, bareLf
   const stop = bytes[at];
   const isBare = stop === LF && bareLf;
   if (!isBare) {
-    if (stop !== CR) return fail(head, stop === LF ? FAULT.bareLf : FAULT.badHeaderValue);
+    if (stop !== CR) return fail(head, stop === LF ? ERROR.bareLf : ERROR.badHeaderValue);
     if (at + 1 >= end) return needMore(head, lineStart);
-    if (bytes[at + 1] !== LF) return fail(head, FAULT.bareCr);
+    if (bytes[at + 1] !== LF) return fail(head, ERROR.bareCr);
   }
   let valueEnd = at;
   while (valueEnd > valueStart && isBlank(bytes[valueEnd - 1] as number)) valueEnd--;
   const index = head.fieldCount;
-  if (index >= FIELDS_MAX_COUNT) return fail(head, FAULT.tooManyFields);
+  if (index >= FIELDS_MAX_COUNT) return fail(head, ERROR.tooManyFields);
   head.fieldCount = index + 1;
   head.ids[index] = fieldId(bytes, start, nameEnd);
   head.nameStart[index] = lineStart;
@@ -125,8 +125,8 @@ function isBlank(code: number): boolean {
   return code === SP || code === HTAB;
 }
 
-function nameError(code: number | undefined, isEmpty: boolean): Fault {
-  if (code === LF) return FAULT.bareLf;
-  if (code === undefined || !isBlank(code)) return FAULT.badHeaderName;
-  return isEmpty ? FAULT.obsFold : FAULT.spaceBeforeColon;
+function nameError(code: number | undefined, isEmpty: boolean): HttpError {
+  if (code === LF) return ERROR.bareLf;
+  if (code === undefined || !isBlank(code)) return ERROR.badHeaderName;
+  return isEmpty ? ERROR.obsFold : ERROR.spaceBeforeColon;
 }

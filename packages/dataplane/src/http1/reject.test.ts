@@ -1,6 +1,6 @@
 /** Tests that a malformed request gets the right status and reason, closes the connection and is not forwarded. */
 import { describe, expect, test } from 'vitest';
-import { bed } from '../testing/http-bed.ts';
+import { startFixture } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 
 const H = 'Host: a\r\n';
@@ -168,7 +168,7 @@ const BODIES: readonly (readonly [string, string, number, string])[] = [
 
 describe('malformed requests', () => {
   test.each(CASES)('rejects a malformed request: %s', async (_, bytes, status, reason) => {
-    const { backend, port } = await bed();
+    const { backend, port } = await startFixture();
     const response = await rawRequest(port, `${bytes}GET /second HTTP/1.1\r\n${H}\r\n`);
     expect(response).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
     expect(response).toContain(`\r\nX-Flotilla-Error: ${reason}\r\n`);
@@ -179,7 +179,7 @@ describe('malformed requests', () => {
   });
 
   test.each(BODIES)('rejects a malformed chunked body: %s', async (_, body, status, reason) => {
-    const { backend, port } = await bed(() => null);
+    const { backend, port } = await startFixture(() => null);
     const response = await rawRequest(port, CHUNKED + body);
     expect(response).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
     expect(response).toContain(`\r\nX-Flotilla-Error: ${reason}\r\n`);
@@ -188,7 +188,7 @@ describe('malformed requests', () => {
   });
 
   test('responds with 413 if a fixed-length or chunked body exceeds the listener limit', async () => {
-    const { backend, port } = await bed(() => null, { listener: { maxRequestBodyBytes: 10 } });
+    const { backend, port } = await startFixture(() => null, { listener: { maxRequestBodyBytes: 10 } });
     const byLength = await rawRequest(port, `POST / HTTP/1.1\r\n${H}Content-Length: 11\r\n\r\n`);
     expect(byLength).toMatch(/^HTTP\/1\.1 413 /);
     const byChunks = await rawRequest(port, `${CHUNKED}8\r\n12345678\r\n3\r\nabc\r\n0\r\n\r\n`);

@@ -4,22 +4,22 @@
  * Requests on which parsers have disagreed are rejected rather than repaired, because a repair would be a guess.
  */
 import { equalsIgnoreCase, QUESTION, SLASH } from './bytes.ts';
-import { FAULT } from './faults.ts';
-import type { Fault } from './faults.ts';
+import { ERROR } from './errors.ts';
+import type { HttpError } from './errors.ts';
 import { readConnection, readContentLength, readTransferEncoding } from './framing-fields.ts';
 import type { RequestHead } from './head.ts';
 import { isValidHost } from './host.ts';
 import { FIELD } from './known-fields.ts';
 
-export function applyRequestRules(head: RequestHead): Fault | null {
+export function applyRequestRules(head: RequestHead): HttpError | null {
   let hosts = 0;
   for (let index = 0; index < head.fieldCount; index++) {
     const id = head.ids[index] as number;
     if (id === FIELD.other) continue;
-    let error: Fault | null = null;
+    let error: HttpError | null = null;
     if (id === FIELD.host) {
-      if (++hosts > 1) return FAULT.badHost;
-      if (!readHost(head, index)) return FAULT.badHost;
+      if (++hosts > 1) return ERROR.badHost;
+      if (!readHost(head, index)) return ERROR.badHost;
     } else if (id === FIELD.contentLength) error = readContentLength(head, index);
     else if (id === FIELD.transferEncoding) error = readTransferEncoding(head, index);
     else if (id === FIELD.connection) error = readConnection(head, index);
@@ -29,7 +29,7 @@ export function applyRequestRules(head: RequestHead): Fault | null {
     if (error !== null) return error;
   }
   if (hosts === 0) {
-    if (head.minorVersion > 0) return FAULT.badHost;
+    if (head.minorVersion > 0) return ERROR.badHost;
     head.host = '';
   }
   return framing(head) ?? target(head);
@@ -70,20 +70,20 @@ function isKnownHost(head: RequestHead, start: number, end: number): boolean {
   return true;
 }
 
-function framing(head: RequestHead): Fault | null {
+function framing(head: RequestHead): HttpError | null {
   if (head.chunked) {
-    if (head.contentLength !== -1) return FAULT.lengthAndTransferEncoding;
-    if (head.minorVersion === 0) return FAULT.transferEncodingInHttp10;
+    if (head.contentLength !== -1) return ERROR.lengthAndTransferEncoding;
+    if (head.minorVersion === 0) return ERROR.transferEncodingInHttp10;
   }
-  if (head.method === 'TRACE' && (head.chunked || head.contentLength > 0)) return FAULT.traceWithBody;
+  if (head.method === 'TRACE' && (head.chunked || head.contentLength > 0)) return ERROR.traceWithBody;
   return null;
 }
 
-function readExpect(head: RequestHead, index: number): Fault | null {
+function readExpect(head: RequestHead, index: number): HttpError | null {
   // RFC 9110 §10.1.1: ignore Expect in HTTP/1.0 or if it is empty, and reject unknown expectations.
   if (head.minorVersion === 0 || head.value(index) === '') return null;
   if (!equalsIgnoreCase(head.raw, head.valueStart[index] as number, head.valueEnd[index] as number, '100-continue'))
-    return FAULT.expectation;
+    return ERROR.expectation;
   head.expectContinue = true;
   return null;
 }
@@ -94,28 +94,28 @@ function isConnectionAuth({ raw, valueStart }: RequestHead, index: number): bool
   return equalsIgnoreCase(raw, start, start + 5, 'ntlm ') || equalsIgnoreCase(raw, start, start + 10, 'negotiate ');
 }
 
-function readMaxForwards(head: RequestHead, index: number): Fault | null {
+function readMaxForwards(head: RequestHead, index: number): HttpError | null {
   if (head.method !== 'TRACE' && head.method !== 'OPTIONS') return null;
   const value = head.value(index);
-  if (head.maxForwards !== -1 || value === '' || value.length > 9) return FAULT.badMaxForwards;
+  if (head.maxForwards !== -1 || value === '' || value.length > 9) return ERROR.badMaxForwards;
   let count = 0;
   for (let at = 0; at < value.length; at++) {
     const code = value.charCodeAt(at);
-    if (code < 0x30 || code > 0x39) return FAULT.badMaxForwards;
+    if (code < 0x30 || code > 0x39) return ERROR.badMaxForwards;
     count = count * 10 + code - 0x30;
   }
   head.maxForwards = count;
   return null;
 }
 
-function target(head: RequestHead): Fault | null {
+function target(head: RequestHead): HttpError | null {
   // Reject CONNECT regardless of its target, because supporting it would create an open proxy.
-  if (head.method === 'CONNECT') return FAULT.connectUnsupported;
+  if (head.method === 'CONNECT') return ERROR.connectUnsupported;
   // PRI is reserved for the HTTP/2 connection preface (RFC 9113 §11.6).
-  if (head.method === 'PRI') return FAULT.badMethod;
+  if (head.method === 'PRI') return ERROR.badMethod;
   if (head.target.charCodeAt(0) !== SLASH) {
     if (head.target === '*') {
-      if (head.method !== 'OPTIONS') return FAULT.badTarget;
+      if (head.method !== 'OPTIONS') return ERROR.badTarget;
     } else {
       const error = absoluteForm(head);
       if (error !== null) return error;
@@ -128,16 +128,16 @@ function target(head: RequestHead): Fault | null {
 }
 
 /** RFC 9112 §3.2.2: the authority of an absolute-form target replaces Host, and the target becomes origin-form. */
-function absoluteForm(head: RequestHead): Fault | null {
+function absoluteForm(head: RequestHead): HttpError | null {
   const text = head.target;
   let start = 0;
   if (equalsIgnoreCase(text, 0, Math.min(7, text.length), 'http://')) start = 7;
   else if (equalsIgnoreCase(text, 0, Math.min(8, text.length), 'https://')) start = 8;
-  else return FAULT.badTarget;
+  else return ERROR.badTarget;
   let end = start;
   while (end < text.length && text.charCodeAt(end) !== SLASH && text.charCodeAt(end) !== QUESTION) end++;
   const host = text.slice(start, end);
-  if (!isValidHost(host)) return FAULT.badTarget;
+  if (!isValidHost(host)) return ERROR.badTarget;
   head.hostAsSent = head.host === host;
   head.host = host;
   head.targetAsSent = false;

@@ -2,18 +2,18 @@
  * Semantic checks of a response head (RFC 9112 §6.3). Whether the response has a body also depends on the request, so
  * the upstream connection decides that.
  */
-import { FAULT } from './faults.ts';
-import type { Fault } from './faults.ts';
+import { ERROR } from './errors.ts';
+import type { HttpError } from './errors.ts';
 import { trimBlanks } from './field-lists.ts';
 import { readConnection, readContentLength, readTransferEncoding } from './framing-fields.ts';
 import type { ResponseHead } from './head.ts';
 import { FIELD } from './known-fields.ts';
 
-export function applyResponseRules(head: ResponseHead): Fault | null {
+export function applyResponseRules(head: ResponseHead): HttpError | null {
   for (let index = 0; index < head.fieldCount; index++) {
     const id = head.ids[index] as number;
     if (id === FIELD.other) continue;
-    let error: Fault | null = null;
+    let error: HttpError | null = null;
     if (id === FIELD.contentLength) error = readLength(head, index);
     else if (id === FIELD.transferEncoding) error = readTransferEncoding(head, index);
     else if (id === FIELD.connection) error = readConnection(head, index);
@@ -37,14 +37,14 @@ export function applyResponseRules(head: ResponseHead): Fault | null {
 }
 
 /** Accepts repeated Content-Length lines with equal values, and forwards only the first (RFC 9112 §6.3). */
-function readLength(head: ResponseHead, index: number): Fault | null {
+function readLength(head: ResponseHead, index: number): HttpError | null {
   const { contentLength } = head;
-  if (!collapseLengthList(head, index)) return FAULT.badContentLength;
+  if (!collapseLengthList(head, index)) return ERROR.badContentLength;
   if (contentLength === -1) return readContentLength(head, index);
   head.contentLength = -1;
   const error = readContentLength(head, index);
   if (error !== null) return error;
-  if (head.contentLength !== contentLength) return FAULT.duplicateContentLength;
+  if (head.contentLength !== contentLength) return ERROR.duplicateContentLength;
   // Mark the duplicate as hop-by-hop so that it is not forwarded.
   head.ids[index] = FIELD.connection;
   return null;

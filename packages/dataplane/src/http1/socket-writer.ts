@@ -56,7 +56,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
    * Total bytes passed to the socket, excluding text that waits for the end of the turn. Only valid if {@link
    * takeBytes} is never called.
    */
-  get handedOverBytes(): number {
+  get writtenBytes(): number {
     return this.#bytes - this.#flushedLength;
   }
 
@@ -84,7 +84,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
         this.#text += buffer.toString('latin1', start, end);
         return;
       }
-      this.handOver();
+      this.writeFlushed();
       this.#parts = this.#text === '' ? [] : [this.#text];
       this.#text = '';
     }
@@ -134,7 +134,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     if (length === this.#flushedLength) return;
     this.#bytes += length - this.#flushedLength;
     this.#flushedLength = length;
-    if (length > COALESCE_MAX_BYTES) this.handOver();
+    if (length > COALESCE_MAX_BYTES) this.writeFlushed();
     else if (!this.#isQueued) {
       this.#isQueued = true;
       atEndOfTurn(this);
@@ -142,7 +142,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
   }
 
   /** Writes the flushed text to the socket now, without waiting for the end of the turn. */
-  handOver(): void {
+  writeFlushed(): void {
     const length = this.#flushedLength;
     if (length === 0) return;
     const text = this.#text;
@@ -154,18 +154,18 @@ export class SocketWriter implements MessageWriter, TurnWriter {
 
   turnEnded(): void {
     this.#isQueued = false;
-    this.handOver();
+    this.writeFlushed();
   }
 
   end(): void {
     this.flush();
-    this.handOver();
+    this.writeFlushed();
     this.#wire.end();
   }
 
   /** Sends the beginning of the next text now. The writer must be empty. */
   sendAhead(latin1: string): void {
-    this.handOver();
+    this.writeFlushed();
     this.#write(latin1);
     this.#aheadBytes += latin1.length;
   }

@@ -103,10 +103,10 @@ function readBody(parts: readonly string[], raw: boolean): object {
   for (const part of parts) {
     const buffer = Buffer.from(part, 'latin1');
     consumed += decoder.decode(buffer, 0, buffer.length, sink);
-    if (decoder.done || decoder.fault !== null) break;
+    if (decoder.done || decoder.error !== null) break;
   }
   // The output before an error may depend on the split, but the error and its position must not.
-  if (decoder.fault !== null) return { error: decoder.fault, consumed };
+  if (decoder.error !== null) return { error: decoder.error, consumed };
   return { out, consumed, done: decoder.done, trailers: decoder.trailers, contentBytes: decoder.contentBytes };
 }
 

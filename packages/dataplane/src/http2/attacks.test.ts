@@ -1,7 +1,7 @@
 /** Tests protocol violations and floods with handwritten frames, and checks how the connection is closed. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed } from '../testing/http-bed.ts';
+import { startFixture } from '../testing/http-fixture.ts';
 import { http2Client, http2Get } from '../testing/http2-peers.ts';
 import { block, END, frame, getFields, headers, RawHttp2, word } from '../testing/raw-http2.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
@@ -14,7 +14,7 @@ afterEach(async () => {
 });
 
 async function rawFixture() {
-  const parts = await bed();
+  const parts = await startFixture();
   const client = await RawHttp2.connect(parts.port);
   closers.push(() => client.close());
   return { ...parts, client };
@@ -55,7 +55,7 @@ describe('protocol violations', () => {
     ],
   ];
   it.each(cases)('closes the connection on %s', async (name, frames, code) => {
-    const { port, backend } = await bed();
+    const { port, backend } = await startFixture();
     const greeting =
       name === 'a missing initial SETTINGS' ? frame(FRAME.ping, 0, 0, Buffer.alloc(8)) : frame(FRAME.settings, 0, 0);
     const client = await RawHttp2.connect(port, greeting);
@@ -68,7 +68,7 @@ describe('protocol violations', () => {
   });
 
   it('sends no HTTP/1.1 response to a corrupt HTTP/2 preface', async () => {
-    const { port } = await bed();
+    const { port } = await startFixture();
     expect(await rawRequest(port, 'PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n')).not.toContain('HTTP/1.1');
   });
 });
@@ -125,7 +125,7 @@ describe('floods', () => {
       ['invalid headers', (id) => [headers(id, getFields(['connection', 'x']))]],
     ];
     it.each(breaks)('closes the connection if the client keeps provoking resets with %s', async (_name, make) => {
-      const { port } = await bed(() => null);
+      const { port } = await startFixture(() => null);
       const client = await RawHttp2.connect(port);
       closers.push(() => client.close());
       await flood(client, (round) => many(10, (at) => Buffer.concat(make((round * 10 + at) * 2 + 1))));
@@ -153,7 +153,7 @@ describe('floods', () => {
   });
 
   it('refuses streams beyond the concurrency limit instead of queuing them', async () => {
-    const { backend, port } = await bed(() => null);
+    const { backend, port } = await startFixture(() => null);
     const client = await RawHttp2.connect(port);
     closers.push(() => client.close());
     client.send(many(130, (at) => headers(at * 2 + 1, getFields())));
@@ -164,7 +164,7 @@ describe('floods', () => {
 
   it('resets a client that exceeds its flow control window', async () => {
     const { client } = await rawFixture();
-    const silent = await bed(() => null);
+    const silent = await startFixture(() => null);
     const other = await RawHttp2.connect(silent.port);
     closers.push(() => other.close());
     client.close();
@@ -193,7 +193,7 @@ it('advertises its limits in the initial SETTINGS frame', async () => {
 });
 
 it('applies the request body limit to DATA frames', async () => {
-  const { port } = await bed(() => null, { listener: { maxRequestBodyBytes: 10 } });
+  const { port } = await startFixture(() => null, { listener: { maxRequestBodyBytes: 10 } });
   const session = await http2Client(port);
   closers.push(() => session.destroy());
   const response = await http2Get(session, { ':path': '/', ':method': 'POST' }, 'x'.repeat(11));

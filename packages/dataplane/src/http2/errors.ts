@@ -1,11 +1,11 @@
 /** Request errors that are specific to HTTP/2 (RFC 9113 §8). */
-import type { Fault } from '../http1/faults.ts';
+import type { HttpError } from '../http1/errors.ts';
 
-const httpError = (status: number, reason: string): Fault => ({ status, reason });
+const httpError = (status: number, reason: string): HttpError => ({ status, reason });
 
 export const H2_ERROR = {
   pseudoField: httpError(400, 'bad-pseudo-field'),
   connectionField: httpError(400, 'connection-field-in-http2'),
   authority: httpError(400, 'host-differs-from-authority'),
   unknownProtocol: httpError(501, 'unknown-protocol'),
-} as const satisfies Record<string, Fault>;
+} as const satisfies Record<string, HttpError>;

@@ -4,7 +4,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import fc from 'fast-check';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
-import { bed, startProxy } from '../testing/http-bed.ts';
+import { startFixture, startProxy } from '../testing/http-fixture.ts';
 import { block, frame, getFields, headers, RawHttp2 } from '../testing/raw-http2.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { FRAME } from './protocol.ts';
@@ -38,7 +38,7 @@ const goodFrame = fc.constantFrom(
 const conversation = fc.array(fc.oneof(anyFrame, goodFrame, goodFrame), { maxLength: 12 });
 
 it('survives random frames from a client', async () => {
-  const { port, proxy } = await bed();
+  const { port, proxy } = await startFixture();
   await fc.assert(
     fc.asyncProperty(conversation, async (frames) => {
       const client = await RawHttp2.connect(port);

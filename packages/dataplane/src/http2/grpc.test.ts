@@ -5,8 +5,8 @@ import { credentials, makeGenericClientConstructor, Metadata, Server, ServerCred
 import type { Client, ServiceDefinition, ServiceError, UntypedServiceImplementation } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { startProxy } from '../testing/http-bed.ts';
-import type { HttpBedOptions } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
+import type { HttpFixtureOptions } from '../testing/http-fixture.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { grpcDeadlineMs } from './grpc.ts';
 
@@ -39,7 +39,7 @@ type EchoClient = Client & Record<string, (...args: unknown[]) => never>;
 
 async function echoFixture(
   calls: Record<string, (call: never, callback: never) => void>,
-  options: HttpBedOptions = {},
+  options: HttpFixtureOptions = {},
 ) {
   const server = new Server();
   server.addService(service, calls as unknown as UntypedServiceImplementation);

@@ -36,7 +36,7 @@ export interface FrameHost {
   /** Closes the connection with an error code. */
   fail(code: number): void;
   resumeWaiting(): void;
-  settled(): void;
+  settingsReceived(): void;
   pong(): void;
   /** Called on GOAWAY. The peer accepts no new streams and has not processed those after `lastStreamId`. */
   goingAway(lastStreamId: number): void;
@@ -243,7 +243,7 @@ export class Inbound implements FrameSink {
       if (stream.sendWindow > WINDOW_MAX_BYTES) return CODE.flowControlError;
       stream.pump();
     }
-    session.settled();
+    session.settingsReceived();
     return OK;
   }
 

@@ -1,7 +1,7 @@
 /** Tests that a malformed HTTP/2 message from a client or backend affects only its own stream and is not forwarded. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed, startProxy } from '../testing/http-bed.ts';
+import { startFixture, startProxy } from '../testing/http-fixture.ts';
 import { block, END, frame, getFields, headers, RawHttp2 } from '../testing/raw-http2.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { CODE, FLAG, FRAME } from './protocol.ts';
@@ -15,7 +15,7 @@ afterEach(async () => {
 });
 
 async function rawFixture() {
-  const parts = await bed();
+  const parts = await startFixture();
   const client = await RawHttp2.connect(parts.port);
   closers.push(() => client.close());
   return { ...parts, client };

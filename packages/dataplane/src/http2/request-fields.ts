@@ -6,8 +6,8 @@
  * Content-Length, which must match the DATA frames.
  */
 import { BYTE_CLASS, TARGET, TOKEN, VALUE } from '../http1/bytes.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import { H2_ERROR } from './errors.ts';
 
 /** Connection-specific fields, which HTTP/2 forbids (RFC 9113 §8.2.2). `te` is checked separately. */
@@ -22,7 +22,11 @@ interface Pseudo {
 }
 
 /** `tunnelKey` generates the Sec-WebSocket-Key that an extended CONNECT request (RFC 8441) lacks. */
-export function requestText(fields: readonly string[], endStream: boolean, tunnelKey: () => string): string | Fault {
+export function requestText(
+  fields: readonly string[],
+  endStream: boolean,
+  tunnelKey: () => string,
+): string | HttpError {
   const pseudo: Pseudo = { method: '', scheme: '', authority: null, path: '', protocol: '' };
   let at = 0;
   for (; at < fields.length && (fields[at] as string).startsWith(':'); at += 2)
@@ -33,7 +37,7 @@ export function requestText(fields: readonly string[], endStream: boolean, tunne
   if (typeof lines !== 'string') return lines;
   if (pseudo.method === 'CONNECT') return connectText(pseudo, lines, endStream ? '' : tunnelKey());
   const hasLength = lines.includes('\r\ncontent-length: ');
-  if (endStream && hasLength && !lines.includes('\r\ncontent-length: 0\r\n')) return FAULT.badContentLength;
+  if (endStream && hasLength && !lines.includes('\r\ncontent-length: 0\r\n')) return ERROR.badContentLength;
   const framing = endStream || hasLength ? '' : 'transfer-encoding: chunked\r\n';
   return `${pseudo.method} ${pseudo.path} HTTP/1.1${lines}${framing}\r\n`;
 }
@@ -66,11 +70,11 @@ function takePseudo(pseudo: Pseudo, name: string, value: string): boolean {
   }
 }
 
-function checkPseudo({ method, scheme, path, protocol }: Pseudo): Fault | null {
+function checkPseudo({ method, scheme, path, protocol }: Pseudo): HttpError | null {
   if (method === '') return H2_ERROR.pseudoField;
   if (method === 'CONNECT' && protocol === '') {
     // Supporting plain CONNECT would create an open proxy.
-    return scheme === '' && path === '' ? FAULT.connectUnsupported : H2_ERROR.pseudoField;
+    return scheme === '' && path === '' ? ERROR.connectUnsupported : H2_ERROR.pseudoField;
   }
   if (protocol !== '') {
     if (method !== 'CONNECT') return H2_ERROR.pseudoField;
@@ -78,12 +82,12 @@ function checkPseudo({ method, scheme, path, protocol }: Pseudo): Fault | null {
   }
   if (scheme === '' || path === '') return H2_ERROR.pseudoField;
   // Allow only origin-form and `*`. An absolute form would add a second authority.
-  if (!path.startsWith('/') && !(path === '*' && method === 'OPTIONS')) return FAULT.badTarget;
+  if (!path.startsWith('/') && !(path === '*' && method === 'OPTIONS')) return ERROR.badTarget;
   return null;
 }
 
 /** Returns the header lines, starting with the CRLF that ends the request line. */
-function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): string | Fault {
+function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): string | HttpError {
   let host = pseudo.authority;
   let cookies = '';
   let lines = '';
@@ -100,13 +104,13 @@ function regularLines(fields: readonly string[], from: number, pseudo: Pseudo): 
       cookies += cookies === '' ? value : `; ${value}`;
     } else lines += `${name}: ${value}\r\n`;
   }
-  if (host === null) return FAULT.badHost;
+  if (host === null) return ERROR.badHost;
   if (cookies !== '') lines += `cookie: ${cookies}\r\n`;
   return `\r\nHost: ${host}\r\n${lines}`;
 }
 
 /** Converts an extended CONNECT to an HTTP/1.1 WebSocket upgrade. */
-function connectText({ path }: Pseudo, lines: string, key: string): string | Fault {
+function connectText({ path }: Pseudo, lines: string, key: string): string | HttpError {
   if (key === '' || lines.includes('\r\ncontent-length: ') || lines.includes('\r\nsec-websocket-key: '))
     return H2_ERROR.pseudoField;
   const upgrade = `connection: upgrade\r\nupgrade: websocket\r\nsec-websocket-key: ${key}\r\n`;
@@ -114,9 +118,9 @@ function connectText({ path }: Pseudo, lines: string, key: string): string | Fau
 }
 
 /** Validates one regular field of a request, a response or trailers. */
-export function checkField(name: string, value: string): Fault | null {
-  if (!isFieldName(name)) return name.startsWith(':') ? H2_ERROR.pseudoField : FAULT.badHeaderName;
-  if (!isValue(value)) return FAULT.badHeaderValue;
+export function checkField(name: string, value: string): HttpError | null {
+  if (!isFieldName(name)) return name.startsWith(':') ? H2_ERROR.pseudoField : ERROR.badHeaderName;
+  if (!isValue(value)) return ERROR.badHeaderValue;
   if (CONNECTION_SPECIFIC.has(name) || (name === 'te' && value !== 'trailers')) return H2_ERROR.connectionField;
   return null;
 }

@@ -29,7 +29,7 @@ export interface SessionOwner {
   /** Called on a server when the client opens a stream. Return null to refuse it. */
   opened(stream: Http2Stream): StreamUser | null;
   /** Called for each SETTINGS frame from the peer. */
-  settled(): void;
+  settingsReceived(): void;
   /** Called when a stream has closed. */
   released(stream: Http2Stream): void;
   /** Called when the peer sends GOAWAY. */
@@ -89,7 +89,7 @@ export class Http2Session implements FrameHost, StreamHost {
   }
 
   /** True if we may open new streams. */
-  get takesStreams(): boolean {
+  get canOpenStreams(): boolean {
     return !this.#receivedGoaway && !this.#sentGoaway && !this.#isEnded && this.#nextId < STREAM_ID_MAX;
   }
 
@@ -233,8 +233,8 @@ export class Http2Session implements FrameHost, StreamHost {
     this.#touched.push(stream);
   }
 
-  settled(): void {
-    this.#owner.settled();
+  settingsReceived(): void {
+    this.#owner.settingsReceived();
   }
 
   pong(): void {

@@ -1,7 +1,7 @@
 /** Tests that HTTP/2 requests are parsed identically however the bytes are split. */
 import { afterEach, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed } from '../testing/http-bed.ts';
+import { startFixture } from '../testing/http-fixture.ts';
 import { frame, getFields, headers, RawHttp2 } from '../testing/raw-http2.ts';
 import { rawClient } from '../testing/raw-tcp.ts';
 import { FLAG, FRAME, PREFACE } from './protocol.ts';
@@ -24,7 +24,7 @@ const bytes = Buffer.concat([
 ]);
 
 it.each([1, 2, 5, 9, 13, 24, 25, 100, 10_000])('parses requests that arrive in pieces of %d bytes', async (size) => {
-  const { port, backend } = await bed();
+  const { port, backend } = await startFixture();
   const peer = await rawClient(port);
   const client = new RawHttp2(peer);
   closers.push(() => client.close());

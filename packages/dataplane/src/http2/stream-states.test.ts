@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed, startProxy } from '../testing/http-bed.ts';
+import { startFixture, startProxy } from '../testing/http-fixture.ts';
 import { block, END, frame, getFields, headers, RawHttp2, word } from '../testing/raw-http2.ts';
 import { OK_RESPONSE, RawPeer, rawRequest } from '../testing/raw-tcp.ts';
 import { CODE, FLAG, FRAME } from './protocol.ts';
@@ -19,7 +19,7 @@ const data = (streamId: number) => frame(FRAME.data, FLAG.endStream, streamId, '
 const reset = (streamId: number) => frame(FRAME.rstStream, 0, streamId, word(CODE.cancel));
 
 async function rawFixture() {
-  const parts = await bed();
+  const parts = await startFixture();
   const client = await RawHttp2.connect(parts.port);
   closers.push(() => client.close());
   return { ...parts, client };
@@ -67,7 +67,7 @@ describe('frames from a client', () => {
   });
 
   it('finishes accepted streams and ignores new ones after the final GOAWAY', async () => {
-    const { port, proxy, backend } = await bed(() => null);
+    const { port, proxy, backend } = await startFixture(() => null);
     const client = await RawHttp2.connect(port);
     closers.push(() => client.close());
     client.send(headers(1, getFields()));

@@ -78,7 +78,7 @@ export class Http2Stream {
    * If true, a fully received message is delivered even after a reset. A backend may reset a stream once it has
    * responded (RFC 9113 §8.1).
    */
-  keepsWhole = false;
+  deliversAfterReset = false;
   #isAbandoned = false;
   #onDiscard: ((bytes: number) => boolean) | null = null;
 
@@ -281,7 +281,7 @@ export class Http2Stream {
     if (this.isClosed) return;
     this.#close();
     // The whole message is buffered and will be delivered normally when the handler resumes.
-    if (this.keepsWhole && this.#heldEnd !== null) return;
+    if (this.deliversAfterReset && this.#heldEnd !== null) return;
     this.user.reset(code, unprocessed);
   }
 

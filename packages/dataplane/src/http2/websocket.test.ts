@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { afterEach, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { TestAuthority } from '../testing/certificates.ts';
-import { bed, get, startProxy } from '../testing/http-bed.ts';
-import { answerOf, Http2Backend, http2Client } from '../testing/http2-peers.ts';
+import { startFixture, get, startProxy } from '../testing/http-fixture.ts';
+import { readHttp2Response, Http2Backend, http2Client } from '../testing/http2-peers.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const closers: (() => unknown)[] = [];
@@ -20,7 +20,7 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
   const connect = { ':method': 'CONNECT', ':protocol': 'websocket', ':path': '/chat', ':scheme': 'http' };
 
   it('translates an extended CONNECT to an HTTP/1.1 upgrade and relays data in both directions', async () => {
-    const { port, backend } = await bed((_request, peer) => {
+    const { port, backend } = await startFixture((_request, peer) => {
       const key = /sec-websocket-key: (.*)\r\n/i.exec(peer.received)?.[1] ?? '';
       const proof = createHash('sha1').update(`${key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11`).digest('base64');
       return `HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: ${proof}\r\nSec-WebSocket-Protocol: p\r\n\r\nhello`;
@@ -46,34 +46,34 @@ describe('WebSocket over HTTP/2 (RFC 8441)', () => {
   });
 
   it('responds with 502 if Sec-WebSocket-Accept is wrong', async () => {
-    const { port } = await bed(
+    const { port } = await startFixture(
       () =>
         'HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: x\r\n\r\n',
     );
     const session = await http2Client(port);
     closers.push(() => session.destroy());
     const stream = session.request(connect, { endStream: false });
-    expect((await answerOf(stream)).headers[':status']).toBe(502);
+    expect((await readHttp2Response(stream)).headers[':status']).toBe(502);
   });
 
   it.each(['200 OK', '201 Created', '204 No Content'])(
     'responds with 502 if the backend answers a WebSocket upgrade with %s',
     async (status) => {
       const body = status.startsWith('204') ? '' : 'Content-Length: 4\r\n\r\npage';
-      const { port } = await bed(() => `HTTP/1.1 ${status}\r\n${body === '' ? '\r\n' : body}`);
+      const { port } = await startFixture(() => `HTTP/1.1 ${status}\r\n${body === '' ? '\r\n' : body}`);
       const session = await http2Client(port);
       closers.push(() => session.destroy());
-      const response = await answerOf(session.request(connect, { endStream: false }));
+      const response = await readHttp2Response(session.request(connect, { endStream: false }));
       expect(response.headers[':status']).toBe(502);
       expect(response.body).toBe('');
     },
   );
 
   it('forwards the response of a backend that rejects the upgrade', async () => {
-    const { port } = await bed(() => 'HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno');
+    const { port } = await startFixture(() => 'HTTP/1.1 403 Forbidden\r\nContent-Length: 2\r\n\r\nno');
     const session = await http2Client(port);
     closers.push(() => session.destroy());
-    const response = await answerOf(session.request(connect, { endStream: false }));
+    const response = await readHttp2Response(session.request(connect, { endStream: false }));
     expect(response.headers[':status']).toBe(403);
     expect(response.body).toBe('no');
   });

@@ -31,7 +31,7 @@ async function configure(
   const specs = Object.entries(listeners).map(([name, spec]) =>
     listenerSpec(name, { port, routes: [routeTo(spec.protocol === 'udp' ? `udp-${name}` : name)], ...spec }),
   );
-  await threads.follow(routingSnapshot({ index: ++index, listeners: specs, pools, ...overrides }));
+  await threads.apply(routingSnapshot({ index: ++index, listeners: specs, pools, ...overrides }));
 }
 
 function request(host: string, agent: Agent | false = false): Promise<string> {

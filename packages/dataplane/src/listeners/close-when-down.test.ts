@@ -43,15 +43,15 @@ test('closes streams to a down backend only if the pool sets closeWhenDown', asy
         poolSpec('kept', { backends: [backendSpec('b1', { port: backendPort, verdict, slot: 1 })] }),
       ],
     });
-  await threads.follow(snapshot(1, 'up'));
+  await threads.apply(snapshot(1, 'up'));
   const [cut, kept] = [connect(cutPort, '127.0.0.1'), connect(keptPort, '127.0.0.1')];
   for (const socket of [cut, kept]) cleanups.push(() => socket.destroy());
   expect([await roundTrip(cut), await roundTrip(kept)]).toEqual(['ping', 'ping']);
   // An update in which the backend stays up closes no stream.
-  await threads.follow(snapshot(2, 'up'));
+  await threads.apply(snapshot(2, 'up'));
   expect(await roundTrip(cut)).toBe('ping');
   const closed = once(cut, 'close');
-  await threads.follow(snapshot(3, 'down'));
+  await threads.apply(snapshot(3, 'down'));
   await closed;
   const [thread] = threads.threads;
   await waitFor('the backend-down error', async () =>

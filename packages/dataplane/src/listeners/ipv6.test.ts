@@ -43,7 +43,7 @@ async function proxy(
   cleanups.push(() => threads.close());
   const [port = 0] = await freePorts(1);
   const backends = [backendSpec('b1', { host: '::1', port: backendPort })];
-  await threads.follow(
+  await threads.apply(
     routingSnapshot({
       listeners: [listenerSpec('web', { port, ...listener })],
       pools: [poolSpec('app', { backends, ...pool })],

@@ -9,7 +9,7 @@ import { NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, Endpoints, ListenerHandle, TlsIdentity } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { Roster } from '../base/roster.ts';
-import type { Placed } from '../base/roster.ts';
+import type { RosterItem } from '../base/roster.ts';
 import type { Timer } from '../base/timers.ts';
 import type { ListenerStats } from '../metrics/stats-recorder.ts';
 import { canonicalAddress, clientNetwork } from '../routing/address.ts';
@@ -27,7 +27,7 @@ export interface ListenerEnvironment {
   readonly protocols: Protocols;
 }
 
-interface Tracked extends Placed {
+interface Tracked extends RosterItem {
   readonly socket: Wire;
   /** Null while waiting for a PROXY header or the TLS handshake. */
   connection: ClientConnection | null;

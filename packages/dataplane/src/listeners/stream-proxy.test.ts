@@ -43,7 +43,7 @@ async function start(
     listeners: [listenerSpec('raw', { port, protocol: 'tcp', routes: [routeTo('app')], ...settings.listener })],
     pools: [poolSpec('app', { backends, ...settings.pool })],
   });
-  await threads.follow(snapshot);
+  await threads.apply(snapshot);
   return { threads, port };
 }
 
@@ -314,7 +314,7 @@ test('routes TLS passthrough connections by server name', async () => {
     poolSpec('two', { backends: [backendSpec('b1', { port: await startTlsBackend('a.two.example.com'), slot: 1 })] }),
   ];
   const routes = [routeTo('one', { sni: 'one.example.com' }), routeTo('two', { sni: '*.two.example.com' })];
-  await threads.follow(routingSnapshot({ listeners: [listenerSpec('sni', { port, protocol: 'tls', routes })], pools }));
+  await threads.apply(routingSnapshot({ listeners: [listenerSpec('sni', { port, protocol: 'tls', routes })], pools }));
   const send = async (servername: string): Promise<string> => {
     const socket = connectTls({ host: '127.0.0.1', port, servername, ca: authority.certPem });
     cleanups.push(() => socket.destroy());

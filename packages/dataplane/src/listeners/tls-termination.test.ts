@@ -64,7 +64,7 @@ async function start(tls: Partial<ListenerTls> = {}, count = 1, listener: Partia
     ],
     pools: [poolSpec('app', { backends: [backendSpec('b1', { port: backend.port })] })],
   });
-  await threads.follow(snapshot);
+  await threads.apply(snapshot);
   return { threads, port, snapshot };
 }
 
@@ -134,7 +134,7 @@ describe('certificates', () => {
     const before = await dial(port);
     const renewed = { name: 'one', ...(await authority.issue('one.example.com')) };
     const next = { ...snapshot, index: 2, certificates: [renewed, ...certificates.slice(1)] };
-    await threads.follow(next);
+    await threads.apply(next);
     const after = await dial(port);
     const fingerprint = new X509Certificate(renewed.certPem).fingerprint256;
     expect(after.getPeerX509Certificate()?.fingerprint256).toBe(fingerprint);
@@ -146,7 +146,7 @@ describe('certificates', () => {
   test('reports an invalid certificate and keeps serving the previous one', async () => {
     const { threads, port, snapshot } = await start();
     const broken = [{ name: 'one', certPem: 'no certificate', keyPem: 'no key' }, ...certificates.slice(1)];
-    await threads.follow({ ...snapshot, index: 2, certificates: broken });
+    await threads.apply({ ...snapshot, index: 2, certificates: broken });
     const state = threads.threads[0]?.of('listener').at(-1);
     expect(state).toMatchObject({ bound: true });
     expect(state?.error).toContain('TLS settings');
@@ -196,7 +196,7 @@ describe('client certificates', () => {
     const withTeam = certificates.map((certificate) =>
       certificate.name === 'corp' ? { ...certificate, certPem: team.certPem } : certificate,
     );
-    await threads.follow({ ...snapshot, index: 2, certificates: withTeam });
+    await threads.apply({ ...snapshot, index: 2, certificates: withTeam });
     const dialAs = async (issuer: TestAuthority): Promise<TLSSocket> => {
       const { certPem, keyPem } = await issuer.issue('client');
       return dial(port, { servername: 'two.example.com', cert: `${certPem}\n${issuer.certPem}`, key: keyPem });
@@ -247,7 +247,7 @@ describe('client certificates', () => {
       const { threads, port, snapshot } = await start();
       const session = await sessionOf(port, {});
       expect(await requestWithSession(port, session)).toContain('200 OK');
-      await threads.follow({ ...snapshot, index: 2, listeners: [withTls(snapshot, { clientCa: 'corp' })] });
+      await threads.apply({ ...snapshot, index: 2, listeners: [withTls(snapshot, { clientCa: 'corp' })] });
       expect(await requestWithSession(port, session)).toBe('');
     });
 
@@ -257,7 +257,7 @@ describe('client certificates', () => {
       const session = await sessionOf(port, { cert: alice.certPem, key: alice.keyPem });
       expect(await requestWithSession(port, session)).toContain('CN=alice');
       const otherCa = { name: 'corp', certPem: (await TestAuthority.create('Another')).certPem, keyPem: '' };
-      await threads.follow({ ...snapshot, index: 2, certificates: [...certificates.slice(0, 2), otherCa] });
+      await threads.apply({ ...snapshot, index: 2, certificates: [...certificates.slice(0, 2), otherCa] });
       expect(await requestWithSession(port, session)).toBe('');
     });
 

@@ -34,7 +34,7 @@ async function start(backends: readonly BackendSpec[], bindAddress: string, list
   const lines = thread.collectAccessLog();
   const [port = 0] = await freePorts(1);
   const timeouts = { headerMs: 100, idleMs: 100, requestMs: 100, tunnelMs: 100, udpIdleMs: 1_000 };
-  await threads.follow(
+  await threads.apply(
     routingSnapshot({
       listeners: [
         listenerSpec('udp', {

@@ -1,5 +1,5 @@
 /** Phase 1, accept: determines the client's address and decides whether the request may be served. */
-import { FAULT } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
 import { trimBlanks } from '../http1/field-lists.ts';
 import type { RequestHead } from '../http1/head.ts';
 import { withoutPort } from '../http1/host.ts';
@@ -22,11 +22,11 @@ export function accept(exchange: Exchange): Reply | null {
   exchange.clientIp = client.remoteAddress;
   if (exchange.trusted) resolveClientIp(exchange);
   const shedRatio = engine.context.shedRatio();
-  if (shedRatio > 0 && engine.context.random() < shedRatio) return errorReply(FAULT.overload);
+  if (shedRatio > 0 && engine.context.random() < shedRatio) return errorReply(ERROR.overload);
   const { maxRequestBodyBytes } = listener.spec;
-  if (maxRequestBodyBytes > 0 && head.contentLength > maxRequestBodyBytes) return errorReply(FAULT.bodyTooLarge);
+  if (maxRequestBodyBytes > 0 && head.contentLength > maxRequestBodyBytes) return errorReply(ERROR.bodyTooLarge);
   if (head.maxForwards === 0) return maxForwardsReply(head);
-  if (isLoop(exchange)) return errorReply(FAULT.loop);
+  if (isLoop(exchange)) return errorReply(ERROR.loop);
   exchange.traceLine = traceLine(exchange);
   // A request with a body is not upgraded, because the tunnel would have to start in the middle of it.
   exchange.upgradeRequested = exchange.requestDone && mayUpgrade(head);

@@ -4,8 +4,8 @@
  * A pipeline reuses one object for all attempts and requests. The pipeline decides when to start and drop an attempt.
  */
 import type { Timer } from '../base/timers.ts';
-import type { Fault } from '../http1/faults.ts';
-import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-of.ts';
+import type { HttpError } from '../http1/errors.ts';
+import { poolQueueOf, upstreamPoolOf } from '../upstream/pool-factory.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
 import type { UpstreamHandle, Upstreams, UpstreamUser } from '../upstream/user.ts';
 import type { Exchange } from './exchange.ts';
@@ -34,7 +34,7 @@ export class Attempt {
    * Sends the request to the chosen backend, or waits for a connection. `fresh` rules out a pooled connection. Returns
    * an error if the backend cannot handle the request.
    */
-  start(fresh: boolean): Fault | null {
+  start(fresh: boolean): HttpError | null {
     const exchange = this.#exchange;
     const { backend, pool, engine } = exchange;
     if (backend === null || pool === null) return null;

@@ -2,7 +2,7 @@
  * Phase 3, choose backend: uses the backend that the session is pinned to. Otherwise the pool's algorithm picks an
  * eligible backend that has not been tried for this request.
  */
-import { FAULT } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
 import type { Exchange } from './exchange.ts';
 import { authenticatedBackend } from './connection-auth.ts';
 import { errorReply } from './reply.ts';
@@ -10,7 +10,7 @@ import type { Reply } from './reply.ts';
 
 export function chooseBackend(exchange: Exchange): Reply | null {
   const { pool } = exchange;
-  if (pool === null) return errorReply(FAULT.noBackend);
+  if (pool === null) return errorReply(ERROR.noBackend);
   const { affinity } = pool.spec;
   // A slot that another thread has freed goes to the requests that are already waiting.
   pool.waiting.queue?.serve();
@@ -27,7 +27,7 @@ export function chooseBackend(exchange: Exchange): Reply | null {
   }
   // If no other backend is left, wait in the queue of the last one tried, which may come back within reconnectMs.
   if (exchange.backend === null && pool.spec.upstream.reconnectMs > 0) exchange.backend = exchange.tried.pop() ?? null;
-  return exchange.backend === null ? errorReply(FAULT.noBackend) : null;
+  return exchange.backend === null ? errorReply(ERROR.noBackend) : null;
 }
 
 /**

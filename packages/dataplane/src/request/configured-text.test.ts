@@ -2,9 +2,9 @@
 import http from 'node:http';
 import { describe, expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
-import { bed, get } from '../testing/http-bed.ts';
+import { startFixture, get } from '../testing/http-fixture.ts';
 import { Http2Backend } from '../testing/http2-peers.ts';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawRequest } from '../testing/raw-tcp.ts';
 import { routeTo } from '../testing/snapshots.ts';
 
@@ -26,7 +26,7 @@ function redirectTo(to: { readonly host?: string; readonly path?: string; readon
 
 describe('line breaks', () => {
   test('escapes line breaks in configured headers, paths and hosts', async () => {
-    const { port, backend } = await bed(() => OK_RESPONSE, { listener: { routes: [everywhere(BREAK)] } });
+    const { port, backend } = await startFixture(() => OK_RESPONSE, { listener: { routes: [everywhere(BREAK)] } });
     const got = await rawRequest(port, get());
     expect(got).toMatch(/^HTTP\/1\.1 200 OK\r\n/);
     expect(got).toContain('X-Text: a  X-Evil: 1     b\r\n');
@@ -50,7 +50,7 @@ describe('line breaks', () => {
   test.each([{ host: `a${BREAK}` }, { path: `/a${BREAK}` }])(
     'escapes line breaks in the Location of the redirect %j',
     async (to) => {
-      const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [redirectTo(to)] } });
+      const { port } = await startFixture(() => OK_RESPONSE, { listener: { routes: [redirectTo(to)] } });
       const got = await rawRequest(port, get());
       expect(got).toMatch(/Location: http:\/\/a\S*%0D%0AX-Evil\S*\r\n/);
       expect(got).not.toMatch(/\0|\nX-Evil/);
@@ -60,7 +60,7 @@ describe('line breaks', () => {
 
 test('encodes configured text outside Latin-1 so that strict clients accept it', async () => {
   const routes = [everywhere(' 100 Kč')];
-  const { port, backend } = await bed(() => OK_RESPONSE, { listener: { routes } });
+  const { port, backend } = await startFixture(() => OK_RESPONSE, { listener: { routes } });
   const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
     http.get({ port, path: '/x' }, resolve).on('error', reject);
   });
@@ -75,14 +75,14 @@ test.each([
   [{ host: 'www.example.com/shop' }, 'http://www.example.com/shop/old'],
   [{ scheme: 'https' as const }, 'https://a/old'],
 ])('the redirect %j leads to %s', async (to, location) => {
-  const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [redirectTo(to)] } });
+  const { port } = await startFixture(() => OK_RESPONSE, { listener: { routes: [redirectTo(to)] } });
   expect(await rawRequest(port, get('', '/old').replace('Host: a', 'Host: a:81'))).toContain(
     `Location: ${location}\r\n`,
   );
 });
 
 test('redirects a request without Host to the listener address, not to a host in its path', async () => {
-  const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [redirectTo({ path: '/new' })] } });
+  const { port } = await startFixture(() => OK_RESPONSE, { listener: { routes: [redirectTo({ path: '/new' })] } });
   expect(await rawRequest(port, 'GET //evil.example/ HTTP/1.0\r\n\r\n')).toContain(
     `Location: http://127.0.0.1:${port}/new\r\n`,
   );
@@ -91,7 +91,7 @@ test('redirects a request without Host to the listener address, not to a host in
 test('matches non-ASCII header values encoded as UTF-8 or Latin-1', async () => {
   const match = { headers: [{ name: 'X-City', value: 'Plzeň' }] };
   const latin = { headers: [{ name: 'X-City', value: 'Köln' }] };
-  const { port } = await bed(() => OK_RESPONSE, {
+  const { port } = await startFixture(() => OK_RESPONSE, {
     listener: { routes: [routeTo('app', match), routeTo('app', latin)] },
   });
   const utf8 = (text: string) => Buffer.from(text).toString('latin1');

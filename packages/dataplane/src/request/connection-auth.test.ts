@@ -3,7 +3,7 @@ import http from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { http2Client, http2Get } from '../testing/http2-peers.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';

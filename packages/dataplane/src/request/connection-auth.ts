@@ -23,7 +23,7 @@ export function releaseConnection(exchange: Exchange, connection: UpstreamHandle
   else {
     if (own !== null && own.connection !== connection) own.connection.destroy();
     exchange.own = { connection, backend };
-    connection.releaseApart();
+    connection.releasePrivate();
   }
 }
 

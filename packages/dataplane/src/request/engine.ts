@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { Affinity } from '../affinity/affinity.ts';
 import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
-import { FAILURES_REPORTED_PER_SECOND_COUNT, FAULTS_LOGGED_PER_SECOND_COUNT } from '../limits.ts';
+import { FAILURES_REPORTED_PER_SECOND_COUNT, ERRORS_LOGGED_PER_SECOND_COUNT } from '../limits.ts';
 import type { Pool } from '../routing/table.ts';
 import { RetryBudget } from '../upstream/retry-budget.ts';
 
@@ -39,7 +39,7 @@ export class HttpEngine {
     this.context = context;
     const clock = { nowMs: () => context.timers.nowMs, logNowMs: () => context.table().logNowMs() };
     this.affinity = new Affinity(clock, context.pins);
-    this.errorLines = new PerSecond(FAULTS_LOGGED_PER_SECOND_COUNT, clock.nowMs);
+    this.errorLines = new PerSecond(ERRORS_LOGGED_PER_SECOND_COUNT, clock.nowMs);
     this.failureReports = new PerSecond(FAILURES_REPORTED_PER_SECOND_COUNT, clock.nowMs);
   }
 

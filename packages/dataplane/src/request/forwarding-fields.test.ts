@@ -1,6 +1,6 @@
 /** Tests the forwarding headers sent to a backend for trusted and untrusted clients. */
 import { describe, expect, test } from 'vitest';
-import { bed, get, through } from '../testing/http-bed.ts';
+import { startFixture, get, proxyRequest } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawRequest } from '../testing/raw-tcp.ts';
 import { affinitySpec } from '../testing/snapshots.ts';
 
@@ -9,14 +9,14 @@ describe('forwarding fields', () => {
     'X-Forwarded-For: 6.6.6.6\r\nX-Forwarded-Proto: https\r\nX-Forwarded-Host: evil\r\nForwarded: for=6.6.6.6\r\nX-Real-IP: 6.6.6.6\r\nX_Forwarded_For: 6.6.6.6\r\nX-Forwarded-Port: 1\r\nX-Request-Id: mine\r\n';
 
   test('replaces the forwarding headers of an untrusted client', async () => {
-    const { sent } = await through(get(claims));
+    const { sent } = await proxyRequest(get(claims));
     expect(sent).not.toMatch(/6\.6\.6\.6|evil|mine|https/);
     expect(sent).toContain('X-Forwarded-For: 127.0.0.1\r\nX-Forwarded-Proto: http\r\nX-Forwarded-Host: a\r\n');
     expect(sent).toMatch(/X-Request-Id: [0-9a-f]{24}\r\n/);
   });
 
   test('drops forwarding headers that are spelled with underscores', async () => {
-    const { sent } = await through(
+    const { sent } = await proxyRequest(
       get('X_Real_IP: 6.6.6.6\r\nx-real_ip: 6.6.6.6\r\nX_Request_Id: mine\r\nX_Other: 1\r\n'),
     );
     expect(sent).not.toMatch(/6\.6\.6\.6|mine/);
@@ -26,7 +26,7 @@ describe('forwarding fields', () => {
   test('keeps X-Forwarded-User but drops its lookalikes and the Proxy header', async () => {
     const names = ['X_Forwarded_User', 'X.Forwarded.User', 'Proxy'];
     const fields = names.map((name) => `${name}: forged\r\n`).join('');
-    const { sent } = await through(get(`${fields}X-Forwarded-User: alice\r\n`));
+    const { sent } = await proxyRequest(get(`${fields}X-Forwarded-User: alice\r\n`));
     expect(sent).not.toContain('forged');
     expect(sent).toContain('X-Forwarded-User: alice\r\n');
   });
@@ -40,15 +40,17 @@ describe('forwarding fields', () => {
     ['198.51.100.1, [192.0.2.1', '[192.0.2.1'],
   ])('resolves X-Forwarded-For %j from a trusted proxy to the client %s', async (forwardedFor, client) => {
     const listener = { trustedProxies: ['127.0.0.0/8', '10.0.0.0/8'], accessLog: { sampleRatio: 1 } };
-    const { proxy, port, backend } = await bed(() => OK_RESPONSE, { listener });
+    const { proxy, port, backend } = await startFixture(() => OK_RESPONSE, { listener });
     await rawRequest(port, get(`X-Forwarded-For: ${forwardedFor}\r\n`));
     expect(proxy.accessLines[0]?.['client']).toBe(client);
     expect(backend.received).toContain(`X-Forwarded-For: ${forwardedFor}, 127.0.0.1\r\n`);
   });
 
   test('overwrites a forged X-Real-IP with the client address', async () => {
-    expect((await through(get('X-Real-IP: 6.6.6.6\r\n'))).sent.match(/X-Real-IP.*/g)).toEqual(['X-Real-IP: 127.0.0.1']);
-    const { backend, port } = await bed(() => OK_RESPONSE, { listener: { trustedProxies: ['127.0.0.0/8'] } });
+    expect((await proxyRequest(get('X-Real-IP: 6.6.6.6\r\n'))).sent.match(/X-Real-IP.*/g)).toEqual([
+      'X-Real-IP: 127.0.0.1',
+    ]);
+    const { backend, port } = await startFixture(() => OK_RESPONSE, { listener: { trustedProxies: ['127.0.0.0/8'] } });
     // A proxy that writes only X-Forwarded-For passes on its client's forged X-Real-IP.
     await rawRequest(port, get('X-Real-IP: 6.6.6.6\r\nX-Forwarded-For: 6.6.6.6, 192.0.2.1\r\n'));
     await rawRequest(port, get());
@@ -59,7 +61,11 @@ describe('forwarding fields', () => {
     const affinity = affinitySpec();
     const snapshot = { settings: { viaName: 'flotilla', affinityKey: 'k'.repeat(32) } };
     const cookie = async (trustedProxies: string[]) => {
-      const { port } = await bed(() => OK_RESPONSE, { listener: { trustedProxies }, pool: { affinity }, snapshot });
+      const { port } = await startFixture(() => OK_RESPONSE, {
+        listener: { trustedProxies },
+        pool: { affinity },
+        snapshot,
+      });
       return /Set-Cookie: .*/.exec(await rawRequest(port, get('X-Forwarded-Proto: https\r\n')))?.[0];
     };
     expect(await cookie(['127.0.0.0/8'])).toMatch(/; SameSite=Lax; Secure$/);
@@ -67,7 +73,7 @@ describe('forwarding fields', () => {
   });
 
   test('prevents clients from removing or spoofing the headers of a trusted proxy', async () => {
-    const { backend, port } = await bed(() => OK_RESPONSE, { listener: { trustedProxies: ['127.0.0.0/8'] } });
+    const { backend, port } = await startFixture(() => OK_RESPONSE, { listener: { trustedProxies: ['127.0.0.0/8'] } });
     const imitated = 'X_Real_IP: 6.6.6.6\r\nX_Forwarded_Proto: 6.6.6.6\r\n';
     await rawRequest(port, get(`X-Real-IP: 192.0.2.1\r\n${imitated}Connection: x-real-ip, x_forwarded_proto\r\n`));
     expect(backend.received).toContain('X-Real-IP: 192.0.2.1\r\n');
@@ -75,7 +81,7 @@ describe('forwarding fields', () => {
   });
 
   test('keeps the forwarding headers of a trusted proxy and appends to X-Forwarded-For', async () => {
-    const { backend, port } = await bed(() => OK_RESPONSE, { listener: { trustedProxies: ['127.0.0.0/8'] } });
+    const { backend, port } = await startFixture(() => OK_RESPONSE, { listener: { trustedProxies: ['127.0.0.0/8'] } });
     await rawRequest(port, get(claims));
     expect(backend.received).toContain('X-Forwarded-For: 6.6.6.6, 127.0.0.1\r\n');
     expect(backend.received).toContain(

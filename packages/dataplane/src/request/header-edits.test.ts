@@ -1,13 +1,13 @@
 /** Tests that a client cannot bypass a route's header edits with other spellings or with trailers. */
 import { describe, expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
-import { bed, CLOSE, get } from '../testing/http-bed.ts';
-import type { HttpBedOptions } from '../testing/http-bed.ts';
-import { answerOf, http2Client, http2Get } from '../testing/http2-peers.ts';
+import { startFixture, CLOSE, get } from '../testing/http-fixture.ts';
+import type { HttpFixtureOptions } from '../testing/http-fixture.ts';
+import { readHttp2Response, http2Client, http2Get } from '../testing/http2-peers.ts';
 import { OK_RESPONSE, rawRequest } from '../testing/raw-tcp.ts';
 import { routeTo } from '../testing/snapshots.ts';
 
-function options(edits: Partial<RouteSpec['headers']>, route: Partial<RouteSpec> = {}): HttpBedOptions {
+function options(edits: Partial<RouteSpec['headers']>, route: Partial<RouteSpec> = {}): HttpFixtureOptions {
   const none = { set: [], remove: [] };
   const headers = { request: none, response: none, ...edits };
   return { listener: { routes: [{ ...routeTo('app'), headers, ...route }] } };
@@ -27,7 +27,7 @@ const CLAIMS = [
 ];
 
 test('removes every spelling of an edited header', async () => {
-  const { port, backend } = await bed(() => OK_RESPONSE, TENANT);
+  const { port, backend } = await startFixture(() => OK_RESPONSE, TENANT);
   await rawRequest(port, get(CLAIMS.map((name) => `${name}: theirs\r\n`).join('') + 'X_Other: kept\r\n'));
   expect(backend.received).not.toContain('theirs');
   expect(backend.received).toContain('X_Other: kept\r\n');
@@ -35,14 +35,14 @@ test('removes every spelling of an edited header', async () => {
 });
 
 test('removes edited headers from HTTP/2 requests and from trailers', async () => {
-  const { port, backend } = await bed(() => OK_RESPONSE, TENANT);
+  const { port, backend } = await startFixture(() => OK_RESPONSE, TENANT);
   const session = await http2Client(port);
   const claims = Object.fromEntries(CLAIMS.map((name) => [name.toLowerCase(), 'theirs']));
   await http2Get(session, { ':path': '/', ...claims });
   const stream = session.request({ ':path': '/', ':method': 'POST' }, { waitForTrailers: true });
   stream.on('wantTrailers', () => stream.sendTrailers({ ...claims, 'x-sum': '1' }));
   stream.end('hello');
-  await answerOf(stream);
+  await readHttp2Response(stream);
   session.destroy();
   const trailers = CLAIMS.map((name) => `${name}: theirs\r\n`).join('');
   const head = `POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n${CLOSE}\r\n`;
@@ -53,7 +53,7 @@ test('removes edited headers from HTTP/2 requests and from trailers', async () =
 
 test('removes an edited response header from the trailers too', async () => {
   const response = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX-Secret: 1\r\nX-Sum: 2\r\n\r\n';
-  const { port } = await bed(() => response, options({ response: { set: [], remove: ['x-secret'] } }));
+  const { port } = await startFixture(() => response, options({ response: { set: [], remove: ['x-secret'] } }));
   const got = await rawRequest(port, get());
   expect(got).toContain('X-Sum: 2\r\n');
   expect(got).not.toContain('X-Secret');
@@ -69,7 +69,7 @@ describe('headers that the proxy also generates', () => {
     'replaces generated forwarding headers instead of duplicating them (trusted proxies: %j)',
     async (trustedProxies) => {
       const { listener } = options({ request: { set, remove: [] } });
-      const { port, backend } = await bed(() => OK_RESPONSE, { listener: { ...listener, trustedProxies } });
+      const { port, backend } = await startFixture(() => OK_RESPONSE, { listener: { ...listener, trustedProxies } });
       await rawRequest(port, get('X-Forwarded-Proto: http\r\n'));
       expect(backend.received.match(/x-forwarded-(proto|host): .*/gi)).toEqual([
         'X-Forwarded-Proto: https',
@@ -83,7 +83,7 @@ describe('headers that the proxy also generates', () => {
     [{ set: [{ name: 'X-Real-IP', value: 'hidden' }], remove: ['Via'] }, ['X-Real-IP: hidden']],
     [{ set: [{ name: 'Via', value: '1.1 edge' }], remove: ['X-Real-IP'] }, ['Via: 1.1 edge']],
   ])('lets a route remove or override X-Real-IP and Via: %j', async (request, expected) => {
-    const { port, backend } = await bed(() => OK_RESPONSE, options({ request }));
+    const { port, backend } = await startFixture(() => OK_RESPONSE, options({ request }));
     await rawRequest(port, get('Via: 1.1 other\r\nX-Real-IP: 6.6.6.6\r\n'));
     expect(backend.received.match(/^(via|x-real-ip): .*/gim)).toEqual(expected);
   });
@@ -91,7 +91,7 @@ describe('headers that the proxy also generates', () => {
   test('sends a single Host header if both the host and the path are rewritten', async () => {
     const rewrite = { pathPrefix: '/v1', host: null };
     const host = { set: [{ name: 'Host', value: 'inside' }], remove: ['host'] };
-    const { port, backend } = await bed(() => OK_RESPONSE, options({ request: host }, { rewrite }));
+    const { port, backend } = await startFixture(() => OK_RESPONSE, options({ request: host }, { rewrite }));
     await rawRequest(port, get());
     expect(backend.received.match(/host: .*/gi)).toEqual(['Host: inside', 'Host: a']);
     expect(backend.received).toMatch(/^GET \/v1\/ HTTP\/1\.1\r\nHost: inside\r\n/);
@@ -100,7 +100,7 @@ describe('headers that the proxy also generates', () => {
 
 test('ignores edits to Content-Length and Transfer-Encoding', async () => {
   const framing = { set: [{ name: 'Transfer-Encoding', value: 'chunked' }], remove: ['content-length'] };
-  const { port, backend } = await bed(() => OK_RESPONSE, options({ request: framing, response: framing }));
+  const { port, backend } = await startFixture(() => OK_RESPONSE, options({ request: framing, response: framing }));
   const body = 'GET /smuggled HTTP/1.1\r\nHost: a\r\n\r\n';
   const head = `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${body.length}\r\n${CLOSE}\r\n`;
   const got = await rawRequest(port, head + body);

@@ -2,15 +2,15 @@
  * Adapts requests for HTTP/1.0 backends. They treat a chunked body as empty (RFC 9112 §6.1), and never send 100
  * (Continue), so the proxy sends it for them (RFC 9110 §10.1.1).
  */
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import type { RequestHead, ResponseHead } from '../http1/head.ts';
 import type { Exchange } from './exchange.ts';
 
 /** Adapts the request for an HTTP/1.0 backend. Returns an error if that is not possible. */
-export function adaptToHttp10(exchange: Exchange): Fault | null {
+export function adaptToHttp10(exchange: Exchange): HttpError | null {
   const { head, client } = exchange;
-  if (head.chunked) return FAULT.lengthRequired;
+  if (head.chunked) return ERROR.lengthRequired;
   if (head.expectContinue) {
     head.expectContinue = false;
     exchange.dropsExpect = true;

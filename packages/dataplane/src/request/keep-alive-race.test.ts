@@ -8,7 +8,7 @@ import type { AddressInfo, Server, Socket } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { afterEach, describe, expect, test } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient } from '../testing/raw-tcp.ts';
 
 const tls = { verify: false, ca: null, serverName: null, clientCertificate: null };

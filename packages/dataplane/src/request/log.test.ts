@@ -1,7 +1,7 @@
 /** Tests the fields, phase timings and sampling of the access log. */
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
-import { bed, get, startBackend, startProxy } from '../testing/http-bed.ts';
+import { startFixture, get, startBackend, startProxy } from '../testing/http-fixture.ts';
 import { http2Client, http2Get } from '../testing/http2-peers.ts';
 import { OK_RESPONSE, rawRequest } from '../testing/raw-tcp.ts';
 
@@ -9,7 +9,7 @@ const accessLog = { sampleRatio: 1 };
 const WAIT_MS = 60;
 
 test('logs a successful request with the duration of each phase', async () => {
-  const { proxy, port } = await bed(
+  const { proxy, port } = await startFixture(
     (_, peer) => {
       setTimeout(() => peer.send(OK_RESPONSE), WAIT_MS);
       return null;
@@ -73,10 +73,10 @@ test('logs each HTTP/2 stream with its number of retries', async () => {
 });
 
 test('samples requests at the configured ratio', async () => {
-  const none = await bed(undefined, { listener: { accessLog: { sampleRatio: 0 } } });
+  const none = await startFixture(undefined, { listener: { accessLog: { sampleRatio: 0 } } });
   await rawRequest(none.port, get());
   expect(none.proxy.accessLines).toEqual([]);
-  const sampled = await bed(undefined, { listener: { accessLog: { sampleRatio: 0.5 } } });
+  const sampled = await startFixture(undefined, { listener: { accessLog: { sampleRatio: 0.5 } } });
   for (let count = 0; count < 200; count++) await rawRequest(sampled.port, get());
   // Allow six standard deviations in either direction.
   expect(Math.abs(sampled.proxy.accessLines.length - 100)).toBeLessThan(43);

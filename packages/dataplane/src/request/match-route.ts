@@ -1,6 +1,6 @@
 /** Phase 2, match route: selects a route by host, path, method and headers, and resolves it to a pool or a redirect. */
-import { FAULT } from '../http1/faults.ts';
-import { isOddPath } from '../routing/path-reading.ts';
+import { ERROR } from '../http1/errors.ts';
+import { isAmbiguousPath } from '../routing/path-normalization.ts';
 import type { RouteTable } from '../routing/table.ts';
 import type { Exchange } from './exchange.ts';
 import { redirectReply } from './redirect.ts';
@@ -10,11 +10,11 @@ import type { Reply } from './reply.ts';
 export function matchRoute(exchange: Exchange): Reply | null {
   const { head, listener, engine } = exchange;
   const route =
-    listener.readsPaths && isOddPath(head.path)
+    listener.readsPaths && isAmbiguousPath(head.path)
       ? locate(exchange)
       : listener.matchHttp(exchange.hostName(), head.path, head.method, exchange.header);
-  if (route === undefined) return errorReply(FAULT.ambiguousPath);
-  if (route === null) return errorReply(FAULT.noRoute);
+  if (route === undefined) return errorReply(ERROR.ambiguousPath);
+  if (route === null) return errorReply(ERROR.noRoute);
   exchange.route = route;
   const { action } = route.spec;
   switch (action.type) {
@@ -22,7 +22,7 @@ export function matchRoute(exchange: Exchange): Reply | null {
       return redirectReply(exchange, action);
     case 'pool':
       exchange.pool = route.pool(engine.context.random);
-      return exchange.pool === null ? errorReply(FAULT.noRoute) : null;
+      return exchange.pool === null ? errorReply(ERROR.noRoute) : null;
   }
 }
 

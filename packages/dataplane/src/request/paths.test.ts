@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
 import { explain } from '../explain/explain.ts';
-import { bed, bedSnapshot, get, startProxy } from '../testing/http-bed.ts';
+import { startFixture, fixtureSnapshot, get, startProxy } from '../testing/http-fixture.ts';
 import { http2Client, http2Get } from '../testing/http2-peers.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
@@ -71,9 +71,9 @@ const REFUSED = [
 
 /** Requests each target in origin-form, in absolute-form and over HTTP/2, and also runs explain on it. */
 async function requestAllForms(targets: readonly string[]) {
-  const { port, backend } = await bed(echo, { listener: { routes: ROUTES } });
+  const { port, backend } = await startFixture(echo, { listener: { routes: ROUTES } });
   const session = await http2Client(port);
-  const snapshot = bedSnapshot([backend.port], { listener: { routes: ROUTES } });
+  const snapshot = fixtureSnapshot([backend.port], { listener: { routes: ROUTES } });
   const results = [];
   for (const target of targets) {
     const query = { listener: 'web', method: 'GET', host: 'a', path: target, clientIp: '192.0.2.1', headers: [] };
@@ -114,7 +114,7 @@ test('rejects a path that servers interpret differently', async () => {
 });
 
 test('normalizes and rewrites the path of an upgrade request', async () => {
-  const { port, backend } = await bed(() => null, { listener: { routes: ROUTES } });
+  const { port, backend } = await startFixture(() => null, { listener: { routes: ROUTES } });
   const client = await rawClient(port);
   client.send(
     'GET /app1/../app1/socket HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Key: x\r\n\r\n',
@@ -128,26 +128,26 @@ describe('routes that do not depend on the path', () => {
   const odd = '/a/../b/%2e%2e;/c%2f..\\d//';
 
   test('forwards the target unchanged if no route depends on the path', async () => {
-    const { port } = await bed(echo, { listener: { routes: [marked('/', 'all')] } });
+    const { port } = await startFixture(echo, { listener: { routes: [marked('/', 'all')] } });
     expect(await rawRequest(port, get('', odd))).toContain(`GET ${odd} HTTP/1.1`);
   });
 
   test('normalizes paths only for hosts that have path routes', async () => {
     const own = { ...marked(null, 'own'), match: { ...marked(null, 'own').match, host: 'a' } };
-    const { port } = await bed(echo, { listener: { routes: [own, ...ROUTES] } });
+    const { port } = await startFixture(echo, { listener: { routes: [own, ...ROUTES] } });
     expect(await rawRequest(port, get('', odd))).toContain(`GET ${odd} HTTP/1.1`);
     expect(await rawRequest(port, get('', odd).replace('Host: a', 'Host: b'))).toContain('ambiguous-path');
   });
 
   test('forwards OPTIONS * unchanged', async () => {
-    const { port } = await bed(echo, { listener: { routes: ROUTES } });
+    const { port } = await startFixture(echo, { listener: { routes: ROUTES } });
     expect(await rawRequest(port, get('', '*').replace('GET', 'OPTIONS'))).toContain('OPTIONS * HTTP/1.1');
   });
 });
 
 test('matches prefixes configured with Unicode, escapes or double slashes', async () => {
   const routes = [marked('/café', 'cafe', '/ein Café'), marked('/a%20b;c', 'blank'), marked('/x//y', 'slashes')];
-  const { port } = await bed(echo, { listener: { routes } });
+  const { port } = await startFixture(echo, { listener: { routes } });
   const cafe = await rawRequest(port, get('', '/caf%c3%a9/x'));
   expect(cafe).toContain('X-Route: cafe\r\n');
   expect(cafe).toContain('GET /ein%20Caf%C3%A9/x HTTP/1.1');
@@ -156,7 +156,7 @@ test('matches prefixes configured with Unicode, escapes or double slashes', asyn
 });
 
 test('collapses leading slashes after removing a prefix, so that the path cannot look like a host', async () => {
-  const { port } = await bed(echo, { listener: { routes: [marked('/app', 'app', '/')] } });
+  const { port } = await startFixture(echo, { listener: { routes: [marked('/app', 'app', '/')] } });
   expect(await rawRequest(port, get('', '/app//evil.example/..'))).toContain('GET / HTTP/1.1');
   expect(await rawRequest(port, get('', '/app//evil.example/x'))).toContain('GET /evil.example/x HTTP/1.1');
 });

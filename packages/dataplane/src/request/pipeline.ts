@@ -5,11 +5,11 @@
  * side.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import type { RequestHead, ResponseHead } from '../http1/head.ts';
 import type { QueuedRequest } from '../upstream/pool-queue.ts';
-import type { BodyFraming, Proof, UpstreamHandle, UpstreamUser } from '../upstream/user.ts';
+import type { BodyFraming, ReuseCheck, UpstreamHandle, UpstreamUser } from '../upstream/user.ts';
 import { Attempt } from './attempt.ts';
 import { chooseAgain, chooseBackend } from './choose-backend.ts';
 import type { ClientSide } from './client.ts';
@@ -61,7 +61,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     return this.#attempt.connection?.isInsideChunk === true;
   }
 
-  get proof(): Proof {
+  get reuseCheck(): ReuseCheck {
     return proofFor(this.exchange);
   }
 
@@ -119,7 +119,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   }
 
   /** Fails the request because its body is malformed or too large, or a timeout has expired. */
-  fail(error: Fault): void {
+  fail(error: HttpError): void {
     if (!this.#active) return;
     this.#attempt.drop();
     if (this.exchange.responseSent) this.#abort(error.reason);
@@ -160,7 +160,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
 
   leaveQueue(): void {
     this.#attempt.queue = null;
-    if (this.exchange.backend === null) this.#reply(errorReply(FAULT.noBackend));
+    if (this.exchange.backend === null) this.#reply(errorReply(ERROR.noBackend));
     else this.#retry(false);
   }
 
@@ -174,16 +174,16 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     connection.out.flush();
   }
 
-  connectFailed(error: Fault): void {
+  connectFailed(error: HttpError): void {
     this.#attempt.connection = null;
     this.#attempt.queue = null;
     const { exchange } = this;
-    if (error !== FAULT.queueFull && error !== FAULT.queueTimeout) recordOutcome(exchange, true);
+    if (error !== ERROR.queueFull && error !== ERROR.queueTimeout) recordOutcome(exchange, true);
     if (afterConnectFailure(exchange, error)) this.#retry(false);
     else this.#reply(errorReply(error));
   }
 
-  requestRefused(error: Fault, goingAway: boolean): void {
+  requestRefused(error: HttpError, goingAway: boolean): void {
     this.#attempt.connection = null;
     this.#attempt.cancelTimer();
     const { exchange } = this;
@@ -192,7 +192,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     else this.#reply(errorReply(error));
   }
 
-  responseFailed(error: Fault, headSeen: boolean): void {
+  responseFailed(error: HttpError, headSeen: boolean): void {
     const connection = this.#attempt.connection;
     this.#attempt.connection = null;
     const { exchange } = this;
@@ -225,7 +225,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   responseHead(head: ResponseHead, framing: BodyFraming): boolean {
     const { exchange } = this;
     this.#attempt.cancelTimer();
-    if (missedBody(exchange.head, head)) return this.#refuseResponse(FAULT.lengthRequired);
+    if (missedBody(exchange.head, head)) return this.#refuseResponse(ERROR.lengthRequired);
     const failed = head.status >= 500;
     recordOutcome(exchange, failed);
     if (failed && afterStatus(exchange, head.status, this.#replay)) {
@@ -234,7 +234,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
       return true;
     }
     if (framing === 'length' && exchange.isTooLong(head.contentLength))
-      return this.#refuseResponse(FAULT.responseTooLarge);
+      return this.#refuseResponse(ERROR.responseTooLarge);
     observeLatency(exchange);
     exchange.responded = true;
     this.#client.out.text(responseHeadText(exchange, head, framing));
@@ -265,7 +265,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
     const { out } = this.#client;
     if (out.isEmpty) return;
     if (this.exchange.isTooLong(this.exchange.responseBytes)) {
-      this.#refuseResponse(FAULT.responseTooLarge);
+      this.#refuseResponse(ERROR.responseTooLarge);
       return;
     }
     this.lastByteMs = this.#engine.context.timers.nowMs;
@@ -304,7 +304,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   /**
    * Rejects a response that must not be forwarded. Always returns true, so that `responseHead` can return the result.
    */
-  #refuseResponse(error: Fault): boolean {
+  #refuseResponse(error: HttpError): boolean {
     this.#attempt.drop();
     this.responseFailed(error, true);
     return true;
@@ -325,10 +325,10 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest {
   responseTimedOut(): void {
     if (!this.#active || this.exchange.responded) return;
     this.#attempt.drop();
-    this.#tryAnother('timeout', FAULT.upstreamTimeout);
+    this.#tryAnother('timeout', ERROR.upstreamTimeout);
   }
 
-  #tryAnother(on: 'reset' | 'timeout', error: Fault): void {
+  #tryAnother(on: 'reset' | 'timeout', error: HttpError): void {
     const { exchange } = this;
     recordOutcome(exchange, true);
     if (afterFailure(exchange, on, this.#replay) && chooseBackend(exchange) === null) this.#retry(false);

@@ -4,7 +4,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { startBackend, startProxy } from '../testing/http-bed.ts';
+import { startBackend, startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const CHUNKED = 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n0\r\n\r\n';

@@ -31,7 +31,7 @@ export class ReplayBuffer {
     connection.out.copy(buffer, start, end);
     if (this.#overflowed) return true;
     const fits = this.#bytes + end - start <= REPLAY_MAX_BYTES;
-    if (fits || connection.awaitsArrival()) this.#hold(Buffer.from(buffer.subarray(start, end)));
+    if (fits || connection.awaitsDelivery()) this.#hold(Buffer.from(buffer.subarray(start, end)));
     else this.#overflow();
     return fits || this.#overflowed;
   }

@@ -1,5 +1,5 @@
 /** Responses that the proxy generates itself: errors, redirects, and replies to TRACE and OPTIONS. */
-import type { Fault } from '../http1/faults.ts';
+import type { HttpError } from '../http1/errors.ts';
 import type { ClientSide } from './client.ts';
 import type { HttpEngine } from './engine.ts';
 import type { Exchange } from './exchange.ts';
@@ -38,7 +38,7 @@ const PHRASES: Readonly<Record<number, string>> = {
 
 const RETRY_AFTER = 'Retry-After: 1\r\n';
 
-export function errorReply(error: Fault): Reply {
+export function errorReply(error: HttpError): Reply {
   const body = `{"error":{"code":"${error.reason}","status":${error.status}}}\n`;
   const retryAfter = error.status === 503 ? RETRY_AFTER : '';
   const fields = `Content-Type: application/json\r\nX-Flotilla-Error: ${error.reason}\r\n${retryAfter}`;
@@ -60,7 +60,7 @@ function replyText(reply: Reply, lines: string, keepAlive: boolean, withBody: bo
 }
 
 /** Responds to a malformed request, then counts and logs it. The caller must close the connection or stream. */
-export function refuse(client: ClientSide, error: Fault, engine: HttpEngine): void {
+export function refuse(client: ClientSide, error: HttpError, engine: HttpEngine): void {
   const { out, stats } = client;
   const requestId = engine.nextRequestId();
   stats.request('', '', error.status, 0);

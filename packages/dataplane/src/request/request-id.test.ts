@@ -1,7 +1,7 @@
 /** Tests how X-Request-Id is generated, forwarded, returned and logged. */
 import { expect, test } from 'vitest';
 import type { HeaderEdits } from '@flotilla/shared';
-import { bed, get, response, startProxy } from '../testing/http-bed.ts';
+import { startFixture, get, response, startProxy } from '../testing/http-fixture.ts';
 import { http2Client, http2Get } from '../testing/http2-peers.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { routeTo } from '../testing/snapshots.ts';
@@ -11,7 +11,7 @@ const idIn = (text: string): string => /X-Request-Id: (.*)\r\n/i.exec(text)?.[1]
 const logged = { accessLog: { sampleRatio: 1 } };
 
 test('uses the same request ID for the client, the backend and the log', async () => {
-  const { backend, proxy, port } = await bed(undefined, { listener: logged });
+  const { backend, proxy, port } = await startFixture(undefined, { listener: logged });
   const id = idIn(await rawRequest(port, get()));
   expect(id).toMatch(OURS);
   expect(idIn(backend.received)).toBe(id);
@@ -19,7 +19,7 @@ test('uses the same request ID for the client, the backend and the log', async (
 });
 
 test('echoes and logs an untrusted request ID but sends a generated one to the backend', async () => {
-  const { backend, proxy, port } = await bed(undefined, { listener: logged });
+  const { backend, proxy, port } = await startFixture(undefined, { listener: logged });
   expect(idIn(await rawRequest(port, get('X-Request-Id: my-42\r\n')))).toBe('my-42');
   const sent = idIn(backend.received);
   expect(sent).toMatch(OURS);
@@ -30,14 +30,14 @@ test('echoes and logs an untrusted request ID but sends a generated one to the b
 
 test('uses the request ID of a trusted proxy everywhere', async () => {
   const listener = { ...logged, trustedProxies: ['127.0.0.0/8'] };
-  const { backend, proxy, port } = await bed(undefined, { listener });
+  const { backend, proxy, port } = await startFixture(undefined, { listener });
   expect(idIn(await rawRequest(port, get('X-Request-Id: edge-7\r\n')))).toBe('edge-7');
   expect(idIn(backend.received)).toBe('edge-7');
   expect(proxy.accessLines[0]).toMatchObject({ requestId: 'edge-7' });
 });
 
 test('keeps a request ID that the backend sets in its response', async () => {
-  const { port } = await bed(() => response('x-request-id: of-the-app\r\n'));
+  const { port } = await startFixture(() => response('x-request-id: of-the-app\r\n'));
   const got = await rawRequest(port, get());
   expect(got.match(/x-request-id/gi)).toHaveLength(1);
   expect(idIn(got)).toBe('of-the-app');
@@ -46,7 +46,7 @@ test('keeps a request ID that the backend sets in its response', async () => {
 test('lets a route remove or replace X-Request-Id in the response', async () => {
   const edited = async (response: HeaderEdits): Promise<string> => {
     const route = { ...routeTo('app'), headers: { request: { set: [], remove: [] }, response } };
-    const { port } = await bed(undefined, { listener: { routes: [route] } });
+    const { port } = await startFixture(undefined, { listener: { routes: [route] } });
     return rawRequest(port, get());
   };
   expect(await edited({ set: [], remove: ['X-Request-Id'] })).not.toMatch(/x-request-id/i);
@@ -80,7 +80,7 @@ test('rate-limits the logging of proxy errors', async () => {
 });
 
 test('returns the request ID over HTTP/2', async () => {
-  const { backend, port } = await bed();
+  const { backend, port } = await startFixture();
   const session = await http2Client(port);
   const { headers } = await http2Get(session, { ':path': '/' });
   session.destroy();

@@ -1,7 +1,7 @@
 /** Phase 5, respond: builds the response for the client and chooses its body framing. */
 import { copyFields, droppedNames, fieldMask, HOP_BY_HOP } from '../http1/copy-fields.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import { forwardableTrailers } from '../http1/trailers.ts';
 import { FIELD } from '../http1/known-fields.ts';
@@ -94,14 +94,14 @@ export function writeContent(exchange: Exchange, buffer: Buffer, start: number, 
 }
 
 /** Writes the end of a body of unknown length, with its trailers. On an error, writes nothing and returns the error. */
-export function writeEnd(exchange: Exchange, trailers: string): Fault | null {
+export function writeEnd(exchange: Exchange, trailers: string): HttpError | null {
   const { client, route, responseFraming, upstreamFraming, responseBytes } = exchange;
   const { out } = client;
-  if (exchange.isTooLong(responseBytes)) return FAULT.responseTooLarge;
+  if (exchange.isTooLong(responseBytes)) return ERROR.responseTooLarge;
   if (responseFraming !== 'chunked' && !out.framesBodies) return null;
   const dropped = trailers === '' || route === null ? NO_EDITS : routeEdits(route.spec).response.drop;
   const lines = forwardableTrailers(trailers, dropped, true);
-  if (lines === null) return FAULT.upstreamInvalid;
+  if (lines === null) return ERROR.upstreamInvalid;
   if (responseFraming === 'chunked' && upstreamFraming === 'close') out.text(LAST_CHUNK);
   out.trailers(lines);
   return null;

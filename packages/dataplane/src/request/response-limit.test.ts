@@ -1,8 +1,8 @@
 /** Tests the response size limit. An oversized response becomes a 502, or is truncated if it has already started. */
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed, get } from '../testing/http-bed.ts';
-import { answerOf, http2Client } from '../testing/http2-peers.ts';
+import { startFixture, get } from '../testing/http-fixture.ts';
+import { readHttp2Response, http2Client } from '../testing/http2-peers.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const listener = { maxResponseBodyBytes: 1_000 };
@@ -16,7 +16,7 @@ describe('oversized responses', () => {
     ['in one chunk', inChunks(1_100)],
     ['delimited by connection close', () => `HTTP/1.1 200 OK\r\n\r\n${'x'.repeat(2_000)}`],
   ])('replaces an oversized response %s with a 502', async (_, response) => {
-    const { proxy, port } = await bed(response, { listener });
+    const { proxy, port } = await startFixture(response, { listener });
     const got = await rawRequest(port, get());
     expect(got).toMatch(/^HTTP\/1\.1 502 [^]*X-Flotilla-Error: response-too-large\r\n/);
     expect(got).not.toContain('xxx');
@@ -24,7 +24,7 @@ describe('oversized responses', () => {
   });
 
   test('closes both connections if a response exceeds the limit after it has started', async () => {
-    const { proxy, backend, port } = await bed(
+    const { proxy, backend, port } = await startFixture(
       (_, peer) => {
         peer.send('HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nhello\r\n');
         return null;
@@ -44,9 +44,9 @@ describe('oversized responses', () => {
   });
 
   test('sends an HTTP/2 client a 502 for an oversized response', async () => {
-    const { port } = await bed(withLength(1_001), { listener });
+    const { port } = await startFixture(withLength(1_001), { listener });
     const session = await http2Client(port);
-    const response = await answerOf(session.request({ ':path': '/' }));
+    const response = await readHttp2Response(session.request({ ':path': '/' }));
     expect(response.headers[':status']).toBe(502);
     expect(response.headers['x-flotilla-error']).toBe('response-too-large');
     session.destroy();
@@ -54,6 +54,6 @@ describe('oversized responses', () => {
 });
 
 test('forwards consecutive responses of exactly the maximum size', async () => {
-  const { port } = await bed(withLength(1_000), { listener });
+  const { port } = await startFixture(withLength(1_000), { listener });
   for (let count = 0; count < 2; count++) expect(await rawRequest(port, get())).toMatch(/x{1000}$/);
 });

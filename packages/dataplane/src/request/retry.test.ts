@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import type { RetrySpec } from '@flotilla/shared';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
-import { startBackend, startProxy } from '../testing/http-bed.ts';
+import { startBackend, startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 import { backendSpec } from '../testing/snapshots.ts';

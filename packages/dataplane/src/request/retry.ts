@@ -12,11 +12,11 @@
  */
 import type { RetrySpec } from '@flotilla/shared';
 import { REPLAY_MAX_BYTES, SUSPECT_MS } from '../limits.ts';
-import type { Fault } from '../http1/faults.ts';
-import { FAULT } from '../http1/faults.ts';
+import type { HttpError } from '../http1/errors.ts';
+import { ERROR } from '../http1/errors.ts';
 import type { RequestHead } from '../http1/head.ts';
-import { PROOF } from '../upstream/user.ts';
-import type { Proof, UpstreamHandle } from '../upstream/user.ts';
+import { REUSE_CHECK } from '../upstream/user.ts';
+import type { ReuseCheck, UpstreamHandle } from '../upstream/user.ts';
 import { chooseAnotherBackend } from './choose-backend.ts';
 import type { Exchange } from './exchange.ts';
 import type { ReplayBuffer } from './replay-buffer.ts';
@@ -28,14 +28,14 @@ type RetryOn = RetrySpec['on'][number];
 /**
  * Marks the backend as suspect, unless the error came from the queue, and chooses another one if a retry is allowed.
  */
-export function afterConnectFailure(exchange: Exchange, error: Fault): boolean {
+export function afterConnectFailure(exchange: Exchange, error: HttpError): boolean {
   const { backend, pool, engine } = exchange;
   if (backend === null || pool === null) return false;
   exchange.tried.push(backend);
-  const queued = error === FAULT.queueFull || error === FAULT.queueTimeout;
+  const queued = error === ERROR.queueFull || error === ERROR.queueTimeout;
   if (!queued) backend.runtime.suspectUntilMs = engine.context.nowMs() + SUSPECT_MS;
   // A request that has timed out in a queue is not queued again.
-  if (error === FAULT.queueTimeout)
+  if (error === ERROR.queueTimeout)
     return chooseAnotherBackend(exchange, true) && tryAgain(exchange, 'connect-failure');
   return tryAgain(exchange, 'connect-failure') && chooseAnotherBackend(exchange);
 }
@@ -45,11 +45,11 @@ export function afterConnectFailure(exchange: Exchange, error: Fault): boolean {
  * if the backend were just closing the connection. A client's first request needs more evidence. Applying that to later
  * requests too would prevent any connection from ever being reused for them.
  */
-export function proofFor({ head, upgradeRequested, requestCount, client }: Exchange): Proof {
+export function proofFor({ head, upgradeRequested, requestCount, client }: Exchange): ReuseCheck {
   const isSmall = !head.chunked && head.contentLength <= REPLAY_MAX_BYTES;
-  if (isSmall && !upgradeRequested && isIdempotent(head)) return PROOF.none;
+  if (isSmall && !upgradeRequested && isIdempotent(head)) return REUSE_CHECK.none;
   // `requestCount` is always 1 for HTTP/2, so it does not identify a first request.
-  return requestCount > 1 || client.out.framesBodies ? PROOF.recent : PROOF.reused;
+  return requestCount > 1 || client.out.framesBodies ? REUSE_CHECK.recent : REUSE_CHECK.reused;
 }
 
 /**
@@ -57,7 +57,7 @@ export function proofFor({ head, upgradeRequested, requestCount, client }: Excha
  * while the request was in transit. Any method is retried if the backend cannot have read the request.
  */
 export function afterStale(exchange: Exchange, connection: UpstreamHandle, replay: ReplayBuffer): boolean {
-  const { isReused, isAnswered, isUnread } = connection;
+  const { isReused, hasResponse: isAnswered, isUnread } = connection;
   if (!isReused || isAnswered || exchange.staleRetried) return false;
   if (isUnread ? !replay.isComplete : !isRepeatable(exchange, replay)) return false;
   exchange.staleRetried = true;

@@ -2,7 +2,7 @@
 import { hostText, targetText } from '@flotilla/shared';
 import type { HeaderEdits, RouteSpec } from '@flotilla/shared';
 import { foldName } from '../http1/field-names.ts';
-import { configuredPathKey, matchedLength } from '../routing/path-reading.ts';
+import { configuredPathKey, matchedLength } from '../routing/path-normalization.ts';
 import { fieldLine } from './field-line.ts';
 
 export interface PreparedEdits {

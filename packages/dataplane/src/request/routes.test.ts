@@ -1,7 +1,7 @@
 /** Tests route actions: rewrites, header edits, redirects and unmatched requests. */
 import { expect, test } from 'vitest';
 import type { RouteSpec } from '@flotilla/shared';
-import { bed } from '../testing/http-bed.ts';
+import { startFixture } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 import { routeTo } from '../testing/snapshots.ts';
@@ -28,7 +28,7 @@ test('applies the rewrites and header edits of a route', async () => {
       response: { set: [{ name: 'X-Out', value: '1' }], remove: ['server'] },
     },
   };
-  const { port } = await bed(echo, { listener: { routes: [route] } });
+  const { port } = await startFixture(echo, { listener: { routes: [route] } });
   const got = await rawRequest(port, get('X-Gone: 1\r\nx-set: old\r\nX-Kept: 2\r\n', '/api/users?x=1'));
   expect(got).toContain('GET /v1/users?x=1 HTTP/1.1\r\nHost: inside\r\n');
   expect(got).toContain('X-Set: new\r\n');
@@ -43,7 +43,7 @@ test('keeps the port only in same-scheme redirects, and responds with 503 if no 
     { ...routeTo('app', { pathPrefix: '/tls' }), action: redirect('https', 308) },
     { ...routeTo('app', { pathPrefix: '/same' }), action: redirect(null, 302) },
   ];
-  const { port, backend } = await bed(echo, { listener: { routes } });
+  const { port, backend } = await startFixture(echo, { listener: { routes } });
   expect(await rawRequest(port, get('', '/tls/x?y'))).toMatch(
     /^HTTP\/1\.1 308 Permanent Redirect\r\n[^]*Location: https:\/\/a\/tls\/x\?y\r\n/,
   );

@@ -1,8 +1,8 @@
 /** Tests the OpenTelemetry spans of requests and how they link to the client's trace and to the backend. */
 import { freePorts } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
-import { bed, get, startProxy } from '../testing/http-bed.ts';
-import type { HttpBedOptions } from '../testing/http-bed.ts';
+import { startFixture, get, startProxy } from '../testing/http-fixture.ts';
+import type { HttpFixtureOptions } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736';
@@ -16,8 +16,8 @@ interface Result {
   readonly spans: readonly Record<string, unknown>[];
 }
 
-async function send(fields: string, options: HttpBedOptions = {}, target = '/where?secret=1'): Promise<Result> {
-  const { backend, proxy, port } = await bed(undefined, { spans: true, ...options });
+async function send(fields: string, options: HttpFixtureOptions = {}, target = '/where?secret=1'): Promise<Result> {
+  const { backend, proxy, port } = await startFixture(undefined, { spans: true, ...options });
   await rawRequest(port, get(fields, target));
   return { received: backend.received, spans: proxy.spans ?? [] };
 }

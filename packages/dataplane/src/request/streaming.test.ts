@@ -3,7 +3,7 @@ import { connect, createServer } from 'node:net';
 import type { AddressInfo, Socket } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed, startProxy } from '../testing/http-bed.ts';
+import { startFixture, startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
 
@@ -30,7 +30,7 @@ async function standstill(what: string, count: () => number): Promise<void> {
 
 describe('keep-alive and pipelining', () => {
   test('serves many requests over one client connection and one backend connection', async () => {
-    const { backend, port } = await bed();
+    const { backend, port } = await startFixture();
     const client = await rawClient(port);
     for (let count = 1; count <= 5; count++) {
       client.send(`GET /${count} HTTP/1.1\r\n${H}\r\n`);
@@ -40,7 +40,7 @@ describe('keep-alive and pipelining', () => {
   });
 
   test('responds in order to pipelined requests with bodies that arrive byte by byte', async () => {
-    const { backend, port } = await bed((request) => `HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n${request}`);
+    const { backend, port } = await startFixture((request) => `HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n${request}`);
     const client = await rawClient(port);
     const all = `GET /0 HTTP/1.1\r\n${H}\r\nPOST /1 HTTP/1.1\r\n${H}Content-Length: 3\r\n\r\nabcPOST /2 HTTP/1.1\r\n${H}Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\nGET /3 HTTP/1.1\r\n${H}Connection: close\r\n\r\n`;
     for (const byte of all) client.send(byte);
@@ -50,7 +50,7 @@ describe('keep-alive and pipelining', () => {
   });
 
   test('sends 1,000 pipelined local replies without overflowing the stack', async () => {
-    const { port } = await bed(() => OK_RESPONSE, { listener: { routes: [] } });
+    const { port } = await startFixture(() => OK_RESPONSE, { listener: { routes: [] } });
     const client = await rawClient(port);
     client.send(`GET / HTTP/1.1\r\n${H}\r\n`.repeat(1_000));
     const got = await client.until('1000 responses', (received) => received.split('HTTP/1.1 503').length > 1_000);
@@ -62,7 +62,9 @@ describe('bodies', () => {
   const big = Buffer.alloc(3_000_000, 'abcdefghij').toString('latin1');
 
   test('transfers large fixed-length bodies in both directions', async () => {
-    const { backend, port } = await bed(() => `HTTP/1.1 200 OK\r\nContent-Length: ${big.length}\r\n\r\n${big}`);
+    const { backend, port } = await startFixture(
+      () => `HTTP/1.1 200 OK\r\nContent-Length: ${big.length}\r\n\r\n${big}`,
+    );
     const got = await rawRequest(
       port,
       `POST / HTTP/1.1\r\n${H}Connection: close\r\nContent-Length: ${big.length}\r\n\r\n${big}`,
@@ -74,7 +76,7 @@ describe('bodies', () => {
   test('transfers large chunked bodies in both directions', async () => {
     const chunk = `10000\r\n${big.slice(0, 65_536)}\r\n`;
     const body = `${chunk.repeat(40)}0\r\n\r\n`;
-    const { backend, port } = await bed(() => `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${body}`);
+    const { backend, port } = await startFixture(() => `HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n${body}`);
     const got = await rawRequest(
       port,
       `POST / HTTP/1.1\r\n${H}Connection: close\r\nTransfer-Encoding: chunked\r\n\r\n${body}`,
@@ -84,7 +86,7 @@ describe('bodies', () => {
   });
 
   test('converts a close-delimited body to chunks, except for an HTTP/1.0 client', async () => {
-    const { port } = await bed((_, peer) => {
+    const { port } = await startFixture((_, peer) => {
       peer.socket.end('HTTP/1.1 200 OK\r\n\r\nhello');
       return null;
     });
@@ -96,7 +98,7 @@ describe('bodies', () => {
   });
 
   test('removes chunked encoding for an HTTP/1.0 client', async () => {
-    const { port } = await bed(
+    const { port } = await startFixture(
       () => 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n2\r\nde\r\n0\r\nX-T: 1\r\n\r\n',
     );
     const got = await rawRequest(port, 'GET / HTTP/1.0\r\n\r\n');
@@ -105,7 +107,7 @@ describe('bodies', () => {
   });
 
   test('streams server-sent events without buffering', async () => {
-    const { backend, port } = await bed(
+    const { backend, port } = await startFixture(
       () => 'HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\nTransfer-Encoding: chunked\r\n\r\n',
     );
     const client = await rawClient(port);
@@ -121,7 +123,7 @@ describe('bodies', () => {
   test('applies backpressure to the backend until the client reads', async () => {
     const total = 60_000_000;
     let written = 0;
-    const { port } = await bed((_, peer) => {
+    const { port } = await startFixture((_, peer) => {
       peer.send(`HTTP/1.1 200 OK\r\nContent-Length: ${total}\r\n\r\n`);
       void pump(peer.socket, total, (count) => (written = count));
       return null;
@@ -164,7 +166,7 @@ describe('bodies', () => {
 
 describe('closing connections', () => {
   test('responds to a client that half-closes after its request', async () => {
-    const { backend, port } = await bed(() => null);
+    const { backend, port } = await startFixture(() => null);
     const client = await rawClient(port);
     client.socket.end(`GET / HTTP/1.1\r\n${H}\r\n`);
     const peer = await backend.peer();
@@ -174,7 +176,7 @@ describe('closing connections', () => {
   });
 
   test('responds to all local and forwarded requests that were pipelined before a FIN', async () => {
-    const { backend, port } = await bed();
+    const { backend, port } = await startFixture();
     const client = await rawClient(port);
     const own = 'OPTIONS * HTTP/1.1\r\nHost: a\r\nMax-Forwards: 0\r\n\r\n';
     const forwarded = 'GET / HTTP/1.1\r\nHost: a\r\n\r\n';
@@ -185,14 +187,14 @@ describe('closing connections', () => {
   });
 
   test('serves a complete request and then rejects a truncated one that precedes FIN', async () => {
-    const { port } = await bed();
+    const { port } = await startFixture();
     const client = await rawClient(port);
     client.socket.end('GET / HTTP/1.1\r\nHost: a\r\n\r\nGET / HTT');
     expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 200 [^]*\r\n\r\nokHTTP\/1\.1 400 [^]*incomplete-message/);
   });
 
   test('responds with 400 and closes the backend connection if the client half-closes mid-body', async () => {
-    const { backend, port } = await bed(() => null);
+    const { backend, port } = await startFixture(() => null);
     const client = await rawClient(port);
     client.socket.end(`POST / HTTP/1.1\r\n${H}Content-Length: 10\r\n\r\nabc`);
     expect(await client.toEnd()).toMatch(/^HTTP\/1\.1 400 [^]*incomplete-message/);
@@ -201,7 +203,7 @@ describe('closing connections', () => {
   });
 
   test('cancels the backend request if the client resets its connection', async () => {
-    const { backend, port, proxy } = await bed(() => null);
+    const { backend, port, proxy } = await startFixture(() => null);
     const client = await rawClient(port);
     client.send(`GET / HTTP/1.1\r\n${H}\r\n`);
     const peer = await backend.peer();
@@ -212,7 +214,7 @@ describe('closing connections', () => {
   });
 
   test('delivers an early response in full and then closes the connection', async () => {
-    const { backend, port } = await bed(() => null);
+    const { backend, port } = await startFixture(() => null);
     const client = await rawClient(port);
     client.send(`POST / HTTP/1.1\r\n${H}Content-Length: 500000\r\n\r\n${'x'.repeat(1_000)}`);
     const peer = await backend.peer();
@@ -225,7 +227,7 @@ describe('closing connections', () => {
   });
 
   test('closes idle connections and sends Connection: close during a drain', async () => {
-    const { backend, port, proxy } = await bed(() => null);
+    const { backend, port, proxy } = await startFixture(() => null);
     const idle = await rawClient(port);
     const busy = await rawClient(port);
     busy.send(`GET / HTTP/1.1\r\n${H}\r\n`);
@@ -246,7 +248,7 @@ describe('tunnels', () => {
     'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Accept: y\r\n\r\n';
 
   async function tunnel(): Promise<{ client: RawPeer; peer: RawPeer; inFlight: () => number }> {
-    const { backend, port, proxy } = await bed(() => `${switching}early`);
+    const { backend, port, proxy } = await startFixture(() => `${switching}early`);
     const client = await rawClient(port);
     client.send(upgrade);
     const peer = await backend.peer();
@@ -287,7 +289,7 @@ describe('tunnels', () => {
 
 test('delivers concurrent large bodies intact to slow and fast clients', async () => {
   const body = (request: number) => String.fromCharCode(97 + (request % 26)).repeat(700_000 + request);
-  const { port } = await bed((_, peer) => {
+  const { port } = await startFixture((_, peer) => {
     const request = Number(/GET \/(\d+)/.exec(peer.received.slice(peer.received.lastIndexOf('GET ')))?.[1]);
     const text = body(request);
     return `HTTP/1.1 200 OK\r\nContent-Length: ${text.length}\r\n\r\n${text}`;

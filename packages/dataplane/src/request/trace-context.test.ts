@@ -1,6 +1,6 @@
 /** Tests that W3C trace context is forwarded unchanged, started if configured, and replaced if malformed. */
 import { describe, expect, test } from 'vitest';
-import { bed, get } from '../testing/http-bed.ts';
+import { startFixture, get } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { traceIdOf } from './trace-context.ts';
 
@@ -24,7 +24,7 @@ describe('traceparent parsing', () => {
 });
 
 async function sent(startRatio: number, fields: string): Promise<{ received: string; line: Record<string, unknown> }> {
-  const { backend, proxy, port } = await bed(undefined, {
+  const { backend, proxy, port } = await startFixture(undefined, {
     listener: { traceContext: { startRatio }, accessLog: { sampleRatio: 1 } },
   });
   await rawRequest(port, get(fields));

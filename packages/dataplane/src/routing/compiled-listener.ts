@@ -3,7 +3,7 @@ import { EncodedItem } from '@flotilla/shared';
 import type { ListenerSpec, RouteKey, RouteSpec } from '@flotilla/shared';
 import { CidrSet } from './cidr.ts';
 import { CompiledRoute, type NewestPools } from './compiled-route.ts';
-import { lenientKey, isUnsafePath, isOddPath, pathKey, withoutDotSegments } from './path-reading.ts';
+import { lenientKey, isUnsafePath, isAmbiguousPath, pathKey, withoutDotSegments } from './path-normalization.ts';
 import { RouteIndex } from './route-index.ts';
 import type { RouteQuery } from './route-match.ts';
 import type { ListenerTable, ResolvedRoute, RouteTable } from './table.ts';
@@ -56,7 +56,7 @@ export class CompiledListener implements ListenerTable {
 
   locate(query: RouteQuery): ResolvedRoute | null {
     const { host, path, method, header } = query;
-    if (!isOddPath(path) || !this.#readsPathsOf(host))
+    if (!isAmbiguousPath(path) || !this.#readsPathsOf(host))
       return { path, route: this.matchHttp(host, path, method, header) };
     const resolved = withoutDotSegments(path);
     const key = pathKey(resolved);

@@ -43,7 +43,7 @@ export interface PickPlan {
 }
 
 /** Returns the reason why a backend is not eligible for new requests, or null if it is eligible. */
-export function refusal(backend: Backend, failingOpen: boolean): string | null {
+export function ineligibleReason(backend: Backend, failingOpen: boolean): string | null {
   const { state, weight, verdict } = backend.spec;
   if (state !== 'enabled') return state;
   if (weight <= 0) return 'weight 0';
@@ -51,9 +51,9 @@ export function refusal(backend: Backend, failingOpen: boolean): string | null {
 }
 
 export function buildPlan(spec: PoolSpec, backends: readonly Backend[], inputs: PickInputs): PickPlan {
-  let usable = backends.filter((backend) => refusal(backend, false) === null);
+  let usable = backends.filter((backend) => ineligibleReason(backend, false) === null);
   const failingOpen = usable.length === 0 && spec.failOpen;
-  if (failingOpen) usable = backends.filter((backend) => refusal(backend, true) === null);
+  if (failingOpen) usable = backends.filter((backend) => ineligibleReason(backend, true) === null);
   const logNowMs = inputs.logNowMs();
   const { hashes } = ALGORITHMS[spec.algorithm];
   const slowStartMs = hashes ? 0 : spec.slowStartMs;

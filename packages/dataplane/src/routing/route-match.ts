@@ -6,7 +6,7 @@
  */
 import { fieldText } from '@flotilla/shared';
 import type { RouteSpec } from '@flotilla/shared';
-import { configuredPathKey, lenientKey } from './path-reading.ts';
+import { configuredPathKey, lenientKey } from './path-normalization.ts';
 
 /** The exact path and the prefix that a route requires. Null matches any path. */
 interface PathCondition {

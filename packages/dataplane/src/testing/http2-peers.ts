@@ -36,7 +36,7 @@ export async function http2Client(
 }
 
 /** Collects the response until the stream closes, whether normally or by reset. */
-export async function answerOf(stream: ClientHttp2Stream): Promise<Http2Response> {
+export async function readHttp2Response(stream: ClientHttp2Stream): Promise<Http2Response> {
   let headers: IncomingHttpHeaders & IncomingHttpStatusHeader = {};
   let trailers: IncomingHttpHeaders = {};
   const interim: number[] = [];
@@ -57,7 +57,7 @@ export async function http2Get(
 ): Promise<Http2Response> {
   const stream = session.request(fields, { endStream: body === null });
   if (body !== null) stream.end(body);
-  return answerOf(stream);
+  return readHttp2Response(stream);
 }
 
 export type Http2Handler = (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;

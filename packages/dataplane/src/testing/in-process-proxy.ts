@@ -18,7 +18,7 @@ import { buildTable, runtimesOf } from '../routing/build-table.ts';
 import type { LiveTable } from '../routing/build-table.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { Backend, ListenerTable, Pool } from '../routing/table.ts';
-import { retireUpstream } from '../upstream/pool-of.ts';
+import { retireUpstream } from '../upstream/pool-factory.ts';
 import { wireOf } from '../wire/tls-wire.ts';
 import { createWireServer } from '../wire/wire-server.ts';
 import type { Wire } from '../wire/wire.ts';

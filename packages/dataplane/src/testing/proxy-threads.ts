@@ -56,7 +56,7 @@ export class TestProxyThread {
   }
 
   /** Sends a snapshot and waits until the thread has applied it. */
-  async follow(snapshot: RoutingSnapshot): Promise<void> {
+  async apply(snapshot: RoutingSnapshot): Promise<void> {
     this.send({ type: 'snapshot', snapshot });
     await this.active(snapshot.index);
   }
@@ -91,7 +91,7 @@ export class TestProxyThread {
 export interface TestProxyThreads {
   readonly memory: SharedMemory;
   readonly threads: readonly TestProxyThread[];
-  follow(snapshot: RoutingSnapshot): Promise<void>;
+  apply(snapshot: RoutingSnapshot): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -133,8 +133,8 @@ export function startProxyThreads(
   return {
     memory,
     threads,
-    async follow(snapshot) {
-      await Promise.all(threads.map((thread) => thread.follow(snapshot)));
+    async apply(snapshot) {
+      await Promise.all(threads.map((thread) => thread.apply(snapshot)));
     },
     async close() {
       await Promise.all(threads.map((thread) => thread.worker.terminate()));

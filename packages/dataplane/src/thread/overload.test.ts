@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Timers } from '../base/timers.ts';
 import { httpGet, startHttpBackend } from '../testing/http-backend.ts';
-import { bed, get } from '../testing/http-bed.ts';
+import { startFixture, get } from '../testing/http-fixture.ts';
 import { startProxyThreads } from '../testing/proxy-threads.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { backendSpec, listenerSpec, poolSpec, routeTo, routingSnapshot } from '../testing/snapshots.ts';
@@ -45,7 +45,7 @@ test('timers report the event loop delay', () => {
 });
 
 test('responds to a shed request with 503 and Retry-After without contacting a backend', async () => {
-  const { proxy, backend, port } = await bed();
+  const { proxy, backend, port } = await startFixture();
   proxy.shedRatio = 1;
   const response = await rawRequest(port, get());
   expect(response).toMatch(/^HTTP\/1\.1 503 [^]*X-Flotilla-Error: overload\r\n[^]*Retry-After: 1\r\n/);
@@ -62,7 +62,7 @@ test('an overloaded thread sheds some requests and serves all again after it rec
   try {
     const [port = 0] = await freePorts(1);
     const pools = [poolSpec('app', { backends: [backendSpec('b1', { port: backend.port })] })];
-    await threads.follow(
+    await threads.apply(
       routingSnapshot({ listeners: [listenerSpec('web', { port, routes: [routeTo('app')] })], pools }),
     );
     const [thread] = threads.threads;

@@ -55,7 +55,7 @@ describe('applying control messages', () => {
   test('sends hello, binds its listener, reports active and serves traffic', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    await threads.follow(tcpSnapshot(port, [await backend('one')]));
+    await threads.apply(tcpSnapshot(port, [await backend('one')]));
     const [thread] = threads.threads;
     expect(thread?.received.map((message) => message.type)).toEqual(['hello', 'listener', 'active']);
     expect(await greeting(port)).toBe('one');
@@ -64,7 +64,7 @@ describe('applying control messages', () => {
   test('two threads share one port', async () => {
     const threads = proxy(2);
     const [port = 0] = await freePorts(1);
-    await threads.follow(tcpSnapshot(port, [await backend('one')]));
+    await threads.apply(tcpSnapshot(port, [await backend('one')]));
     const open = await Promise.all(
       Array.from({ length: 40 }, async () => {
         const socket = connect(port, '127.0.0.1');
@@ -82,7 +82,7 @@ describe('applying control messages', () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
     const snapshot = tcpSnapshot(port, [await backend('one'), await backend('two')]);
-    await threads.follow(snapshot);
+    await threads.apply(snapshot);
     const delta = { pool: 'app', id: 'b1', weight: 100, state: 'draining', verdict: 'up', upSinceMs: 0 } as const;
     threads.threads[0]?.delta({ index: 2, revision: 1, logTimeMs: snapshot.logTimeMs, backends: [delta] });
     const seen = await Promise.all(Array.from({ length: 8 }, () => greeting(port)));
@@ -94,7 +94,7 @@ describe('applying control messages', () => {
     const taken = createServer().listen(0, '127.0.0.1');
     await once(taken, 'listening');
     const { port } = taken.address() as AddressInfo;
-    await threads.follow(tcpSnapshot(port, [await backend('one')]));
+    await threads.apply(tcpSnapshot(port, [await backend('one')]));
     const [thread] = threads.threads;
     expect(thread?.of('listener')[0]).toMatchObject({ name: 'raw', port, bound: false });
     expect(thread?.of('listener')[0]?.error).toContain('EADDRINUSE');
@@ -106,7 +106,7 @@ describe('applying control messages', () => {
   test('keeps serving without a control thread and reports its state to a new one', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    await threads.follow(tcpSnapshot(port, [await backend('one')]));
+    await threads.apply(tcpSnapshot(port, [await backend('one')]));
     const thread = threads.threads[0]!;
     thread.disconnectControl();
     expect(await greeting(port)).toBe('one');
@@ -120,7 +120,7 @@ describe('applying control messages', () => {
   test('skips a backend while the overlay marks it unreachable from this node', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    await threads.follow(tcpSnapshot(port, [await backend('one'), await backend('two')]));
+    await threads.apply(tcpSnapshot(port, [await backend('one'), await backend('two')]));
     const thread = threads.threads[0]!;
     const names = async () => new Set(await Promise.all(Array.from({ length: 8 }, () => greeting(port))));
     thread.send({ type: 'overlay', down: [{ pool: 'app', id: 'b1' }] });
@@ -134,7 +134,7 @@ describe('applying control messages', () => {
     const [port = 0, closed = 0] = await freePorts(2);
     const snapshot = tcpSnapshot(port, [closed]);
     const outlier = { consecutiveErrors: 3, baseEjectionMs: 30_000, maxEjectedRatio: 0.5 };
-    await threads.follow({ ...snapshot, pools: snapshot.pools.map((pool) => ({ ...pool, outlier })) });
+    await threads.apply({ ...snapshot, pools: snapshot.pools.map((pool) => ({ ...pool, outlier })) });
     const thread = threads.threads[0]!;
     for (let attempt = 0; attempt < 5; attempt++) {
       const socket = connect(port, '127.0.0.1').resume();
@@ -147,7 +147,7 @@ describe('applying control messages', () => {
   test('ignores malformed control messages', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    await threads.follow(tcpSnapshot(port, [await backend('one')]));
+    await threads.apply(tcpSnapshot(port, [await backend('one')]));
     threads.threads[0]?.send({ type: 'snapshot', snapshot: null } as never);
     threads.threads[0]?.send(null as never);
     expect(await greeting(port)).toBe('one');

@@ -27,7 +27,7 @@ import { CurrentTable, isOutlier } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
-import { retireUpstream } from '../upstream/pool-of.ts';
+import { retireUpstream } from '../upstream/pool-factory.ts';
 import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';

@@ -40,7 +40,7 @@ async function startFixture(
     listeners: [listenerSpec('web', { port, routes: [routeTo('app')], ...listener })],
     pools: [poolSpec('app', { backends, affinity: spec })],
   });
-  await threads.follow(snapshot);
+  await threads.apply(snapshot);
   return { port, threads, logTimeMs: snapshot.logTimeMs } satisfies Fixture;
 }
 

@@ -74,7 +74,7 @@ describe('changes under load', () => {
     const threads = proxy(2);
     const [port = 0] = await freePorts(1);
     const backends = [await backend('one'), await backend('two')];
-    await threads.follow(webSnapshot(1, port, backends));
+    await threads.apply(webSnapshot(1, port, backends));
     const traffic = load(port, 8);
     for (let index = 2; index <= 200; index += 2) {
       const snapshot = webSnapshot(index, port, backends);
@@ -98,11 +98,11 @@ describe('changes under load', () => {
     const threads = proxy();
     const [first = 0, second = 0] = await freePorts(2);
     const backends = [await backend('one')];
-    await threads.follow(webSnapshot(1, first, backends));
-    await threads.follow(webSnapshot(2, first, backends));
+    await threads.apply(webSnapshot(1, first, backends));
+    await threads.apply(webSnapshot(2, first, backends));
     const [thread] = threads.threads;
     expect(thread?.of('listener')).toHaveLength(1);
-    await threads.follow(webSnapshot(3, second, backends));
+    await threads.apply(webSnapshot(3, second, backends));
     expect(thread?.of('listener').map(({ port, bound }) => [port, bound])).toEqual([
       [first, true],
       [second, true],
@@ -118,11 +118,11 @@ describe('changes under load', () => {
     const slow = await backend('slow', (_request, response) => {
       respond = () => response.end('late');
     });
-    await threads.follow(webSnapshot(1, port, [slow]));
+    await threads.apply(webSnapshot(1, port, [slow]));
     const pending = httpGet(port);
     const sendResponse = await waitFor('the request to arrive', () => respond);
     expect(new Int32Array(threads.memory.inFlight)[0]).toBe(1);
-    await threads.follow({ ...webSnapshot(2, port, [slow]), listeners: [] });
+    await threads.apply({ ...webSnapshot(2, port, [slow]), listeners: [] });
     await expect(httpGet(port)).rejects.toThrow('ECONNREFUSED');
     sendResponse();
     expect(await pending).toMatchObject({ status: 200, body: 'late', headers: { connection: 'close' } });
@@ -134,7 +134,7 @@ describe('drain', () => {
   test('a drain sends Connection: close, loses no request, reports completion and can be undone', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    await threads.follow(webSnapshot(1, port, [await backend('one')]));
+    await threads.apply(webSnapshot(1, port, [await backend('one')]));
     const thread = threads.threads[0]!;
     const traffic = load(port, 4);
     await waitFor('some requests', () => traffic.served() > 20);
@@ -150,7 +150,7 @@ describe('drain', () => {
   test('destroys and counts the connections that remain at the drain deadline', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    await threads.follow(webSnapshot(1, port, [await backend('silent', () => {})]));
+    await threads.apply(webSnapshot(1, port, [await backend('silent', () => {})]));
     const thread = threads.threads[0]!;
     const pending = httpGet(port).catch((error: unknown) => String(error));
     await waitFor('the request to arrive', () => new Int32Array(threads.memory.inFlight)[0] === 1);
@@ -178,7 +178,7 @@ describe('drain', () => {
     cleanups.push(() => server.close());
     const snapshot = webSnapshot(1, web, [(server.address() as AddressInfo).port]);
     const stream = listenerSpec('raw', { port: raw, protocol: 'tcp', routes: [routeTo('app0')] });
-    await threads.follow({ ...snapshot, listeners: [...snapshot.listeners, stream] });
+    await threads.apply({ ...snapshot, listeners: [...snapshot.listeners, stream] });
     const open = async (port: number, text: string): Promise<Socket> => {
       const socket = connect(port, '127.0.0.1');
       socket.write(text);
@@ -201,7 +201,7 @@ describe('drain', () => {
   test('exits after a stop message once the last connection has closed', async () => {
     const threads = proxy();
     const [port = 0] = await freePorts(1);
-    await threads.follow(webSnapshot(1, port, [await backend('one')]));
+    await threads.apply(webSnapshot(1, port, [await backend('one')]));
     // This leaves a pooled backend connection, which must not keep the thread alive.
     expect((await httpGet(port, { headers: { connection: 'close' } })).body).toBe('one');
     const connectionsCount = () => new Int32Array(threads.memory.connections)[0];
@@ -221,7 +221,7 @@ test('all threads honor a session cookie that one thread set', async () => {
   const [port = 0] = await freePorts(1);
   const snapshot = webSnapshot(1, port, [await backend('one'), await backend('two'), await backend('three')]);
   const affinity = affinitySpec();
-  await threads.follow({ ...snapshot, pools: snapshot.pools.map((pool) => ({ ...pool, affinity })) });
+  await threads.apply({ ...snapshot, pools: snapshot.pools.map((pool) => ({ ...pool, affinity })) });
   const first = await httpGet(port);
   const [cookie = ''] = (first.headers['set-cookie']?.[0] ?? '').split(';');
   expect(cookie).toMatch(/^LB=b[123]\./);
@@ -235,7 +235,7 @@ test('ends a connection at its maximum age with Connection: close instead of a r
   const [port = 0] = await freePorts(1);
   const snapshot = webSnapshot(1, port, [await backend('one')]);
   const listeners = snapshot.listeners.map((listener) => ({ ...listener, maxConnectionAgeMs: 100 }));
-  await threads.follow({ ...snapshot, listeners });
+  await threads.apply({ ...snapshot, listeners });
   const traffic = load(port, 2);
   const agent = new Agent({ keepAlive: true, maxSockets: 1 });
   cleanups.push(() => agent.destroy());

@@ -128,7 +128,7 @@ test('applies 1,000 changes under load without failures or leaks', { timeout: 12
   const site = { port, backends: backends.map((backend) => backend.port), certificates };
   const threads = startProxyThreads({ count: 2, resourceLimits: { maxOldGenerationSizeMb: HEAP_MB } });
   cleanups.push(() => threads.close());
-  await threads.follow(snapshotAt(1, site));
+  await threads.apply(snapshotAt(1, site));
   const traffic = await load(port, authority.certPem);
   await waitFor('the first requests', () => traffic.state.served > 50);
   let halfwayBytes = 0;

@@ -11,7 +11,7 @@ export const LOOPBACK = '127.0.0.1';
 export const NOOP_USER: StreamUser = { fields() {}, data() {}, ended() {}, flush() {}, reset() {}, drained() {} };
 export const NOOP_OWNER: SessionOwner = {
   opened: () => null,
-  settled() {},
+  settingsReceived() {},
   released() {},
   goingAway() {},
   pong() {},

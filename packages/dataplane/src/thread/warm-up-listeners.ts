@@ -18,7 +18,7 @@ import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { buildTable } from '../routing/build-table.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { ListenerTable, RoutingTable } from '../routing/table.ts';
-import { retireUpstream } from '../upstream/pool-of.ts';
+import { retireUpstream } from '../upstream/pool-factory.ts';
 import { type WarmUpProtocol, LOOPBACK } from './warm-up-backend.ts';
 import { protocols } from './protocol-table.ts';
 

@@ -90,7 +90,7 @@ test('leaves no trace in metrics, sessions, shared memory or backends', async ()
   const backends = [backendSpec('b1', { port: (backend.address() as AddressInfo).port })];
   const proxy = startProxyThreads({ warmUpMaxMs: WARM_UP_MS });
   try {
-    await proxy.follow(
+    await proxy.apply(
       routingSnapshot({
         listeners: [
           listenerSpec('web', { port, accessLog: { sampleRatio: 1 } }),

@@ -6,7 +6,7 @@ import type { AddressInfo, Server } from 'node:net';
 import { forgetNames, resolveName, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { NAME_REFRESH_MS } from '../limits.ts';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { backendSpec } from '../testing/snapshots.ts';
 

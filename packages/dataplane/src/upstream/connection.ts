@@ -7,9 +7,9 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
-import { FIRST_LOOK_BYTES, giveResponseHead, takeResponseHead } from '../http1/head.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
+import { FIRST_READ_BYTES, releaseResponseHead, takeResponseHead } from '../http1/head.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import { DONE, MORE } from '../http1/parse-fields.ts';
 import { parseResponse } from '../http1/parse-response.ts';
@@ -105,15 +105,15 @@ export class UpstreamConnection implements UpstreamHandle {
     return this.requestCount > 0;
   }
 
-  get isAnswered(): boolean {
+  get hasResponse(): boolean {
     return this.#hasResponseBytes;
   }
 
   get isUnread(): boolean {
-    return this.#closedBeforeDelivery || this.out.handedOverBytes === this.#bytesBefore;
+    return this.#closedBeforeDelivery || this.out.writtenBytes === this.#bytesBefore;
   }
 
-  awaitsArrival(): boolean {
+  awaitsDelivery(): boolean {
     if (!this.#isDeliveryUnconfirmed) return false;
     if (!this.#isPollingDelivery) setImmediate(() => this.#pollDelivery(1));
     this.#isPollingDelivery = true;
@@ -167,7 +167,7 @@ export class UpstreamConnection implements UpstreamHandle {
     this.pool.released(this);
   }
 
-  releaseApart(): void {
+  releasePrivate(): void {
     this.isPrivate = true;
     this.release();
   }
@@ -200,7 +200,7 @@ export class UpstreamConnection implements UpstreamHandle {
   #begin(): void {
     this.#state = STATE.head;
     this.#hasResponseBytes = false;
-    this.#bytesBefore = this.out.handedOverBytes;
+    this.#bytesBefore = this.out.writtenBytes;
     this.#wireBytesBefore = this.socket instanceof TLSSocket ? bytesWritten(this.socket) : this.#bytesBefore;
     this.#reusable = false;
     this.#interims = 0;
@@ -209,7 +209,7 @@ export class UpstreamConnection implements UpstreamHandle {
   #close(): void {
     const wasIdle = this.#state === STATE.idle;
     this.#state = STATE.closed;
-    if (this.#head !== null) giveResponseHead(this.#head);
+    if (this.#head !== null) releaseResponseHead(this.#head);
     this.#head = null;
     this.out.discard();
     this.socket.destroy();
@@ -233,7 +233,7 @@ export class UpstreamConnection implements UpstreamHandle {
         return;
       default:
         // Unsolicited data must not be mistaken for the response to the next request.
-        this.#fail(FAULT.upstreamInvalid);
+        this.#fail(ERROR.upstreamInvalid);
         return;
     }
     this.#user?.responseFlush();
@@ -243,7 +243,7 @@ export class UpstreamConnection implements UpstreamHandle {
     let offset = 0;
     while (offset < length && this.#state === STATE.head) {
       const head = (this.#head ??= takeResponseHead());
-      const maxBytes = head.raw === '' ? FIRST_LOOK_BYTES : HEAD_MAX_BYTES;
+      const maxBytes = head.raw === '' ? FIRST_READ_BYTES : HEAD_MAX_BYTES;
       const before = head.raw.length;
       const taken = Math.min(length - offset, maxBytes);
       head.feed(chunk, offset, offset + taken);
@@ -253,7 +253,7 @@ export class UpstreamConnection implements UpstreamHandle {
         continue;
       }
       if (result !== DONE) {
-        this.#fail(FAULT.upstreamInvalid);
+        this.#fail(ERROR.upstreamInvalid);
         return;
       }
       offset += head.end - before;
@@ -262,7 +262,7 @@ export class UpstreamConnection implements UpstreamHandle {
       // If the connection was closed meanwhile, the head has already been returned to its pool.
       if (this.#head === head) {
         this.#head = null;
-        giveResponseHead(head);
+        releaseResponseHead(head);
       }
     }
     if (this.#state === STATE.body) this.#readBody(chunk, offset, length);
@@ -273,7 +273,7 @@ export class UpstreamConnection implements UpstreamHandle {
     if (user === null) return;
     if (head.status === 101) {
       if (!head.connectionUpgrade || !wasOffered(user.upgradeOffer, head.field('upgrade') ?? '')) {
-        this.#fail(FAULT.upstreamInvalid);
+        this.#fail(ERROR.upstreamInvalid);
         return;
       }
       this.#state = STATE.tunnel;
@@ -281,7 +281,7 @@ export class UpstreamConnection implements UpstreamHandle {
       return;
     }
     if (head.status < 200) {
-      if (++this.#interims > INTERIM_MAX_COUNT) this.#fail(FAULT.upstreamInvalid);
+      if (++this.#interims > INTERIM_MAX_COUNT) this.#fail(ERROR.upstreamInvalid);
       else user.interimResponse(head);
       return;
     }
@@ -311,8 +311,8 @@ export class UpstreamConnection implements UpstreamHandle {
     } else if (this.#framing === 'chunked') {
       const decoder = this.#chunked as ChunkedDecoder;
       offset = decoder.decode(chunk, offset, length, user);
-      if (decoder.fault !== null) {
-        this.#fail(FAULT.upstreamInvalid);
+      if (decoder.error !== null) {
+        this.#fail(ERROR.upstreamInvalid);
         return;
       }
       done = decoder.done;
@@ -342,10 +342,10 @@ export class UpstreamConnection implements UpstreamHandle {
 
   #lost(): void {
     // Only a FIN ends a close-delimited body. Anything else, such as a reset, means that the body is truncated.
-    this.#fail(FAULT.upstreamReset);
+    this.#fail(ERROR.upstreamReset);
   }
 
-  #fail(error: Fault): void {
+  #fail(error: HttpError): void {
     if (this.#state === STATE.closed) return;
     const user = this.#user;
     const state = this.#state;
@@ -353,13 +353,13 @@ export class UpstreamConnection implements UpstreamHandle {
     this.#close();
     if (user === null) return;
     // If this connection was lost without a response, the backend's idle connections are probably dead too.
-    if (state === STATE.head && error === FAULT.upstreamReset) this.pool.lostBeforeResponse();
-    if (state === STATE.connecting) user.connectFailed(FAULT.connectFailure);
+    if (state === STATE.head && error === ERROR.upstreamReset) this.pool.lostBeforeResponse();
+    if (state === STATE.connecting) user.connectFailed(ERROR.connectFailure);
     else user.responseFailed(error, state !== STATE.head);
   }
 
   /** Fails a connection attempt with a specific error, such as a timeout or a TLS failure. */
-  connectFailed(error: Fault): void {
+  connectFailed(error: HttpError): void {
     if (this.#state !== STATE.connecting) return;
     const user = this.#user;
     this.#user = null;

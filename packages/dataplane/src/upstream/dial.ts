@@ -5,8 +5,8 @@ import type { SecureContext } from 'node:tls';
 import type { BackendTls, UpstreamSpec } from '@flotilla/shared';
 import { backendTlsContext } from '@flotilla/shared/runtime';
 import type { ProxiedAddresses } from '../base/connection.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import type { Certificates } from '../routing/certificate-store.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
@@ -91,8 +91,8 @@ export function secureContext(tls: BackendTls, certificates: Certificates): Secu
 }
 
 /** Classifies an error during connection setup as a connect failure or a TLS failure. */
-export function connectError(error: NodeJS.ErrnoException, spec: UpstreamSpec): Fault {
+export function connectError(error: NodeJS.ErrnoException, spec: UpstreamSpec): HttpError {
   // An AggregateError means that connecting failed for all addresses of a host name.
   const isTcp = error.syscall === 'connect' || error.syscall === 'getaddrinfo' || error instanceof AggregateError;
-  return spec.tls !== null && !isTcp ? FAULT.tlsFailure : FAULT.connectFailure;
+  return spec.tls !== null && !isTcp ? ERROR.tlsFailure : ERROR.connectFailure;
 }

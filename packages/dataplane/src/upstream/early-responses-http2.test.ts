@@ -8,7 +8,7 @@ import { constants } from 'node:http2';
 import type { ServerHttp2Stream } from 'node:http2';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, test } from 'vitest';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { http2Client, Http2Backend, http2Get } from '../testing/http2-peers.ts';
 
 const ROUNDS = 5;

@@ -9,7 +9,7 @@ import type { PoolSpec } from '@flotilla/shared';
 import { forgetNames, resolveName, waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { rawClient, RawPeer } from '../testing/raw-tcp.ts';
 import { backendSpec } from '../testing/snapshots.ts';
 

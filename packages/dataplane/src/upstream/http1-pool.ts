@@ -8,7 +8,7 @@
  */
 import type { SecureContext } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
-import { FAULT } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
 import { HTTP10_REMEMBERED_MS, UPSTREAM_IDLE_MAX_COUNT, UPSTREAM_RECENT_MS, UPSTREAM_SWEEP_MS } from '../limits.ts';
 import { UpstreamConnection } from './connection.ts';
 import type { ConnectionOwner } from './connection.ts';
@@ -18,7 +18,7 @@ import { PoolSettings } from './pool-settings.ts';
 import type { UpstreamPoolOptions } from './pool-settings.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 import { Sweeper } from './sweeper.ts';
-import { PROOF } from './user.ts';
+import { REUSE_CHECK } from './user.ts';
 import type { Upstreams, UpstreamUser } from './user.ts';
 import { WaitingQueue } from './waiting-queue.ts';
 
@@ -85,10 +85,10 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
   #idleFor(user: UpstreamUser): UpstreamConnection | undefined {
     const last = this.#idle.at(-1);
     if (last === undefined) return undefined;
-    const { proof } = user;
-    if (proof !== PROOF.none) {
+    const { reuseCheck: proof } = user;
+    if (proof !== REUSE_CHECK.none) {
       const isRecent = this.#options.timers.nowMs - last.idleSinceMs < UPSTREAM_RECENT_MS;
-      if (!isRecent || (proof === PROOF.reused && !last.isReused)) {
+      if (!isRecent || (proof === REUSE_CHECK.reused && !last.isReused)) {
         // Close the oldest idle connection, or the pool would grow by one with each such request.
         this.#idle[0]?.destroy();
         return undefined;
@@ -184,12 +184,12 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
       },
       received: (buffer, length) => connection.received(buffer, length),
     });
-    const timeout = timers.after(spec.connectTimeoutMs, () => connection.connectFailed(FAULT.connectTimeout));
+    const timeout = timers.after(spec.connectTimeoutMs, () => connection.connectFailed(ERROR.connectTimeout));
     // Register this before the connection's own handler, which would report only a generic failure.
     socket.once('error', (error: NodeJS.ErrnoException) => {
       timeout.cancel();
       const failure = connectError(error, spec);
-      if (failure === FAULT.connectFailure && connection.isConnecting) queue.refused();
+      if (failure === ERROR.connectFailure && connection.isConnecting) queue.refused();
       connection.connectFailed(failure);
     });
     const connection = new UpstreamConnection(this, socket, user);

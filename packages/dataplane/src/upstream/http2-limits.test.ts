@@ -5,7 +5,7 @@ import type { Http2Server, ServerHttp2Session } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
 const GET = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';

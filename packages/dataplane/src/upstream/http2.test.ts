@@ -5,9 +5,9 @@ import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { TestAuthority } from '../testing/certificates.ts';
 import type { TestCertificate } from '../testing/certificates.ts';
-import { startProxy } from '../testing/http-bed.ts';
-import type { HttpBedOptions } from '../testing/http-bed.ts';
-import { answerOf, Http2Backend, http2Client, http2Get } from '../testing/http2-peers.ts';
+import { startProxy } from '../testing/http-fixture.ts';
+import type { HttpFixtureOptions } from '../testing/http-fixture.ts';
+import { readHttp2Response, Http2Backend, http2Client, http2Get } from '../testing/http2-peers.ts';
 import type { Http2Handler } from '../testing/http2-peers.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
@@ -34,7 +34,7 @@ async function client(port: number): Promise<ClientHttp2Session> {
   return session;
 }
 
-async function startH2Fixture(handler: Http2Handler = respondOk, options: HttpBedOptions = {}) {
+async function startH2Fixture(handler: Http2Handler = respondOk, options: HttpFixtureOptions = {}) {
   const backend = await startH2(handler);
   const proxy = await startProxy([backend.port], { ...options, upstream: { protocol: 'h2c', ...options.upstream } });
   return { backend, proxy, session: await client(proxy.port) };
@@ -68,7 +68,7 @@ describe('HTTP/2 to HTTP/2', () => {
     } as never);
     stream.on('wantTrailers', () => stream.sendTrailers({ 'x-sum': '42' }));
     stream.end('hello');
-    const response = await answerOf(stream);
+    const response = await readHttp2Response(stream);
     expect(response).toMatchObject({ headers: { ':status': 201, 'x-b': '1' }, body: 'hello/42', code: 0 });
     expect(response.headers['set-cookie']).toEqual(['a=1', 'b=2']);
     expect(response.trailers['grpc-status']).toBe('0');
@@ -125,7 +125,7 @@ describe('HTTP/2 to HTTP/2', () => {
       abort = () => stream.destroy(new Error('broken'));
     });
     const stream = session.request({ ':path': '/' });
-    const response = answerOf(stream);
+    const response = readHttp2Response(stream);
     await once(stream, 'data');
     abort();
     expect((await response).code).toBe(2);

@@ -2,7 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { FRAME } from '../http2/protocol.ts';
-import { bed } from '../testing/http-bed.ts';
+import { startFixture } from '../testing/http-fixture.ts';
 import { block, frame, word } from '../testing/raw-http2.ts';
 import { rawClient, rawRequest } from '../testing/raw-tcp.ts';
 
@@ -28,7 +28,7 @@ const HEADS: readonly (readonly [string, string])[] = [
 
 describe('invalid responses', () => {
   test.each(HEADS)('returns 502 for a response with %s', async (_, response) => {
-    const { backend, port, proxy } = await bed(() => response);
+    const { backend, port, proxy } = await startFixture(() => response);
     const received = await rawRequest(port, GET);
     expect(received).toMatch(/HTTP\/1\.1 502 Bad Gateway\r\n[^]*X-Flotilla-Error: upstream-invalid-response\r\n/);
     const peer = await backend.peer();
@@ -40,7 +40,7 @@ describe('invalid responses', () => {
     ['before responding', ''],
     ['in the middle of the response head', 'HTTP/1.1 200 OK\r\nContent-'],
   ])('returns 502 if the backend closes %s', async (_, response) => {
-    const { port } = await bed((__, peer) => {
+    const { port } = await startFixture((__, peer) => {
       peer.socket.end(response, 'latin1');
       return null;
     });
@@ -55,7 +55,7 @@ describe('truncated responses', () => {
     ['before the last chunk', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n'],
     ['by a bad chunk', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nab\r\n'],
   ])('aborts the client connection if the response is cut off %s', async (_, response) => {
-    const { backend, port } = await bed(() => response);
+    const { backend, port } = await startFixture(() => response);
     const client = await rawClient(port);
     client.send(GET);
     await client.contains('ab');
@@ -69,7 +69,7 @@ describe('truncated responses', () => {
 });
 
 test('closes an idle connection that receives data and uses a new one for the next request', async () => {
-  const { backend, port, proxy } = await bed();
+  const { backend, port, proxy } = await startFixture();
   const client = await rawClient(port);
   client.send('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
   await client.contains('\r\n\r\nok');
@@ -87,7 +87,7 @@ test.each([
   ['HTTP/1.0', 'HTTP/1.0 200 OK\r\nContent-Length: 2\r\n\r\nok'],
   ['a 204 with a Content-Length', 'HTTP/1.1 204 No Content\r\nContent-Length: 2\r\n\r\n'],
 ])('does not reuse a connection after %s', async (_, response) => {
-  const { backend, port } = await bed(() => response);
+  const { backend, port } = await startFixture(() => response);
   await rawRequest(port, GET);
   await rawRequest(port, GET);
   expect(backend.peers).toHaveLength(2);
@@ -97,7 +97,7 @@ test('returns 502 without retrying if GOAWAY disowns an HTTP/2 stream whose resp
   const settings = frame(FRAME.settings, 0, 0);
   const responseHead = frame(FRAME.headers, 4, 1, block([[':status', '200']]));
   const goaway = frame(FRAME.goaway, 0, 0, Buffer.concat([word(0), word(0)]));
-  const { backend, port } = await bed(() => null, { upstream: { protocol: 'h2c' } });
+  const { backend, port } = await startFixture(() => null, { upstream: { protocol: 'h2c' } });
   const client = await rawClient(port);
   client.send('POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: 1\r\n\r\nx');
   const peer = await backend.peer();

@@ -1,7 +1,7 @@
 /** Tests the queueing of requests for a pool whose backends have a connection limit. */
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
-import { bedSnapshot, get, startBackend, startProxy } from '../testing/http-bed.ts';
+import { fixtureSnapshot, get, startBackend, startProxy } from '../testing/http-fixture.ts';
 import type { InProcessProxy } from '../testing/in-process-proxy.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import type { RawPeer } from '../testing/raw-tcp.ts';
@@ -59,7 +59,7 @@ test('a queued request goes to a backend that is added while it waits', async ()
   await full.peer();
   const client = await send(proxy.port, '/queued');
   await queued(proxy, 1);
-  proxy.replace(bedSnapshot([full.port, added.port], { upstream }));
+  proxy.replace(fixtureSnapshot([full.port, added.port], { upstream }));
   expect(await client.toEnd()).toMatch(/^HTTP\/1.1 200/);
   expect(added.received).toContain('/queued');
 });

@@ -4,8 +4,8 @@
  */
 import type { UpstreamSpec } from '@flotilla/shared';
 import type { Timers } from '../base/timers.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
 import { Sweeper } from './sweeper.ts';
 
@@ -13,7 +13,7 @@ export interface QueuedRequest {
   /** Tries to choose a backend again. Returns false if all are still full. */
   findBackend(): boolean;
   leaveQueue(): void;
-  fail(error: Fault): void;
+  fail(error: HttpError): void;
 }
 
 export class PoolQueue {
@@ -34,7 +34,7 @@ export class PoolQueue {
 
   add(request: QueuedRequest, { maxPending, queueTimeoutMs }: UpstreamSpec, backendCount: number): void {
     if (this.#waiting.size >= (maxPending || PENDING_DEFAULT_MAX_COUNT) * backendCount)
-      return request.fail(FAULT.queueFull);
+      return request.fail(ERROR.queueFull);
     this.#waiting.set(request, this.#timers.nowMs + queueTimeoutMs);
     this.#sweeper.after(QUEUE_POLL_MS);
   }
@@ -64,7 +64,7 @@ export class PoolQueue {
     for (const [request, deadlineMs] of this.#waiting) {
       if (deadlineMs > this.#timers.nowMs) break;
       this.#waiting.delete(request);
-      request.fail(FAULT.queueTimeout);
+      request.fail(ERROR.queueTimeout);
     }
     if (this.#waiting.size > 0) this.#sweeper.after(QUEUE_POLL_MS);
   }

@@ -7,7 +7,7 @@ import { createServer as createTlsServer } from 'node:tls';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
-import { bed, bedSnapshot, startBackend, startProxy } from '../testing/http-bed.ts';
+import { startFixture, fixtureSnapshot, startBackend, startProxy } from '../testing/http-fixture.ts';
 import { OK_RESPONSE, rawClient, rawRequest } from '../testing/raw-tcp.ts';
 import { PoolQueue } from './pool-queue.ts';
 import { proxyHeader } from './proxy-header-out.ts';
@@ -17,7 +17,7 @@ const GET = 'GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n';
 
 describe('reuse', () => {
   test('reuses the most recently used connection first', async () => {
-    const { backend, port } = await bed(() => null);
+    const { backend, port } = await startFixture(() => null);
     const clients = [await rawClient(port), await rawClient(port)];
     for (const client of clients) client.send(GET);
     const first = await backend.peer(0);
@@ -36,7 +36,7 @@ describe('reuse', () => {
   });
 
   test('idle connections close after keepAliveMs', async () => {
-    const { backend, port } = await bed(undefined, { upstream: { keepAliveMs: 1 } });
+    const { backend, port } = await startFixture(undefined, { upstream: { keepAliveMs: 1 } });
     await rawRequest(port, GET);
     const peer = await backend.peer();
     await waitFor('the idle connection to close', () => peer.ended || peer.closed);
@@ -45,7 +45,7 @@ describe('reuse', () => {
   });
 
   test('closes idle connections to a removed backend immediately and busy ones after their response', async () => {
-    const { backend, port, proxy } = await bed((request, peer) =>
+    const { backend, port, proxy } = await startFixture((request, peer) =>
       request === 0 && peer === backend.peers[0] ? OK_RESPONSE : null,
     );
     await rawRequest(port, GET);
@@ -59,7 +59,7 @@ describe('reuse', () => {
     idle.send(OK_RESPONSE);
     await other;
     expect(idle.ended || idle.closed).toBe(false);
-    proxy.replace(bedSnapshot([]));
+    proxy.replace(fixtureSnapshot([]));
     await waitFor('the idle connection to close', () => idle.ended || idle.closed);
     expect(busy.ended || busy.closed).toBe(false);
     busy.send(OK_RESPONSE);
@@ -69,12 +69,12 @@ describe('reuse', () => {
   });
 
   test('opens a new connection only if the upstream settings have changed', async () => {
-    const { backend, port, proxy } = await bed();
+    const { backend, port, proxy } = await startFixture();
     await rawRequest(port, GET);
-    proxy.replace(bedSnapshot([backend.port], { upstream: { connectTimeoutMs: 1_234 } }));
+    proxy.replace(fixtureSnapshot([backend.port], { upstream: { connectTimeoutMs: 1_234 } }));
     await rawRequest(port, GET);
     expect(backend.peers).toHaveLength(2);
-    proxy.replace(bedSnapshot([backend.port], { upstream: { connectTimeoutMs: 1_234 } }));
+    proxy.replace(fixtureSnapshot([backend.port], { upstream: { connectTimeoutMs: 1_234 } }));
     await rawRequest(port, GET);
     expect(backend.peers).toHaveLength(2);
   });
@@ -82,7 +82,9 @@ describe('reuse', () => {
 
 describe('limits', () => {
   test('queues a request at maxConnections and serves it when a connection is free', async () => {
-    const { backend, port } = await bed(() => null, { upstream: { maxConnections: 1, queueTimeoutMs: 10_000 } });
+    const { backend, port } = await startFixture(() => null, {
+      upstream: { maxConnections: 1, queueTimeoutMs: 10_000 },
+    });
     const first = await rawClient(port);
     first.send(GET);
     const peer = await backend.peer();
@@ -98,7 +100,7 @@ describe('limits', () => {
   });
 
   test('returns 503 if the queue is full or the wait times out', async () => {
-    const { backend, port } = await bed(() => null, {
+    const { backend, port } = await startFixture(() => null, {
       upstream: { maxConnections: 1, maxPending: 1, queueTimeoutMs: 50 },
     });
     const first = await rawClient(port);
@@ -111,7 +113,9 @@ describe('limits', () => {
   });
 
   test('does not forward a queued request whose client has disconnected', async () => {
-    const { backend, port, proxy } = await bed(() => null, { upstream: { maxConnections: 1, queueTimeoutMs: 10_000 } });
+    const { backend, port, proxy } = await startFixture(() => null, {
+      upstream: { maxConnections: 1, queueTimeoutMs: 10_000 },
+    });
     const waiting = (count: number) =>
       waitFor(`${count} in the queue`, () => {
         const queue = proxy.pool('app').waiting.queue;
@@ -149,7 +153,7 @@ describe('limits', () => {
 
 describe('PROXY headers', () => {
   test('sends each request on a new connection with a PROXY v1 header', async () => {
-    const { backend, port } = await bed(undefined, { upstream: { proxyProtocol: 'v1' } });
+    const { backend, port } = await startFixture(undefined, { upstream: { proxyProtocol: 'v1' } });
     await rawRequest(port, GET);
     await rawRequest(port, GET);
     expect(backend.peers).toHaveLength(2);

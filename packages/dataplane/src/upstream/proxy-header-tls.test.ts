@@ -6,7 +6,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { forgetNames, resolveName } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { TestAuthority } from '../testing/certificates.ts';
-import { startProxy } from '../testing/http-bed.ts';
+import { startProxy } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { backendSpec } from '../testing/snapshots.ts';
 

@@ -2,7 +2,7 @@
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
 import { Timers } from '../base/timers.ts';
-import { startBackend, startProxy } from '../testing/http-bed.ts';
+import { startBackend, startProxy } from '../testing/http-fixture.ts';
 import { rawRequest } from '../testing/raw-tcp.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
 

@@ -4,7 +4,7 @@
  */
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
 import type { BodySink } from '../http1/chunked-decoder.ts';
-import { giveRequestHead, takeRequestHead } from '../http1/head.ts';
+import { releaseRequestHead, takeRequestHead } from '../http1/head.ts';
 import type { RequestHead } from '../http1/head.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
 import { DONE } from '../http1/parse-fields.ts';
@@ -97,7 +97,7 @@ export class RequestWriter implements MessageWriter, BodySink {
       this.#state = STATE.ended;
       this.#opener.invalidHead();
     }
-    giveRequestHead(head);
+    releaseRequestHead(head);
   }
 
   #open(head: RequestHead): void {

@@ -7,8 +7,8 @@ import { TLSSocket } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
 import { Roster } from '../base/roster.ts';
 import type { Timer, Timers } from '../base/timers.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
 import { PROBE_TIMEOUT_MS, UPSTREAM_STREAMS_DEFAULT_COUNT } from '../http2/limits.ts';
 import { Http2Session } from '../http2/session.ts';
 import type { SessionOwner } from '../http2/session.ts';
@@ -73,10 +73,10 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
       received: (buffer, length) => this.#received(buffer, length),
     });
     this.#socket = socket;
-    this.#connectTimeout = timers.after(this.#spec.connectTimeoutMs, () => this.#lost(FAULT.connectTimeout));
+    this.#connectTimeout = timers.after(this.#spec.connectTimeoutMs, () => this.#lost(ERROR.connectTimeout));
     socket.on('error', (error: NodeJS.ErrnoException) => this.#lost(connectError(error, this.#spec)));
-    socket.on('end', () => this.#lost(FAULT.connectFailure));
-    socket.on('close', () => this.#lost(FAULT.connectFailure));
+    socket.on('end', () => this.#lost(ERROR.connectFailure));
+    socket.on('close', () => this.#lost(ERROR.connectFailure));
   }
 
   get isReady(): boolean {
@@ -92,7 +92,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   }
 
   get takesStreams(): boolean {
-    return this.#session?.takesStreams ?? !this.#isClosed;
+    return this.#session?.canOpenStreams ?? !this.#isClosed;
   }
 
   get allowsTunnels(): boolean {
@@ -118,7 +118,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
 
   remove(stream: UpstreamStream): boolean {
     if (!this.#streams.remove(stream)) return false;
-    if (stream.isAnswered) this.#mayPing = true;
+    if (stream.hasResponse) this.#mayPing = true;
     else this.#checkLiveness();
     if (this.#streams.count === 0) this.idleSinceMs = this.#pool.timers.nowMs;
     if (this.#streams.count === 0 && this.#spec.proxyProtocol !== 'none') this.retire();
@@ -131,7 +131,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
 
   /** Stops accepting streams, and closes the connection after the last one ends. */
   retire(): void {
-    if (this.#session === null) this.#lost(FAULT.connectFailure);
+    if (this.#session === null) this.#lost(ERROR.connectFailure);
     else this.#session.goaway();
   }
 
@@ -141,7 +141,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     if (this.#isClosed) return;
     const socket = this.#socket;
     if (socket instanceof TLSSocket && socket.alpnProtocol !== 'h2') {
-      this.#lost(FAULT.unsupportedUpstream);
+      this.#lost(ERROR.unsupportedUpstream);
       return;
     }
     const addresses = this.#streams.all()[0]?.addresses() ?? null;
@@ -157,12 +157,12 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     this.#session?.receive(buffer.subarray(0, length));
   }
 
-  #lost(error: Fault): void {
+  #lost(error: HttpError): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#connectTimeout.cancel();
     this.#probe?.cancel();
-    if (error === FAULT.connectFailure && this.#session === null) this.#pool.refused();
+    if (error === ERROR.connectFailure && this.#session === null) this.#pool.refused();
     this.#pool.sessionClosed(this);
     this.#session?.lost();
     this.#socket.destroy();
@@ -176,7 +176,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     return null;
   }
 
-  settled(): void {
+  settingsReceived(): void {
     const maxStreams = this.#session?.peer.maxConcurrentStreams ?? 0;
     // If the backend allows no streams, a new connection would not help. Wait for a higher limit until the connect
     // timeout.
@@ -209,7 +209,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     this.#isClosed = true;
     this.#connectTimeout.cancel();
     this.#probe?.cancel();
-    for (const stream of this.#streams.all()) stream.connectFailed(FAULT.connectFailure);
+    for (const stream of this.#streams.all()) stream.connectFailed(ERROR.connectFailure);
   }
 
   /** Checks that the backend is still alive, after a request ended without any response. */
@@ -230,6 +230,6 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
     }
     this.#mayPing = false;
     session.ping();
-    this.#probe = timers.after(PROBE_TIMEOUT_MS, () => this.#lost(FAULT.upstreamTimeout));
+    this.#probe = timers.after(PROBE_TIMEOUT_MS, () => this.#lost(ERROR.upstreamTimeout));
   }
 }

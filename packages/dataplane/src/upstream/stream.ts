@@ -3,10 +3,10 @@
  * strictly as the HTTP/1.1 connection does, and reports whether a reset stream is safe to retry.
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
-import type { Placed } from '../base/roster.ts';
-import { FAULT } from '../http1/faults.ts';
-import type { Fault } from '../http1/faults.ts';
-import { giveResponseHead, takeResponseHead } from '../http1/head.ts';
+import type { RosterItem } from '../base/roster.ts';
+import { ERROR } from '../http1/errors.ts';
+import type { HttpError } from '../http1/errors.ts';
+import { releaseResponseHead, takeResponseHead } from '../http1/head.ts';
 import type { RequestHead, ResponseHead } from '../http1/head.ts';
 import { DONE } from '../http1/parse-fields.ts';
 import { parseResponse } from '../http1/parse-response.ts';
@@ -47,12 +47,12 @@ export function isWebSocket({ upgradeOffer }: UpstreamUser): boolean {
   return upgradeOffer !== '' && upgradeOffer.toLowerCase() === 'websocket';
 }
 
-export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener, Placed {
+export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener, RosterItem {
   position = -1;
   readonly out = new RequestWriter(this);
   session: StreamSession | null = null;
   isReused = false;
-  isAnswered = false;
+  hasResponse = false;
   /** Always false: HTTP/2 reports unprocessed streams explicitly, with GOAWAY or REFUSED_STREAM. */
   readonly isUnread = false;
   readonly #pool: StreamPool;
@@ -93,7 +93,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   /** Reports a connection failure to the user, unless the stream is open and has reported it already. */
-  connectFailed(error: Fault): void {
+  connectFailed(error: HttpError): void {
     if (this.#stream !== null) return;
     const user = this.#detachUser();
     user?.connectFailed(error);
@@ -104,7 +104,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   /** HTTP/2 has no chunk framing to pass through. */
   readonly isInsideChunk = false;
 
-  awaitsArrival(): boolean {
+  awaitsDelivery(): boolean {
     return false;
   }
 
@@ -115,7 +115,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   /** Same as `release`: connection-based authentication does not work on a shared connection (RFC 9113 §9.1). */
-  releaseApart(): void {
+  releasePrivate(): void {
     this.release();
   }
 
@@ -146,20 +146,20 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const needsHttp1 = isWebSocket(this.#user) && !carrier.allowsTunnels;
     if (needsHttp1) this.#pool.lacksWebSockets();
     if (needsHttp1 || !carrier.takesStreams) {
-      this.#detachUser()?.requestRefused(FAULT.upstreamReset, true);
+      this.#detachUser()?.requestRefused(ERROR.upstreamReset, true);
       return null;
     }
     const fields = requestFields(head, carrier.scheme);
     const isTunnel = isWebSocket(this.#user) && this.#asConnect(fields);
     const stream = carrier.open(this);
     this.#stream = stream;
-    stream.keepsWhole = true;
+    stream.deliversAfterReset = true;
     stream.headers(fields, endStream && !isTunnel);
     return { stream, isTunnel };
   }
 
   invalidHead(): void {
-    this.#detachUser()?.requestRefused(FAULT.tooManyFields, false);
+    this.#detachUser()?.requestRefused(ERROR.tooManyFields, false);
   }
 
   /** Converts a WebSocket upgrade to an extended CONNECT request (RFC 8441). */
@@ -176,9 +176,9 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   // ---- the response ----
 
   fields(fields: string[], endStream: boolean, tooLarge: boolean): void {
-    this.isAnswered = true;
+    this.hasResponse = true;
     if (this.#user === null) return;
-    if (tooLarge) this.#fail(FAULT.upstreamInvalid);
+    if (tooLarge) this.#fail(ERROR.upstreamInvalid);
     else if (this.#headSeen) this.#trailers(fields, endStream);
     else if (this.#tunnelKey !== '' && statusOf(fields) === '200') this.#switched(fields, endStream);
     else this.#head(fields, endStream);
@@ -189,21 +189,21 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     if (head === null) return;
     if (head.status < 200) this.#interim(head, endStream);
     else this.#final(head, endStream);
-    giveResponseHead(head);
+    releaseResponseHead(head);
   }
 
   #parsed(text: string | null): ResponseHead | null {
     const head = takeResponseHead();
     head.feedText(text ?? '');
     if (text !== null && parseResponse(head) === DONE && head.end === text.length) return head;
-    giveResponseHead(head);
-    this.#fail(FAULT.upstreamInvalid);
+    releaseResponseHead(head);
+    this.#fail(ERROR.upstreamInvalid);
     return null;
   }
 
   #interim(head: ResponseHead, endStream: boolean): void {
     // There is no 101 in HTTP/2, and no message ends with a 1xx.
-    if (endStream || head.status === 101 || ++this.#interims > INTERIM_MAX_COUNT) this.#fail(FAULT.upstreamInvalid);
+    if (endStream || head.status === 101 || ++this.#interims > INTERIM_MAX_COUNT) this.#fail(ERROR.upstreamInvalid);
     else this.#user?.interimResponse(head);
   }
 
@@ -212,7 +212,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const isBodiless = this.#user?.method === 'HEAD' || status === 204 || status === 304;
     this.#remainingBytes = isBodiless ? 0 : contentLength;
     if (endStream && this.#remainingBytes > 0) {
-      this.#fail(FAULT.upstreamInvalid);
+      this.#fail(ERROR.upstreamInvalid);
       return;
     }
     this.#headSeen = true;
@@ -228,13 +228,13 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     if (head === null) return;
     this.#headSeen = true;
     this.#user?.switchedProtocols(head);
-    giveResponseHead(head);
+    releaseResponseHead(head);
     if (endStream) this.#user?.tunnelEnd();
   }
 
   #trailers(fields: string[], endStream: boolean): void {
     const text = endStream && !this.#isTunnel ? trailerText(fields) : null;
-    if (text === null) this.#fail(FAULT.upstreamInvalid);
+    if (text === null) this.#fail(ERROR.upstreamInvalid);
     else this.#ended(text);
   }
 
@@ -245,12 +245,12 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   data(buffer: Buffer, start: number, end: number): void {
     const user = this.#user;
     if (user === null) return;
-    if (!this.#headSeen) this.#fail(FAULT.upstreamInvalid);
+    if (!this.#headSeen) this.#fail(ERROR.upstreamInvalid);
     else if (this.#isTunnel) user.tunnelBytes(buffer, start, end);
     else if (this.#framing === 'close') user.bodyBytes(buffer, start, end);
     else {
       this.#remainingBytes -= end - start;
-      if (this.#remainingBytes < 0) this.#fail(FAULT.upstreamInvalid);
+      if (this.#remainingBytes < 0) this.#fail(ERROR.upstreamInvalid);
       else user.bodyBytes(buffer, start, end);
     }
   }
@@ -263,7 +263,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   #ended(trailers: string): void {
     const user = this.#user;
     if (user === null) return;
-    if (!this.#headSeen || (this.#framing === 'length' && this.#remainingBytes > 0)) this.#fail(FAULT.upstreamInvalid);
+    if (!this.#headSeen || (this.#framing === 'length' && this.#remainingBytes > 0)) this.#fail(ERROR.upstreamInvalid);
     else user.responseEnd(trailers);
   }
 
@@ -280,11 +280,11 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const user = this.#detachUser();
     if (user === null) return;
     // If the response has begun, the backend has processed the request, even if it now claims otherwise.
-    if (unprocessed && !this.#headSeen) user.requestRefused(FAULT.upstreamReset, goingAway);
-    else user.responseFailed(FAULT.upstreamReset, this.#headSeen);
+    if (unprocessed && !this.#headSeen) user.requestRefused(ERROR.upstreamReset, goingAway);
+    else user.responseFailed(ERROR.upstreamReset, this.#headSeen);
   }
 
-  #fail(error: Fault): void {
+  #fail(error: HttpError): void {
     const user = this.#detachUser();
     this.#stream?.reset(CODE.protocolError);
     user?.responseFailed(error, this.#headSeen);

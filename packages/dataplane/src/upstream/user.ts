@@ -4,7 +4,7 @@
  */
 import type { ProxiedAddresses } from '../base/connection.ts';
 import type { BodySink } from '../http1/chunked-decoder.ts';
-import type { Fault } from '../http1/faults.ts';
+import type { HttpError } from '../http1/errors.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
 
@@ -20,7 +20,7 @@ export interface UpstreamHandle {
   /** True if part of a chunk has been forwarded, but not its end. */
   readonly isInsideChunk: boolean;
   /** True once any byte of a response has arrived. */
-  readonly isAnswered: boolean;
+  readonly hasResponse: boolean;
   /**
    * True if the connection ended before any of the request was sent or delivered, so the backend cannot have read it.
    */
@@ -29,11 +29,11 @@ export interface UpstreamHandle {
    * Returns true if this is a reused connection and the backend has not yet acknowledged any of the request, so it may
    * have closed the connection. `upstreamDrain` is then called once the outcome is known.
    */
-  awaitsArrival(): boolean;
+  awaitsDelivery(): boolean;
   /** Returns the connection to the pool after the whole response has been read. */
   release(): void;
   /** Like {@link release}, but reserves the connection for the same client. */
-  releaseApart(): void;
+  releasePrivate(): void;
   /** Closes the connection immediately. The user gets no further callbacks. */
   destroy(): void;
   /** Sends pending data and then closes the connection. The user gets no further callbacks. */
@@ -59,13 +59,13 @@ export interface Upstreams {
  * What a request requires of an idle connection, given that the backend may be about to close it: nothing, that it was
  * used very recently, or that it has also been reused before.
  */
-export const PROOF = { none: 0, recent: 1, reused: 2 } as const;
-export type Proof = (typeof PROOF)[keyof typeof PROOF];
+export const REUSE_CHECK = { none: 0, recent: 1, reused: 2 } as const;
+export type ReuseCheck = (typeof REUSE_CHECK)[keyof typeof REUSE_CHECK];
 
 export interface UpstreamUser extends BodySink {
   /** `own` is the connection reserved for this client, if there is one. */
   readonly exchange: { readonly own: { readonly connection: UpstreamHandle } | null };
-  readonly proof: Proof;
+  readonly reuseCheck: ReuseCheck;
   /** The request method, which affects how the response is framed. */
   readonly method: string;
   /** The protocols in the client's Upgrade header, or '' if it requests no upgrade. */
@@ -76,13 +76,13 @@ export interface UpstreamUser extends BodySink {
   /** Called when the connection is established and the request can be sent. */
   upstreamReady(connection: UpstreamHandle): void;
   /** Called if no connection could be obtained. Nothing was sent. */
-  connectFailed(error: Fault): void;
+  connectFailed(error: HttpError): void;
   /**
    * Called if the request was not processed (RFC 9113 §8.7). `goingAway` means that it needs a different connection.
    */
-  requestRefused(error: Fault, goingAway: boolean): void;
+  requestRefused(error: HttpError, goingAway: boolean): void;
   /** Called if the connection fails before the response is complete. `headSeen` is true if the head had arrived. */
-  responseFailed(error: Fault, headSeen: boolean): void;
+  responseFailed(error: HttpError, headSeen: boolean): void;
   interimResponse(head: ResponseHead): void;
   /**
    * Returns true to receive chunks with their framing, or false for content only. A body with the framing `close` can

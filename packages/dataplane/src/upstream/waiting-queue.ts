@@ -3,7 +3,7 @@
  * time are bounded. These requests have priority over those in the pool's queue, which can use any backend.
  */
 import type { Timers } from '../base/timers.ts';
-import { FAULT } from '../http1/faults.ts';
+import { ERROR } from '../http1/errors.ts';
 import { PENDING_DEFAULT_MAX_COUNT, QUEUE_POLL_MS } from '../limits.ts';
 import type { BackendRuntime } from '../routing/table.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
@@ -49,7 +49,7 @@ export class WaitingQueue {
     const { maxPending, queueTimeoutMs } = this.#settings.spec;
     const max = maxPending === 0 ? PENDING_DEFAULT_MAX_COUNT : maxPending;
     if (this.#waiting.length >= max) {
-      user.connectFailed(FAULT.queueFull);
+      user.connectFailed(ERROR.queueFull);
       return false;
     }
     this.#waiting.push({ user, deadlineMs: this.#options.timers.nowMs + queueTimeoutMs });
@@ -92,7 +92,7 @@ export class WaitingQueue {
     this.serve();
     const { nowMs } = this.#options.timers;
     while (this.#waiting.length > 0 && (this.#waiting[0] as Waiting).deadlineMs <= nowMs)
-      (this.#waiting.shift() as Waiting).user.connectFailed(FAULT.queueTimeout);
+      (this.#waiting.shift() as Waiting).user.connectFailed(ERROR.queueTimeout);
     if (this.#waiting.length > 0) this.#sweepSoon();
   }
 }

@@ -205,12 +205,12 @@ describe.each([
     out.end();
     out.text('dropped');
     out.flush();
-    out.handOver();
+    out.writeFlushed();
     expect((await readAll(client)).toString()).toBe('sent');
     wire.destroy();
     out.text('dropped');
     out.flush();
-    out.handOver();
+    out.writeFlushed();
     client.end();
   });
 });
@@ -258,7 +258,7 @@ test('a TLS connection sends all pending data before closing', async () => {
   for (const part of ['one ', 'two ', 'three']) {
     out.text(part);
     out.flush();
-    out.handOver();
+    out.writeFlushed();
   }
   out.end();
   expect((await all).toString()).toBe('one two three');

@@ -9,9 +9,10 @@ import type { Change, Mutation } from './table.ts';
 
 /** Resolves the path of a mutated file without loading it. */
 export function sourceOf({ file }: Change): string {
-  const entry = file.startsWith('state/') ? '@flotilla/controlplane/state' : '@flotilla/raft';
+  const isControlPlane = ['state', 'features/'].some((prefix) => file.startsWith(prefix));
+  const entry = isControlPlane ? '@flotilla/controlplane/state' : '@flotilla/raft';
   const directory = dirname(fileURLToPath(import.meta.resolve(entry)));
-  return file.startsWith('state/') ? join(directory, '..', file) : join(directory, file);
+  return isControlPlane ? join(directory, '..', file) : join(directory, file);
 }
 
 /**

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { MutationOutcome } from './child.ts';
 
-const SOURCES = ['raft/src', 'controlplane/src/state', 'simulator/src'].map((path) =>
+const SOURCES = ['raft/src', 'controlplane/src', 'simulator/src'].map((path) =>
   fileURLToPath(new URL(`../../../${path}`, import.meta.url)),
 );
 

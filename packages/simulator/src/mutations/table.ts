@@ -274,17 +274,17 @@ export const MUTATIONS: readonly Mutation[] = [
     MANY_SEEDS,
   ),
   // Rolling upgrades.
-  mutation('newer commands are not held back', 'state/apply.ts', [
+  mutation('newer commands are not held back', 'state-machine/apply.ts', [
     'const result = heldBack({ state, index }, decoded.command.type) ?? applyCommand(state, decoded.command, changes);',
     'const result = applyCommand(state, decoded.command, changes);',
   ]),
-  mutation('feature level is raised while a member lacks it', 'state/features.ts', [
+  mutation('feature level is raised while a member lacks it', 'state/feature-level.ts', [
     'if (rows.length === 0 || behind.length > 0) {',
     'if (rows.length === 0) {',
   ]),
   mutation(
     'admits an older release after the feature level was raised',
-    'state/members.ts',
+    'features/membership/state/members.ts',
     ['if (featureLevel < level) {', 'if (featureLevel < 0) {'],
     MANY_SEEDS,
   ),

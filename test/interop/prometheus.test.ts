@@ -10,7 +10,7 @@ import { TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts, NameServer, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import { REPOSITORY } from '../harness/process.ts';
-import { ForeignServer, has, Scratch } from './tools.ts';
+import { ExternalServer, has, Scratch } from './tools.ts';
 
 const EXAMPLE = join(REPOSITORY, 'examples/production');
 /** Nodes on loopback hold no addresses, so `test/long/steering.test.ts` covers this metric. */
@@ -72,7 +72,7 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
   const scratch = new Scratch();
   let names: NameServer;
   let cluster: Cluster;
-  let prometheus: ForeignServer;
+  let prometheus: ExternalServer;
   let url = '';
 
   async function callApi<T>(path: string, parameters: Labels = {}): Promise<T> {
@@ -129,7 +129,7 @@ describe.skipIf(!has('prometheus'))('Prometheus', () => {
       `--storage.tsdb.path=${join(scratch.directory, 'data')}`,
     ];
     url = `http://127.0.0.1:${port}`;
-    prometheus = await ForeignServer.start('prometheus', [...files, `--web.listen-address=127.0.0.1:${port}`], [port]);
+    prometheus = await ExternalServer.start('prometheus', [...files, `--web.listen-address=127.0.0.1:${port}`], [port]);
     const get = (path: string) => fetch(`http://127.0.0.1:${node?.webPort}${path}`).then((response) => response.text());
     // rate() needs at least two samples of a counter.
     const rises = async () => {

@@ -35,7 +35,7 @@ it.runIf(hasHaproxy)('behind HAProxy, a drain loses no requests and an unrespons
   };
   await waitFor('HAProxy', async () => (await requestStatus()) === 200);
 
-  await cluster.countedIn();
+  await cluster.waitAllListedReady();
   const drain = flotilla(['drain', 'n2', '--wait', '--server', cluster.nodes[0]!.api]);
   const statuses = new Set<number>();
   while ((await Promise.race([drain, Promise.resolve(null)])) === null) statuses.add(await requestStatus());

@@ -6,9 +6,9 @@ import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
-import { Beside, WEB_WAYS } from './beside.ts';
-import type { Variant } from './beside.ts';
-import { ForeignServer, has, run, Scratch } from './tools.ts';
+import { ProxyPair, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
+import type { Variant } from '../strangers/proxy-pair.ts';
+import { ExternalServer, has, run, Scratch } from './tools.ts';
 
 /** Finds the PHP-FPM binary, whose name includes the version on Debian. */
 function findFpm(): string | null {
@@ -36,8 +36,8 @@ describe.skipIf(fpm === null || !has('nginx') || !has('curl'))('PHP', () => {
   const content = 'flotilla '.repeat(1_000_000);
   const photo = scratch.file('photo.jpg', content);
   const photoMd5 = createHash('md5').update(content).digest('hex');
-  const servers: ForeignServer[] = [];
-  let proxies: Beside;
+  const servers: ExternalServer[] = [];
+  let proxies: ProxyPair;
 
   beforeAll(async () => {
     const [fpmPort = 0, port = 0] = await freePorts(2);
@@ -89,9 +89,9 @@ http {
 }
 `,
     );
-    servers.push(await ForeignServer.start(fpm ?? '', ['-F', '-y', fpmFile], [fpmPort]));
-    servers.push(await ForeignServer.start('nginx', ['-c', nginxFile, '-p', directory], [port]));
-    proxies = await Beside.start(scratch, { site: { port } });
+    servers.push(await ExternalServer.start(fpm ?? '', ['-F', '-y', fpmFile], [fpmPort]));
+    servers.push(await ExternalServer.start('nginx', ['-c', nginxFile, '-p', directory], [port]));
+    proxies = await ProxyPair.start(scratch, { site: { port } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();
@@ -105,7 +105,7 @@ http {
     return stdout + stderr;
   };
 
-  it.concurrent.each(WEB_WAYS)(
+  it.concurrent.each(WEB_VARIANTS)(
     '$by, $scheme: uploads 9 MB with and without 100 (Continue), and gets 413 for a larger upload',
     async (variant) => {
       const form = ['-F', `async-upload=@${photo};filename=Sömmer.jpg`, '-F', 'name=x'];
@@ -118,7 +118,7 @@ http {
     },
   );
 
-  it.concurrent.each(WEB_WAYS)(
+  it.concurrent.each(WEB_VARIANTS)(
     '$by, $scheme: relays PHP sessions, redirects, permalinks and error pages',
     async (variant) => {
       // Each test needs its own cookie jar, because curl rewrites the file when it exits.
@@ -136,7 +136,7 @@ http {
     },
   );
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: streams PHP output without buffering', async (variant) => {
+  it.concurrent.each(WEB_VARIANTS)('$by, $scheme: streams PHP output without buffering', async (variant) => {
     const seen = `${variant.by}-${variant.scheme}`;
     const url = `${proxies.url('site', variant)}/live.php?by=${seen}`;
     // The script continues only after the client has received its first line.

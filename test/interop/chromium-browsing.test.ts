@@ -11,8 +11,8 @@ import type { TestBackend } from '@flotilla/dataplane/testing';
 import { waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
-import { Beside, WEB_WAYS } from './beside.ts';
-import type { Variant } from './beside.ts';
+import { ProxyPair, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
+import type { Variant } from '../strangers/proxy-pair.ts';
 import { Scratch } from './tools.ts';
 
 const FILE_BYTES = 3_000_000;
@@ -71,12 +71,12 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
   const scratch = new Scratch();
   const site = new TestSite();
   let backend: TestBackend;
-  let proxies: Beside;
+  let proxies: ProxyPair;
   let browser: OpenBrowser;
 
   beforeAll(async () => {
     backend = await startHttpBackend('desk', site.handle);
-    proxies = await Beside.start(scratch, { desk: { port: backend.port } });
+    proxies = await ProxyPair.start(scratch, { desk: { port: backend.port } });
     browser = await openBrowser();
   });
   afterAll(async () => {
@@ -88,7 +88,7 @@ describe.skipIf(!hasBrowser)('Chromium', () => {
 
   const color = (page: Page): Promise<unknown> => page.evaluate('getComputedStyle(document.body).color');
 
-  it.each(WEB_WAYS)(
+  it.each(WEB_VARIANTS)(
     '$by, $scheme: Chromium revalidates, downloads, sends a beacon, aborts a request and submits a form',
     async (variant: Variant) => {
       const page = await browser.context.newPage();

@@ -7,9 +7,9 @@ import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
-import { Beside, WEB_WAYS } from './beside.ts';
-import type { Variant } from './beside.ts';
-import { ForeignServer, has, run, Scratch } from './tools.ts';
+import { ProxyPair, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
+import type { Variant } from '../strangers/proxy-pair.ts';
+import { ExternalServer, has, run, Scratch } from './tools.ts';
 
 const MODULES = '/usr/lib/apache2/modules';
 const LOADED =
@@ -76,15 +76,15 @@ describe.skipIf(!programs)('Apache', () => {
   const { directory } = scratch;
   const large = scratch.file('large', Array.from({ length: 60_000 }, (_, at) => `${at} is no ${at + 1}\n`).join(''));
   const env = { HOME: directory, GIT_TERMINAL_PROMPT: '0' };
-  let apache: ForeignServer;
-  let proxies: Beside;
+  let apache: ExternalServer;
+  let proxies: ProxyPair;
 
   beforeAll(async () => {
     for (const name of ['git', 'svn', 'files', 'locked', 'cgi']) mkdirSync(`${directory}/${name}`);
     for (const [name, script] of Object.entries(SCRIPTS))
       writeFileSync(`${directory}/cgi/${name}`, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     scratch.file('users', `alice:shelf:${createHash('md5').update('alice:shelf:secret').digest('hex')}\n`);
-    for (const { by, scheme } of WEB_WAYS) {
+    for (const { by, scheme } of WEB_VARIANTS) {
       const repository = `${directory}/git/${by}-${scheme}`;
       execFileSync('git', ['init', '-q', '--bare', '-b', 'main', repository]);
       execFileSync('git', ['-C', repository, 'config', 'http.receivepack', 'true']);
@@ -99,8 +99,8 @@ describe.skipIf(!programs)('Apache', () => {
     chmodSync(directory, 0o777);
     const [port = 0] = await freePorts(1);
     const file = scratch.file('httpd.conf', configuration(directory, port));
-    apache = await ForeignServer.start('apache2', ['-f', file, '-DFOREGROUND'], [port]);
-    proxies = await Beside.start(scratch, { web: { port } });
+    apache = await ExternalServer.start('apache2', ['-f', file, '-DFOREGROUND'], [port]);
+    proxies = await ProxyPair.start(scratch, { web: { port } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();
@@ -128,7 +128,7 @@ describe.skipIf(!programs)('Apache', () => {
     return stdout;
   };
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: git pushes, clones and fetches', async (variant) => {
+  it.concurrent.each(WEB_VARIANTS)('$by, $scheme: git pushes, clones and fetches', async (variant) => {
     const name = `${variant.by}-${variant.scheme}`;
     const script = `
 export GIT_SSL_CAINFO="$3" GIT_AUTHOR_NAME=a GIT_AUTHOR_EMAIL=a@b GIT_COMMITTER_NAME=a GIT_COMMITTER_EMAIL=a@b
@@ -143,7 +143,7 @@ git -C mine pull -q "$2" main; cat mine/more`;
     expect(await sh(script, `${directory}/git-${name}`, url, proxies.authorityFile, large)).toBe('more\n');
   });
 
-  it.concurrent.each(WEB_WAYS)('$by, $scheme: Subversion commits, updates and reads its log', async (variant) => {
+  it.concurrent.each(WEB_VARIANTS)('$by, $scheme: Subversion commits, updates and reads its log', async (variant) => {
     const name = `${variant.by}-${variant.scheme}`;
     const script = `
 svn() { command svn --non-interactive --trust-server-cert-failures=unknown-ca --config-dir "$config" "$@"; }
@@ -156,7 +156,7 @@ svn log -q "$2" | grep -c ^r`;
     );
   });
 
-  it.concurrent.each(WEB_WAYS)(
+  it.concurrent.each(WEB_VARIANTS)(
     '$by, $scheme: serves WebDAV requests and accepts digest authentication',
     async (variant) => {
       const at = `/shelf/${variant.by}-${variant.scheme}`;
@@ -172,7 +172,7 @@ svn log -q "$2" | grep -c ^r`;
     },
   );
 
-  it.concurrent.each(WEB_WAYS)(
+  it.concurrent.each(WEB_VARIANTS)(
     '$by, $scheme: relays responses from CGI scripts that write their own status and headers',
     async (variant) => {
       const old = await curl(variant, '/cgi/nph-old', '-i');

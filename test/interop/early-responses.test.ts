@@ -7,7 +7,7 @@ import { startHttpBackend, TestAuthority } from '@flotilla/dataplane/testing';
 import type { TestBackend } from '@flotilla/dataplane/testing';
 import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
-import { ForeignServer, has, run, Scratch } from './tools.ts';
+import { ExternalServer, has, run, Scratch } from './tools.ts';
 
 const UPLOAD_BYTES = 5_000_000;
 const RUNS = 12;
@@ -51,8 +51,8 @@ for run in range(int(sys.argv[2])):
 describe.skipIf(!has('curl') || !has('python3'))('a response sent before the upload ends', () => {
   const scratch = new Scratch();
   const upload = scratch.file('upload', 'a'.repeat(UPLOAD_BYTES));
-  let python: ForeignServer;
-  let secure: ForeignServer;
+  let python: ExternalServer;
+  let secure: ExternalServer;
   let node: TestBackend;
   let edge: Edge;
 
@@ -64,8 +64,8 @@ describe.skipIf(!has('curl') || !has('python3'))('a response sent before the upl
       scratch.file('cert.pem', certPem),
       scratch.file('key.pem', keyPem),
     ];
-    python = await ForeignServer.start('python3', [program, String(port)], [port]);
-    secure = await ForeignServer.start('python3', [program, String(securePort), ...files], [securePort]);
+    python = await ExternalServer.start('python3', [program, String(port)], [port]);
+    secure = await ExternalServer.start('python3', [program, String(securePort), ...files], [securePort]);
     node = await startHttpBackend('node', (_request, response) =>
       response.writeHead(401, { 'content-length': 2 }).end('no'),
     );

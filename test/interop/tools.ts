@@ -75,7 +75,7 @@ export class Scratch {
 }
 
 /** A third-party server that runs in the foreground until the test stops it. */
-export class ForeignServer {
+export class ExternalServer {
   readonly #child;
   #output = '';
 
@@ -89,8 +89,8 @@ export class ForeignServer {
   }
 
   /** Starts the server and resolves when all its ports accept connections. */
-  static async start(program: string, args: readonly string[], ports: readonly number[]): Promise<ForeignServer> {
-    const server = new ForeignServer(program, args);
+  static async start(program: string, args: readonly string[], ports: readonly number[]): Promise<ExternalServer> {
+    const server = new ExternalServer(program, args);
     try {
       for (const port of ports) {
         await waitFor(`${program} on port ${port}`, async () => server.#hasEnded || (await acceptsConnections(port)));

@@ -60,7 +60,7 @@ describe.skipIf(!has('dig') || !has('unbound') || !has('dnsmasq'))('DNS', () => 
       envOf: (id) => ({ FLOTILLA_PUBLIC_ADDRESSES: `${addressOf(id)}${id === 'n2' ? ',fd00::2' : ''}` }),
     });
     [first] = cluster.nodes as [ClusterNode];
-    await cluster.countedIn();
+    await cluster.waitAllListedReady();
     for (const node of cluster.nodes)
       await waitFor(
         `${node.id} to answer`,

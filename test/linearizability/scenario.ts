@@ -22,11 +22,11 @@ interface Document {
 
 export interface ScenarioResult extends HistoryCheck {
   /** Responses that a correct cluster never sends, such as an unexpected status. */
-  readonly faults: readonly string[];
+  readonly errors: readonly string[];
   readonly injected: number;
 }
 
-export class Story {
+export class Scenario {
   readonly #start: Document;
   readonly #clients: Clients;
 
@@ -36,7 +36,7 @@ export class Story {
   }
 
   /** Resets the counter to zero and starts the clients. */
-  static async start(nodes: readonly { readonly call: ApiCall }[]): Promise<Story> {
+  static async start(nodes: readonly { readonly call: ApiCall }[]): Promise<Scenario> {
     const [first] = nodes;
     const zero = await first!.call('PATCH', `/v1/pools/api/backends/${COUNTER}`, { body: { weight: 0 } });
     const { body } = await first!.call('GET', '/v1/pools/api');
@@ -50,7 +50,7 @@ export class Story {
       pauseMs: PAUSE_MS,
       seed: TEST_SEED,
     };
-    return new Story({ weights, revision: zero.body.revision as number }, new Clients(options).start());
+    return new Scenario({ weights, revision: zero.body.revision as number }, new Clients(options).start());
   }
 
   /**
@@ -64,7 +64,7 @@ export class Story {
     for (const line of missing) console.log(`skipped: ${line}`);
     return {
       ...check,
-      faults: recorded.errors,
+      errors: recorded.errors,
       injected: [...injected.values()].reduce((sum, count) => sum + count, 0),
     };
   }

@@ -12,7 +12,7 @@ import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
 import type { EchoedRequest } from './origin.ts';
-import { ForeignServer, has, Scratch } from './tools.ts';
+import { ExternalServer, has, Scratch } from './tools.ts';
 
 const REQUESTS = 200;
 /** Size of nginx's pool of keep-alive connections to the node. */
@@ -152,7 +152,7 @@ http {
 `,
     );
     scratch.file('large.bin', 'nginx '.repeat(500_000));
-    const server = await ForeignServer.start('nginx', ['-c', configuration, '-p', directory], [front, plain]);
+    const server = await ExternalServer.start('nginx', ['-c', configuration, '-p', directory], [front, plain]);
     closers.push(() => server.end());
     // The node started before nginx, so it has marked these backends down.
     await waitFor('nginx to pass the checks', async () => /^up(,up)*$/.test(await verdicts()));

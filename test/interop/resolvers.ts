@@ -1,6 +1,6 @@
 /** Starts third-party resolvers for one zone whose servers are on this machine, and queries them with dig. */
 import { freePorts } from '@flotilla/shared/testing';
-import { ForeignServer, run, type Scratch } from './tools.ts';
+import { ExternalServer, run, type Scratch } from './tools.ts';
 
 /**
  * Queries this port of 127.0.0.1 with `dig` and returns the output. Like any DNS client, it retries after a timeout.
@@ -18,7 +18,7 @@ export async function lookUp(port: number, name: string, type = 'A'): Promise<st
 
 export interface Resolver {
   readonly port: number;
-  readonly server: ForeignServer;
+  readonly server: ExternalServer;
 }
 
 /** Starts a resolver that sends queries for `zone` to the `servers` ports on 127.0.0.1. */
@@ -30,7 +30,7 @@ export async function startResolver(
   const lines = program === 'unbound' ? unboundLines(port, zone, servers) : dnsmasqLines(port, zone, servers);
   const file = scratch.file(`${program}.conf`, `${lines.join('\n')}\n`);
   const args = program === 'unbound' ? ['-d', '-c', file] : ['--keep-in-foreground', `--conf-file=${file}`];
-  return { port, server: await ForeignServer.start(program, args, [port]) };
+  return { port, server: await ExternalServer.start(program, args, [port]) };
 }
 
 /** Configures Unbound to randomize the case of query names, which responses must preserve. */

@@ -6,13 +6,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
-import { ForeignServer, has, Scratch } from './tools.ts';
+import { ExternalServer, has, Scratch } from './tools.ts';
 
 const MANY = 1_000;
 
 describe.skipIf(!has('dnsmasq'))('dnsmasq', () => {
   const scratch = new Scratch();
-  let server: ForeignServer;
+  let server: ExternalServer;
   let edge: Edge;
 
   const host = (name: string, ...addresses: readonly string[]) =>
@@ -37,7 +37,7 @@ describe.skipIf(!has('dnsmasq'))('dnsmasq', () => {
       `user=${userInfo().username}`,
       'pid-file=',
     ];
-    server = await ForeignServer.start('dnsmasq', ['-k', '-C', scratch.file('conf', settings.join('\n'))], [port]);
+    server = await ExternalServer.start('dnsmasq', ['-k', '-C', scratch.file('conf', settings.join('\n'))], [port]);
     const discover = { servers: [`127.0.0.1:${port}`], port: origin.port, refreshMinMs: 1_000 };
     const pool = (name: string, more: object = {}) => ({
       ports: [],

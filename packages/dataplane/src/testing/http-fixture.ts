@@ -6,7 +6,7 @@ import { OK_RESPONSE, RawBackend, rawRequest } from './raw-tcp.ts';
 import type { RawPeer } from './raw-tcp.ts';
 import { backendSpec, listenerSpec, poolSpec, routingSnapshot } from './snapshots.ts';
 
-export interface HttpBedOptions {
+export interface HttpFixtureOptions {
   readonly listener?: Partial<ListenerSpec>;
   readonly pool?: Partial<PoolSpec>;
   readonly upstream?: Partial<PoolSpec['upstream']>;
@@ -26,7 +26,7 @@ export async function startBackend(
 }
 
 /** Builds a snapshot whose pool `app` has backends b1, b2, … on the given ports. */
-export function bedSnapshot(ports: readonly number[], options: HttpBedOptions = {}): RoutingSnapshot {
+export function fixtureSnapshot(ports: readonly number[], options: HttpFixtureOptions = {}): RoutingSnapshot {
   const backends = ports.map((port, index) => backendSpec(`b${index + 1}`, { port, slot: index }));
   const plain = poolSpec('app', { backends, ...options.pool });
   const pool = { ...plain, upstream: { ...plain.upstream, ...options.upstream } };
@@ -37,8 +37,8 @@ export function bedSnapshot(ports: readonly number[], options: HttpBedOptions = 
   });
 }
 
-export async function startProxy(ports: readonly number[], options: HttpBedOptions = {}): Promise<InProcessProxy> {
-  const proxy = new InProcessProxy(bedSnapshot(ports, options));
+export async function startProxy(ports: readonly number[], options: HttpFixtureOptions = {}): Promise<InProcessProxy> {
+  const proxy = new InProcessProxy(fixtureSnapshot(ports, options));
   if (options.spans === true) proxy.spans = [];
   await proxy.listen(options.tls === undefined ? {} : { tls: options.tls });
   onTestFinished(() => proxy.close());
@@ -46,9 +46,9 @@ export async function startProxy(ports: readonly number[], options: HttpBedOptio
 }
 
 /** Starts one backend that responds with the result of `respond`, and a proxy in front of it. */
-export async function bed(
+export async function startFixture(
   respond: (request: number, peer: RawPeer) => string | null = () => OK_RESPONSE,
-  options: HttpBedOptions = {},
+  options: HttpFixtureOptions = {},
 ): Promise<{ readonly backend: RawBackend; readonly proxy: InProcessProxy; readonly port: number }> {
   const backend = await startBackend(respond);
   const proxy = await startProxy([backend.port], options);
@@ -66,8 +66,8 @@ export const response = (fields: string, body = ''): string =>
 /**
  * Sends one raw request through a proxy. Returns the bytes that reached the backend (`sent`) and the client (`got`).
  */
-export async function through(request: string, reply = OK_RESPONSE): Promise<{ sent: string; got: string }> {
-  const { backend, port } = await bed(() => reply);
+export async function proxyRequest(request: string, reply = OK_RESPONSE): Promise<{ sent: string; got: string }> {
+  const { backend, port } = await startFixture(() => reply);
   const got = await rawRequest(port, request);
   return { sent: backend.received, got };
 }

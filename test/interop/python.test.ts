@@ -4,8 +4,8 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
-import { Beside, WEB_WAYS } from './beside.ts';
-import { ForeignServer, hasPython, PYTHON, run, Scratch } from './tools.ts';
+import { ProxyPair, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
+import { ExternalServer, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
 /** An aiohttp server that closes connections after one idle second. */
 const SERVER = `
@@ -130,14 +130,14 @@ const EACH = {
 
 describe.skipIf(!hasPython('aiohttp', 'httpx', 'h2', 'requests', 'websocket'))('Python', () => {
   const scratch = new Scratch();
-  let server: ForeignServer;
-  let proxies: Beside;
+  let server: ExternalServer;
+  let proxies: ProxyPair;
 
   beforeAll(async () => {
     const [port = 0] = await freePorts(1);
     const files = [scratch.file('server.py', SERVER), String(port), scratch.file('file', 'abcdefghij')];
-    server = await ForeignServer.start(PYTHON, files, [port]);
-    proxies = await Beside.start(scratch, { app: { port } });
+    server = await ExternalServer.start(PYTHON, files, [port]);
+    proxies = await ProxyPair.start(scratch, { app: { port } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();
@@ -145,7 +145,7 @@ describe.skipIf(!hasPython('aiohttp', 'httpx', 'h2', 'requests', 'websocket'))('
     scratch.remove();
   });
 
-  it.concurrent.each(WEB_WAYS)(
+  it.concurrent.each(WEB_VARIANTS)(
     '$by, $scheme: Python clients get the expected uploads, ranges, events and WebSocket messages',
     async (variant) => {
       // These pauses make POST requests race with the server's idle timeout.

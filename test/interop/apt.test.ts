@@ -7,8 +7,8 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
-import { Beside, TCP_VARIANTS, WEB_WAYS } from './beside.ts';
-import { ForeignServer, has, hasPython, PYTHON, run, Scratch } from './tools.ts';
+import { ProxyPair, TCP_VARIANTS, WEB_VARIANTS } from '../strangers/proxy-pair.ts';
+import { ExternalServer, has, hasPython, PYTHON, run, Scratch } from './tools.ts';
 
 const PACKAGES = ['anchor', 'bollard', 'cleat'];
 const VERSION = '1.0+b1~x';
@@ -45,10 +45,10 @@ const programs = ['apt-get', 'dpkg-deb', 'curl'].every(has) && hasPython();
 describe.skipIf(!programs)('apt', () => {
   const scratch = new Scratch();
   const { directory } = scratch;
-  const servers: ForeignServer[] = [];
+  const servers: ExternalServer[] = [];
   const withProxies = has('tinyproxy');
   let mirror = 0;
-  let proxies: Beside;
+  let proxies: ProxyPair;
 
   beforeAll(async () => {
     mkdirSync(`${directory}/mirror`);
@@ -56,10 +56,10 @@ describe.skipIf(!programs)('apt', () => {
     const [port = 0, proxy = 0] = await freePorts(2);
     mirror = port;
     const args = ['-m', 'http.server', `${port}`, '--bind', '127.0.0.1', '--directory', `${directory}/mirror`];
-    servers.push(await ForeignServer.start(PYTHON, args, [port]));
+    servers.push(await ExternalServer.start(PYTHON, args, [port]));
     const file = scratch.file('tinyproxy.conf', `Port ${proxy}\nListen 127.0.0.1\nAllow 127.0.0.1\nLogLevel Error\n`);
-    if (withProxies) servers.push(await ForeignServer.start('tinyproxy', ['-d', '-c', file], [proxy]));
-    proxies = await Beside.start(scratch, { mirror: { port }, proxies: { port: proxy, protocol: 'tcp' } });
+    if (withProxies) servers.push(await ExternalServer.start('tinyproxy', ['-d', '-c', file], [proxy]));
+    proxies = await ProxyPair.start(scratch, { mirror: { port }, proxies: { port: proxy, protocol: 'tcp' } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();
@@ -75,7 +75,7 @@ describe.skipIf(!programs)('apt', () => {
     );
   };
 
-  it.concurrent.each(WEB_WAYS.filter(({ scheme }) => scheme === 'http'))(
+  it.concurrent.each(WEB_VARIANTS.filter(({ scheme }) => scheme === 'http'))(
     '$by: apt downloads packages from a mirror',
     (variant) => install(`mirror-${variant.by}`, proxies.url('mirror', variant), 'DIRECT'),
   );

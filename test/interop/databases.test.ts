@@ -6,9 +6,9 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
-import { Beside, TCP_VARIANTS } from './beside.ts';
-import type { Variant } from './beside.ts';
-import { ForeignServer, has, run, Scratch } from './tools.ts';
+import { ProxyPair, TCP_VARIANTS } from '../strangers/proxy-pair.ts';
+import type { Variant } from '../strangers/proxy-pair.ts';
+import { ExternalServer, has, run, Scratch } from './tools.ts';
 
 const POSTGRES = '/usr/lib/postgresql';
 
@@ -34,8 +34,8 @@ const programs = postgresPrograms();
 describe.skipIf(programs === null || !has('psql') || !has('setpriv'))('PostgreSQL', () => {
   const scratch = new Scratch();
   const { directory } = scratch;
-  let server: ForeignServer;
-  let proxies: Beside;
+  let server: ExternalServer;
+  let proxies: ProxyPair;
 
   beforeAll(async () => {
     // PostgreSQL refuses to run as root.
@@ -57,8 +57,8 @@ describe.skipIf(programs === null || !has('psql') || !has('setpriv'))('PostgreSQ
       `${port}`,
       ...settings.flatMap((setting) => ['-c', setting]),
     ];
-    server = await ForeignServer.start('setpriv', args, [port]);
-    proxies = await Beside.start(scratch, { sql: { port, protocol: 'tcp' } });
+    server = await ExternalServer.start('setpriv', args, [port]);
+    proxies = await ProxyPair.start(scratch, { sql: { port, protocol: 'tcp' } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();
@@ -101,15 +101,15 @@ until [ "$(psql -Atc "select count(*) from pg_stat_activity where application_na
 
 describe.skipIf(!has('redis-server'))('Redis', () => {
   const scratch = new Scratch();
-  let server: ForeignServer;
-  let proxies: Beside;
+  let server: ExternalServer;
+  let proxies: ProxyPair;
   let port = 0;
 
   beforeAll(async () => {
     [port = 0] = await freePorts(1);
     const args = ['--port', `${port}`, '--bind', '127.0.0.1', '--save', '', '--dir', scratch.directory];
-    server = await ForeignServer.start('redis-server', args, [port]);
-    proxies = await Beside.start(scratch, { redis: { port, protocol: 'tcp' } });
+    server = await ExternalServer.start('redis-server', args, [port]);
+    proxies = await ProxyPair.start(scratch, { redis: { port, protocol: 'tcp' } });
   });
   afterAll(async () => {
     await proxies?.[Symbol.asyncDispose]();

@@ -5,9 +5,9 @@
 import { expect, it } from 'vitest';
 import { TestAuthority } from '@flotilla/dataplane/testing';
 import { freePorts } from '@flotilla/shared/testing';
-import { Edge } from './edge.ts';
-import { ForeignServer, has, run } from './tools.ts';
-import type { Scratch } from './tools.ts';
+import { Edge } from '../interop/edge.ts';
+import { ExternalServer, has, run } from '../interop/tools.ts';
+import type { Scratch } from '../interop/tools.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -28,7 +28,7 @@ it.skipIf(!hasHaproxy)('HAProxy is available for comparison', async () => {
 });
 
 const PROXIES = hasHaproxy ? (['flotilla', 'haproxy'] as const) : (['flotilla'] as const);
-export const WEB_WAYS: readonly Variant[] = PROXIES.flatMap((by) => [
+export const WEB_VARIANTS: readonly Variant[] = PROXIES.flatMap((by) => [
   { by, scheme: 'http' as const },
   { by, scheme: 'https' as const },
 ]);
@@ -57,17 +57,17 @@ defaults
   default-server pool-max-conn 0
 `;
 
-export class Beside {
+export class ProxyPair {
   readonly edge: Edge;
   /** The CA that signed the `localhost` certificate of both proxies. */
   readonly authorityFile: string;
-  readonly #haproxy: ForeignServer | null;
+  readonly #haproxy: ExternalServer | null;
   readonly #haproxyPorts: ReadonlyMap<string, number>;
 
   private constructor(
     edge: Edge,
     authorityFile: string,
-    haproxy: { readonly server: ForeignServer; readonly ports: ReadonlyMap<string, number> } | null,
+    haproxy: { readonly server: ExternalServer; readonly ports: ReadonlyMap<string, number> } | null,
   ) {
     this.edge = edge;
     this.authorityFile = authorityFile;
@@ -75,7 +75,7 @@ export class Beside {
     this.#haproxyPorts = haproxy?.ports ?? new Map();
   }
 
-  static async start(scratch: Scratch, sites: Readonly<Record<string, Site>>): Promise<Beside> {
+  static async start(scratch: Scratch, sites: Readonly<Record<string, Site>>): Promise<ProxyPair> {
     const authority = await TestAuthority.create();
     const site = await authority.issue('localhost');
     const listeners: Record<string, Fields> = {};
@@ -90,7 +90,7 @@ export class Beside {
     const edge = await Edge.start({ listeners, pools, certificates: [{ name: 'site', ...site }] });
     const pem = scratch.file('site.pem', `${site.certPem}\n${site.keyPem}`);
     const haproxy = hasHaproxy ? await startHaproxy(scratch, sites, pem) : null;
-    return new Beside(edge, scratch.file('authority.pem', authority.certPem), haproxy);
+    return new ProxyPair(edge, scratch.file('authority.pem', authority.certPem), haproxy);
   }
 
   port(site: string, { by, scheme }: Variant): number {
@@ -114,7 +114,7 @@ async function startHaproxy(
   scratch: Scratch,
   sites: Readonly<Record<string, Site>>,
   pem: string,
-): Promise<{ readonly server: ForeignServer; readonly ports: ReadonlyMap<string, number> }> {
+): Promise<{ readonly server: ExternalServer; readonly ports: ReadonlyMap<string, number> }> {
   const ports = new Map<string, number>();
   let text = HAPROXY;
   for (const [name, { port, protocol = 'http', server = '' }] of Object.entries(sites)) {
@@ -129,5 +129,5 @@ async function startHaproxy(
     text += `  server b1 127.0.0.1:${port} ${server}\n`;
   }
   const file = scratch.file('haproxy.cfg', text);
-  return { server: await ForeignServer.start('haproxy', ['-db', '-f', file], [...ports.values()]), ports };
+  return { server: await ExternalServer.start('haproxy', ['-db', '-f', file], [...ports.values()]), ports };
 }

@@ -9,7 +9,7 @@ import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
 import { startOrigin } from './origin.ts';
 import type { EchoedRequest } from './origin.ts';
-import { ForeignServer, has, Scratch } from './tools.ts';
+import { ExternalServer, has, Scratch } from './tools.ts';
 
 /** Makes HAProxy respond with the client address, HTTP version and path that it saw. */
 const BEHIND =
@@ -17,7 +17,7 @@ const BEHIND =
 
 describe.skipIf(!has('haproxy'))('HAProxy', () => {
   const scratch = new Scratch();
-  const servers: ForeignServer[] = [];
+  const servers: ExternalServer[] = [];
   let edge: Edge;
   let frontPorts: Record<'v1' | 'v2' | 'h2' | 'tcp', number>;
 
@@ -40,7 +40,7 @@ frontend accepts
   ${BEHIND}
 `,
     );
-    servers.push(await ForeignServer.start('haproxy', ['-db', '-f', behind], [plain]));
+    servers.push(await ExternalServer.start('haproxy', ['-db', '-f', behind], [plain]));
     const proxyProtocol = { accept: true, trusted: ['127.0.0.0/8'] };
     const to = (pool: string) => [{ pool }];
     edge = await Edge.start({
@@ -86,7 +86,7 @@ listen tcp
   server node 127.0.0.1:${edge.port('raw')} send-proxy-v2 proxy-v2-options unique-id,crc32c
 `,
     );
-    servers.push(await ForeignServer.start('haproxy', ['-db', '-f', inFront], [v1]));
+    servers.push(await ExternalServer.start('haproxy', ['-db', '-f', inFront], [v1]));
     return () => origin.close();
   });
   afterAll(async () => {

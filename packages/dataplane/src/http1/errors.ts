@@ -2,15 +2,15 @@
  * The errors that the proxy reports for a request, each with its HTTP status and the reason used in logs and metrics.
  */
 
-export interface Fault {
+export interface HttpError {
   readonly status: number;
   readonly reason: string;
 }
 
-const httpError = (status: number, reason: string): Fault => ({ status, reason });
+const httpError = (status: number, reason: string): HttpError => ({ status, reason });
 
 /** The statuses apply to client requests. A syntax or limit error in a backend response is always reported as 502. */
-export const FAULT = {
+export const ERROR = {
   badRequestLine: httpError(400, 'bad-request-line'),
   badMethod: httpError(400, 'bad-method'),
   badTarget: httpError(400, 'bad-target'),
@@ -63,4 +63,4 @@ export const FAULT = {
   upstreamInvalid: httpError(502, 'upstream-invalid-response'),
   responseTooLarge: httpError(502, 'response-too-large'),
   upstreamTimeout: httpError(504, 'upstream-timeout'),
-} as const satisfies Record<string, Fault>;
+} as const satisfies Record<string, HttpError>;

@@ -17,7 +17,7 @@ const PRESERVED_ESCAPES = ['%2F', '%5C', '%25'];
 const SLASH = 0x2f;
 const PERCENT = 0x25;
 
-export function isOddPath(path: string): boolean {
+export function isAmbiguousPath(path: string): boolean {
   return AMBIGUOUS.test(path);
 }
 

@@ -7,7 +7,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '@flotilla/shared/testing';
 import { Edge } from './edge.ts';
-import { ForeignServer, has, run, Scratch } from './tools.ts';
+import { ExternalServer, has, run, Scratch } from './tools.ts';
 
 const WSGI = `
 import json, sys
@@ -56,12 +56,12 @@ function windowsServer(): http.Server {
 describe.skipIf(!has('curl') || !has('python3'))('old servers', () => {
   const scratch = new Scratch();
   const windows = windowsServer();
-  let python: ForeignServer;
+  let python: ExternalServer;
   let edge: Edge;
 
   beforeAll(async () => {
     const [port = 0] = await freePorts(1);
-    python = await ForeignServer.start('python3', [scratch.file('wsgi.py', WSGI), String(port)], [port]);
+    python = await ExternalServer.start('python3', [scratch.file('wsgi.py', WSGI), String(port)], [port]);
     await new Promise<void>((resolve) => void windows.listen(0, '127.0.0.1', resolve));
     const app = { pool: 'wsgi', headers: { set: { 'X-Tenant': 'ours' } } };
     edge = await Edge.start({
