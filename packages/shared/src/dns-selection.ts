@@ -1,6 +1,6 @@
 /**
- * Selects the endpoints that a DNS name answers with. The DNS server and the API both use it, so that the API shows the real answers.
- * Distributing the selected endpoints over answers by weight is the job of the server.
+ * Selects the endpoints that a DNS name answers with. The DNS server and the API both use it, so that the API shows the
+ * real answers. Distributing the selected endpoints over answers by weight is the job of the server.
  */
 import type { DnsEndpoint, DnsName } from './contract/dns.ts';
 import { isIpv4, isIpv6 } from './schema/address.ts';
@@ -9,7 +9,10 @@ export function hasHostName({ hosts }: Pick<DnsEndpoint, 'hosts'>): boolean {
   return hosts.some((host) => !isIpv4(host) && !isIpv6(host));
 }
 
-/** A CNAME must be the only record of its name (RFC 2181 section 10.1), and the zone itself always has SOA and NS records. */
+/**
+ * A CNAME must be the only record of its name (RFC 2181 section 10.1), and the zone itself always has SOA and NS
+ * records.
+ */
 export function allowsCname(
   { name, txt = [], caa = [] }: Pick<DnsName, 'name' | 'txt' | 'caa'>,
   zone: string,
@@ -18,16 +21,16 @@ export function allowsCname(
 }
 
 /**
- * Returns either endpoints with IP addresses or endpoints with host names, all of one priority. The address family plays no part:
- * clients prefer IPv6, so an IPv6 backup would otherwise take them from an IPv4 primary.
+ * Returns either endpoints with IP addresses or endpoints with host names, all of one priority. The address family is
+ * ignored: clients prefer IPv6, so an IPv6 backup would otherwise draw them away from an IPv4 primary.
  */
 export function selectEndpoints(endpoints: readonly DnsEndpoint[], mayBeAlias: boolean): DnsEndpoint[] {
-  const candidates = mayBeAlias ? endpoints : endpoints.filter((one) => !hasHostName(one));
-  const available = candidates.filter((one) => one.available);
+  const candidates = mayBeAlias ? endpoints : endpoints.filter((endpoint) => !hasHostName(endpoint));
+  const available = candidates.filter((endpoint) => endpoint.available);
   // If only host names are available and cannot be used, an address that may work is better than an empty answer.
   const usable = available.length > 0 ? available : candidates.filter(({ weight }) => weight > 0);
   const best = usable.reduce((lowest, { priority }) => Math.min(lowest, priority), Infinity);
   const preferred = usable.filter(({ priority }) => priority === best);
-  const withAddresses = preferred.filter((one) => !hasHostName(one));
+  const withAddresses = preferred.filter((endpoint) => !hasHostName(endpoint));
   return withAddresses.length > 0 ? withAddresses : preferred;
 }

@@ -1,4 +1,4 @@
-/** Durations with units, alone and in documents. */
+/** Tests parsing of durations with units, alone and in documents. */
 import { expect, it } from 'vitest';
 import { parseDurationMs, resolveDurations } from './durations.ts';
 
@@ -9,11 +9,11 @@ it.each([
   ['1h30m', 5_400_000],
   ['2d', 172_800_000],
   ...['30', '', 's', '-1s', '1 s', '1S', '1e3s', '5min'].map((text): [string, null] => [text, null]),
-])('parses %j as %j', (text, expected) => {
+])('parses the duration %j as %j', (text, expected) => {
   expect(parseDurationMs(text)).toBe(expected);
 });
 
-it('replaces only durations, and nothing in maps whose keys the user chooses', () => {
+it('converts durations in a document but leaves user-defined maps unchanged', () => {
   const document = { pools: [{ name: '5s', slowStartMs: '5s', timeoutMs: 'soon', tags: { delayMs: '5s' } }] };
   resolveDurations(document);
   expect(document).toEqual({ pools: [{ name: '5s', slowStartMs: 5_000, timeoutMs: 'soon', tags: { delayMs: '5s' } }] });

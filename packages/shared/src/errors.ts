@@ -1,19 +1,19 @@
 /**
- * The one error of Flotilla and its codes. Callers match on `code`, never on text; people read `message` and `hint`.
+ * Flotilla's error class and error codes. Callers match on `code`; `message` and `hint` are for humans.
  *
- * Codes of the API are the contract's; internal ones are added where they are raised. `retry` says what a client should
- * do: `no` (the request is wrong), `yes` (at once), `after` (wait, see Retry-After), `other-node` (this node cannot).
+ * The codes are part of the public API. `retry` advises the client: `no` (do not retry), `yes` (retry immediately),
+ * `after` (wait for Retry-After) or `other-node` (use another node).
  */
 
 export type Retry = 'no' | 'yes' | 'after' | 'other-node';
 
 export interface FaultDetail {
-  /** Where, e.g. `pools[0].backends[2].address`. */
+  /** The location of the error, such as `pools[0].backends[2].address`. */
   readonly path: string;
   readonly message: string;
 }
 
-interface CodeFacts {
+interface ErrorCodeInfo {
   readonly status: number;
   readonly retry: Retry;
   readonly hint: string;
@@ -96,7 +96,7 @@ export const ERROR_CODES = {
     retry: 'no',
     hint: 'The change is committed and takes effect as soon as possible.',
   },
-} as const satisfies Record<string, CodeFacts>;
+} as const satisfies Record<string, ErrorCodeInfo>;
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
@@ -144,7 +144,7 @@ export const EXIT = {
   configuration: 78,
 } as const;
 
-/** The message of anything thrown. */
+/** Returns the message of any thrown value. */
 export function errorText(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,4 +1,7 @@
-/** Vocabulary of Flotilla, pure: errors, the contract between the threads. Schemas are at `./schema`, tools at `./runtime`. */
+/**
+ * Pure definitions shared by all packages, such as errors and thread messages. Schemas are in `./schema`, I/O in
+ * `./runtime`.
+ */
 export * from './errors.ts';
 export * from './balancing/hash.ts';
 export * from './balancing/maglev-table.ts';
@@ -12,7 +15,7 @@ export * from './contract/snapshot.ts';
 export type * from './contract/bgp.ts';
 export * from './contract/steering.ts';
 export * from './contract/threads.ts';
-// For processes that have no other use for the schemas, which take long to load.
+// Exported here for processes that do not otherwise need the schemas, which are slow to load.
 export { canonicalIp, isIpv6 } from './schema/address.ts';
 export type * from './schema/config.ts';
 export type * from './schema/listener.ts';
@@ -22,7 +25,7 @@ export type * from './schema/steering-bgp.ts';
 export type * from './schema/steering-dns.ts';
 export * from './dns-selection.ts';
 export * from './durations.ts';
-export * from './hidden-text.ts';
+export * from './control-characters.ts';
 export * from './kinds.ts';
 export * from './pins/layout.ts';
 export { PIN_RECORD_BYTES } from './pins/pin-capture.ts';

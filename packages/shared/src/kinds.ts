@@ -1,13 +1,13 @@
 /**
- * The kinds of resources that the configuration lists by name. A list that is added to the schema of the configuration does not
- * pass the type checker until it has its line here; what the state does with each is in the control plane's `state/kinds.ts`.
+ * The kinds of named resources in the configuration. A new list in the configuration schema fails the type check until
+ * it is added here. The control plane's `state/kinds.ts` defines how the state handles each kind.
  */
 import type { Config } from './schema/config.ts';
 
-/** A list of the configuration; also its path in the API and its table in the state. */
+/** The name of a list in the configuration, which is also its API path and its table in the state. */
 export type ListName = Exclude<keyof Config, 'settings' | 'steering'>;
 
-/** One item of each list, in the order of the document. */
+/** The singular name of each list, in document order. */
 export const KIND_OF = {
   listeners: 'listener',
   pools: 'pool',
@@ -22,7 +22,7 @@ export function listOf(kind: ListedKind): ListName {
   return LIST_NAMES.find((list) => KIND_OF[list] === kind) as ListName;
 }
 
-/** Something for each list, in the order of the document. */
+/** Builds an object with one value per list, in document order. */
 export function eachList<T extends Readonly<Record<ListName, unknown>>>(
   make: (list: ListName) => T[ListName],
 ): Pick<T, ListName> {

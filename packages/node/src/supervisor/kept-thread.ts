@@ -2,7 +2,7 @@
  * One worker thread that is kept alive: started again with a growing pause whenever it ends without being asked to.
  */
 import type { Worker } from 'node:worker_threads';
-import { errorText, type LifeQuestion } from '@flotilla/shared';
+import { errorText, type LivenessProbe } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { STOP_GRACE_MS } from '../limits.ts';
 import { Backoff } from './backoff.ts';
@@ -58,7 +58,7 @@ export class KeptThread {
     if (this.#worker === null) return true;
     if (this.#isAsked) return !this.#canAnswer;
     this.#isAsked = true;
-    this.#worker.postMessage({ type: 'ping' } satisfies LifeQuestion);
+    this.#worker.postMessage({ type: 'ping' } satisfies LivenessProbe);
     return true;
   }
 

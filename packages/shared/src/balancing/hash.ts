@@ -1,8 +1,8 @@
 /**
- * The hash behind every deterministic choice: MurmurHash3 (32 bit) over the UTF-16 code units of a string, with a seed.
+ * Seeded 32-bit MurmurHash3 over the UTF-16 code units of a string, used for all deterministic backend selection.
  *
- * Integers only, so the same answer on every node and platform. Not a defence against chosen keys: who can choose the key
- * can choose the backend, as with any consistent hash.
+ * It uses only integer arithmetic, so results are identical on every node and platform. It does not resist chosen keys:
+ * as with any consistent hash, a client that controls the key can choose the backend.
  */
 
 const C1 = 0xcc9e2d51;
@@ -20,7 +20,7 @@ export function hash32(text: string, seed: number): number {
   return mix32(h ^ (text.length * 2));
 }
 
-/** Two 32-bit numbers into one, each bit of both mattering for each bit of the result. */
+/** Combines two 32-bit hashes so that every input bit affects every output bit. */
 export function combine32(a: number, b: number): number {
   let h = a | 0;
   h ^= scramble(b);

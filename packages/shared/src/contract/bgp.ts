@@ -2,31 +2,31 @@
 
 /** The session with one router. */
 export interface BgpNeighborStatus {
-  /** Its address or interface, with the port if that is not 179. */
+  /** The router's address or interface, with the port unless it is 179. */
   readonly neighbor: string;
   readonly asn: number;
-  /** connecting: there is no connection; opening: there is one, and both say who they are. */
+  /** `connecting`: no TCP connection yet. `opening`: connected and exchanging OPEN messages. */
   readonly state: 'connecting' | 'opening' | 'established';
-  /** Since when it is established, or not; milliseconds since 1970. */
+  /** When the session last went up or down, in Unix milliseconds. */
   readonly since: number;
-  /** Addresses that the router was told. */
+  /** Addresses announced to the router. */
   readonly announced: readonly string[];
   /** Address families that the session can announce now. */
   readonly families: readonly ('ipv4' | 'ipv6')[];
-  /** null: BFD is not configured. */
+  /** The BFD session state, or null if BFD is not configured. */
   readonly bfd: 'up' | 'down' | null;
-  /** Why the last session or attempt ended, or what the router does not take; '' where nothing is wrong. */
+  /** Why the last session or attempt ended, or which routes the router cannot accept. Empty if there is no problem. */
   readonly reason: string;
 }
 
-/** What all nodes know of it. */
+/** The replicated part of a session's status. */
 export interface BgpSession {
-  /** Its address or interface, with the port if that is not 179. */
+  /** The router's address or interface, with the port unless it is 179. */
   readonly neighbor: string;
   readonly asn: number;
   readonly established: boolean;
-  /** Since when it is established, or not, by the node's clock: milliseconds since 1970. */
+  /** When the session last went up or down, in Unix milliseconds on the node's clock. */
   readonly since: number;
-  /** Why it is down, or what the router does not take; '' where nothing is wrong. */
+  /** Why the session is down, or which routes the router cannot accept. Empty if there is no problem. */
   readonly reason: string;
 }

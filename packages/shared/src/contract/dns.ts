@@ -1,21 +1,24 @@
 /**
- * The data from which the DNS server of a node answers. With a quorum, zones and sets are the same on all nodes at the same
- * serial. Without one, they also reflect the node's own health checks.
+ * The data from which the DNS server of a node answers. With a quorum, zones and sets are the same on all nodes at the
+ * same serial. Without one, they also reflect the node's own health checks.
  */
 
-/** Something that a name can stand for. */
+/** A target that a DNS name can resolve to. */
 export interface DnsEndpoint {
-  /** A label: names of their own are made of it. */
+  /** A DNS label, used to form the endpoint's own name `ID.NAME`. */
   readonly id: string;
   /** IP addresses, or one host name. */
   readonly hosts: readonly string[];
-  /** Of SRV records; 0: none of its own. */
+  /** The port for SRV records, or 0 if the endpoint has none. */
   readonly port: number;
   readonly priority: number;
   readonly weight: number;
-  /** Eligible for answers, which contain the eligible endpoints with the best priority. Its `ID.NAME` record exists either way. */
+  /**
+   * Eligible for answers, which contain the eligible endpoints with the best priority. Its `ID.NAME` record exists
+   * either way.
+   */
   readonly available: boolean;
-  /** Why it should get no clients. It can be available nevertheless, if there is no better endpoint. */
+  /** Why the endpoint should get no traffic. It can still be available if there is no better endpoint. */
   readonly reason?: string;
 }
 
@@ -27,14 +30,14 @@ export interface DnsCaa {
 }
 
 export interface DnsName {
-  /** Complete, in lower case, without the dot at the end. May begin with `*.`. */
+  /** Fully qualified, in lower case, without the trailing dot. May begin with `*.`. */
   readonly name: string;
   /** Key in `sets`. */
   readonly set: string;
   readonly maxAnswers: number;
-  /** `_http._tcp`; null: no SRV records. */
+  /** The SRV service, such as `_http._tcp`, or null for no SRV records. */
   readonly service: string | null;
-  /** Null: those of the endpoints. */
+  /** The port for SRV records, or null to use each endpoint's port. */
   readonly port: number | null;
   readonly txt?: readonly string[];
   readonly caa?: readonly DnsCaa[];
@@ -45,7 +48,7 @@ export interface DnsZone {
   readonly ttlSeconds: number;
   readonly nameServers: readonly string[];
   readonly contact: string;
-  /** Without names that belong to a nested zone. */
+  /** Excludes names that belong to a nested zone. */
   readonly names: readonly DnsName[];
 }
 
@@ -59,7 +62,7 @@ export interface DnsView {
   readonly isStale?: boolean;
   readonly port: number;
   readonly maxAnswersPerSecond: number;
-  /** Grows with each change, mod 2^32 (RFC 1982). */
+  /** The SOA serial. It increases with each change, modulo 2^32 (RFC 1982). */
   readonly serial: number;
   readonly zones: readonly DnsZone[];
   readonly sets: Readonly<Record<string, readonly DnsEndpoint[]>>;

@@ -1,15 +1,15 @@
-/** What is asked of the data plane's choice without sending a request. */
+/** Input for explaining how the data plane would route a request, without sending one. */
 
-/** A request that never was, for `GET /v1/explain`. */
+/** A hypothetical request for `GET /v1/explain`. */
 export interface ExplainRequest {
   readonly listener: string;
   readonly method: string;
-  /** Lower case, no port where the default is meant; '' where the client names none. */
+  /** The Host header in lower case, without a default port. Empty if the client sends none. */
   readonly host: string;
-  /** With its query. */
+  /** The path, including the query string. */
   readonly path: string;
   readonly clientIp: string;
   readonly headers: readonly { readonly name: string; readonly value: string }[];
-  /** The committed pin of a session. */
+  /** Looks up the committed pin of a session. */
   readonly pinOf?: (pool: string, key: string) => string | null;
 }

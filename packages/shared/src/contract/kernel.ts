@@ -1,41 +1,43 @@
 /**
- * Listeners that the kernel of every node serves, as the replicated state has them: the same on all nodes, so that each passes any
- * packet of a connection to the same backend.
+ * Describes the listeners that the kernel engine serves. The data comes from the replicated state, so every node
+ * forwards the packets of a connection to the same backend.
  */
 
 export interface KernelBackend {
   readonly id: string;
-  /** Of the same family as the addresses of the service. */
+  /** Has the same address family as the service's addresses. */
   readonly ip: string;
   readonly port: number;
-  /** Stands for it in the tables of the kernel: the same on all nodes while the backend exists. 0–65535. */
+  /** Identifies the backend in the kernel's tables (0–65535). It is the same on all nodes while the backend exists. */
   readonly slot: number;
-  /** As configured, whatever its state. */
+  /** The configured weight, regardless of the backend's state. */
   readonly weight: number;
   readonly priority: number;
-  /** Whether connections may begin there. */
+  /** Whether the backend accepts new connections. */
   readonly takesNew: boolean;
-  /** Whether those that it has go on. */
+  /** Whether the backend's existing connections stay open. */
   readonly keepsOpen: boolean;
 }
 
 /** One listener on the virtual addresses of one family. */
 export interface KernelService {
   readonly listener: string;
-  /** auto: where the kernel cannot serve it, the proxy does. */
+  /** With `auto`, the proxy serves the listener if the kernel cannot. */
   readonly engine: 'kernel' | 'auto';
   readonly protocol: 'tcp' | 'udp';
   readonly port: number;
   readonly isV6: boolean;
   /** Virtual addresses, without prefix length. */
   readonly addresses: readonly string[];
-  /** Answers pass a node, which puts the one address of the service in the place of the backend's. */
+  /**
+   * Gateway (NAT) mode: a node rewrites the source of responses to the service address. False for direct server return.
+   */
   readonly isRouted: boolean;
   /** All connections of a client address go to one backend. */
   readonly isBySource: boolean;
-  /** A connection that was silent for longer may be forgotten. */
+  /** A connection may be removed from the flow table after being idle for this long. */
   readonly idleMs: number;
-  /** Connections through this node, in all and to one backend; 0: no limit. */
+  /** Connection limits on this node, in total and per backend. 0 means no limit. */
   readonly maxConnections: number;
   readonly maxPerBackend: number;
   readonly backends: readonly KernelBackend[];
@@ -44,33 +46,39 @@ export interface KernelService {
 /** Whether the kernel of this machine serves a listener. */
 export interface KernelStatus {
   readonly listener: string;
-  /** What keeps it from that; '' where nothing does. */
+  /** Why the kernel cannot serve the listener. Empty if it can. */
   readonly fault: string;
 }
 
-/** What the kernel of this machine passed on to a backend. */
+/** Counters for the traffic that this machine's kernel forwarded to a backend. */
 export interface KernelCount {
   readonly listener: string;
   readonly backend: string;
-  /** That began, over TCP. */
+  /** The number of TCP connections opened. */
   readonly connections: number;
-  /** First packets that were dropped because a limit of connections was reached. */
+  /** Initial packets dropped because a connection limit was reached. */
   readonly limited: number;
   readonly bytes: number;
 }
 
-/** What a node remembers of the connections of a service, for a node that did not see them begin. Numbers are packed as base64. */
+/**
+ * A node's flow state for one service, sent to a node that did not see the connections start. Numbers are packed as
+ * base64.
+ */
 export interface KernelMemory {
-  /** By place: the backend of connections that begin, and that of those from before the last changes. */
+  /** Lookup tables by hash bucket: the backend for new connections, and the backend before the most recent changes. */
   readonly fresh: string;
   readonly former: string;
-  /** For how long `fresh` has been the same. */
+  /** Time since `fresh` last changed. */
   readonly unchangedMs: number;
-  /** For how long it has known the service, or whoever told it. */
+  /** How long the service has been tracked, by this node or by the node that it synced from. */
   readonly followedMs: number;
-  /** Connections that are not where `fresh` or `former` has them. */
+  /** Connections whose backend matches neither `fresh` nor `former`. */
   readonly flows: string;
 }
 
-/** none: that node does not serve it, or is of a version that tells nothing. silent: it may say something later. */
+/**
+ * Result of a flow table sync. `none`: the peer does not serve the listener, or its version cannot sync. `silent`: the
+ * peer did not respond, and may do so later.
+ */
 export type KernelRecall = KernelMemory | 'none' | 'silent';

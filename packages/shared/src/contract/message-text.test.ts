@@ -1,4 +1,4 @@
-/** Configured text in messages: what people mean is kept, and nothing of it can end a line. */
+/** Tests that configured text keeps its meaning in HTTP messages and cannot inject line breaks. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { fieldText, hostText, targetText } from './message-text.ts';
@@ -8,24 +8,24 @@ const bytes = (text: string): string => Buffer.from(text, 'utf8').toString('lati
 test.each([
   ['plain, with "quotes"', 'plain, with "quotes"'],
   ['a\tb', 'a\tb'],
-  // `č` cut to one byte is a carriage return.
+  // Truncated to one byte, `č` would be a carriage return.
   ['100 Kč', bytes('100 Kč')],
   ['café', bytes('café')],
   ['a\r\nX-Evil: 1', 'a  X-Evil: 1'],
   ['a\0b\x7f', 'a b '],
-])('the field value %j', (text, sent) => {
-  expect(fieldText(text)).toBe(sent);
+])('encodes the header value %j', (text, expected) => {
+  expect(fieldText(text)).toBe(expected);
 });
 
 test.each([
   ['/a/%2e?x=1&y=%zz', '/a/%2e?x=1&y=%zz'],
   ['/Kč b#c', '/K%C4%8D%20b%23c'],
   ['/\r\nX: 1', '/%0D%0AX:%201'],
-])('the target %j', (text, sent) => {
-  expect(targetText(text)).toBe(sent);
+])('encodes the request target %j', (text, expected) => {
+  expect(targetText(text)).toBe(expected);
 });
 
-test('a Location keeps its fragment', () => {
+test('keeps the fragment of a Location URL', () => {
   expect(targetText('/a b#c', true)).toBe('/a%20b#c');
 });
 
@@ -37,11 +37,11 @@ test.each([
   ['a:99999', 'a%3A99999'],
   ['user@host', 'user%40host'],
   ['host/path', 'host%2Fpath'],
-])('the host %j', (text, sent) => {
-  expect(hostText(text)).toBe(sent);
+])('encodes the host %j', (text, expected) => {
+  expect(hostText(text)).toBe(expected);
 });
 
-test('no text gives a control byte or a character of more than one byte', () => {
+test('never outputs control characters or multi-byte characters', () => {
   const text = fc.oneof(
     fc.string(),
     fc.string({ unit: fc.nat(0xffff).map((code) => String.fromCharCode(code)) }),

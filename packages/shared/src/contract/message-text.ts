@@ -1,31 +1,31 @@
 /**
- * Configured text as it stands in a message to a client or a backend, as Latin-1: one character is one byte.
+ * Encodes configured text for HTTP messages. Results are Latin-1 strings, in which each character is one byte.
  *
- * Whatever is stored, none of these gives a line break, another control byte or a character that would be cut to one. What
- * people meant is kept: UTF-8 in field values (RFC 9110 §5.5 leaves them to whoever reads them), percent-encoding in targets
- * (RFC 3986 §2.1), Punycode in host names.
+ * No input can produce a line break, another control byte, or a character that would be truncated to one. Non-ASCII
+ * text is preserved as UTF-8 in field values (RFC 9110 §5.5), percent-encoding in targets (RFC 3986 §2.1), and Punycode
+ * in host names.
  */
 
 const ASCII_ONLY = /^[\x20-\x7e]*$/;
 const CONTROLS = /[^\t\x20-\x7e\x80-\xff]/g;
-/** What a target of HTTP cannot have: controls, the blank, and what is not ASCII. */
+/** Characters not allowed in a request target: controls, space and non-ASCII. */
 const NOT_IN_TARGET = /[^\x21-\x7e]/g;
 const HOST = /^(?:\[[0-9a-f:.]{2,}\]|[-._~%!$&'()*+;=0-9a-z]+)(?::([0-9]{1,5}))?$/i;
 const NOT_IN_NAME = /[^-._0-9A-Za-z]/g;
 const PORT_MAX = 65_535;
 
-/** Value of a field. A control character becomes a blank, as RFC 9110 §5.5 has it. */
+/** Encodes a header value. Control characters become spaces (RFC 9110 §5.5). */
 export function fieldText(text: string): string {
   return ASCII_ONLY.test(text) ? text : utf8(text).replace(CONTROLS, ' ');
 }
 
-/** Path and query, or a part of them; with `fragment` also what stands behind `#`, which a Location may have. */
+/** Encodes a path and query, or part of one. With `fragment`, `#` is left unescaped, as a Location header allows. */
 export function targetText(text: string, fragment = false): string {
   const encoded = utf8(text).replace(NOT_IN_TARGET, percent);
   return fragment ? encoded : encoded.replaceAll('#', percent);
 }
 
-/** Host with or without a port, always one that readers take for a host. */
+/** Encodes a host with an optional port. The result is always a syntactically valid host. */
 export function hostText(text: string): string {
   if (isHost(text)) return text;
   const international = URL.parse(`http://${text}`);

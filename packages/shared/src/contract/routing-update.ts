@@ -1,7 +1,7 @@
 /**
- * How a change of the routing reaches the proxy threads. It contains only what has changed. The items of a large one are encoded in
- * shared memory. A thread indexes them by their keys, in steps between requests, and decodes each one when it is first used: thousands of
- * decoded items on its heap would make each garbage collection stall traffic.
+ * Incremental routing updates for the proxy threads. The items of a large update are encoded in shared memory. A thread
+ * indexes them by key, in small steps between requests, and decodes each item on first use: with thousands of decoded
+ * items on its heap, every garbage collection would stall traffic.
  */
 import { certificateFacts } from '../runtime/certificate-facts.ts';
 import type { BackendSpec, CertificateSpec, PoolSpec, RouteSpec, RoutingSnapshot } from './snapshot.ts';
@@ -9,16 +9,16 @@ import type { BackendSpec, CertificateSpec, PoolSpec, RouteSpec, RoutingSnapshot
 export type RemovedNames = Readonly<Record<'listeners' | 'pools' | 'certificates', readonly string[]>>;
 
 export interface RoutingUpdate {
-  /** The items that are new or changed, except for what is in `parts`. */
+  /** New and changed items, except those in `parts`. */
   readonly snapshot: RoutingSnapshot;
-  /** Absent: the update is complete, and everything that it does not contain is removed. */
+  /** If absent, this is a full update, and all items that it does not contain are removed. */
   readonly removed?: RemovedNames;
   readonly parts?: readonly RoutingPart[];
 }
 
 /**
- * Two lines of JSON for each item: its key, and the item. Each list has its own memory, so that a reference to one pool does not
- * keep all routes alive.
+ * Two lines of JSON for each item: its key, and the item. Each list has its own memory, so that a reference to one pool
+ * does not keep all routes alive.
  */
 export type EncodedList<Key, Item> = Uint8Array & { readonly types?: readonly [Key, Item] };
 
@@ -32,7 +32,7 @@ export interface CertificateKey {
 export interface RouteKey {
   readonly host: string | null;
   readonly sni: string | null;
-  /** False only if the path of a request makes no difference to the route. */
+  /** False only if the request path cannot affect the route. */
   readonly readsPath: boolean;
 }
 
@@ -43,7 +43,7 @@ export type RoutingPart =
   | { readonly type: 'pools'; readonly items: EncodedList<string, PoolSpec> }
   | { readonly type: 'routes'; readonly listener: string; readonly items: EncodedList<RouteKey, RouteSpec> };
 
-/** Certificates, pools, backends or routes that a thread decodes in about a millisecond. */
+/** The number of certificates, pools, backends or routes that a thread decodes in about a millisecond. */
 const INLINE_MAX_COUNT = 128;
 const NEWLINE = 0x0a;
 

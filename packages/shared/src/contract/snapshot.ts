@@ -1,11 +1,11 @@
 /**
- * What the control thread gives the proxy threads: one immutable picture of everything that decides where a request goes.
+ * The immutable routing snapshot that the control thread sends to the proxy threads.
  *
- * Compiled from the replicated state by a pure function, so equal index means equal snapshot on every node. All
- * defaults are explicit here; nothing is optional "by absence" except what is null. Structured-clone-able.
+ * A pure function compiles it from the replicated state, so all nodes have the same snapshot at the same index. All
+ * defaults are explicit, and unset values are null. It must remain structured-cloneable.
  */
 
-/** How a listener speaks with clients. `tls` is passthrough by SNI. */
+/** The client-facing protocol of a listener. `tls` is passthrough by SNI. */
 export type ListenerProtocol = 'http' | 'https' | 'tcp' | 'tls' | 'udp';
 export type Algorithm = 'round-robin' | 'least-connections' | 'p2c' | 'ewma' | 'random' | 'rendezvous' | 'maglev';
 export type BackendState = 'enabled' | 'draining' | 'maintenance';
@@ -16,11 +16,11 @@ export type HashSource =
   | { readonly on: 'header' | 'cookie' | 'query'; readonly name: string };
 
 export interface RoutingSnapshot {
-  /** Applied log index that this picture was taken at. Rises. */
+  /** The applied log index at which the snapshot was taken. It only increases. */
   readonly index: number;
   /** Index of the last configuration change. */
   readonly revision: number;
-  /** Replicated time of `index`, ms since the epoch: what slow start and expiry are measured in. */
+  /** Log time at `index`, in Unix milliseconds. Slow start and expiry are measured against it. */
   readonly logTimeMs: number;
   readonly listeners: readonly ListenerSpec[];
   /** Canonical IP addresses. */
@@ -32,18 +32,22 @@ export interface RoutingSnapshot {
 
 export interface ListenerSpec {
   readonly name: string;
-  /** As configured; the node adds its port offset. 1–65535. */
+  /** The configured port (1–65535). The node adds its port offset. */
   readonly port: number;
-  /** Canonical IP addresses. Empty: the node's bind address, except for the addresses of other listeners on the port. */
+  /**
+   * Canonical IP addresses. Empty: the node's bind address, except for the addresses of other listeners on the port.
+   */
   readonly addresses: readonly string[];
   readonly protocol: ListenerProtocol;
-  /** kernel: no thread opens its port. */
+  /** With `kernel`, no proxy thread opens the port. */
   readonly engine: 'proxy' | 'kernel' | 'auto';
-  /** Of the backends, where the kernel serves it; null: they answer clients directly. */
+  /**
+   * The virtual address that backends use as their gateway with the kernel engine, or null for direct server return.
+   */
   readonly gateway: string | null;
   readonly tls: ListenerTls | null;
   readonly proxyProtocol: { readonly accept: boolean; readonly trusted: readonly string[] };
-  /** CIDRs whose X-Forwarded-* fields are believed. */
+  /** CIDRs whose X-Forwarded-* headers are trusted. */
   readonly trustedProxies: readonly string[];
   readonly maxConnections: number;
   readonly maxConnectionsPerClient: number;
@@ -62,14 +66,14 @@ export interface ListenerSpec {
     readonly udpIdleMs: number;
   };
   readonly accessLog: { readonly sampleRatio: number };
-  /** Share of the requests without a trace context that one is started for. */
+  /** `startRatio` is the fraction of requests without a trace context for which a new trace is started. */
   readonly traceContext: { readonly startRatio: number };
-  /** First match wins. tcp, tls and udp listeners: `match.sni` or an empty match only. */
+  /** The first match wins. Routes of tcp, tls and udp listeners can match only on `match.sni`, or match everything. */
   readonly routes: readonly RouteSpec[];
 }
 
 export interface ListenerTls {
-  /** Names into `certificates`; the first is the default where no SNI matches. */
+  /** Certificate names. The first is the default if none matches the SNI. */
   readonly certificates: readonly string[];
   /** Certificate name whose certPem is the CA that client certificates must chain to. */
   readonly clientCa: string | null;
@@ -113,7 +117,7 @@ export interface PoolSpec {
   readonly name: string;
   readonly algorithm: Algorithm;
   readonly hash: HashSource;
-  /** Rendezvous and maglev: cap of a backend's load in multiples of the mean; 0: none. */
+  /** For rendezvous and maglev, the maximum load of a backend as a multiple of the mean. 0 means no limit. */
   readonly boundedLoadRatio: number;
   readonly affinity: AffinitySpec | null;
   readonly health: HealthSpec;
@@ -121,7 +125,7 @@ export interface PoolSpec {
   readonly retry: RetrySpec;
   readonly slowStartMs: number;
   readonly failOpen: boolean;
-  /** Raw streams end when their backend goes down. */
+  /** Whether to close TCP and TLS passthrough connections when their backend goes down. */
   readonly closeWhenDown: boolean;
   readonly upstream: UpstreamSpec;
   readonly backends: readonly BackendSpec[];
@@ -132,17 +136,17 @@ export interface AffinitySpec {
   /** Cookie or header name; '' for source-ip. */
   readonly name: string;
   readonly ttlMs: number;
-  /** 503 rather than another backend when the pinned one cannot serve. */
+  /** Whether to respond with 503, rather than use another backend, if the pinned backend is unavailable. */
   readonly strict: boolean;
-  /** Of the cookie that we set. */
+  /** Attributes of the cookie that Flotilla sets. */
   readonly cookie: CookieAttributes;
 }
 
 export interface CookieAttributes {
   readonly sameSite: 'lax' | 'strict' | 'none';
-  /** `auto`: where the client speaks TLS. */
+  /** `auto` sets the Secure attribute if the client uses TLS. */
   readonly secure: 'auto' | 'always' | 'never';
-  /** null: only the host that was asked. */
+  /** The Domain attribute, or null for a host-only cookie. */
   readonly domain: string | null;
   readonly path: string;
   readonly httpOnly: boolean;
@@ -155,11 +159,11 @@ export interface HealthSpec {
   readonly host: string | null;
   readonly expectStatus: readonly number[];
   readonly port: number | null;
-  /** With the pool's `upstream.tls`, where it has one. */
+  /** Whether health checks use the pool's `upstream.tls`, if it is set. */
   readonly tls: boolean;
   /** Used instead of `upstream.tls`. */
   readonly tlsOptions: BackendTls | null;
-  /** With the pool's `upstream.proxyProtocol`. */
+  /** Whether health checks use the pool's `upstream.proxyProtocol`. */
   readonly proxyProtocol: boolean;
   readonly timeoutMs: number;
   readonly intervalMs: number;
@@ -175,7 +179,7 @@ export interface OutlierSpec {
 }
 
 export interface RetrySpec {
-  /** Tries after the first one. */
+  /** The maximum number of retries after the first attempt. */
   readonly attempts: number;
   readonly on: readonly ('connect-failure' | 'reset' | 'timeout' | 502 | 503 | 504)[];
   readonly budgetRatio: number;
@@ -194,16 +198,16 @@ export interface UpstreamSpec {
   readonly tls: BackendTls | null;
   readonly proxyProtocol: 'none' | 'v1' | 'v2';
   readonly connectTimeoutMs: number;
-  /** Wait for the response head; 0: bounded by the listener's requestMs only. */
+  /** Timeout for the response headers. If 0, only the listener's `requestMs` applies. */
   readonly responseTimeoutMs: number;
   /** Per backend and node; 0: no limit. */
   readonly maxConnections: number;
   readonly maxPending: number;
   readonly queueTimeoutMs: number;
-  /** How long requests wait for a backend that refuses connections, where no other can serve; 0: not at all. */
+  /** How long requests wait for a backend that refuses connections, if no other is available. 0 disables waiting. */
   readonly reconnectMs: number;
   readonly keepAliveMs: number;
-  /** Of a kept connection; 0: no limit. */
+  /** Maximum age of a keep-alive connection. 0 means no limit. */
   readonly maxConnectionAgeMs: number;
 }
 
@@ -211,27 +215,30 @@ export interface BackendSpec {
   readonly id: string;
   readonly host: string;
   readonly port: number;
-  /** 0–1000; 0: no new work. */
+  /** From 0 to 1000. A backend with weight 0 gets no new requests. */
   readonly weight: number;
   readonly state: BackendState;
   readonly verdict: Verdict;
-  /** Log time at which it last became able to serve; slow start counts from here. */
+  /** Log time at which the backend last became available. Slow start is measured from this time. */
   readonly upSinceMs: number;
-  /** Lower is preferred; a higher number serves only when no lower one can. */
+  /** Backends with a higher number are used only if none with a lower number is available. */
   readonly priority: number;
   readonly tags: Readonly<Record<string, string>>;
-  /** Place in the shared memory of {@link SharedMemory}: stable while the backend exists. 0–65535. */
+  /** The backend's index (0–65535) into {@link SharedMemory}. It is stable while the backend exists. */
   readonly slot: number;
 }
 
 export interface CertificateSpec {
   readonly name: string;
   readonly certPem: string;
-  /** '' for a CA bundle. */
+  /** The private key. Empty for a CA bundle. */
   readonly keyPem: string;
 }
 
-/** The small change: one backend's numbers. Applied to the newest snapshot; a gap in `index` order cannot happen on one port. */
+/**
+ * An update of one backend's weight and state, applied to the latest snapshot. Deltas on one port arrive in order,
+ * without gaps.
+ */
 export interface BackendDelta {
   readonly pool: string;
   readonly id: string;

@@ -1,24 +1,26 @@
 /**
- * What a node and the process that steers clients to it say to one another, as JSON. The process runs beside the node, so that it
- * can take the node's addresses away when the node dies. It decides nothing: the replicated state does, through these messages.
+ * The JSON messages between a node and its steering process. That process is separate so that it can remove the node's
+ * addresses when the node dies. It makes no decisions: it applies those of the replicated state.
  *
- * Times are milliseconds of the machine's monotonic clock, which all processes share.
+ * Times are in milliseconds on the machine's monotonic clock, which all processes share.
  */
 import type { BgpConfig } from '../schema/steering-bgp.ts';
 import type { BgpNeighborStatus } from './bgp.ts';
 import type { DnsView } from './dns.ts';
 import type { KernelCount, KernelRecall, KernelService, KernelStatus } from './kernel.ts';
 
-/** Token of addresses that are taken without a lease, because there is no majority to grant one. */
+/** The token for addresses that are held without a lease, because there is no quorum to grant one. */
 export const ORPHAN_TOKEN = -1;
 
-/** With so little left of a lease, its holder has missed two renewals or more, and another node may stand in. */
+/** If only this much of a lease remains, its holder has missed at least two renewals, and early takeover may begin. */
 export const LEASE_OVERDUE_LEFT_MS = 900;
 
-/** The kernel removes an address up to this much too late: it rounds its timer up by at most 250 ms, and the timer is coarse. */
+/**
+ * How late the kernel may remove an expired address: it rounds its timer up by at most 250 ms, and the timer is coarse.
+ */
 const ADDRESS_EXPIRY_SLACK_MS = 290;
 
-/** The kernel counts lifetimes in whole seconds. 0: too little of the lease is left to add or extend an address. */
+/** Returns the address lifetime in whole seconds, as the kernel needs it, or 0 if too little of the lease remains. */
 export function addressLifetimeSeconds(untilMs: number, nowMs: number): number {
   return Math.max(0, Math.floor((untilMs - nowMs - ADDRESS_EXPIRY_SLACK_MS) / 1_000));
 }
@@ -30,24 +32,26 @@ export function addressLifetimeStepMs(untilMs: number, nowMs: number): number {
 
 export interface SteeredAddress {
   readonly name: string;
-  /** With the prefix length of its network. */
+  /** The address in CIDR notation. */
   readonly address: string;
   readonly mode: 'single' | 'anycast';
   readonly interface: string | null;
-  /** hold: have it; yield: give it back in order, another node is to have it; none: it is not this node's. */
+  /**
+   * `hold`: configure the address. `yield`: hand it over gracefully to another node. `none`: not assigned to this node.
+   */
   readonly task: 'hold' | 'yield' | 'none';
-  /** Fencing token of this node's lease; 0: none, or none needed. */
+  /** The fencing token of this node's lease, or 0 if it has or needs none. */
   readonly token: number;
-  /** Hardware address of the node that gave it back and still serves connections made through it; null: none. */
+  /** MAC address of the previous holder while it still serves connections to this address, otherwise null. */
   readonly formerLink: string | null;
-  /** Nobody can say who has the right to it: take it only where no other machine answers on it. */
+  /** The lease holder is unknown, so the node may take the address only if no other machine responds on it. */
   readonly isOrphan: boolean;
 }
 
-/** Where a node's death is told, so that others need not wait for its leases to end. */
+/** A peer to notify when the node dies, so that the cluster need not wait for its leases to expire. */
 export interface PeerApi {
   readonly id: string;
-  /** `http://10.0.0.2:7400` */
+  /** For example `http://10.0.0.2:7400`. */
   readonly url: string;
 }
 
@@ -56,82 +60,88 @@ export interface SteeringView {
   readonly session: string;
   readonly addresses: readonly SteeredAddress[];
   readonly peers: readonly PeerApi[];
-  /** Without it, the node may be cut off from its peers. */
+  /** If false, the node may be partitioned from its peers. */
   readonly hasQuorum: boolean;
-  /** Authorities of the nodes' APIs, as PEM; none: the APIs speak http. */
+  /** CA certificates for the peers' APIs, in PEM format. Empty if the APIs use plain HTTP. */
   readonly ca: readonly string[];
-  /** With the routers that this node announces anycast addresses to; null: it announces nothing. */
+  /** The BGP configuration with this node's neighbors, or null if the node announces nothing. */
   readonly bgp: BgpConfig | null;
-  /** Served by the kernel; loaded before an address is held. */
+  /** Listeners of the kernel engine. Their rules are loaded before any address is added. */
   readonly services: readonly KernelService[];
   /** A Unix socket with more `renewed` messages, one per line. They keep coming while the control thread is blocked. */
   readonly renewalSocket?: string;
 }
 
 export type ToSteering =
-  /** Whole, each time that something changed. */
+  /** The complete view, sent on every change. */
   | { readonly type: 'view'; readonly view: SteeringView }
-  /** Whole, each time that something changed; null: no zones. */
+  /** The complete DNS data, sent on every change. Null if there are no zones. */
   | { readonly type: 'dns'; readonly dns: DnsView | null }
-  /** The leases with these tokens hold until then. */
+  /** The leases with these tokens are valid until `untilMs`. */
   | { readonly type: 'renewed'; readonly tokens: readonly number[]; readonly untilMs: number }
-  /** The holder of these is silent: draw their packets here, for the kernel engine. Later than `untilMs`, it may be back. */
+  /**
+   * Early takeover for the kernel engine: attract the traffic of an unresponsive holder, which may be back after
+   * `untilMs`.
+   */
   | { readonly type: 'stand-in'; readonly addresses: readonly string[]; readonly untilMs: number }
-  /** Another node wants to know what is remembered of a listener's connections; `recalled` answers. */
+  /** A peer requests the flow table of a listener. The response is `recalled`. */
   | { readonly type: 'recall'; readonly id: number; readonly service: string }
-  /** To `ask`. */
+  /** The response to `ask`. */
   | { readonly type: 'answer'; readonly id: number; readonly memory: KernelRecall }
-  /** Listeners close now: who still begins a connection to an address that was given back is to try again, at its new holder. */
+  /** Listeners are closing. New connections to a released address must retry, so that they reach its new holder. */
   | { readonly type: 'closing' }
-  /** The node ends: take everything back and end, too. */
+  /** The node is stopping: remove all addresses and rules, then exit. */
   | { readonly type: 'stop' };
 
-/** Where an address stands on this node. */
+/** The status of a virtual address on this node. */
 export interface AddressStatus {
   readonly name: string;
   readonly address: string;
   readonly held: boolean;
   readonly interface: string | null;
-  /** Another program has it on this machine: no node is to take it. */
+  /** Another program has configured the address on this machine, so no node may take it. */
   readonly foreign: boolean;
   /** The interface is up, but no longer receives anything from the network of the address. */
   readonly isUnreachable?: boolean;
   /** This node was the previous holder, and has no connections through the address any more. */
   readonly isDrained?: boolean;
-  /** What keeps this node from holding it; '' where nothing does. */
+  /** Why this node cannot hold the address. Empty if it can. */
   readonly fault: string;
 }
 
-/** What this machine can do, and where everything stands. */
+/** The steering process's report of this machine's capabilities and current state. */
 export interface SteeringReport {
   readonly type: 'status';
   readonly addresses: readonly AddressStatus[];
-  /** What is missing on this machine, for people. */
+  /** Human-readable descriptions of the prerequisites that this machine lacks. */
   readonly faults: readonly string[];
-  /** SHA-256 of the secret by which the process speaks for a dead node. */
+  /** SHA-256 of the secret that authenticates the process when it reports that its node has died. */
   readonly secretHash: string;
   readonly neighbors: readonly BgpNeighborStatus[];
   readonly services: readonly KernelStatus[];
-  /** As it was a few seconds ago at most. */
+  /** Traffic counters, at most a few seconds old. */
   readonly counts: readonly KernelCount[];
-  /** DNS responses by their result, as it was a second ago at most. */
+  /** DNS response counters by result, at most one second old. */
   readonly responses: Readonly<Record<string, number>>;
 }
 
 export type FromSteering =
   | SteeringReport
-  /** What does that node remember of a listener's connections? */
+  /** Requests a listener's flow table from another node. */
   | { readonly type: 'ask'; readonly id: number; readonly node: string; readonly service: string }
   | { readonly type: 'recalled'; readonly id: number; readonly memory: KernelRecall }
-  /** Answer to `closing`: nobody begins a connection here any more. */
+  /** The response to `closing`: this machine no longer accepts new connections. */
   | { readonly type: 'closed' }
-  /** The address of this lease is off the interface. */
+  /** The address of this lease has been removed from the interface. */
   | { readonly type: 'released'; readonly token: number; readonly link: string };
 
-/** What a node is given to reach the process. */
+/** A node's handle to its steering process. */
 export interface SteeringPort {
   send(message: ToSteering): void;
-  /** Ends the process. True where it took everything back; what it did not, the kernel does by the end of the lease. */
+  /**
+   * Stops the process. Returns true if it cleaned up completely; otherwise the kernel removes addresses when their
+   * leases expire.
+   */
   close(): Promise<boolean>;
 }
 

@@ -1,28 +1,34 @@
 /**
- * What the threads of one node say to one another, and the memory that they share.
+ * The messages and shared memory that the threads of a node use to communicate.
  *
- * main (supervisor) starts everything and owns the shared memory, so that it survives a crash of the control thread;
- * control and proxy threads talk over one MessagePort each. A proxy thread that loses its control port goes on serving.
+ * The main thread (supervisor) starts the others and owns the shared memory, so that it survives a crash of the control
+ * thread. Each proxy thread has one MessagePort to the control thread, and keeps serving traffic if that port closes.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
 
-/** Backends that can have a slot at the same time on one node. */
+/** The maximum number of backends that can have a slot on one node at the same time. */
 export const BACKEND_SLOTS_MAX = 65_536;
 
-/** A proposed pin: hash of the pool's name, four words of the key, slot of the backend (perhaps with {@link PIN_NEEDED}). */
+/**
+ * Size of a pin proposal: the pool name's hash, four key words, and the backend slot, optionally with {@link
+ * PIN_NEEDED}.
+ */
 export const PIN_PROPOSAL_WORDS = 6;
-/** Added to the slot where the session would be lost without its pin: others would now choose another backend for it. Beyond every slot. */
+/**
+ * A flag above all slot numbers. It marks a session that needs its pin, because hashing would now select another
+ * backend.
+ */
 export const PIN_NEEDED = 0x1_0000;
 
 /** Shared between all threads of a node; allocated once by the supervisor. */
 export interface SharedMemory {
-  /** Int32 per backend slot: requests and tunnels in flight to it from this node, all proxy threads together. */
+  /** One Int32 per backend slot: the requests and tunnels in flight from all proxy threads of this node. */
   readonly inFlight: SharedArrayBuffer;
   /**
-   * What each proxy thread has added to `inFlight`: a row of BACKEND_SLOTS_MAX Int32 per thread, written by that thread only.
-   * When a thread dies, the supervisor takes its row out of `inFlight` and clears it.
+   * Each proxy thread's contribution to `inFlight`: one row of BACKEND_SLOTS_MAX Int32 values, written only by that
+   * thread. When a thread dies, the supervisor subtracts its row from `inFlight` and clears the row.
    */
   readonly inFlightByThread?: SharedArrayBuffer;
   /** Int32 per proxy thread: open client connections. */
@@ -37,35 +43,35 @@ export interface ProxyThreadData {
   readonly portOffset: number;
   readonly memory: SharedMemory;
   readonly logLevel: string;
-  /** Where the node stands, as in the backends' tag `zone`: work stays there while that zone can carry it. */
+  /** The node's zone. Backends with a matching `zone` tag are preferred while they can carry the load. */
   readonly zone?: string;
-  /** Send the supervisor a span for each request that is sampled. */
+  /** Whether to send the supervisor a span for each sampled request. */
   readonly spans?: boolean;
-  /** How long it may exercise its engines before it serves; absent: it serves at once. */
+  /** Maximum warm-up time before the thread serves traffic. If absent, there is no warm-up. */
   readonly warmUpMaxMs?: number;
 }
 
 /**
- * Supervisor → any thread: answer with `alive`. Asked only where a service manager watches the node.
- * A thread of an older version may be the one that hears it, after a restart in place: it does not answer.
+ * A liveness probe from the supervisor, to which a thread responds with `alive`. It is sent only if a service manager
+ * watches the node. After an in-place restart, the thread may run an older version that does not respond.
  */
-export interface LifeQuestion {
+export interface LivenessProbe {
   readonly type: 'ping';
 }
 
 /** Supervisor → proxy thread. */
 export type SupervisorToProxy =
-  | LifeQuestion
-  /** A (new) control thread is there: talk to it over this port from now on. */
+  | LivenessProbe
+  /** The control thread has started or restarted. Use this port from now on. */
   | { readonly type: 'control-port'; readonly port: MessagePort }
   | { readonly type: 'stop'; readonly deadlineMs: number };
 
-/** Requests that somebody follows. What is null may be anything. */
+/** A filter that selects the requests to trace. Null fields match everything. */
 export interface TraceSpec {
   readonly id: string;
-  /** An address or a network. */
+  /** The client's IP address or CIDR. */
   readonly client: string | null;
-  /** What the path begins with. */
+  /** A path prefix. */
   readonly path: string | null;
   readonly requestId: string | null;
   readonly leftMs: number;
@@ -81,13 +87,16 @@ export type ControlToProxy =
       readonly logTimeMs: number;
       readonly backends: readonly BackendDelta[];
     }
-  /** Stop keep-alive, close idle connections, let the rest finish; `deadlineMs` from now, then close. `draining: false` undoes. */
+  /**
+   * Disable keep-alive, close idle connections, and close the rest after `deadlineMs`. `draining: false` cancels the
+   * drain.
+   */
   | { readonly type: 'drain'; readonly draining: boolean; readonly deadlineMs: number }
-  /** Local reachability seen by this node's own probes, for use while the cluster's verdicts are stale. */
+  /** Backends that this node's own health checks found down, for use while the cluster's verdicts are stale. */
   | { readonly type: 'overlay'; readonly down: readonly { readonly pool: string; readonly id: string }[] }
-  /** The node's pin table; null: there are no pins yet. Read it from now on instead of an earlier one. */
+  /** Replaces the node's pin table. Null if there are no pins yet. */
   | { readonly type: 'pins'; readonly memory: SharedArrayBuffer | null }
-  /** Take the place of those before. */
+  /** Replaces all active traces. */
   | { readonly type: 'traces'; readonly traces: readonly TraceSpec[] }
   | { readonly type: 'collect'; readonly id: number };
 
@@ -98,12 +107,15 @@ export type ProxyToControl =
       readonly threadId: number;
       readonly index: number;
       readonly revision: number;
-      /** One Int32, to be raised after each delta is posted: the thread looks at it before every request and connection. */
+      /**
+       * An Int32 counter to increment after posting each delta. The thread checks it before every request and
+       * connection.
+       */
       readonly posted: SharedArrayBuffer;
     }
   /**
-   * Every new request and connection follows this index from now on, and whatever delta is posted after it: a thread that
-   * follows the newest snapshot needs no further word.
+   * All new requests and connections use the snapshot at this index, plus any deltas posted since. Deltas therefore
+   * need no acknowledgement.
    */
   | { readonly type: 'active'; readonly index: number; readonly revision: number }
   | {
@@ -116,24 +128,26 @@ export type ProxyToControl =
   /** The counters of many pools come in several messages. All but the last have `hasMore`. */
   | { readonly type: 'stats'; readonly id: number; readonly stats: ProxyStats; readonly hasMore?: boolean }
   | { readonly type: 'outlier'; readonly pool: string; readonly backend: string; readonly consecutiveErrors: number }
-  /** Sessions to be pinned, {@link PIN_PROPOSAL_WORDS} words each; `skipped`: those that were too many even to propose. */
+  /** Proposed pins, {@link PIN_PROPOSAL_WORDS} words each. `skipped` counts proposals dropped because of overload. */
   | { readonly type: 'pin-proposals'; readonly words: Int32Array; readonly skipped: number }
-  /** A request of a trace, as the access log has it; `skipped`: those before it that were too many. */
+  /** The access log entry of a traced request. `skipped` counts earlier entries dropped because there were too many. */
   | { readonly type: 'traced'; readonly trace: string; readonly line: object; readonly skipped: number }
-  /** A request that ended with a status of 500 or more, as the access log has it. */
+  /** The access log entry of a request that ended with a status of 500 or higher. */
   | { readonly type: 'failed'; readonly line: object }
   | { readonly type: 'drained'; readonly connections: number };
 
 /** Proxy thread → supervisor. */
 export type ProxyToSupervisor =
-  /** The answer to a question for a sign of life. */
+  /** The response to a liveness probe. */
   | { readonly type: 'alive' }
-  /** Finished lines, each with its end. */
+  /** Complete lines, each terminated by a newline. */
   | { readonly type: 'access-log'; readonly text: string }
-  /** Spans as OTLP has them in JSON, each with a comma behind it. Only where `spans` is set: an older supervisor would log them. */
+  /**
+   * OTLP JSON spans, each followed by a comma. Sent only if `spans` is set, because an older supervisor would log them.
+   */
   | { readonly type: 'spans'; readonly text: string };
 
-/** Counters since the thread started; the control thread adds the threads up for Prometheus. */
+/** Counters since the thread started. The control thread sums them across threads for Prometheus. */
 export interface ProxyStats {
   readonly connections: readonly (readonly [listener: string, open: number])[];
   readonly requests: readonly (readonly [
@@ -143,7 +157,10 @@ export interface ProxyStats {
     codeClass: string,
     count: number,
   ])[];
-  /** One row per listener and pool; `buckets` counts per upper bound of {@link DURATION_BUCKETS_SECONDS}, not cumulative, one more for +Inf. */
+  /**
+   * One row per listener and pool. `buckets` has a non-cumulative count for each {@link DURATION_BUCKETS_SECONDS} bound
+   * and +Inf.
+   */
   readonly durations: readonly (readonly [
     listener: string,
     pool: string,
@@ -151,14 +168,14 @@ export interface ProxyStats {
     sumSeconds: number,
   ])[];
   /**
-   * How long the backends' answers took, with the same buckets, for each backend that gave any. Not in it: what lasts as long as
-   * its client likes, such as WebSockets and TCP connections.
+   * Response time histograms, with the same buckets, for each backend that has responded. Exchanges whose duration
+   * depends on the client, such as WebSockets and TCP connections, are excluded.
    */
   readonly latencies: readonly (readonly [pool: string, backend: string, buckets: readonly number[]])[];
   readonly retries: readonly (readonly [pool: string, reason: string, count: number])[];
   readonly errors: readonly (readonly [listener: string, reason: string, count: number])[];
   readonly bytes: readonly (readonly [listener: string, direction: 'in' | 'out', count: number])[];
-  /** Sessions, idle connections and whatever else is a plain number: name of the metric without prefix, labels, value. */
+  /** Other values, such as sessions and idle connections. `name` is the metric name without its prefix. */
   readonly gauges: readonly (readonly [name: string, labels: Readonly<Record<string, string>>, value: number])[];
 }
 
@@ -179,28 +196,28 @@ export const DURATION_BUCKETS_SECONDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60,
 ] as const;
 
-/** What a service manager is told of a node. */
+/** The node status reported to a service manager. */
 export interface NodeCondition {
   /**
-   * `starting`: it reads what is on its disk, however long that takes. `waiting`: for other nodes, or for first health checks.
-   * `settled`: it is as ready as it gets by itself.
+   * `starting`: loading data from disk, with no time limit. `waiting`: waiting for other nodes or the first health
+   * checks. `settled`: startup has finished, whether or not the node is ready.
    */
   readonly phase: 'starting' | 'waiting' | 'settled';
-  /** In service or why not, for people. */
+  /** A human-readable status: in service, or the reason why not. */
   readonly text: string;
 }
 
 /** Supervisor → control thread. */
 export type SupervisorToControl =
-  | LifeQuestion
-  /** The node is about to stop: take clients to other nodes first, and say when that is done. */
+  | LivenessProbe
+  /** The node is about to stop: steer clients to other nodes, then respond with `withdrawn`. */
   | { readonly type: 'withdraw' }
   | { readonly type: 'stop'; readonly deadlineMs: number }
-  /** A proxy thread (re)started: this is the port to it. */
+  /** Provides the port to a proxy thread that has started or restarted. */
   | { readonly type: 'proxy-port'; readonly threadId: number; readonly port: MessagePort }
-  /** Throw out of the event loop, as a bug would: sent only where FLOTILLA_DEBUG=1 allows it. */
+  /** Throws an uncaught exception to simulate a bug. Sent only with FLOTILLA_DEBUG=1. */
   | { readonly type: 'debug-crash' }
-  /** Change the replicated state behind the others' back: sent only where FLOTILLA_DEBUG=diverge allows it. */
+  /** Corrupts this node's copy of the replicated state. Sent only with FLOTILLA_DEBUG=diverge. */
   | { readonly type: 'debug-diverge' };
 
 /** Control thread → supervisor. */
@@ -208,12 +225,12 @@ export type ControlToSupervisor =
   | { readonly type: 'started'; readonly apiUrl: string }
   | { readonly type: 'alive'; readonly condition: NodeCondition }
   | { readonly type: 'stopped' }
-  /** Routers or resolvers need so much longer to forget the node. */
+  /** Routers or resolvers need another `waitMs` to stop sending clients to the node. */
   | { readonly type: 'withdrawing'; readonly waitMs: number }
   | { readonly type: 'withdrawn' }
-  /** End all threads; start them again in the same process, or end it, too. */
+  /** Stop all threads, then restart them in the same process (`restart`) or exit (`stop`). */
   | { readonly type: 'restart' | 'stop' }
-  /** End this thread and start it again; the proxy threads go on. */
+  /** Restart only the control thread. The proxy threads keep running. */
   | { readonly type: 'again' }
-  /** End the process with this exit code: the disk cannot be trusted (74), the settings are wrong (78) … */
+  /** Exit the process with this code, such as 74 for a disk failure or 78 for invalid settings. */
   | { readonly type: 'fatal'; readonly exitCode: number; readonly message: string };

@@ -1,85 +1,91 @@
 /**
- * Values as MessagePack, for what is stored and what nodes send one another. Pure.
+ * Pure MessagePack encoding for stored data and messages between nodes.
  *
- * A value comes back exactly as JSON text would bring it back. What msgpackr cannot bring back so is not packed (`pack` answers null) and
- * its owner writes JSON text, which begins with another byte. Only standard maps, arrays, texts, numbers, booleans and nil are written
- * and read: records, shared structures and extensions need something that stands elsewhere, and a restart may lose that.
+ * A value round-trips exactly as it would through JSON. If msgpackr cannot guarantee that, `pack` returns null and the
+ * caller writes JSON, which has a different first byte. Only standard maps, arrays, strings, numbers, booleans and nil
+ * are supported: records, shared structures and extensions depend on external state that a restart could lose.
  */
 import { Packr, Unpackr } from 'msgpackr/pack';
 import { isJsonLike } from './json-like.ts';
 import { Scan } from './scan.ts';
 
-/** Packed values up to this size are written one behind the other into a buffer of this size, and read from one of their own. */
+/**
+ * Packed values up to this size share a write buffer of BUFFER_BYTES, and are copied to a scratch buffer for reading.
+ */
 const SMALL_MAX_BYTES = 4_096;
 const BUFFER_BYTES = 16_384;
-/** Deeper values are left to JSON. */
+/** Values nested more deeply are encoded as JSON. */
 const PACKED_DEPTH_MAX_COUNT = 64;
 
-const FORM = { useRecords: false, mapsAsObjects: true, int64AsType: 'number' } as const;
-const packr = new Packr({ ...FORM, variableMapSize: true, useToJSON: false });
-const unpackr = new Unpackr(FORM);
-const copied = Buffer.allocUnsafeSlow(SMALL_MAX_BYTES);
+const OPTIONS = { useRecords: false, mapsAsObjects: true, int64AsType: 'number' } as const;
+const packr = new Packr({ ...OPTIONS, variableMapSize: true, useToJSON: false });
+const unpackr = new Unpackr(OPTIONS);
+const scratch = Buffer.allocUnsafeSlow(SMALL_MAX_BYTES);
 
 export type Unpacked =
   | { readonly ok: true; readonly value: unknown }
-  /** `fault`: goes on after "it", e.g. "is cut short". */
+  /**
+   * `fault` completes a sentence about the data, such as "is cut short". The state machine stores it, so do not reword
+   * it.
+   */
   | { readonly ok: false; readonly fault: string };
 
-/** Are these the first bytes of a packed map or array? No JSON text begins so. */
+/** Whether the bytes start with a MessagePack map or array. JSON never starts with these bytes. */
 export function isPacked(bytes: Uint8Array): boolean {
   const first = bytes[0] ?? 0;
   return (first >= 0x80 && first < 0xa0) || (first >= 0xdc && first <= 0xdf);
 }
 
-/**
- * A map or an array as bytes; null where only JSON text can hold the value as it is. Small ones share memory with their neighbours.
- */
+/** Encodes a map or array, or returns null if only JSON can represent it exactly. Small results share one buffer. */
 export function pack(value: object): Uint8Array | null {
   let plain: unknown = value;
   if (!isJsonLike(plain, PACKED_DEPTH_MAX_COUNT)) {
-    // Fields that are undefined, dates and the like: what JSON makes of them. Halves of surrogate pairs stay what they are.
+    // Normalize undefined fields, dates and similar values through JSON. Lone surrogates remain.
     plain = JSON.parse(JSON.stringify(value));
     if (!isJsonLike(plain, PACKED_DEPTH_MAX_COUNT)) return null;
   }
   const bytes = packr.pack(plain);
   if (bytes.length <= SMALL_MAX_BYTES) return bytes;
-  // msgpackr's buffer grew to several times this size, and what is packed next would keep all of it.
+  // msgpackr's buffer has grown to several times this size. Replace it, or the next small result would keep it alive.
   packr.useBuffer(Buffer.allocUnsafeSlow(BUFFER_BYTES));
   return Uint8Array.from(bytes);
 }
 
-/** Total: any bytes give the value that was packed or a fault, the same on every machine. `depthMaxCount` bounds the nesting. */
+/**
+ * Returns the decoded value or an error for any input, deterministically and without throwing. `depthMaxCount` limits
+ * nesting.
+ */
 export function unpack(bytes: Uint8Array, depthMaxCount: number): Unpacked {
   if (!isPacked(bytes)) return { ok: false, fault: 'is neither a packed map nor a packed array' };
   const scan = new Scan(bytes);
-  const fault = scan.run(depthMaxCount);
-  if (fault !== null) return { ok: false, fault };
+  const error = scan.run(depthMaxCount);
+  if (error !== null) return { ok: false, fault: error };
   const value = read(bytes);
-  // A key that comes twice is there once.
-  return fieldsOf(value) === scan.fields ? { ok: true, value } : { ok: false, fault: 'has a key twice' };
+  // Duplicate keys collapse during decoding, so the field counts would differ.
+  return countFields(value) === scan.fields ? { ok: true, value } : { ok: false, fault: 'has a key twice' };
 }
 
-/** Of bytes that were scanned. */
+/** Decodes bytes that have passed the scan. */
 function read(bytes: Uint8Array): unknown {
   if (bytes.length > SMALL_MAX_BYTES) {
-    // A view of its own, since msgpackr attaches something to what it is given.
+    // Use a new view, because msgpackr adds a property to the buffer that it is given.
     return unpackr.unpack(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));
   }
-  copied.set(bytes);
-  return unpackr.unpack(copied, bytes.length);
+  scratch.set(bytes);
+  return unpackr.unpack(scratch, bytes.length);
 }
 
-function fieldsOf(value: unknown): number {
+function countFields(value: unknown): number {
   if (typeof value !== 'object' || value === null) return 0;
   let count = 0;
   if (Array.isArray(value)) {
-    for (const item of value) if (typeof item === 'object') count += fieldsOf(item);
+    for (const item of value) if (typeof item === 'object') count += countFields(item);
     return count;
   }
   for (const key in value) {
     count += 1;
     const field = (value as Readonly<Record<string, unknown>>)[key];
-    if (typeof field === 'object') count += fieldsOf(field);
+    if (typeof field === 'object') count += countFields(field);
   }
   return count;
 }

@@ -1,12 +1,12 @@
-/** Is this a value that comes back from msgpackr as it went, and as JSON text would bring it back? */
+/** Checks whether a value round-trips through msgpackr unchanged, exactly as it would through JSON. */
 
 const BYTE_ORDER_MARK = 0xfeff;
 
-/** Nothing but null, booleans, finite numbers, texts, arrays and plain objects, nested no deeper than `levels`. */
+/** Accepts only null, booleans, finite numbers, strings, arrays and plain objects, nested at most `levels` deep. */
 export function isJsonLike(value: unknown, levels: number): boolean {
   switch (typeof value) {
     case 'string':
-      return isSteady(value);
+      return isLossless(value);
     case 'number':
       return Number.isFinite(value);
     case 'boolean':
@@ -29,14 +29,14 @@ function isPlain(value: object, levels: number): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) return false;
   for (const key in value) {
-    // msgpackr reads it back under another name, since assigning to it would change the prototype.
-    if (key === '__proto__' || !isSteady(key)) return false;
+    // msgpackr renames `__proto__` when decoding, because assigning to it would change the prototype.
+    if (key === '__proto__' || !isLossless(key)) return false;
     if (!isJsonLike((value as Readonly<Record<string, unknown>>)[key], levels)) return false;
   }
   return true;
 }
 
-/** UTF-8 has no halves of surrogate pairs; and msgpackr reads longer texts by a decoder that drops a byte order mark in front. */
-function isSteady(text: string): boolean {
+/** UTF-8 cannot encode lone surrogates, and msgpackr drops a leading byte order mark when it decodes long strings. */
+function isLossless(text: string): boolean {
   return text.isWellFormed() && text.charCodeAt(0) !== BYTE_ORDER_MARK;
 }

@@ -1,4 +1,7 @@
-/** What is packed comes back as JSON text would bring it back; any other bytes are refused, and never reach msgpackr's extensions. */
+/**
+ * Tests that packed values round-trip like JSON, and that other input is rejected before it reaches msgpackr's
+ * extensions.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { rounds } from '../testing/rounds.ts';
@@ -7,7 +10,7 @@ import { isPacked, pack, unpack } from './index.ts';
 const DEPTH = 32;
 const viaJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
-/** All that commands and rows can hold, and what they hold by mistake. */
+/** Generators for all values that commands and rows can contain, including accidental ones. */
 const text = fc.oneof(
   fc.string({ unit: 'binary' }),
   fc.string({ unit: 'grapheme', maxLength: 80 }),
@@ -36,42 +39,42 @@ const { value: anything } = fc.letrec((tie) => ({
   map: fc.dictionary(text, tie('value'), { maxKeys: 20, noNullPrototype: false }),
 }));
 
-describe('a packed value', () => {
-  it('comes back as JSON text brings it back, or is left to JSON', () => {
-    let left = 0;
+describe('pack', () => {
+  it('round-trips a value like JSON, or returns null to fall back to JSON', () => {
+    let fallbacks = 0;
     let packed = 0;
     fc.assert(
       fc.property(fc.array(anything, { maxLength: 5 }), (value) => {
         const bytes = pack(value);
         if (bytes === null) {
-          left++;
+          fallbacks++;
           return;
         }
         packed++;
         expect(isPacked(bytes)).toBe(true);
         const unpacked = unpack(bytes, 64);
         expect(unpacked.ok).toBe(true);
-        const back = (unpacked as { readonly value: unknown }).value;
-        expect(back).toEqual(viaJson(value));
-        // The order of fields too.
-        expect(JSON.stringify(back)).toBe(JSON.stringify(value));
+        const decoded = (unpacked as { readonly value: unknown }).value;
+        expect(decoded).toEqual(viaJson(value));
+        // The order of fields must be preserved too.
+        expect(JSON.stringify(decoded)).toBe(JSON.stringify(value));
       }),
       { numRuns: rounds(1_000, 10_000) },
     );
-    expect(Math.min(left, packed)).toBeGreaterThan(100);
+    expect(Math.min(fallbacks, packed)).toBeGreaterThan(100);
   });
 
-  it('has fields by the thousand, and long texts', () => {
+  it('round-trips thousands of fields and long strings', () => {
     const value = Object.fromEntries(Array.from({ length: 70_000 }, (_, at) => [`key ${at}`, at]));
     const texts = [1, 31, 32, 255, 256, 65_535, 65_536, 300_000].flatMap((length) => [
       'a'.repeat(length),
       'ü'.repeat(length),
     ]);
-    for (const one of [value, texts])
-      expect(unpack(pack(one) ?? new Uint8Array(), DEPTH)).toEqual({ ok: true, value: one });
+    for (const input of [value, texts])
+      expect(unpack(pack(input) ?? new Uint8Array(), DEPTH)).toEqual({ ok: true, value: input });
   });
 
-  it('has the classes that JSON gives it', () => {
+  it('converts dates, maps and buffers as JSON does', () => {
     const date = new Date(0);
     const value = {
       date,
@@ -84,7 +87,7 @@ describe('a packed value', () => {
     expect(pack(JSON.parse('{"__proto__":1}') as object)).toBeNull();
   });
 
-  it('is not changed by the next one', () => {
+  it('does not overwrite a packed value when packing the next one', () => {
     const [first, second] = [pack({ a: 1 }), pack({ b: 2 })];
     expect([first, second].map((bytes) => unpack(bytes ?? new Uint8Array(), DEPTH))).toEqual([
       { ok: true, value: { a: 1 } },
@@ -94,12 +97,12 @@ describe('a packed value', () => {
 });
 
 const bytes = (hex: string): Uint8Array => Buffer.from(hex.replaceAll(' ', ''), 'hex');
-const faultOf = (hex: string): string => {
+const errorOf = (hex: string): string => {
   const unpacked = unpack(bytes(hex), DEPTH);
   return unpacked.ok ? `value ${JSON.stringify(unpacked.value)}` : unpacked.fault;
 };
 
-describe('other bytes', () => {
+describe('unpack', () => {
   it.each([
     ['a definition of a record', '91 d4 72 40 91 a1 61 01', 'has a type that is never written: 0xd4'],
     ['a date', '91 d6 ff 00 00 00 00', 'has a type that is never written: 0xd6'],
@@ -107,29 +110,29 @@ describe('other bytes', () => {
     ['a 64-bit integer', '91 cf 00 00 00 00 00 00 00 01', 'has a type that is never written: 0xcf'],
     ['a 32-bit float', '91 ca 3f 80 00 00', 'has a type that is never written: 0xca'],
     ['undefined', '91 d4 00 00', 'has a type that is never written: 0xd4'],
-    ['no number', '91 cb 7f f8 00 00 00 00 00 00', 'has a number that JSON has not'],
+    ['NaN', '91 cb 7f f8 00 00 00 00 00 00', 'has a number that JSON has not'],
     ['infinity', '91 cb ff f0 00 00 00 00 00 00', 'has a number that JSON has not'],
-    ['a key twice', '82 a1 61 01 a1 61 02', 'has a key twice'],
-    ['a key twice, of another length', '82 a1 61 01 d9 01 61 02', 'has a key twice'],
+    ['a duplicate key', '82 a1 61 01 a1 61 02', 'has a key twice'],
+    ['a duplicate key in str8 format', '82 a1 61 01 d9 01 61 02', 'has a key twice'],
     ['a number as a key', '81 01 02', 'has a key that is no text'],
-    ['the prototype', '81 a9 5f 5f 70 72 6f 74 6f 5f 5f 80', 'has the key __proto__'],
-    ['the prototype, of another length', '81 d9 09 5f 5f 70 72 6f 74 6f 5f 5f 80', 'has the key __proto__'],
-    ['a text that is not UTF-8', '91 a1 ff', 'has a text that is not UTF-8'],
-    ['half of a surrogate pair', '91 a3 ed a0 80', 'has a text that is not UTF-8'],
+    ['the key __proto__', '81 a9 5f 5f 70 72 6f 74 6f 5f 5f 80', 'has the key __proto__'],
+    ['__proto__ in str8 format', '81 d9 09 5f 5f 70 72 6f 74 6f 5f 5f 80', 'has the key __proto__'],
+    ['invalid UTF-8', '91 a1 ff', 'has a text that is not UTF-8'],
+    ['a lone surrogate', '91 a3 ed a0 80', 'has a text that is not UTF-8'],
     ['a byte order mark', '91 a3 ef bb bf', 'has a text with a byte order mark'],
-    ['something behind the end', '90 00', 'has more behind its end'],
-    ['too little', '92 01', 'is cut short'],
-    ['a text longer than all', '91 db ff ff ff ff 61', 'is cut short'],
-    ['a list longer than all', 'dd ff ff ff ff', 'is cut short'],
-    ['a map longer than all', 'df ff ff ff ff', 'is cut short'],
-    ['a length that is cut', 'dc 00', 'is cut short'],
-    ['a number alone', '07', 'is neither a packed map nor a packed array'],
-    ['nothing', '', 'is neither a packed map nor a packed array'],
-  ])('%s', (_name, hex, fault) => {
-    expect(faultOf(hex)).toBe(fault);
+    ['trailing bytes', '90 00', 'has more behind its end'],
+    ['a truncated array', '92 01', 'is cut short'],
+    ['a string longer than the input', '91 db ff ff ff ff 61', 'is cut short'],
+    ['an array longer than the input', 'dd ff ff ff ff', 'is cut short'],
+    ['a map longer than the input', 'df ff ff ff ff', 'is cut short'],
+    ['a truncated length', 'dc 00', 'is cut short'],
+    ['a top-level number', '07', 'is neither a packed map nor a packed array'],
+    ['empty input', '', 'is neither a packed map nor a packed array'],
+  ])('rejects MessagePack with %s', (_name, hex, error) => {
+    expect(errorOf(hex)).toBe(error);
   });
 
-  it('are refused beyond a depth, however deep they are', () => {
+  it('rejects input that is nested too deeply', () => {
     const nested = (levels: number): Uint8Array => Buffer.concat([Buffer.alloc(levels - 1, 0x91), Buffer.from([0x90])]);
     expect(unpack(nested(DEPTH), DEPTH).ok).toBe(true);
     for (const levels of [DEPTH + 1, 1_000_000]) {
@@ -137,7 +140,7 @@ describe('other bytes', () => {
     }
   });
 
-  it('never throw, and leave nothing behind that changes the next value', () => {
+  it('never throws on corrupt input, and decodes the next value correctly', () => {
     const value = [{ a: 1, b: [64, 65, 127], c: 'text' }];
     const good = pack(value) ?? new Uint8Array();
     const changed = fc.record({ at: fc.nat(), byte: fc.nat(255), cut: fc.nat(5) }).map(({ at, byte, cut }) => {
@@ -146,8 +149,8 @@ describe('other bytes', () => {
       return copy.subarray(0, copy.length - (cut === 0 ? at % copy.length : 0));
     });
     fc.assert(
-      fc.property(fc.oneof(fc.uint8Array({ maxLength: 60 }), changed), (some) => {
-        expect(() => JSON.stringify(unpack(some, DEPTH))).not.toThrow();
+      fc.property(fc.oneof(fc.uint8Array({ maxLength: 60 }), changed), (input) => {
+        expect(() => JSON.stringify(unpack(input, DEPTH))).not.toThrow();
         expect(unpack(good, DEPTH)).toEqual({ ok: true, value });
       }),
       { numRuns: rounds(5_000, 50_000) },

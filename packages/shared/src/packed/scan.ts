@@ -1,7 +1,7 @@
 /**
- * Goes through MessagePack before msgpackr does, and stops at whatever `pack` does not write. Extensions are the reason: among them are
- * definitions of records, which msgpackr keeps and makes code of, dates and bigints. Lengths, nesting and UTF-8 are checked on the way, so
- * that what follows can neither fail nor depend on the version of the library.
+ * Validates MessagePack before msgpackr decodes it, and rejects every type that `pack` does not write. This keeps out
+ * extensions: dates, bigints, and record definitions, which msgpackr caches and compiles to code. Lengths, nesting and
+ * UTF-8 are checked too, so that decoding can neither fail nor depend on the library version.
  */
 import { isUtf8 } from 'node:buffer';
 
@@ -9,26 +9,26 @@ const PROTO = Buffer.from('__proto__');
 const CUT_SHORT = 'is cut short';
 
 export class Scan {
-  /** Fields of all maps together. */
+  /** The total number of fields in all maps. */
   fields = 0;
   readonly #bytes: Uint8Array;
   #at = 0;
-  /** Where the last text begins. */
+  /** Offset of the most recent string. */
   #textAt = 0;
-  #fault: string | null = null;
+  #error: string | null = null;
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
   }
 
-  /** What is wrong with the one value that the bytes should be; null where nothing is. */
+  /** Returns an error message, or null if the bytes are exactly one valid value. */
   run(levels: number): string | null {
     this.#value(levels);
-    if (this.#fault === null && this.#at < this.#bytes.length) this.#fault = 'has more behind its end';
-    return this.#fault;
+    if (this.#error === null && this.#at < this.#bytes.length) this.#error = 'has more behind its end';
+    return this.#error;
   }
 
-  /** Goes past one value. False where it must not be read. */
+  /** Skips one value. Returns false if it is invalid. */
   #value(levels: number): boolean {
     if (this.#at >= this.#bytes.length) return this.#fail(CUT_SHORT);
     const token = this.#bytes[this.#at++] as number;
@@ -68,20 +68,20 @@ export class Scan {
   }
 
   #map(count: number, levels: number): boolean {
-    if (!this.#opens(count * 2, levels)) return false;
+    if (!this.#checkContainer(count * 2, levels)) return false;
     this.fields += count;
     for (let nth = 0; nth < count; nth++) if (!this.#key() || !this.#value(levels - 1)) return false;
     return true;
   }
 
   #array(count: number, levels: number): boolean {
-    if (!this.#opens(count, levels)) return false;
+    if (!this.#checkContainer(count, levels)) return false;
     for (let nth = 0; nth < count; nth++) if (!this.#value(levels - 1)) return false;
     return true;
   }
 
-  /** Each of the values inside has a byte at least. */
-  #opens(count: number, levels: number): boolean {
+  /** Checks the depth and length of a map or array. Each element needs at least one byte. */
+  #checkContainer(count: number, levels: number): boolean {
     if (levels === 0) return this.#fail('is nested too deep');
     return count <= this.#bytes.length - this.#at || this.#fail(CUT_SHORT);
   }
@@ -113,12 +113,12 @@ export class Scan {
   #float(): boolean {
     const start = this.#at;
     if (!this.#skip(8)) return false;
-    // All bits of the exponent: not a number, or infinite.
+    // An exponent of all ones means NaN or infinity.
     const high = ((this.#bytes[start] as number) << 8) | (this.#bytes[start + 1] as number);
     return (high & 0x7ff0) !== 0x7ff0 || this.#fail('has a number that JSON has not');
   }
 
-  /** Big-endian; more than there can be where the bytes end before. */
+  /** Reads a big-endian length. Returns Infinity if the input is truncated. */
   #length(bytes: number): number {
     const start = this.#at;
     if (!this.#skip(bytes)) return Infinity;
@@ -133,8 +133,8 @@ export class Scan {
     return true;
   }
 
-  #fail(fault: string): false {
-    this.#fault ??= fault;
+  #fail(error: string): false {
+    this.#error ??= error;
     return false;
   }
 }

@@ -1,27 +1,27 @@
 /**
- * The pin table's place in memory: a header and a fixed number of cells of eight 32-bit words, in one SharedArrayBuffer.
+ * Memory layout of the pin table: a header and a fixed number of cells of eight 32-bit words, in one SharedArrayBuffer.
  *
- * A lookup costs what it misses in the processor's caches, so two cells fill one line of them and a pin's home is such a pair:
- * six of seven pins are found in the first line. 32 bytes a cell; at the fullest allowed (55 %) that is 59 bytes a pin. One
- * thread writes, any number read without a lock.
+ * Cache misses dominate the cost of a lookup, so each key hashes to a pair of cells that fills one cache line. Six of
+ * seven pins are found in that line. A cell has 32 bytes, or 59 bytes per pin at the maximum load factor of 55 %. There
+ * is one writer, and readers need no lock.
  */
 
-/** Words of a cell; `state` is made by {@link cellState}. The others but `state` are as in a record of a snapshot. */
+/** Word offsets in a cell. {@link cellState} builds `state`; the other words match a snapshot record. */
 export const CELL = { pool: 0, key: 1, state: 5, expiresS: 6, revision: 7, words: 8 } as const;
 
 /**
- * Words of the header. `moves` is odd while cells change places: a reader that missed must look again. Allocators begin a large
- * block 16 bytes after a page: with these twelve words the cells begin with a line.
+ * Word offsets in the header. `moves` is odd while cells are being moved, and readers must then retry. Allocators start
+ * a large block 16 bytes into a page, so a header of twelve words aligns the cells with cache lines.
  */
 export const HEADER = { cells: 0, count: 1, moves: 2, words: 12 } as const;
 
-/** Cells that one line of the processor's caches holds: homes are pairs. */
+/** Cells per cache line. */
 const PAIR_CELLS = 2;
 
-/** Share of the cells that may be taken. Beyond it probes get long; the writer refuses. */
+/** The maximum load factor. Above it, probe sequences get long, so the writer rejects new pins. */
 export const FILL_MAX_RATIO = 0.55;
 
-/** Cells that hold `pins` pins at the allowed fill. */
+/** Returns the number of cells needed for `pins` pins at the maximum load factor. */
 export function cellsFor(pins: number): number {
   return Math.ceil(pins / FILL_MAX_RATIO / PAIR_CELLS) * PAIR_CELLS;
 }
@@ -31,9 +31,9 @@ export function bytesFor(cells: number): number {
 }
 
 /**
- * A cell's number of its last write, above, and slot of the backend, 0 to 65,535, below. The number is 0 where the cell is
- * empty, odd while it is written, else even. It comes round after 32,767 writes, which no reader can sleep through: a pin is
- * written again when a quarter of its time is gone, or for another backend, and either takes an entry of the log.
+ * Packs a cell's sequence number (high 16 bits) and backend slot (low 16 bits). The sequence number is 0 for an empty
+ * cell, odd during a write, and even otherwise. It wraps after 32,767 writes, which cannot happen during one read: a
+ * pin is rewritten only after a quarter of its TTL or when its backend changes, and each rewrite needs a log entry.
  */
 export function cellState(seq: number, backend: number): number {
   return (seq << 16) | (backend & 0xffff);
@@ -47,24 +47,27 @@ export function backendOf(state: number): number {
   return state & 0xffff;
 }
 
-/** The number after this one: odd after even and even after odd, and never 0 again. */
+/** Returns the next sequence number. It alternates between odd and even, and skips 0 when it wraps. */
 export function nextSeq(seq: number): number {
   return seq === 0xffff ? 2 : seq + 1;
 }
 
-/** Longest key that is kept as given; longer ones are kept as their hash. */
+/** The longest key that is stored literally. Longer keys are stored as a hash. */
 export const LITERAL_KEY_MAX_BYTES = 15;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();
 
-/** A key in its four words. The last byte tells: length of a literal key, or 0xff for a hash. Reused: see {@link encodeKey}. */
+/**
+ * A key in four words. The last byte is the length of a literal key, or 0xff for a hash. {@link encodeKey} reuses the
+ * object.
+ */
 export interface PinKey {
   readonly words: Int32Array;
   readonly bytes: Uint8Array;
-  /** Where probing starts, 0 ≤ hash < 2^32. */
+  /** The unsigned 32-bit hash that determines where probing starts. */
   hash: number;
-  /** Hash of the pool's name: keys of different pools differ. */
+  /** Hash of the pool name, which separates equal keys in different pools. */
   pool: number;
 }
 
@@ -73,7 +76,7 @@ export function newPinKey(): PinKey {
   return { words, bytes: new Uint8Array(words.buffer), hash: 0, pool: 0 };
 }
 
-/** Writes (pool, key) into `out`. No allocation for keys of ASCII letters. */
+/** Encodes (pool, key) into `out`. Does not allocate for ASCII keys. */
 export function encodeKey(pool: string, key: string, out: PinKey): void {
   out.pool = hashPool(pool);
   const { bytes, words } = out;
@@ -88,10 +91,10 @@ export function encodeKey(pool: string, key: string, out: PinKey): void {
 }
 
 const POOL_SEED = 0x9747b28c;
-/** Most lookups of a thread are for the pool of the one before. */
+/** Caches the last pool hash, because consecutive lookups are usually for the same pool. */
 const last = { pool: '', hash: hash32('', POOL_SEED) | 0 };
 
-/** A pool's name in one word of a cell. */
+/** Hashes a pool name into one word. */
 export function hashPool(pool: string): number {
   if (pool === last.pool) return last.hash;
   last.hash = hash32(pool, POOL_SEED) | 0;
@@ -99,7 +102,7 @@ export function hashPool(pool: string): number {
   return last.hash;
 }
 
-/** Whole words, lowest byte first: bytes that are written one by one and read as words at once make the processor wait. */
+/** Writes whole little-endian words: reading a word right after writing its bytes one by one would stall the CPU. */
 function writeLiteral(key: string, { words, bytes }: PinKey): boolean {
   const { length } = key;
   if (length > LITERAL_KEY_MAX_BYTES) return false;
@@ -130,7 +133,7 @@ function writeEncoded(key: string, bytes: Uint8Array): boolean {
   return true;
 }
 
-/** What a person is shown: the key itself, or `#` and its hash. */
+/** Formats a key for display: the key itself, or `#` followed by its hash. */
 export function keyText(words: Int32Array): string {
   const bytes = new Uint8Array(words.slice(0, 4).buffer);
   const length = bytes[15] ?? 0;
@@ -138,23 +141,25 @@ export function keyText(words: Int32Array): string {
   return `#${Array.from(bytes.subarray(0, 15), (byte) => byte.toString(16).padStart(2, '0')).join('')}`;
 }
 
-/** The inverse of {@link keyText} together with {@link encodeKey}: also takes the shown form of a hash. */
-export function encodeShownKey(pool: string, shown: string, out: PinKey): void {
-  encodeKey(pool, shown, out);
-  if (!/^#[0-9a-f]{30}$/.test(shown)) return;
-  for (let at = 0; at < 15; at += 1) out.bytes[at] = Number.parseInt(shown.slice(1 + at * 2, 3 + at * 2), 16);
+/** Like {@link encodeKey}, but also accepts the `#` form that {@link keyText} returns for hashed keys. */
+export function encodeShownKey(pool: string, displayKey: string, out: PinKey): void {
+  encodeKey(pool, displayKey, out);
+  if (!/^#[0-9a-f]{30}$/.test(displayKey)) return;
+  for (let at = 0; at < 15; at += 1) out.bytes[at] = Number.parseInt(displayKey.slice(1 + at * 2, 3 + at * 2), 16);
   out.bytes[15] = 0xff;
   out.hash = hashWords(out);
 }
 
-/** MurmurHash3's x86_32 mixing over UTF-16 units (Appleby, 2011). Stable: it is part of replicated state. */
+/**
+ * MurmurHash3 x86_32 over UTF-16 code units (Appleby, 2011). It is part of the replicated state and must not change.
+ */
 function hash32(text: string, seed: number): number {
   let hash = seed;
   for (let at = 0; at < text.length; at += 1) hash = mix(hash, text.charCodeAt(at));
   return finish(hash ^ text.length);
 }
 
-/** Where probing starts for a cell's own words: the same for reader, writer and rehash. */
+/** Returns the hash that determines where probing starts for an encoded key. */
 export function hashWords(key: { readonly words: Int32Array; readonly pool: number }): number {
   let hash = mix(0, key.pool);
   for (let at = 0; at < 4; at += 1) hash = mix(hash, key.words[at] ?? 0);
@@ -174,7 +179,7 @@ function finish(hash: number): number {
   return (h ^ (h >>> 16)) >>> 0;
 }
 
-/** First cell of a hash's home pair among `cells`, an even number: multiply and shift instead of a division. */
+/** Maps a hash to the first cell of its home pair, by scaling instead of a modulo. `cells` must be even. */
 export function homeCell(hash: number, cells: number): number {
   return Math.floor((hash / 4_294_967_296) * (cells / PAIR_CELLS)) * PAIR_CELLS;
 }

@@ -1,22 +1,23 @@
 /**
- * Reads the pin table from any thread, without a lock and without waiting for the writer.
+ * Lock-free reader of the pin table, for use in any thread.
  *
- * Each cell carries a sequence number (a seqlock, Lameter 2005): read it, read the cell, read it again; odd or changed means
- * torn, read again. What was found or missed counts only if no cell was emptied or changed its place meanwhile.
+ * Each cell has a sequence number (a seqlock, Lameter 2005), which is read before and after the cell. If it is odd or
+ * has changed, the read was torn and is retried. A hit or miss is valid only if no cell was deleted or moved during the
+ * lookup.
  */
 import { backendOf, CELL, encodeKey, HEADER, homeCell, newPinKey, seqOf } from './layout.ts';
 import type { PinKey } from './layout.ts';
 
-/** Tries at full speed before a reader lets go of its processor: the writer may have lost its own in mid-write. */
+/** Retries before a reader yields the CPU, in case the writer was preempted in the middle of a write. */
 const SPINS_MAX = 1_000;
 
 /**
- * Waits of one millisecond before a reader takes the writer for dead, once: a writer that died in mid-write must not hang
- * requests. One that merely lost its processor on a busy machine is back by then, and nobody's session is missed.
+ * How long a reader waits, in steps of 1 ms, before it assumes that the writer died during a write. A dead writer must
+ * not block requests, but a preempted one resumes within this time, so no session is missed.
  */
-const WRITER_PATIENCE_MS = 200;
+const WRITER_TIMEOUT_MS = 200;
 
-/** Tries at a torn cell of a dead writer. */
+/** Retries for a torn cell once the writer is presumed dead. */
 const SPINS_DEAD_MAX = 16;
 
 export interface FoundPin {
@@ -30,13 +31,16 @@ export class PinReader {
   readonly #cells: number;
   readonly #key: PinKey = newPinKey();
   readonly #found: FoundPin = { backend: 0, expiresS: 0, revision: 0 };
-  /** Where the moves stood when the writer was taken for dead; null: it is not. No number would do: the count wraps. */
-  #givenUpAt: number | null = null;
+  /**
+   * The `moves` counter when the writer was presumed dead, or null. The counter wraps, so no number can serve as a
+   * sentinel.
+   */
+  #movesAtTimeout: number | null = null;
   readonly #triesMax: number;
 
-  constructor(memory: SharedArrayBuffer, writerPatienceMs = WRITER_PATIENCE_MS) {
+  constructor(memory: SharedArrayBuffer, writerTimeoutMs = WRITER_TIMEOUT_MS) {
     this.#words = new Int32Array(memory);
-    this.#triesMax = SPINS_MAX + writerPatienceMs;
+    this.#triesMax = SPINS_MAX + writerTimeoutMs;
     this.#cells = this.#words[HEADER.cells] ?? 0;
   }
 
@@ -44,7 +48,9 @@ export class PinReader {
     return Atomics.load(this.#words, HEADER.count);
   }
 
-  /** The pin of (pool, key), or null. `nowS`: log time in seconds. The object is reused by the next call. */
+  /**
+   * Returns the pin for (pool, key), or null. `nowS` is log time in seconds. The next call reuses the returned object.
+   */
   get(pool: string, key: string, nowS: number): FoundPin | null {
     encodeKey(pool, key, this.#key);
     return this.find(this.#key, nowS);
@@ -54,20 +60,20 @@ export class PinReader {
     const words = this.#words;
     for (let tries = 0; tries < this.#triesMax; tries += 1) {
       const moves = Atomics.load(words, HEADER.moves);
-      if (moves === this.#givenUpAt) return this.#findAnyhow(key, nowS);
+      if (moves === this.#movesAtTimeout) return this.#findWithoutWaiting(key, nowS);
       if (tries >= SPINS_MAX) Atomics.wait(words, HEADER.moves, moves, 1);
       if (moves % 2 !== 0) continue;
       const at = this.#locate(key);
-      // Also after a find: a cell that was emptied and filled anew meanwhile may carry the same number again.
+      // Check after a hit too: a cell that was deleted and refilled in the meantime can have the same sequence number.
       if (at === -2 || Atomics.load(words, HEADER.moves) !== moves) continue;
       return at !== -1 && this.#found.expiresS > nowS ? this.#found : null;
     }
-    this.#givenUpAt = Atomics.load(words, HEADER.moves);
-    return this.#findAnyhow(key, nowS);
+    this.#movesAtTimeout = Atomics.load(words, HEADER.moves);
+    return this.#findWithoutWaiting(key, nowS);
   }
 
-  /** The writer is dead until it moves again: what stands in whole cells still holds, and nobody is waited for. */
-  #findAnyhow(key: PinKey, nowS: number): FoundPin | null {
+  /** Looks up a key without waiting for the writer, which is presumed dead. Cells that are not torn are still valid. */
+  #findWithoutWaiting(key: PinKey, nowS: number): FoundPin | null {
     for (let tries = 0; tries < SPINS_DEAD_MAX; tries += 1) {
       const at = this.#locate(key);
       if (at !== -2) return at !== -1 && this.#found.expiresS > nowS ? this.#found : null;
@@ -75,7 +81,9 @@ export class PinReader {
     return null;
   }
 
-  /** Position of the key's cell with `#found` filled; -1 not there; -2 torn, look again. */
+  /**
+   * Returns the offset of the key's cell and fills `#found`. Returns -1 if the key is absent, or -2 after a torn read.
+   */
   #locate(key: PinKey): number {
     const words = this.#words;
     let cell = homeCell(key.hash, this.#cells);
@@ -99,7 +107,7 @@ export class PinReader {
   }
 }
 
-/** Atomic loads keep their order: a plain load could be moved past the check of the sequence number. */
+/** Uses atomic loads, because a plain load could be reordered after the check of the sequence number. */
 export function sameKey(words: Int32Array, at: number, key: PinKey): boolean {
   if (Atomics.load(words, at + CELL.pool) !== key.pool) return false;
   for (let word = 0; word < 4; word += 1) {

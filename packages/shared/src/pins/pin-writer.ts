@@ -1,6 +1,6 @@
 /**
- * Writes the pin table: the one thread that applies the log. Linear probing; a removal moves later cells back into the gap,
- * so that probes stay short for ever and no tombstones pile up (Knuth, vol. 3, 6.4, algorithm R).
+ * The single writer of the pin table, used by the thread that applies the log. It uses linear probing with
+ * backward-shift deletion (Knuth, vol. 3, 6.4, algorithm R), so there are no tombstones and probe sequences stay short.
  */
 import {
   backendOf,
@@ -27,7 +27,7 @@ export interface StoredPin {
   readonly revision: number;
 }
 
-/** Captures that may be unread at the same time. */
+/** The maximum number of unread captures. */
 const CAPTURES_MAX = 4;
 
 export class PinWriter {
@@ -39,7 +39,7 @@ export class PinWriter {
   readonly #countMax: number;
   #captures: PinCapture[] = [];
 
-  /** An empty table for `pinsMax` pins. */
+  /** Creates an empty table with room for `pinsMax` pins. */
   constructor(pinsMax: number) {
     this.cells = cellsFor(pinsMax);
     this.memory = new SharedArrayBuffer(bytesFor(this.cells));
@@ -52,7 +52,7 @@ export class PinWriter {
     return this.#words[HEADER.count] ?? 0;
   }
 
-  /** Sets or replaces; false where the table is full. */
+  /** Inserts or replaces a pin. Returns false if the table is full. */
   set(key: PinKey, pin: { readonly backend: number; readonly expiresS: number; readonly revision: number }): boolean {
     const words = this.#words;
     const at = this.#position(key);
@@ -70,7 +70,7 @@ export class PinWriter {
     return true;
   }
 
-  /** The pin, expired or not; null where there is none. Only for the writing thread. The object is reused. */
+  /** Returns the pin, even if it has expired, or null. For the writing thread only. The returned object is reused. */
   get(key: PinKey): StoredPin | null {
     const at = this.#position(key);
     return this.#words[at + CELL.state] === 0 ? null : this.#load(at);
@@ -84,9 +84,9 @@ export class PinWriter {
   }
 
   /**
-   * Visits the pins whose hash is in [`from`, `to`), up to 2^32, and removes those for which `visit` answers true. Pins stand
-   * in the order of their hashes, so a range costs its share of the table; which pins it has does not depend on where in the
-   * table they happen to be. The object given to `visit` is reused.
+   * Visits the pins whose hash is in [`from`, `to`), with `to` at most 2^32, and removes those for which `visit`
+   * returns true. Pins are stored roughly in hash order, so the cost is proportional to the range. The set of visited
+   * pins does not depend on their position in the table. The object passed to `visit` is reused.
    */
   scan(from: number, to: number, visit: (pin: StoredPin, hash: number) => boolean): number {
     const first = homeCell(from, this.cells);
@@ -96,14 +96,14 @@ export class PinWriter {
     for (let steps = 0; steps < this.cells; ) {
       const at = this.#at(cell);
       const used = this.#words[at + CELL.state] !== 0;
-      // Beyond the range stand only those that found their place taken: until the first gap.
+      // Collisions can push pins past the end of the range, but never past the first empty cell.
       if (!used && steps >= inRange) break;
       if (used) {
         const hash = hashWords(this.#load(at));
         if (hash >= from && hash < to && visit(this.#scratch, hash)) {
           this.#deleteAt(at);
           removed += 1;
-          // Another pin may have moved into this very cell.
+          // Another pin may have moved into this cell.
           continue;
         }
       }
@@ -113,7 +113,7 @@ export class PinWriter {
     return removed;
   }
 
-  /** The table as it is now, to be read later. More than `CAPTURES_MAX` unread ones: the oldest is given up. */
+  /** Takes a snapshot of the table to read later. If more than `CAPTURES_MAX` are unread, the oldest is cancelled. */
   capture(): PinCapture {
     const capture = new PinCapture(this.#words, (done) => {
       this.#captures = this.#captures.filter((each) => each !== done);
@@ -127,7 +127,7 @@ export class PinWriter {
     return HEADER.words + cell * CELL.words;
   }
 
-  /** Position of the key's cell, or of the empty one where it would go. */
+  /** Returns the offset of the key's cell, or of the empty cell in which it would be inserted. */
   #position(key: PinKey): number {
     const words = this.#words;
     let cell = homeCell(key.hash, this.cells);
@@ -138,7 +138,7 @@ export class PinWriter {
     }
   }
 
-  /** Into the scratch object, which is reused: whoever keeps a pin copies it. */
+  /** Loads a pin into the reused scratch object. Callers must copy it to retain it. */
   #load(at: number): StoredPin {
     const words = this.#words;
     const pin = this.#scratch;
@@ -150,20 +150,19 @@ export class PinWriter {
     return pin;
   }
 
-  /** Marks a cell as being written; answers its odd number. */
+  /** Marks a cell as being written and returns its odd sequence number. */
   #begin(at: number): number {
-    this.#setAside(at);
+    this.#copyOnWrite(at);
     const state = this.#words[at + CELL.state] ?? 0;
     const seq = nextSeq(seqOf(state));
     Atomics.store(this.#words, at + CELL.state, cellState(seq, backendOf(state)));
     return seq;
   }
 
-  #setAside(at: number): void {
+  #copyOnWrite(at: number): void {
     for (const capture of this.#captures) capture.before((at - HEADER.words) / CELL.words);
   }
 
-  /** From one cell to another. */
   #move(from: number, to: number): void {
     const seq = this.#begin(to);
     const words = this.#words;
@@ -173,7 +172,7 @@ export class PinWriter {
     Atomics.store(words, to + CELL.state, cellState(nextSeq(seq), backendOf(words[from + CELL.state] ?? 0)));
   }
 
-  /** Closes the gap: every later cell of the run that may stand here moves here. Readers that miss meanwhile look again. */
+  /** Deletes a cell and shifts later cells of its run back into the gap. Concurrent readers retry. */
   #deleteAt(at: number): void {
     const words = this.#words;
     Atomics.add(words, HEADER.moves, 1);
@@ -183,18 +182,21 @@ export class PinWriter {
       cell = cell + 1 === this.cells ? 0 : cell + 1;
       const from = this.#at(cell);
       if (words[from + CELL.state] === 0) break;
-      if (this.#staysBehind(gap, cell)) continue;
+      if (this.#mustStay(gap, cell)) continue;
       this.#move(from, this.#at(gap));
       gap = cell;
     }
-    this.#setAside(this.#at(gap));
+    this.#copyOnWrite(this.#at(gap));
     Atomics.store(words, this.#at(gap) + CELL.state, 0);
     Atomics.sub(words, HEADER.count, 1);
     Atomics.add(words, HEADER.moves, 1);
   }
 
-  /** Does the pin in `cell` have its home after `gap`, on the way round? Then moving it before its home would lose it. */
-  #staysBehind(gap: number, cell: number): boolean {
+  /**
+   * Whether the home of the pin in `cell` is cyclically after `gap`. Moved to before its home, the pin could not be
+   * found.
+   */
+  #mustStay(gap: number, cell: number): boolean {
     const at = this.#at(cell);
     for (let word = 0; word < 4; word += 1) this.#moving.words[word] = this.#words[at + CELL.key + word] ?? 0;
     this.#moving.pool = this.#words[at + CELL.pool] ?? 0;

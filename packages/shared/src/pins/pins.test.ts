@@ -1,4 +1,4 @@
-/** The pin table: against a plain map, and read by real threads while it is written. */
+/** Tests the pin table against a Map, and with reader threads during writes. */
 import { Worker } from 'node:worker_threads';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -28,18 +28,18 @@ function keyOf(pool: string, key: string) {
 }
 
 describe('keys', () => {
-  it('have the same hash in every version: what a tick sweeps depends on it, on every node', () => {
+  it('hashes keys as released versions do, so that all nodes expire the same pins', () => {
     const hashes = ['', 'abc', '203.0.113.255', 'a key of more than fifteen bytes'].map(
       (key) => keyOf('api', key).hash,
     );
     expect(hashes).toEqual([1_984_857_758, 1_005_263_035, 654_075_240, 4_257_769_086]);
   });
 
-  it.each(['', 'a', '203.0.113.255', 'fifteen-letters', 'ä€'])('short keys are kept as given: %s', (text) => {
+  it.each(['', 'a', '203.0.113.255', 'fifteen-letters', 'ä€'])('stores the short key "%s" literally', (text) => {
     expect(keyText(keyOf('p', text).words)).toBe(text);
   });
   it.each(['', 'a', 'abc', 'abcd', 'eleven char', 'twelve chars', 'fifteen letters'])(
-    '%s: its words are its bytes',
+    'encodes the key "%s" as its bytes and length',
     (text) => {
       const key = keyOf('p', text);
       const bytes = new Uint8Array(16);
@@ -50,14 +50,14 @@ describe('keys', () => {
     },
   );
 
-  it('long keys are shown as a hash that finds them again', () => {
+  it('displays a long key as a hash that can be used to look it up', () => {
     const key = keyOf('p', 'a key of more than fifteen bytes');
     const again = newPinKey();
     encodeShownKey('p', keyText(key.words), again);
     expect([...again.words]).toEqual([...key.words]);
     expect(again.hash).toBe(key.hash);
   });
-  it('the same key in two pools is two pins', () => {
+  it('stores separate pins for the same key in two pools', () => {
     const writer = new PinWriter(10);
     writer.set(keyOf('a', 'k'), { backend: 1, expiresS: 9, revision: 1 });
     writer.set(keyOf('b', 'k'), { backend: 2, expiresS: 9, revision: 1 });
@@ -67,11 +67,11 @@ describe('keys', () => {
   });
 });
 
-it('a pin costs at most 64 bytes', () => {
+it('uses at most 64 bytes per pin', () => {
   expect(bytesFor(cellsFor(1_000_000)) / 1_000_000).toBeLessThanOrEqual(64);
 });
 
-it('an expired pin is not found', () => {
+it('does not return an expired pin', () => {
   const writer = new PinWriter(10);
   writer.set(keyOf('p', 'k'), { backend: 1, expiresS: 100, revision: 7 });
   const reader = new PinReader(writer.memory);
@@ -79,7 +79,7 @@ it('an expired pin is not found', () => {
   expect(reader.get('p', 'k', 100)).toBeNull();
 });
 
-it('a full table refuses new pins and still replaces old ones', () => {
+it('rejects new pins in a full table but still replaces existing ones', () => {
   const writer = new PinWriter(5);
   const accepted = Array.from({ length: 50 }, (_, n) =>
     writer.set(keyOf('p', `${n}`), { backend: n, expiresS: 9, revision: 1 }),
@@ -91,9 +91,9 @@ it('a full table refuses new pins and still replaces old ones', () => {
 });
 
 it.each([
-  ['with room', 60],
-  ['that is full, where runs go round the end', 7],
-])('a table %s behaves as a map does, whatever is set, deleted and swept', (_what, pinsMax) => {
+  ['with free space', 60],
+  ['that is full and wraps around', 7],
+])('a pin table %s behaves like a Map under random sets, deletes and sweeps', (_what, pinsMax) => {
   const step = fc.record({
     op: fc.constantFrom('set', 'set', 'set', 'set', 'delete', 'delete', 'delete', 'sweep'),
     key: fc.nat(40),
@@ -104,14 +104,14 @@ it.each([
       const writer = new PinWriter(pinsMax);
       const reader = new PinReader(writer.memory);
       const expected = new Map<number, number>();
-      let surprises = 0;
+      let mismatches = 0;
       for (const { op, key, backend } of steps) {
         if (op === 'set') {
           const isSet = writer.set(keyOf('p', `${key}`), { backend, expiresS: 9, revision: 1 });
           if (isSet) expected.set(key, backend);
-          if (!isSet && (expected.has(key) || expected.size < pinsMax)) surprises += 1;
+          if (!isSet && (expected.has(key) || expected.size < pinsMax)) mismatches += 1;
         } else if (op === 'delete') {
-          if (writer.delete(keyOf('p', `${key}`)) !== expected.delete(key)) surprises += 1;
+          if (writer.delete(keyOf('p', `${key}`)) !== expected.delete(key)) mismatches += 1;
         } else {
           for (let part = 0; part < 8; part += 1) {
             writer.scan(part * 2 ** 29, (part + 1) * 2 ** 29, (pin) => pin.backend === backend);
@@ -120,7 +120,7 @@ it.each([
         }
         expect(writer.count).toBe(expected.size);
       }
-      expect(surprises).toBe(0);
+      expect(mismatches).toBe(0);
       for (let key = 0; key <= 40; key += 1) {
         expect(reader.get('p', `${key}`, 0)?.backend).toBe(expected.get(key));
       }
@@ -134,7 +134,7 @@ it.each([
   );
 });
 
-it('a run of cells that goes round the end of the table loses nobody, whoever of it goes first', () => {
+it('keeps the remaining pins when deleting from a run that wraps around the table', () => {
   const { cells } = new PinWriter(7);
   const all = Array.from({ length: 400 }, (_, n) => `${n}`);
   const atHome = (cell: number, count: number) =>
@@ -153,7 +153,7 @@ it('a run of cells that goes round the end of the table loses nobody, whoever of
   }
 });
 
-it('a capture is of its moment, whatever is written while it is read', () => {
+it('does not include later writes in a capture of the pin table', () => {
   const writer = new PinWriter(5_000);
   const pinOf = (n: number) => ({ backend: n, expiresS: n + 1, revision: n });
   for (let n = 0; n < 3_000; n += 1) writer.set(keyOf('p', `${n}`), pinOf(n));
@@ -176,7 +176,7 @@ it('a capture is of its moment, whatever is written while it is read', () => {
   }
 });
 
-it('a writer that died in mid-write costs one wait, and only the pin that it was at', () => {
+it('waits only once for a writer that died during a write, and loses only the torn pin', () => {
   const writer = new PinWriter(10);
   for (const key of ['whole', 'torn']) writer.set(keyOf('p', key), { backend: 1, expiresS: 9, revision: 1 });
   const words = new Int32Array(writer.memory);
@@ -187,7 +187,7 @@ it('a writer that died in mid-write costs one wait, and only the pin that it was
   const state = (at ?? 0) + CELL.state;
   Atomics.add(words, state, cellState(1, 0));
   Atomics.add(words, HEADER.moves, 1);
-  // A thousand waits would outlast the time of a test.
+  // If each lookup waited, the test would time out.
   for (let turn = 0; turn < 1_000; turn += 1) expect(reader.get('p', 'whole', 0)?.backend).toBe(1);
   for (let turn = 0; turn < 1_000; turn += 1) expect(reader.get('p', 'torn', 0)).toBeNull();
   Atomics.add(words, HEADER.moves, 1);
@@ -195,7 +195,7 @@ it('a writer that died in mid-write costs one wait, and only the pin that it was
   expect(reader.get('p', 'torn', 0)?.backend).toBe(1);
 });
 
-it('a cell that was written 32,767 times begins to count again, and never looks empty', () => {
+it('wraps the sequence number after 32,767 writes without making the cell look empty', () => {
   const writer = new PinWriter(10);
   const words = new Int32Array(writer.memory);
   const set = (backend: number) => writer.set(keyOf('p', 'k'), { backend, expiresS: 9, revision: 1 });
@@ -214,25 +214,25 @@ it('a cell that was written 32,767 times begins to count again, and never looks 
   expect(writer.count).toBe(1);
 });
 
-it('captures that nobody reads are given up for newer ones', () => {
+it('cancels the oldest unread capture when there are too many', () => {
   const writer = new PinWriter(10);
   writer.set(keyOf('p', 'k'), { backend: 1, expiresS: 2, revision: 3 });
   const first = writer.capture();
   const newer = Array.from({ length: 4 }, () => writer.capture());
-  expect(() => [...first.slices()]).toThrow(/given up/);
+  expect(() => [...first.slices()]).toThrow(/cancelled/);
   expect(newer.map((capture) => [...capture.slices()].length)).toEqual([1, 1, 1, 1]);
 });
 
-it('readers in other threads never see a torn pin, nor miss one that is always there', async () => {
-  // Nearly full, so that pins stand beside their homes and move when another one goes.
+it('never returns a torn pin or misses a stable one in concurrent reader threads', async () => {
+  // The table is nearly full, so pins are displaced from their home cells and move when others are deleted.
   const writer = new PinWriter(510);
-  // Kept pins obey backend === revision === expiresS - 1; churned ones make cells move all the time.
-  const kept = Array.from({ length: 300 }, (_, n) => keyOf('p', `kept-${n}`));
+  // Stable pins satisfy backend === revision === expiresS - 1. Churned pins keep the cells moving.
+  const stable = Array.from({ length: 300 }, (_, n) => keyOf('p', `kept-${n}`));
   const churned = Array.from({ length: 200 }, (_, n) => keyOf('p', `churn-${n}`));
   let round = 1;
   const setAll = (): void => {
     round = (round % 60_000) + 1;
-    for (const key of kept) writer.set(key, { backend: round, expiresS: round + 1, revision: round });
+    for (const key of stable) writer.set(key, { backend: round, expiresS: round + 1, revision: round });
   };
   setAll();
   const readers = [0, 1].map(
@@ -250,7 +250,7 @@ it('readers in other threads never see a torn pin, nor miss one that is always t
   );
   let running = true;
   void Promise.all(reports).finally(() => (running = false));
-  // By turns: the kept ones are written, which may tear, and others come and go, which moves the kept ones.
+  // Alternate between rewriting the stable pins, which could tear them, and churning the others, which moves them.
   while (running) {
     for (let n = 0; n < 50; n += 1) setAll();
     for (let n = 0; n < 10_000; n += 1) {

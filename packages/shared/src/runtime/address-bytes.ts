@@ -2,10 +2,10 @@
 import { isIPv4 } from 'node:net';
 import { canonicalIp } from '../schema/address.ts';
 
-/** `text` is an IP address. */
+/** `text` must be a valid IP address. */
 export function addressBytes(text: string): Buffer {
   if (isIPv4(text)) return Buffer.from(text.split('.').map(Number));
-  // In this form there is no dotted tail, and `::` stands at most once.
+  // The canonical form has no dotted IPv4 suffix and at most one `::`.
   const [head = '', tail] = (canonicalIp(text) ?? '::').split('::');
   const groups = (part: string | undefined): number[] =>
     part === undefined || part === '' ? [] : part.split(':').map((group) => Number.parseInt(group, 16));

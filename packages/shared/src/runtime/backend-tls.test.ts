@@ -1,4 +1,7 @@
-/** Without a CA of their own, backends are verified with the CAs of the system. A process reads those once, so this starts one. */
+/**
+ * Tests that backends are verified against the system CAs by default. A process reads them once, so each test spawns
+ * one.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,8 +17,8 @@ const server = createServer(${JSON.stringify({ cert: ONE.certPem, key: ONE.keyPe
 });`;
 
 it.runIf(process.platform === 'linux').each([
-  ['accepts a backend whose CA the system has', ONE, 10],
-  ['refuses any other backend', TWO, 11],
+  ['accepts a backend certificate signed by a system CA', ONE, 10],
+  ['rejects a backend certificate from an unknown CA', TWO, 11],
 ])('%s', (_title, { certPem }, status) => {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-ca-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -3,13 +3,13 @@ import { createSecureContext, getCACertificates, type SecureContext, setDefaultC
 import type { CertificateSpec } from '../contract/snapshot.ts';
 
 export interface BackendCredentials {
-  /** Undefined: the CAs of the system and those of Node.js. */
+  /** If undefined, the CAs of the system and of Node.js are trusted. */
   readonly ca: CertificateSpec | undefined;
   readonly client: CertificateSpec | undefined;
 }
 
 const NONE = {};
-/** By CA, then by client certificate. Thousands of pools often use the same ones. */
+/** Cached by CA and client certificate, because thousands of pools often share them. */
 const contexts = new WeakMap<object, WeakMap<object, SecureContext>>();
 let trustsSystem = false;
 

@@ -1,14 +1,15 @@
 /**
- * Reads the host names, the validity and the key algorithm of a certificate (RFC 5280, section 4.1). `X509Certificate` also decodes
- * the public key, which makes it ten times slower: seconds for each thread with 20,000 certificates. This verifies nothing.
+ * Reads the host names, the validity and the key algorithm of a certificate (RFC 5280, section 4.1). `X509Certificate`
+ * also decodes the public key, which makes it ten times slower: seconds for each thread with 20,000 certificates. This
+ * verifies nothing.
  */
 
 export interface CertificateFacts {
-  /** Lower case. */
+  /** DNS subject alternative names, in lower case. */
   readonly dnsNames: readonly string[];
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
-  /** The object identifier in hex. A TLS context holds one certificate for each. */
+  /** The algorithm's object identifier in hex. A TLS context holds one certificate per algorithm. */
   readonly keyAlgorithm: string;
 }
 
@@ -22,7 +23,7 @@ interface Element {
   readonly content: Buffer;
 }
 
-/** When the first certificate of a chain expires; Infinity if it has none. */
+/** Returns the earliest expiry time in a chain, or Infinity if it contains no certificate. */
 export function chainEndMs(pem: string): number {
   const blocks = pem.split(/(?=-----BEGIN )/);
   return Math.min(...blocks.map((block) => certificateFacts(block)?.notAfterMs ?? Infinity));
@@ -44,7 +45,7 @@ export function certificateFacts(pem: string): CertificateFacts | null {
       keyAlgorithm: algorithm.content.toString('hex'),
     };
   } catch {
-    // A length points beyond the end.
+    // A DER length exceeds the input.
     return null;
   }
 }

@@ -1,4 +1,4 @@
-/** What needs a library or the time of day, apart from the pure vocabulary: the logger, the look into certificates. */
+/** Shared code that needs libraries, I/O or the clock, such as logging, sockets and certificate parsing. */
 export * from './address-bytes.ts';
 export * from './backend-tls.ts';
 export * from './certificate-facts.ts';

@@ -1,6 +1,6 @@
 /**
- * Functions of the C library, for the few things that Linux can do and Node offers no way to. Callers go on without them: other systems
- * and some builds of Node have none.
+ * Loads C library functions for the few Linux features that Node.js does not expose. Callers must work without them,
+ * because other systems and some builds of Node.js lack `node:ffi`.
  */
 import type { FunctionDefinitions, WrappedFunctionsFromDefinitions } from 'node:ffi';
 
@@ -8,13 +8,13 @@ export function libcFunctions<const T extends FunctionDefinitions>(
   definitions: T,
 ): WrappedFunctionsFromDefinitions<T> | null {
   if (process.platform !== 'linux') return null;
-  // It would warn the operator that the module is experimental, who can do nothing about it.
+  // Suppress the warning that the module is experimental, since operators cannot act on it.
   const { emitWarning } = process;
   process.emitWarning = () => {};
   try {
     return process.getBuiltinModule('node:ffi').dlopen(null, definitions).functions;
   } catch {
-    // A Node without it, or one that was told not to allow it.
+    // This Node.js lacks `node:ffi`, or its permissions do not allow it.
     return null;
   } finally {
     process.emitWarning = emitWarning;

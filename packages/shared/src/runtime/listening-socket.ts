@@ -1,4 +1,7 @@
-/** Binds sockets for listeners with options that Node.js lacks, so that they can have addresses that the machine does not have yet. */
+/**
+ * Binds listener sockets with options that Node.js lacks, so that they can use addresses that the machine does not have
+ * yet.
+ */
 import { isIPv6 } from 'node:net';
 import { libcFunctions } from './libc.ts';
 import { ipSocketAddress, isSystemError, NativeSocket } from './native-socket.ts';
@@ -11,21 +14,24 @@ export interface ListeningAddress {
   readonly host: string;
   readonly port: number;
   /**
-   * The node's `bindAddress` must exist on the machine, and `::` includes IPv4. Any other address may be absent, and `::` is for
-   * IPv6 only.
+   * The node's `bindAddress` must exist on the machine, and `::` includes IPv4. Any other address may be absent, and
+   * `::` is for IPv6 only.
    */
   readonly isBindAddress: boolean;
 }
 
 let hasFfi: boolean | undefined;
 
-/** False without `node:ffi`, and for an address with a zone, which Node.js has to resolve. */
+/** Returns false without `node:ffi`, and for an address with a zone ID, which Node.js has to resolve. */
 export function canBindNatively(host: string): boolean {
   hasFfi ??= libcFunctions({}) !== null;
   return hasFfi && !host.includes('%');
 }
 
-/** The socket shares its port with the other proxy threads. A UDP socket reports the destination address of each datagram. */
+/**
+ * The socket shares its port with the other proxy threads. A UDP socket reports the destination address of each
+ * datagram.
+ */
 export function bindListeningSocket(transport: 'tcp' | 'udp', address: ListeningAddress): NativeSocket {
   const { host, port, isBindAddress } = address;
   const isV6 = isIPv6(host);
@@ -40,12 +46,13 @@ export function bindListeningSocket(transport: 'tcp' | 'udp', address: Listening
     if (!isBindAddress) socket.setOption(IPPROTO_IP, IP_FREEBIND, 1);
     if (port > 65_535 || port < 0) throw new RangeError('invalid port number');
     socket.bind(ipSocketAddress(host, port));
-    // IPv6 needs it to reply from an address that has only a local route, as on the former holder of a virtual address.
+    // IPv6 needs IP_FREEBIND to reply from an address that has only a local route, as on a virtual address's previous
+    // holder.
     socket.setOption(IPPROTO_IP, IP_FREEBIND, 1);
     return socket;
   } catch (error) {
     socket.close();
-    // Like the errors of Node.js, whose codes operators search for.
+    // Use the message format of Node.js, because operators search for its error codes.
     if (isSystemError(error)) error.message = `${error.syscall} ${error.code}: ${error.message}`;
     throw error;
   }

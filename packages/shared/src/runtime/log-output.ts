@@ -1,13 +1,13 @@
 /**
- * Standard output for log lines. A reader that is slow or has stopped costs lines, but never blocks a thread or the end of the
- * process. pino's own destinations do one or the other.
+ * Writes log lines to standard output. If the reader is slow or stalled, lines are dropped rather than blocking a
+ * thread or the exit of the process. pino's own destinations block one or the other.
  */
 import { constants, fstatSync, openSync, writeSync } from 'node:fs';
 import { hasNativeSockets, isSystemError, sendWithoutBlocking } from './native-socket.ts';
 
 const STDOUT = 1;
 const QUEUE_MAX_BYTES = 8_388_608;
-/** PIPE_BUF: the kernel takes a write of this size whole or not at all, so the lines of several threads do not mix. */
+/** PIPE_BUF: writes up to this size are atomic, so lines from different threads do not interleave. */
 const ATOMIC_WRITE_BYTES = 4_096;
 const RETRY_MS = { whileRead: 2, whileStalled: 50 } as const;
 const EXIT_WAIT_MS = 500;

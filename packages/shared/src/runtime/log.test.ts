@@ -1,4 +1,4 @@
-/** Log lines on standard output: their priority for the journal of systemd, and a reader that has stopped. */
+/** Tests logging to standard output: priority prefixes for the systemd journal, and stalled readers. */
 import { spawn, spawnSync, type StdioOptions } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, constants, fstatSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
@@ -30,17 +30,17 @@ function logged(stream: (own: string) => string): string[] {
   return readFileSync(path, 'utf8').trim().split('\n');
 }
 
-it('tells the journal', () => {
+it('prefixes log lines with their syslog priority when writing to the journal', () => {
   const lines = logged((own) => own);
   expect(lines.map((line) => line.slice(0, 3))).toEqual(['<2>', '<3>', '<4>', '<6>', '<7>']);
   expect(JSON.parse(lines[2]!.slice(3))).toMatchObject({ level: 'warn', msg: 'text' });
 });
 
-it('writes plain JSON where output goes elsewhere, such as through a pipe', () => {
+it('writes plain JSON if standard output is not the journal', () => {
   expect(logged(() => '8:1').map((line) => (JSON.parse(line) as { level: string }).level)).toHaveLength(5);
 });
 
-it.each(['pipe', 'socket'])('lets the process end although nobody reads its %s', async (kind) => {
+it.each(['pipe', 'socket'])('lets the process exit even if its log %s is not being read', async (kind) => {
   const path = join(directory, 'pipe');
   spawnSync('mkfifo', [path]);
   const pipe = openSync(path, constants.O_RDWR);

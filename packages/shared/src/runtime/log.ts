@@ -1,15 +1,13 @@
-/**
- * The logger factory. One JSON line per event to standard output; secrets are redacted here, once, by field name.
- */
+/** Creates loggers that write one JSON line per event to standard output. Secrets are redacted here, by field name. */
 import { fstatSync } from 'node:fs';
 import { pino } from 'pino';
 import type { Logger, LoggerOptions } from 'pino';
-import { escapedInQuotes } from '../hidden-text.ts';
+import { escapedInQuotes } from '../control-characters.ts';
 import { writeLogLines } from './log-output.ts';
 
 export type { Logger };
 
-/** Fields that never reach a log, wherever they stand. */
+/** Fields that are redacted, at the top level or one level down. */
 const SECRET_FIELDS = [
   'token',
   'tokens',
@@ -21,10 +19,10 @@ const SECRET_FIELDS = [
   'joinToken',
 ];
 
-/** As syslog numbers them. */
+/** Syslog priorities by log level. */
 const PRIORITIES: Readonly<Record<string, number>> = { fatal: 2, error: 3, warn: 4, info: 6, debug: 7, trace: 7 };
 
-/** Standard output is the journal of systemd, which takes the priority of a line from its beginning: `journalctl -p warning` finds it. */
+/** Whether standard output is the systemd journal, which reads a priority prefix from each line for `journalctl -p`. */
 const isJournal = ((): boolean => {
   const { JOURNAL_STREAM: stream } = process.env;
   if (stream === undefined) return false;
@@ -37,7 +35,10 @@ function withPriority(line: string): string {
   return `<${PRIORITIES[level] ?? PRIORITIES['info']}>${line}`;
 }
 
-/** Makes lines of one kind and hands them to `write`, each with its end. Nothing is redacted: the caller says only what may be said. */
+/**
+ * Creates a logger that passes each newline-terminated line to `write`. It redacts nothing, so callers must omit
+ * secrets.
+ */
 export function createLineLogger(
   base: { readonly node: string; readonly thread: string },
   write: (line: string) => void,
@@ -61,7 +62,7 @@ export function createLogger(options: {
     redact: { paths: SECRET_FIELDS.flatMap((field) => [field, `*.${field}`]), censor: '[redacted]' },
     formatters: { level: (label) => ({ level: label }) },
     timestamp: pino.stdTimeFunctions.isoTime,
-    // Strangers' names and texts are in it, and people read it on terminals.
+    // Log lines contain untrusted text and are read on terminals.
     hooks: { streamWrite: (line) => (isJournal ? withPriority(escapedInQuotes(line)) : escapedInQuotes(line)) },
   };
   return pino(settings, { write: writeLogLines });

@@ -1,7 +1,8 @@
 /**
- * Linux sockets and socket options that Node.js does not offer: netlink, packet and Unix datagram sockets, TCP MD5, IP_FREEBIND.
- * Calls go to the C library through `node:ffi`, never block, and throw errors with the `code` of errno, like those of Node.js.
- * To use a configured TCP or UDP socket with Node.js, pass the result of `detach()` as `fd` to `net.Socket` or `dgram.Socket#bind`.
+ * Linux sockets and socket options that Node.js does not offer: netlink, packet and Unix datagram sockets, TCP MD5,
+ * IP_FREEBIND. Calls go to the C library through `node:ffi`, never block, and throw errors with the `code` of errno,
+ * like those of Node.js. To use a configured TCP or UDP socket with Node.js, pass the result of `detach()` as `fd` to
+ * `net.Socket` or `dgram.Socket#bind`.
  */
 import { isIPv4 } from 'node:net';
 import { constants } from 'node:os';
@@ -140,8 +141,8 @@ export class NativeSocket {
   }
 
   /**
-   * Calls `listener` when data may have arrived. The event loop cannot poll these sockets, so the kernel sends SIGIO. That
-   * works only in the main thread, and the signal does not say which socket is readable.
+   * Calls `listener` when data may have arrived. The event loop cannot poll these sockets, so the kernel sends SIGIO.
+   * That works only in the main thread, and the signal does not say which socket is readable.
    */
   onReadable(listener: () => void): void {
     // The default action of a signal that arrives after the last listener was removed is to end the process.

@@ -1,4 +1,6 @@
-/** Features that depend on the version or build of Node.js. A node runs without them, and logs which ones are missing. */
+/**
+ * Features that depend on the version or build of Node.js. A node runs without them, and logs which ones are missing.
+ */
 import { libcFunctions } from './libc.ts';
 
 export interface DisabledFeature {

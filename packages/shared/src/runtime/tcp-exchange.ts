@@ -1,6 +1,6 @@
 /**
- * One short exchange over a TCP connection, on the handle beneath Node's sockets. It takes less than half of the CPU time of a
- * `net.Socket`, which matters for thousands of health checks per second. Needs `hasKnownSocketHandles()`.
+ * Performs one short TCP exchange directly on a Node.js socket handle. This takes less than half the CPU time of a
+ * `net.Socket`, which matters at thousands of health checks per second. Requires `hasKnownSocketHandles()`.
  */
 import { isIPv4 } from 'node:net';
 import { systemError } from './native-socket.ts';
@@ -9,7 +9,7 @@ export interface TcpExchangeEvents {
   /** Returns the request as Latin-1, or null to send nothing. */
   connected(): string | null;
   received(latin1: string): void;
-  /** Null: the peer has closed the connection. */
+  /** `error` is null if the peer closed the connection. */
   ended(error: Error | null): void;
 }
 
@@ -43,7 +43,10 @@ function load(): NonNullable<typeof shared> {
   return { bindings: { ...binding('tcp_wrap'), streamBaseState, kReadBytesOrError }, buffer: Buffer.alloc(READ_BYTES) };
 }
 
-/** Connects, and returns a function that closes the connection. Events are never emitted synchronously, or after closing. */
+/**
+ * Connects, and returns a function that closes the connection. Events are never emitted synchronously, or after
+ * closing.
+ */
 export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEvents): () => void {
   const { bindings, buffer } = (shared ??= load());
   const handle = new bindings.TCP(bindings.constants.SOCKET);
@@ -66,7 +69,8 @@ export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEve
   const status = isIPv4(ip) ? handle.connect(request, ip, port) : handle.connect6(request, ip, port);
   if (status !== 0) queueMicrotask(() => request.oncomplete(status));
   return () => {
-    // V8 keeps these two native objects until a full collection. Their callbacks would keep all state of the exchange with them.
+    // These two native objects survive until a full GC. Clear their callbacks, which would retain all state of the
+    // exchange.
     request.oncomplete = handle.onread = ignore;
     handle.close();
   };

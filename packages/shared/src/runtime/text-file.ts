@@ -1,14 +1,14 @@
 /**
- * Text as people save and send it: UTF-8 with or without a byte order mark, UTF-16 with one. A legacy code page cannot be told from
- * another, so nothing is guessed: what is not text is named, and whoever reads it decides whether that matters.
+ * Decodes UTF-8 with or without a byte order mark, and UTF-16 with one. Legacy code pages cannot be distinguished, so
+ * they are not guessed: invalid input is reported, and the caller decides whether that matters.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 
 export interface TextFile {
-  /** With replacement characters where there is a fault. */
+  /** The decoded text, with replacement characters for invalid input. */
   readonly text: string;
-  /** Which line is not text, and from {@link readTextFile} what to do; null where all of it is. */
+  /** Identifies the first invalid line, or is null if the text is valid. {@link readTextFile} appends advice. */
   readonly fault: string | null;
 }
 
@@ -16,18 +16,18 @@ const ADVICE = 'save the file as UTF-8';
 const LINE_FEED = 0x0a;
 const REPLACEMENT = '\uFFFD';
 
-/** `file`: a path, or the descriptor of an open file. Throws what the file system says. */
+/** Reads a file by path or descriptor. File system errors are thrown. */
 export function readTextFile(file: string | number): TextFile {
-  const { text, fault } = decodeText(readFileSync(file));
-  return { text, fault: fault === null ? null : `${fault}; ${ADVICE}` };
+  const { text, fault: error } = decodeText(readFileSync(file));
+  return { text, fault: error === null ? null : `${error}; ${ADVICE}` };
 }
 
-/** `encoding`: what was said about them, by a name that `TextDecoder` knows. A byte order mark says it better. */
+/** `encoding` is the declared encoding, as a `TextDecoder` label. A byte order mark overrides it. */
 export function decodeText(bytes: Buffer, encoding = 'utf-8'): TextFile {
   const marked = markedEncoding(bytes) ?? encoding;
-  // It drops the byte order mark.
+  // TextDecoder strips the byte order mark.
   const text = new TextDecoder(marked).decode(bytes);
-  return { text, fault: faultOf(bytes, text, marked) };
+  return { text, fault: findError(bytes, text, marked) };
 }
 
 function markedEncoding(bytes: Buffer): string | null {
@@ -36,17 +36,17 @@ function markedEncoding(bytes: Buffer): string | null {
   return bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 'utf-8' : null;
 }
 
-function faultOf(bytes: Buffer, text: string, encoding: string): string | null {
-  if (encoding === 'utf-8' && !isUtf8(bytes)) return `line ${brokenLine(bytes)} is not valid UTF-8`;
-  if (encoding !== 'utf-8' && !isWhole(bytes, encoding))
+function findError(bytes: Buffer, text: string, encoding: string): string | null {
+  if (encoding === 'utf-8' && !isUtf8(bytes)) return `line ${firstInvalidLine(bytes)} is not valid UTF-8`;
+  if (encoding !== 'utf-8' && !isDecodable(bytes, encoding))
     return `line ${lineAt(text, text.indexOf(REPLACEMENT))} is not valid ${encoding.replace(/[lb]e$/, '').toUpperCase()}`;
   const nul = text.indexOf('\0');
   if (nul === -1) return null;
   return `line ${lineAt(text, nul)} has NUL characters, like UTF-16 without a byte order mark`;
 }
 
-/** No character of UTF-8 has a line feed among its bytes, so each line can be judged alone. */
-function brokenLine(bytes: Buffer): number {
+/** Multi-byte UTF-8 sequences never contain a line feed, so each line can be validated separately. */
+function firstInvalidLine(bytes: Buffer): number {
   let from = 0;
   for (let line = 1; ; line += 1) {
     const end = bytes.indexOf(LINE_FEED, from);
@@ -55,12 +55,12 @@ function brokenLine(bytes: Buffer): number {
   }
 }
 
-function isWhole(bytes: Buffer, encoding: string): boolean {
+function isDecodable(bytes: Buffer, encoding: string): boolean {
   try {
     new TextDecoder(encoding, { fatal: true }).decode(bytes);
     return true;
   } catch {
-    // Half a character, as at the end of a file that was cut.
+    // The input has an incomplete character, as at the end of a truncated file.
     return false;
   }
 }

@@ -1,10 +1,10 @@
-/** A thread takes its own niceness, and only its own. */
+/** Tests that a thread can change its niceness without affecting other threads. */
 import { once } from 'node:events';
 import { getPriority } from 'node:os';
 import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
 
-/** Prints through its port the niceness that it has afterwards: the field 19 of stat, which is the 17th after the name. */
+/** Worker code that reports its resulting niceness: field 19 of stat, which is the 17th field after the name. */
 const CODE = `
   const { readFileSync } = require('node:fs');
   const { parentPort, workerData } = require('node:worker_threads');
@@ -14,9 +14,9 @@ const CODE = `
     parentPort.postMessage(Number(stat.slice(stat.lastIndexOf(')') + 2).split(' ')[16]));
   });`;
 
-it.runIf(process.platform === 'linux')('sets the niceness of the calling thread alone', async () => {
+it.runIf(process.platform === 'linux')('sets the niceness of the calling thread only', async () => {
   const before = getPriority();
-  // Giving way is allowed to everybody.
+  // Lowering the priority needs no privileges.
   const niceness = before + 1;
   const module = new URL('./thread-priority.ts', import.meta.url).href;
   const worker = new Worker(CODE, { eval: true, workerData: { module, niceness } });

@@ -1,4 +1,4 @@
-/** Addresses as text: table of what is one and what is not. */
+/** Tests parsing of valid and invalid addresses. */
 import { isIPv6 } from 'node:net';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ describe('parseAddress', () => {
     ['my_service:3000', 'my_service', 3_000],
     ['[::1]:80', '::1', 80],
     ['[fd00::1:2.3.4.5]:80', 'fd00::1:2.3.4.5', 80],
-  ])('%s', (text, host, port) => {
+  ])('parses the address %s', (text, host, port) => {
     expect(parseAddress(text)).toEqual({ host, port });
   });
 
@@ -41,20 +41,20 @@ describe('parseAddress', () => {
     'a..b:80',
     'http://a:80',
     `${'a'.repeat(64)}:80`,
-  ])('not %j', (text) => {
+  ])('rejects the address %j', (text) => {
     expect(parseAddress(text)).toBeNull();
   });
 });
 
-it('agrees with the platform on IPv6', () => {
+it('accepts the same IPv6 addresses as Node.js', () => {
   const group = fc.constantFrom('0', 'fff', 'FFFF', '12345', 'g', '');
   const text = fc.oneof(
     fc.ipV6(),
     fc.array(fc.oneof(group, fc.constant('1.2.3.4')), { maxLength: 9 }).map((parts) => parts.join(':')),
   );
   fc.assert(
-    fc.property(text, (one) => {
-      expect(isIpv6(one)).toBe(isIPv6(one));
+    fc.property(text, (candidate) => {
+      expect(isIpv6(candidate)).toBe(isIPv6(candidate));
     }),
     { numRuns: 2_000 },
   );
@@ -70,6 +70,6 @@ it.each([
   ['10.0.0.0/', false],
   ['10.0.0.0/08', false],
   ['host/8', false],
-])('network %s: %s', (text, expected) => {
+])('validates the CIDR %s as %s', (text, expected) => {
   expect(isCidr(text)).toBe(expected);
 });

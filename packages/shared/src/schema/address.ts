@@ -1,4 +1,4 @@
-/** Network addresses as text: host and port, IP addresses, CIDR blocks. Pure parsing; nothing is looked up. */
+/** Parses host and port pairs, IP addresses and CIDR blocks. It performs no DNS lookups. */
 
 export interface HostPort {
   /** Host name, IPv4 address, or IPv6 address without brackets. */
@@ -14,7 +14,10 @@ export function isIpv4(text: string): boolean {
   return parts.length === 4 && parts.every((part) => /^(0|[1-9][0-9]{0,2})$/.test(part) && Number(part) <= 255);
 }
 
-/** RFC 4291 text forms, with at most one `::` and an optional IPv4 tail. Zone ids are refused: they mean nothing on another node. */
+/**
+ * Accepts RFC 4291 text forms, with an optional IPv4 suffix. Zone IDs are rejected because they are specific to one
+ * machine.
+ */
 export function isIpv6(text: string): boolean {
   if (text.length > 45 || !/^[0-9a-f:.]+$/i.test(text)) return false;
   const halves = text.split('::');
@@ -23,8 +26,8 @@ export function isIpv6(text: string): boolean {
   for (const [at, half] of halves.entries()) {
     if (half === '') continue;
     const parts = half.split(':');
-    for (const [place, part] of parts.entries()) {
-      const last = at === halves.length - 1 && place === parts.length - 1;
+    for (const [position, part] of parts.entries()) {
+      const last = at === halves.length - 1 && position === parts.length - 1;
       if (last && part.includes('.')) {
         if (!isIpv4(part)) return false;
         groups += 2;
@@ -38,14 +41,16 @@ export function isIpv6(text: string): boolean {
   return halves.length === 2 ? groups <= 7 : groups === 8;
 }
 
-/** The one text of an IP address (RFC 5952 for IPv6); null where it is none. */
+/** Returns the canonical form of an IP address (RFC 5952 for IPv6), or null if it is invalid. */
 export function canonicalIp(text: string): string | null {
   if (isIpv4(text)) return text;
-  // Zone ids and brackets are refused before, so that the parser of URLs sees an address and nothing else.
+  // `isIpv6` rejects zone IDs and brackets, so the URL parser sees only an address.
   return isIpv6(text) ? new URL(`http://[${text}]`).hostname.slice(1, -1) : null;
 }
 
-/** Neither unspecified, loopback, link-local in IPv6 (it would need a zone), multicast nor reserved. */
+/**
+ * Excludes unspecified, loopback, multicast and reserved addresses, and IPv6 link-local ones, which would need a zone.
+ */
 export function isUnicast(ip: string): boolean {
   if (isIpv6(ip)) return !/^(::1?$|ff|fe[89ab])/.test(ip) && !ip.startsWith('::ffff:');
   const first = Number(ip.slice(0, ip.indexOf('.')));
@@ -55,11 +60,11 @@ export function isUnicast(ip: string): boolean {
 export function isHostName(text: string): boolean {
   if (text.length === 0 || text.length > HOST_MAX_CHARS) return false;
   const labels = (text.endsWith('.') ? text.slice(0, -1) : text).split('.');
-  // A last label of digits only is a mistyped IPv4 address, never a name (RFC 1123 §2.1).
+  // An all-numeric last label indicates a mistyped IPv4 address, never a host name (RFC 1123 §2.1).
   return labels.every((label) => LABEL.test(label)) && !/^[0-9]+$/.test(labels.at(-1) ?? '');
 }
 
-/** `host:port`, `1.2.3.4:port` or `[v6]:port`; null where it is none of them. */
+/** Parses `host:port`, `1.2.3.4:port` or `[v6]:port`. Returns null for anything else. */
 export function parseAddress(text: string): HostPort | null {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):([0-9]{1,5})$/.exec(text);
   if (match === null) return null;
@@ -71,7 +76,7 @@ export function parseAddress(text: string): HostPort | null {
   return isIpv4(host) || isHostName(host) ? { host, port } : null;
 }
 
-/** `10.0.0.0/8`, `fd00::/8`, or one address. */
+/** Accepts a CIDR such as `10.0.0.0/8` or `fd00::/8`, or a single address. */
 export function isCidr(text: string): boolean {
   const match = /^([^/]+)(?:\/(0|[1-9][0-9]{0,2}))?$/.exec(text);
   if (match === null) return false;

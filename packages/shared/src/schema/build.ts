@@ -1,14 +1,14 @@
 /**
- * How our schemas are written: TypeBox, with two rules. Every optional property has a default, `null` where "not set" means
- * something, so that a complete document has every property and nobody downstream tests for absence. And what came after the
- * first release says with which feature level it came: see `levels.ts`.
+ * TypeBox helpers for Flotilla's schemas, which follow two rules. Every optional property has a default (`null` if "not
+ * set" is meaningful), so a normalized document has every property. Everything added after the first release declares
+ * its feature level: see `levels.ts`.
  */
 import Type, { type Static, type TOptional, type TSchema, type TUnsafe } from 'typebox';
 import { BEFORE, ENUM_SINCE, SINCE } from './keywords.ts';
 
-/** Every id and name of a configuration: a label of DNS in lower case, so that it may be a host name, a label of a metric, a part of a path. */
+/** IDs and names are lower-case DNS labels, so they are valid in host names, metric labels and URL paths. */
 export const ID_PATTERN = '^[a-z0-9][a-z0-9-]{0,62}$';
-/** A field name of HTTP (RFC 9110 token). */
+/** An HTTP field name (RFC 9110 token). */
 const TOKEN_PATTERN = "^[!#$%&'*+.^_`|~0-9A-Za-z-]{1,128}$";
 
 export function id(description: string) {
@@ -19,7 +19,7 @@ export function token(description: string) {
   return Type.String({ pattern: TOKEN_PATTERN, description });
 }
 
-/** `later`: the feature levels of values that came after the others, e.g. `{ exec: 4 }`. */
+/** Builds an enum. `later` maps values that were added later to their feature level, such as `{ exec: 4 }`. */
 export function oneOf<const T extends readonly (string | number)[]>(
   values: T,
   description?: string,
@@ -34,47 +34,51 @@ export function oneOf<const T extends readonly (string | number)[]>(
   });
 }
 
-/** Optional, with the default that normalisation fills in. */
+/** Makes a property optional, with a default that normalization fills in. */
 export function withDefault<T extends TSchema>(schema: T, value: unknown) {
   return Type.Optional<T>({ ...schema, default: value });
 }
 
-/** Optional, and `null` where it is not given. */
+/** Makes a property optional and nullable, with a default of `null`. */
 export function orNull<T extends TSchema>(schema: T) {
   return withDefault(Type.Union([schema, Type.Null()]), null);
 }
 
 /**
- * A property that came with this feature level: `since(4, withDefault(…))`. Until the cluster has the level nobody can set it;
- * the state holds it only where it is not the default, which is therefore frozen once it is released.
+ * Marks a property as added at a feature level: `since(4, withDefault(…))`. It cannot be set until the cluster reaches
+ * that level. The state omits it if it has the default value, so the default must never change after a release.
  */
 export function since<T extends TSchema>(level: number, property: T): TOptional<TUnsafe<Later<Static<T>>>> {
   return Type.Optional(Type.Unsafe<Later<Static<T>>>({ ...property, [SINCE]: level }));
 }
 
-/** A property that takes more since this feature level: a wider range, a looser pattern. `before`: what it took until then. */
+/**
+ * Marks a property as accepting more values from a feature level on, such as a wider range. `before` is the previous
+ * schema.
+ */
 export function widened<T extends TSchema>(level: number, schema: T, before: TSchema): T {
   return { ...schema, [BEFORE]: { level, schema: before } };
 }
 
-/** A list that may be longer since feature level 5. */
+/** Builds an array whose length limit rose from `before` to `maxItems` at feature level 5. */
 export function longerList<T extends TSchema>(items: T, maxItems: number, before: number, description?: string) {
   const options = description === undefined ? {} : { description };
   return widened(5, Type.Array(items, { maxItems, ...options }), Type.Array(items, { maxItems: before, ...options }));
 }
 
 /** A map of strings; keys match `keyPattern`. */
-export function stringMap(keyPattern: string, valueMaxLength: number, maxProperties: number) {
+export function stringMap(keyPattern: string, valueMaxLength: number, maxProperties: number, description: string) {
   return Type.Unsafe<Record<string, string>>({
     type: 'object',
     patternProperties: { [keyPattern]: { type: 'string', maxLength: valueMaxLength } },
     additionalProperties: false,
     maxProperties,
+    description,
   });
 }
 
-export function headerMap(valueMaxLength: number, maxProperties: number) {
-  return stringMap(TOKEN_PATTERN, valueMaxLength, maxProperties);
+export function headerMap(valueMaxLength: number, maxProperties: number, description: string) {
+  return stringMap(TOKEN_PATTERN, valueMaxLength, maxProperties, description);
 }
 
 export function closed<P extends Record<string, TSchema>>(properties: P, description?: string) {
@@ -84,12 +88,12 @@ export function closed<P extends Record<string, TSchema>>(properties: P, descrip
   });
 }
 
-/** Marks the type of a property that is `since` a later level. There is no such value: the mark is for the types below. */
+/** Marks the type of a property declared with `since`. It exists only for the types below, never at runtime. */
 export interface Later<T> {
   readonly '~later': T;
 }
 
-/** What people write: every optional property may be left out. */
+/** The input type, in which optional properties may be omitted. */
 export type Given<T> =
   T extends Later<infer U>
     ? Given<U>
@@ -99,7 +103,7 @@ export type Given<T> =
         ? { readonly [K in keyof T]: Given<T[K]> }
         : T;
 
-/** With every optional property filled in: what everybody works with. */
+/** The normalized type, in which every optional property is filled in. */
 export type Complete<T> =
   T extends Later<infer U>
     ? Complete<U>
@@ -111,7 +115,7 @@ export type Complete<T> =
           : { readonly [K in keyof T]-?: Complete<Exclude<T[K], undefined>> }
         : T;
 
-/** As the replicated state has it: what came with a later level is there only where it is not the default. */
+/** The type in the replicated state, which omits properties of later levels if they have the default value. */
 export type Stored<T> =
   T extends Later<infer U>
     ? Stored<U>

@@ -1,13 +1,13 @@
 /**
- * Does a server send what its clients need to trust it: the certificates between its own and an authority that they know? Browsers
- * often fetch what is missing, so it goes unnoticed until another client is refused.
+ * Detects certificate chains that lack an intermediate certificate. Browsers often fetch missing intermediates, so the
+ * problem goes unnoticed until another client fails to connect.
  */
 import { X509Certificate } from 'node:crypto';
 import { rootCertificates } from 'node:tls';
 
 /**
- * Name of the issuer whose certificate is missing, null where none is. Behind an intermediate an unknown issuer is taken for a
- * private authority that clients have; `authorities` are known ones beside the public.
+ * Returns the name of the leaf's issuer if its certificate is missing, otherwise null. The issuer of an intermediate is
+ * not checked: it may be a private CA that clients trust. `authorities` are trusted in addition to the public roots.
  */
 export function missingIssuer(
   chain: readonly X509Certificate[],
@@ -15,8 +15,8 @@ export function missingIssuer(
 ): string | null {
   const [leaf, ...others] = chain;
   if (leaf === undefined) return null;
-  const isVouchedFor = [leaf, ...others, ...authorities].some((one) => isIssuerOf(one, leaf));
-  if (isVouchedFor || publicRoots(leaf.issuer).some((root) => isIssuerOf(root, leaf))) return null;
+  const hasIssuer = [leaf, ...others, ...authorities].some((certificate) => isIssuerOf(certificate, leaf));
+  if (hasIssuer || publicRoots(leaf.issuer).some((root) => isIssuerOf(root, leaf))) return null;
   return oneLineName(leaf.issuer);
 }
 
@@ -24,14 +24,14 @@ export function chainAdvice(missing: string): string {
   return `comes without the certificate of its issuer "${missing}", so many clients reject it; append the intermediate certificate (or your private root CA)`;
 }
 
-const isIssuerOf = (issuer: X509Certificate, one: X509Certificate): boolean =>
-  one.checkIssued(issuer) && one.verify(issuer.publicKey);
+const isIssuerOf = (issuer: X509Certificate, certificate: X509Certificate): boolean =>
+  certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 
 const oneLineName = (name: string): string => name.replaceAll('\n', ', ');
 
 let roots: Map<string, X509Certificate[]> | null = null;
 
-/** Read when first needed: that takes some milliseconds. */
+/** Returns the public roots with this subject. They are parsed on first use, which takes a few milliseconds. */
 function publicRoots(subject: string): readonly X509Certificate[] {
   if (roots === null) {
     roots = new Map();

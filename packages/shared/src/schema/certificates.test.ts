@@ -1,4 +1,4 @@
-/** Certificates as authorities and people make them: the right key, the wrong one, none at all, and old age. */
+/** Tests certificate validation with matching, mismatched and missing keys, and with expired certificates. */
 import { expect, it } from 'vitest';
 import { checkCertificates } from './certificates.ts';
 import { CERTIFICATES_END_MS, ONE, TWO } from './testing/certificates.ts';
@@ -6,12 +6,12 @@ import { CERTIFICATES_END_MS, ONE, TWO } from './testing/certificates.ts';
 const DAY_MS = 86_400_000;
 const NOW_MS = CERTIFICATES_END_MS - 100 * DAY_MS;
 
-it('accepts a certificate with its key, and a bundle without', () => {
+it('accepts a certificate with its key, and a CA bundle without a key', () => {
   const bundle = { name: 'ca', certPem: ONE.certPem + TWO.certPem, keyPem: '' };
   expect(checkCertificates([{ name: 'site', ...ONE }, bundle], NOW_MS)).toEqual({ faults: [], warnings: [] });
 });
 
-it('finds the key of another certificate, broken PEM and keys that are none', () => {
+it('rejects mismatched keys, malformed PEM and invalid keys', () => {
   const broken = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----';
   const noKey = '-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----';
   const { faults } = checkCertificates(
@@ -36,9 +36,9 @@ it.each([
   [CERTIFICATES_END_MS + DAY_MS, 'expired on'],
   [CERTIFICATES_END_MS - 3 * DAY_MS, 'expires on'],
   [0, 'is not valid before'],
-])('at %d: %s', (nowMs, words) => {
+])('warns at time %d that the certificate "%s" a date', (nowMs, expected) => {
   const { faults, warnings } = checkCertificates([{ name: 'a', ...ONE }], nowMs);
   expect(faults).toEqual([]);
   expect(warnings).toHaveLength(1);
-  expect(warnings[0]?.message).toContain(`"CN=one.example" ${words}`);
+  expect(warnings[0]?.message).toContain(`"CN=one.example" ${expected}`);
 });

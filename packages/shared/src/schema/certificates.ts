@@ -1,6 +1,6 @@
 /**
- * Are these certificates, and is each key its own? The check that needs a crypto library and the time of day, so it is made
- * by whoever proposes a configuration, before it is proposed, and never by the replicated state.
+ * Checks that certificates are valid and match their keys. This needs a crypto library and the current time, so it runs
+ * before a configuration is proposed, never in the state machine.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
@@ -9,23 +9,23 @@ import { chainAdvice, missingIssuer } from './certificate-chain.ts';
 import type { CertificateConfig } from './config.ts';
 
 const DAY_MS = 86_400_000;
-/** Sooner than that, the end of a certificate is worth a warning. */
+/** Certificates that expire within this time cause a warning. */
 export const CERTIFICATE_WARN_MS = 14 * DAY_MS;
 const PEM_BLOCK = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g;
 
 export interface CertificateFindings {
   readonly faults: readonly FaultDetail[];
-  /** Allowed, but worth a look: expired, soon to expire, or without an intermediate certificate. */
+  /** Problems that do not block a change: expired or expiring certificates, and missing intermediates. */
   readonly warnings: readonly FaultDetail[];
 }
 
-/** Paths are those of the whole document: `certificates[2].keyPem`. */
+/** Reports paths relative to the whole document, such as `certificates[2].keyPem`. */
 export function checkCertificates(certificates: readonly CertificateConfig[], nowMs: number): CertificateFindings {
   const authorities = certificates
     .filter(({ keyPem }) => keyPem === '')
     .flatMap(({ certPem }) => certificatesOf(certPem));
-  const all = certificates.map((one, at) => checkCertificate(one, `certificates[${at}]`, { authorities, nowMs }));
-  return { faults: all.flatMap(({ faults }) => faults), warnings: all.flatMap(({ warnings }) => warnings) };
+  const all = certificates.map((entry, at) => checkCertificate(entry, `certificates[${at}]`, { authorities, nowMs }));
+  return { faults: all.flatMap(({ faults: errors }) => errors), warnings: all.flatMap(({ warnings }) => warnings) };
 }
 
 /** `authorities`: private CAs that clients are assumed to know. Takes about a millisecond. */
@@ -34,24 +34,26 @@ export function checkCertificate(
   path: string,
   { authorities, nowMs }: { readonly authorities: readonly X509Certificate[]; readonly nowMs: number },
 ): CertificateFindings {
-  const faults: FaultDetail[] = [];
+  const errors: FaultDetail[] = [];
   const warnings: FaultDetail[] = [];
-  const chain = parseChain(certificate.certPem, `${path}.certPem`, faults);
-  // OpenSSL stops reading there without an error.
+  const chain = parseChain(certificate.certPem, `${path}.certPem`, errors);
+  // OpenSSL silently stops reading at a missing line break.
   if (/CERTIFICATE-----[ \t]*-----BEGIN/.test(certificate.certPem))
-    faults.push({ path: `${path}.certPem`, message: 'needs a line break between two certificates' });
-  for (const one of chain) warnOfAge(one, `${path}.certPem`, nowMs, warnings);
-  if (certificate.keyPem === '') return { faults, warnings };
-  checkKey(certificate.keyPem, chain[0], `${path}.keyPem`, faults);
-  if (faults.length === 0 && mayBeRefused(chain)) checkUsable(certificate, path, faults);
+    errors.push({ path: `${path}.certPem`, message: 'needs a line break between two certificates' });
+  for (const entry of chain) checkValidityPeriod(entry, `${path}.certPem`, nowMs, warnings);
+  if (certificate.keyPem === '') return { faults: errors, warnings };
+  checkKey(certificate.keyPem, chain[0], `${path}.keyPem`, errors);
+  if (errors.length === 0 && mayBeRejected(chain)) checkUsable(certificate, path, errors);
   const missing = missingIssuer(chain, authorities);
   if (missing !== null)
     warnings.push({ path: `${path}.certPem`, message: `"${nameOf(chain[0])}" ${chainAdvice(missing)}` });
-  return { faults, warnings };
+  return { faults: errors, warnings };
 }
 
-/** Creating a TLS context takes as long as all other checks, so it is left out for the usual kinds of certificates. */
-function mayBeRefused(chain: readonly X509Certificate[]): boolean {
+/**
+ * Creating a TLS context takes as long as all other checks together, so it is skipped for common kinds of certificates.
+ */
+function mayBeRejected(chain: readonly X509Certificate[]): boolean {
   return chain.some(({ publicKey, signatureAlgorithm = '' }) => {
     const { modulusLength = 0, namedCurve = '' } = publicKey.asymmetricKeyDetails ?? {};
     const isUsualKey = modulusLength >= 2_048 || ['prime256v1', 'secp384r1'].includes(namedCurve);
@@ -59,33 +61,33 @@ function mayBeRefused(chain: readonly X509Certificate[]): boolean {
   });
 }
 
-function checkUsable({ certPem, keyPem }: CertificateConfig, path: string, faults: FaultDetail[]): void {
+function checkUsable({ certPem, keyPem }: CertificateConfig, path: string, errors: FaultDetail[]): void {
   try {
     createSecureContext({ cert: certPem, key: keyPem });
   } catch (error) {
-    faults.push({ path: `${path}.certPem`, message: `cannot be used for TLS: ${errorText(error)}` });
+    errors.push({ path: `${path}.certPem`, message: `cannot be used for TLS: ${errorText(error)}` });
   }
 }
 
-/** Every certificate of a PEM text, in its order; what cannot be read is left out. */
+/** Parses all certificates in a PEM string, in order, and skips malformed ones. */
 export function certificatesOf(pem: string): X509Certificate[] {
   return parseChain(pem, '', []);
 }
 
-function parseChain(pem: string, path: string, faults: FaultDetail[]): X509Certificate[] {
+function parseChain(pem: string, path: string, errors: FaultDetail[]): X509Certificate[] {
   const blocks = pem.match(PEM_BLOCK) ?? [];
-  if (blocks.length === 0) faults.push({ path, message: 'has no complete PEM certificate' });
+  if (blocks.length === 0) errors.push({ path, message: 'has no complete PEM certificate' });
   return blocks.flatMap((block, at) => {
     try {
       return [new X509Certificate(block)];
     } catch (error) {
-      faults.push({ path, message: `certificate ${at + 1} of ${blocks.length} cannot be read: ${errorText(error)}` });
+      errors.push({ path, message: `certificate ${at + 1} of ${blocks.length} cannot be read: ${errorText(error)}` });
       return [];
     }
   });
 }
 
-function warnOfAge(certificate: X509Certificate, path: string, nowMs: number, warnings: FaultDetail[]): void {
+function checkValidityPeriod(certificate: X509Certificate, path: string, nowMs: number, warnings: FaultDetail[]): void {
   const name = nameOf(certificate);
   const endMs = Date.parse(certificate.validTo);
   if (endMs < nowMs) warnings.push({ path, message: `"${name}" expired on ${certificate.validTo}` });
@@ -98,19 +100,19 @@ function warnOfAge(certificate: X509Certificate, path: string, nowMs: number, wa
 
 const nameOf = (certificate: X509Certificate | undefined): string => certificate?.subject.replaceAll('\n', ', ') ?? '';
 
-function checkKey(pem: string, leaf: X509Certificate | undefined, path: string, faults: FaultDetail[]): void {
+function checkKey(pem: string, leaf: X509Certificate | undefined, path: string, errors: FaultDetail[]): void {
   let key: KeyObject;
   try {
     key = createPrivateKey(pem);
   } catch {
     // The library's own message may quote from the key.
-    faults.push({
+    errors.push({
       path,
       message: 'is not a private key that can be read; one with a passphrase has to be decrypted first',
     });
     return;
   }
   if (leaf !== undefined && !leaf.checkPrivateKey(key)) {
-    faults.push({ path, message: 'is not the key of the first certificate in certPem' });
+    errors.push({ path, message: 'is not the key of the first certificate in certPem' });
   }
 }

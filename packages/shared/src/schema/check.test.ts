@@ -1,17 +1,17 @@
-/** The walk is total: whatever it is given, it answers, and it asks no object for anything that the object made itself. */
+/** Tests that the schema check returns a result for any input, and never calls methods of the input. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { checkShape, Faults } from './check.ts';
 import { ConfigSchema } from './config.ts';
 import { PoolSchema } from './pool.ts';
 
-it('does not ask objects for their own text', () => {
-  const faults = new Faults();
-  checkShape(PoolSchema, { name: 'api', algorithm: { toString: 1, valueOf: 2 }, backends: [] }, faults);
-  expect(faults.all()).toEqual([expect.objectContaining({ path: 'algorithm' })]);
+it('does not call toString or valueOf on input objects', () => {
+  const errors = new Faults();
+  checkShape(PoolSchema, { name: 'api', algorithm: { toString: 1, valueOf: 2 }, backends: [] }, errors);
+  expect(errors.all()).toEqual([expect.objectContaining({ path: 'algorithm' })]);
 });
 
-it('answers anything, under any names', () => {
+it('returns a result for arbitrary values and property names', () => {
   const names = fc.constantFrom(
     'toString',
     'valueOf',
@@ -38,9 +38,9 @@ it('answers anything, under any names', () => {
   });
   fc.assert(
     fc.property(fc.oneof(anything, pools), (value) => {
-      const faults = new Faults();
-      checkShape(ConfigSchema, value, faults);
-      expect(Array.isArray(faults.all())).toBe(true);
+      const errors = new Faults();
+      checkShape(ConfigSchema, value, errors);
+      expect(Array.isArray(errors.all())).toBe(true);
     }),
     { numRuns: 500 },
   );

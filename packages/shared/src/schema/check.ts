@@ -1,29 +1,31 @@
 /**
- * Checks a value against one of our schemas and fills in the defaults, in one walk that is led by the schema.
+ * Validates a value against a schema and fills in defaults, in a single pass.
  *
- * Not a general JSON Schema validator (ajv is, and fastify uses it): it knows the keywords that `build.ts` writes, finds every
- * fault rather than the first, speaks to people, rebuilds the value in the order of the schema, and is total: it neither
- * throws nor stalls, whatever it is given, and gives the same on every node, so the replicated state may depend on it.
+ * Unlike ajv, which fastify uses, it supports only the keywords that `build.ts` emits. It reports all errors and
+ * rebuilds the value in schema order. It is deterministic and never throws or hangs, so the state machine can use it.
+ * Its messages are stored in the replicated state and must not change.
  */
 import type { TSchema } from 'typebox';
 import type { FaultDetail } from '../errors.ts';
 import { ID_PATTERN } from './build.ts';
 import type { SchemaNode } from './keywords.ts';
 import { FAULTS_MAX_COUNT, LEVEL_4_MAX_COUNT } from './limits.ts';
-import { closestName, showValue } from './words.ts';
+import { closestName, showValue } from './message-helpers.ts';
 
-/** Collects faults up to a bound, and says how many more there were. */
+/** Collects validation errors up to a limit, and counts the rest. */
 export class Faults {
   readonly list: FaultDetail[] = [];
   readonly #settled = new Set<string>();
   #more = 0;
 
-  /** From now on what concerns a value that is already at fault is not added: it would be judged by what stands in for it. */
+  /**
+   * Suppresses further errors for values that are already invalid, because later checks see only their placeholders.
+   */
   settle(): void {
     for (const { path } of this.list) this.#settled.add(path);
   }
 
-  /** Was this very value at fault when the faults were settled? */
+  /** Whether this exact path had an error when `settle` was called. */
   has(path: string): boolean {
     return this.#settled.has(path);
   }
@@ -34,7 +36,7 @@ export class Faults {
     else this.#more++;
   }
 
-  /** Further faults are only counted. */
+  /** Whether the limit is reached, so that further errors are only counted. */
   get isFull(): boolean {
     return this.list.length >= FAULTS_MAX_COUNT;
   }
@@ -53,7 +55,7 @@ export class Faults {
     }
   }
 
-  /** All of them, with a last line where there were more than fit. */
+  /** Returns all errors, followed by a summary entry if some exceeded the limit. */
   all(): FaultDetail[] {
     if (this.#more === 0) return this.list;
     return [...this.list, { path: '', message: `and ${this.#more} more faults` }];
@@ -61,24 +63,24 @@ export class Faults {
 }
 
 /**
- * Checks `value` and answers it normalised. Where there were faults, something of the right type stands in for what was
- * wrong, so that relations can still be checked.
+ * Validates `value` and returns it normalized. Invalid parts are replaced by placeholders of the right type, so that
+ * cross-field checks can still run.
  */
 export function checkShape(
   schema: TSchema,
   value: unknown,
-  faults: Faults,
+  errors: Faults,
   maxValues = LEVEL_4_MAX_COUNT.values,
 ): unknown {
-  return new Walk(faults, maxValues).check(schema as SchemaNode, value, '');
+  return new ShapeChecker(errors, maxValues).check(schema as SchemaNode, value, '');
 }
 
-/** The path of a property; the root has none. */
+/** Appends a field to a path. The root path is empty. */
 export function fieldPath(path: string, field: string): string {
   return path === '' ? field : `${path}.${field}`;
 }
 
-const PATTERN_WORDS: Readonly<Record<string, string>> = {
+const PATTERN_MESSAGES: Readonly<Record<string, string>> = {
   [ID_PATTERN]: 'must be 1 to 63 lower-case letters, digits and dashes, beginning with a letter or digit',
 };
 
@@ -93,20 +95,20 @@ function matches(pattern: string, text: string): boolean {
   return regex.test(text);
 }
 
-class Walk {
-  readonly #faults: Faults;
+class ShapeChecker {
+  readonly #errors: Faults;
   readonly #maxValues: number;
   #values = 0;
 
-  constructor(faults: Faults, maxValues: number) {
+  constructor(errors: Faults, maxValues: number) {
     this.#maxValues = maxValues;
-    this.#faults = faults;
+    this.#errors = errors;
   }
 
   check(node: SchemaNode, value: unknown, path: string): unknown {
     if (++this.#values > this.#maxValues) {
-      if (this.#values === this.#maxValues + 1) this.#fault('', `has more than ${this.#maxValues} values`);
-      return blank(node);
+      if (this.#values === this.#maxValues + 1) this.#report('', `has more than ${this.#maxValues} values`);
+      return placeholder(node);
     }
     if (node.anyOf !== undefined) return this.#checkNullable(node.anyOf, value, path);
     if (node.enum !== undefined) return this.#checkEnum(node.enum, value, path);
@@ -123,10 +125,10 @@ class Walk {
         return this.#checkNumber(node, value, path);
       case 'boolean':
         if (typeof value === 'boolean') return value;
-        this.#wrong(path, 'must be true or false', value);
+        this.#reportWrongType(path, 'must be true or false', value);
         return false;
       case 'null':
-        if (value !== null) this.#wrong(path, 'must be null', value);
+        if (value !== null) this.#reportWrongType(path, 'must be null', value);
         return null;
       case undefined:
       default:
@@ -143,29 +145,31 @@ class Walk {
   #checkEnum(values: readonly unknown[], value: unknown, path: string): unknown {
     if (values.includes(value)) return value;
     const close =
-      typeof value === 'string' && !this.#faults.isFull
+      typeof value === 'string' && !this.#errors.isFull
         ? closestName(
             value,
-            values.filter((one) => typeof one === 'string'),
+            values.filter((option) => typeof option === 'string'),
           )
         : null;
-    // Objects are not asked for their text: their own `toString` may be anything.
-    const asText = values.find((one) => typeof one !== typeof value && isPlain(value) && String(one) === String(value));
+    // Never convert objects to strings: their `toString` property could be anything.
+    const asText = values.find(
+      (option) => typeof option !== typeof value && isPlain(value) && String(option) === String(value),
+    );
     const hint =
       asText !== undefined
         ? `; write it as ${JSON.stringify(asText)}`
         : close === null
           ? ''
           : `; did you mean ${JSON.stringify(close)}?`;
-    const list = values.map((one) => JSON.stringify(one)).join(', ');
-    this.#fault(path, `must be ${values.length > 1 ? 'one of ' : ''}${list}, is ${showValue(value)}${hint}`);
+    const list = values.map((option) => JSON.stringify(option)).join(', ');
+    this.#report(path, `must be ${values.length > 1 ? 'one of ' : ''}${list}, is ${showValue(value)}${hint}`);
     return values[0];
   }
 
   #checkObject(node: SchemaNode, value: unknown, path: string): unknown {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      this.#wrong(path, 'must be an object', value);
-      return blank(node);
+      this.#reportWrongType(path, 'must be an object', value);
+      return placeholder(node);
     }
     const given = value as Readonly<Record<string, unknown>>;
     if (node.patternProperties !== undefined) return this.#checkMap(node, given, path);
@@ -182,8 +186,8 @@ class Walk {
       } else if (property.default !== undefined) {
         result[name] = property.default === null ? null : this.check(property, property.default, at);
       } else if (node.required?.includes(name) === true) {
-        this.#fault(at, 'is required');
-        result[name] = blank(property);
+        this.#report(at, 'is required');
+        result[name] = placeholder(property);
       }
     }
     const keys = Object.keys(given);
@@ -195,9 +199,9 @@ class Walk {
     const known = Object.keys(properties);
     for (const key of keys) {
       if (Object.hasOwn(properties, key)) continue;
-      const close = this.#faults.isFull ? null : closestName(key, known);
+      const close = this.#errors.isFull ? null : closestName(key, known);
       const shown = key.length > 64 ? `${key.slice(0, 64)}…` : key;
-      this.#fault(
+      this.#report(
         fieldPath(path, shown),
         close === null ? 'is not a field that is known here' : `is not a known field; did you mean "${close}"?`,
       );
@@ -207,7 +211,7 @@ class Walk {
   #checkMap(node: SchemaNode, given: Readonly<Record<string, unknown>>, path: string): unknown {
     const keys = Object.keys(given);
     if (node.maxProperties !== undefined && keys.length > node.maxProperties) {
-      this.#fault(path, `must have at most ${node.maxProperties} entries, has ${keys.length}`);
+      this.#report(path, `must have at most ${node.maxProperties} entries, has ${keys.length}`);
       return {};
     }
     const [pattern, schema] = Object.entries(node.patternProperties ?? {})[0] ?? ['', {}];
@@ -215,8 +219,8 @@ class Walk {
     for (const key of keys) {
       const shown = key.length > 64 ? `${key.slice(0, 64)}…` : key;
       const at = `${path}[${JSON.stringify(shown)}]`;
-      // An own property of that name would become the prototype when the map is rebuilt.
-      if (key === '__proto__' || !matches(pattern, key)) this.#fault(at, 'is not a name that is allowed here');
+      // Assigning `__proto__` would set the prototype of the rebuilt map.
+      if (key === '__proto__' || !matches(pattern, key)) this.#report(at, 'is not a name that is allowed here');
       else result[key] = this.check(schema, given[key], at);
     }
     return result;
@@ -224,15 +228,15 @@ class Walk {
 
   #checkArray(node: SchemaNode, value: unknown, path: string): unknown {
     if (!Array.isArray(value)) {
-      this.#wrong(path, 'must be a list', value);
+      this.#reportWrongType(path, 'must be a list', value);
       return [];
     }
     if (node.maxItems !== undefined && value.length > node.maxItems) {
-      this.#fault(path, `must have at most ${node.maxItems} items, has ${value.length}`);
+      this.#report(path, `must have at most ${node.maxItems} items, has ${value.length}`);
       return [];
     }
     if (node.minItems !== undefined && value.length < node.minItems) {
-      this.#fault(path, `must have at least ${node.minItems} item${node.minItems === 1 ? '' : 's'}`);
+      this.#report(path, `must have at least ${node.minItems} item${node.minItems === 1 ? '' : 's'}`);
     }
     const items = node.items ?? {};
     return Array.from(value, (item: unknown, at) => this.check(items, item, `${path}[${at}]`));
@@ -240,15 +244,15 @@ class Walk {
 
   #checkString(node: SchemaNode, value: unknown, path: string): unknown {
     if (typeof value !== 'string') {
-      this.#wrong(path, 'must be a text', value);
+      this.#reportWrongType(path, 'must be a text', value);
       return '';
     }
     if (node.maxLength !== undefined && value.length > node.maxLength) {
-      this.#fault(path, `must have at most ${node.maxLength} characters, has ${value.length}`);
+      this.#report(path, `must have at most ${node.maxLength} characters, has ${value.length}`);
     } else if (node.minLength !== undefined && value.length < node.minLength) {
-      this.#fault(path, value === '' ? 'must not be empty' : `must have at least ${node.minLength} characters`);
+      this.#report(path, value === '' ? 'must not be empty' : `must have at least ${node.minLength} characters`);
     } else if (node.pattern !== undefined && !matches(node.pattern, value)) {
-      this.#fault(path, `${PATTERN_WORDS[node.pattern] ?? `must match ${node.pattern}`}, is ${showValue(value)}`);
+      this.#report(path, `${PATTERN_MESSAGES[node.pattern] ?? `must match ${node.pattern}`}, is ${showValue(value)}`);
     }
     return value;
   }
@@ -256,7 +260,7 @@ class Walk {
   #checkNumber(node: SchemaNode, value: unknown, path: string): unknown {
     const whole = node.type === 'integer';
     if (typeof value !== 'number' || !Number.isFinite(value) || (whole && !Number.isSafeInteger(value))) {
-      this.#wrong(path, whole ? 'must be a whole number' : 'must be a number', value);
+      this.#reportWrongType(path, whole ? 'must be a whole number' : 'must be a number', value);
       return node.minimum ?? 0;
     }
     const { minimum, maximum } = node;
@@ -269,18 +273,18 @@ class Walk {
           : low
             ? `${minimum} or more`
             : `${maximum} or less`;
-      this.#fault(path, `must be ${range}, is ${value}`);
+      this.#report(path, `must be ${range}, is ${value}`);
     }
-    // Minus zero is not a value of JSON text: it would not survive a snapshot.
+    // Normalize negative zero, which would not survive JSON serialization in a snapshot.
     return value === 0 ? 0 : value;
   }
 
-  #wrong(path: string, message: string, value: unknown): void {
-    this.#fault(path, `${message}, is ${showValue(value)}`);
+  #reportWrongType(path: string, message: string, value: unknown): void {
+    this.#report(path, `${message}, is ${showValue(value)}`);
   }
 
-  #fault(path: string, message: string): void {
-    this.#faults.add(path, message);
+  #report(path: string, message: string): void {
+    this.#errors.add(path, message);
   }
 }
 
@@ -288,14 +292,16 @@ function isPlain(value: unknown): value is string | number | boolean {
   return typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
 }
 
-/** The plainest value of a type: it stands in for one that is missing or wrong. */
-function blank(node: SchemaNode): unknown {
+/** Returns a placeholder of the right type for a missing or invalid value. */
+function placeholder(node: SchemaNode): unknown {
   if (node.default !== undefined && node.type !== 'object') return node.default;
   if (node.anyOf !== undefined) return null;
   if (node.enum !== undefined) return node.enum[0];
   switch (node.type) {
     case 'object':
-      return Object.fromEntries(Object.entries(node.properties ?? {}).map(([name, one]) => [name, blank(one)]));
+      return Object.fromEntries(
+        Object.entries(node.properties ?? {}).map(([name, option]) => [name, placeholder(option)]),
+      );
     case 'array':
       return [];
     case 'string':

@@ -1,6 +1,6 @@
 /**
- * Schema of the configuration document: listeners, pools with backends, certificates, settings. The one source of the types,
- * the validation, the defaults and the OpenAPI of everything that a user configures.
+ * Schema of the configuration document. It is the single source of the types, validation, defaults and OpenAPI
+ * description of everything that users configure.
  */
 import Type from 'typebox';
 import {
@@ -25,44 +25,75 @@ import { ListenerSchema } from './listener.ts';
 import { PoolSchema } from './pool.ts';
 import { SteeringSchema } from './steering.ts';
 
-/** Stands for a private key that is there but never read back; written back it keeps the key of that name. */
+/** The placeholder that the API returns for a private key. Writing it back keeps the certificate's stored key. */
 export const KEPT_KEY = '(kept)';
 
-export const CertificateSchema = closed({
-  name: id('Name.'),
-  certPem: Type.String({ maxLength: PEM_MAX_CHARS, description: 'Certificate with its chain, or a bundle of CAs.' }),
-  keyPem: withDefault(
-    Type.String({
+export const CertificateSchema = closed(
+  {
+    name: id('The unique name of the certificate.'),
+    certPem: Type.String({
       maxLength: PEM_MAX_CHARS,
-      description: `Private key; empty for a bundle of CAs. The API never returns it, but shows "${KEPT_KEY}", which keeps the stored key when written back.`,
+      description: 'The certificate followed by its chain, or a bundle of CA certificates, in PEM format.',
     }),
-    '',
-  ),
-});
+    keyPem: withDefault(
+      Type.String({
+        maxLength: PEM_MAX_CHARS,
+        description: `The private key in PEM format. Leave it empty for a CA bundle. The API returns "${KEPT_KEY}" instead of the key; writing that value back keeps the stored key.`,
+      }),
+      '',
+    ),
+  },
+  'A certificate with its private key, or a CA bundle.',
+);
 
-export const SettingsSchema = closed({
-  readyWithoutQuorum: withDefault(
-    Type.Boolean({ description: 'true: nodes without a quorum stay ready and report that their state is stale.' }),
-    true,
-  ),
-  viaName: withDefault(token('Name of Flotilla in the Via header.'), 'flotilla'),
-  drainPropagationMs: withDefault(
-    Type.Integer({
-      minimum: 0,
-      maximum: 600_000,
-      description:
-        'When a node drains: time between /ready 503 and closing connections, so that the load balancer in front can react.',
-    }),
-    3_000,
-  ),
-});
+export const SettingsSchema = closed(
+  {
+    readyWithoutQuorum: withDefault(
+      Type.Boolean({
+        description:
+          'If true, nodes without a quorum stay ready and report that their state is stale. If false, their /ready endpoint returns 503.',
+      }),
+      true,
+    ),
+    viaName: withDefault(token('The name that Flotilla uses in the Via header.'), 'flotilla'),
+    drainPropagationMs: withDefault(
+      Type.Integer({
+        minimum: 0,
+        maximum: 600_000,
+        description:
+          'How long a draining node waits between returning 503 on /ready and closing connections, so that an upstream load balancer can react.',
+      }),
+      3_000,
+    ),
+  },
+  'Settings that apply to the whole cluster.',
+);
 
 export const ConfigSchema = closed(
   {
-    listeners: withDefault(Type.Array(ListenerSchema, { maxItems: LISTENERS_MAX_COUNT }), []),
-    pools: withDefault(longerList(PoolSchema, POOLS_MAX_COUNT, LEVEL_4_MAX_COUNT.pools), []),
+    listeners: withDefault(
+      Type.Array(ListenerSchema, {
+        maxItems: LISTENERS_MAX_COUNT,
+        description: 'The ports on which the cluster accepts clients.',
+      }),
+      [],
+    ),
+    pools: withDefault(
+      longerList(
+        PoolSchema,
+        POOLS_MAX_COUNT,
+        LEVEL_4_MAX_COUNT.pools,
+        'The pools of backends to which routes send traffic.',
+      ),
+      [],
+    ),
     certificates: withDefault(
-      longerList(CertificateSchema, CERTIFICATES_MAX_COUNT, LEVEL_4_MAX_COUNT.certificates),
+      longerList(
+        CertificateSchema,
+        CERTIFICATES_MAX_COUNT,
+        LEVEL_4_MAX_COUNT.certificates,
+        'The certificates and CA bundles that listeners and pools refer to by name.',
+      ),
       [],
     ),
     settings: withDefault(SettingsSchema, {}),
@@ -78,5 +109,5 @@ export type StoredCertificate = StoredStatic<typeof CertificateSchema>;
 export type StoredSettings = StoredStatic<typeof SettingsSchema>;
 export type ConfigInput = GivenStatic<typeof ConfigSchema>;
 export type StoredConfig = StoredStatic<typeof ConfigSchema>;
-/** Normalised: every property there, in the order of the schema. */
+/** The normalized configuration, with every property present, in schema order. */
 export type Config = CompleteStatic<typeof ConfigSchema>;

@@ -1,6 +1,6 @@
 /**
- * Schema of a DNS name that stands for several backends, and what it must satisfy by itself. Which backends it has now is not part of
- * the configuration: the control plane finds them and keeps them beside it.
+ * Schema and validation for DNS service discovery. The discovered backends are not part of the configuration: the
+ * control plane resolves them and stores them separately.
  */
 import Type from 'typebox';
 import { isHostName, isIpv4, isIpv6, parseAddress } from './address.ts';
@@ -9,20 +9,23 @@ import type { Faults } from './check.ts';
 import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT, DURATION_MAX_MS } from './limits.ts';
 
 const PORT_MAX = 65_535;
-/** A server that answers with a lifetime of 0 is asked once a second at most. */
-const REFRESH_LEAST_MS = 1_000;
+/** Limits lookups to one per second, even if the records have a TTL of 0. */
+const REFRESH_MIN_MS = 1_000;
 const SERVER_MAX_CHARS = 64;
 
 const refreshMs = (description: string) =>
-  Type.Integer({ minimum: REFRESH_LEAST_MS, maximum: DURATION_MAX_MS, description });
+  Type.Integer({ minimum: REFRESH_MIN_MS, maximum: DURATION_MAX_MS, description });
 
 export const DiscoverSchema = closed(
   {
-    name: Type.String({ maxLength: 254, description: 'Complete DNS name; search domains are not used.' }),
+    name: Type.String({
+      maxLength: 254,
+      description: 'The fully qualified DNS name to look up. Search domains and /etc/hosts are not used.',
+    }),
     type: withDefault(
       oneOf(
         ['address', 'srv'],
-        'address: A and AAAA records. srv: SRV records, which also have ports, weights and priorities.',
+        'The records to look up: `address` uses A and AAAA records, and `srv` uses SRV records, which also provide ports, weights and priorities.',
       ),
       'address',
     ),
@@ -30,30 +33,38 @@ export const DiscoverSchema = closed(
       Type.Integer({
         minimum: 1,
         maximum: PORT_MAX,
-        description: 'Port of the backends. Required for address; default for srv: the port of each record.',
+        description:
+          'The port of the backends. It is required for type `address`. For type `srv`, it overrides the ports in the records.',
       }),
     ),
     family: withDefault(
-      oneOf(['auto', 'ipv4', 'ipv6', 'both'], 'auto: IPv4 addresses, or IPv6 addresses if there are none.'),
+      oneOf(
+        ['auto', 'ipv4', 'ipv6', 'both'],
+        'The address family to use. `auto` uses IPv4 addresses, or IPv6 addresses if there are no IPv4 addresses.',
+      ),
       'auto',
     ),
     servers: withDefault(
-      Type.Array(Type.String({ maxLength: SERVER_MAX_CHARS, description: 'IP or IP:PORT.' }), {
+      Type.Array(Type.String({ maxLength: SERVER_MAX_CHARS, description: 'A DNS server, as IP or IP:PORT.' }), {
         maxItems: DNS_SERVERS_MAX_COUNT,
-        description: 'DNS servers to ask; default: those of the node.',
+        description: "The DNS servers to query. If the list is empty, the node's resolvers are used.",
       }),
       [],
     ),
     refreshMinMs: withDefault(
-      refreshMs('Shortest time between two lookups, even if the records have a shorter TTL.'),
+      refreshMs('The minimum time between lookups, even if the records have a shorter TTL.'),
       5_000,
     ),
-    refreshMaxMs: withDefault(refreshMs('Longest time between two lookups.'), 60_000),
+    refreshMaxMs: withDefault(
+      refreshMs('The maximum time between lookups, even if the records have a longer TTL.'),
+      60_000,
+    ),
     removeAfterMs: withDefault(
       Type.Integer({
         minimum: 0,
         maximum: DURATION_MAX_MS,
-        description: 'A backend is removed after its address was missing in several answers and for this time.',
+        description:
+          'A backend is removed once its address has been missing for this long and from three answers. With 0, one answer is enough.',
       }),
       30_000,
     ),
@@ -61,31 +72,31 @@ export const DiscoverSchema = closed(
       Type.Integer({
         minimum: 1,
         maximum: DISCOVERED_MAX_COUNT,
-        description: 'Further addresses are ignored.',
+        description: 'The maximum number of discovered backends. Additional addresses are ignored.',
       }),
       100,
     ),
   },
-  'A DNS name that stands for several backends.',
+  'Discovers backends by looking up a DNS name. They are used in addition to `backends`.',
 );
 
 export type DiscoverConfig = CompleteStatic<typeof DiscoverSchema>;
 
-/** What it must satisfy by itself. */
-export function checkDiscover(discover: DiscoverConfig, path: string, faults: Faults): void {
+/** Checks the cross-field rules of `discover`. */
+export function checkDiscover(discover: DiscoverConfig, path: string, errors: Faults): void {
   const { name, type, port, servers, refreshMinMs, refreshMaxMs } = discover;
   if (!isHostName(name)) {
-    const why = isIpv4(name) || isIpv6(name) ? 'an address belongs in backends' : 'such as "api.internal"';
-    faults.add(`${path}.name`, `must be a DNS name, is "${name}"; ${why}`);
+    const hint = isIpv4(name) || isIpv6(name) ? 'an address belongs in backends' : 'such as "api.internal"';
+    errors.add(`${path}.name`, `must be a DNS name, is "${name}"; ${hint}`);
   }
-  if (type === 'address' && port === null) faults.add(`${path}.port`, 'is required: only SRV records have ports');
+  if (type === 'address' && port === null) errors.add(`${path}.port`, 'is required: only SRV records have ports');
   if (refreshMaxMs < refreshMinMs)
-    faults.add(
+    errors.add(
       `${path}.refreshMaxMs`,
       `is ${refreshMaxMs}; must not be less than refreshMinMs, which is ${refreshMinMs}`,
     );
   for (const [at, server] of servers.entries())
-    if (!isServer(server)) faults.add(`${path}.servers[${at}]`, `must be IP or IP:PORT, is "${server}"`);
+    if (!isServer(server)) errors.add(`${path}.servers[${at}]`, `must be IP or IP:PORT, is "${server}"`);
 }
 
 function isServer(text: string): boolean {

@@ -1,10 +1,10 @@
-/** Names and kinds of DNS records, for the validation of zones and for the code that serves them. It contains no rules. */
+/** Helpers for DNS names and record types, shared by zone validation and the DNS server. */
 import { isIpv4, isIpv6 } from './address.ts';
 import type { DnsRecordConfig } from './steering-dns.ts';
 
-/** Below it, each node has a name as a name server, unless the zone has others. */
+/** If a zone has no `nameServers`, each node gets a name server name under this label. */
 export const NAME_SERVERS_LABEL = 'ns';
-/** RFC 1035 section 2.3.4. In messages, a name is two bytes longer than its text. */
+/** RFC 1035 section 2.3.4. On the wire, a name is two bytes longer than its text form. */
 export const NAME_MAX_CHARS = 253;
 export const LABEL_MAX_BYTES = 63;
 
@@ -18,25 +18,25 @@ export function recordName(record: string, zone: string): string {
   return record === '@' ? absolute(zone) : `${record.toLowerCase()}.${absolute(zone)}`;
 }
 
-/** The name itself and all names above it, longest first. */
+/** Returns the name and all of its parent domains, longest first. */
 export function ancestry(name: string): string[] {
   const names = [name];
   for (let dot = name.indexOf('.'); dot !== -1; dot = name.indexOf('.', dot + 1)) names.push(name.slice(dot + 1));
   return names;
 }
 
-/** The zone that answers for a name: of nested zones, the innermost. */
+/** Returns the innermost zone that contains the name. */
 export function enclosingZone(name: string, zones: ReadonlySet<string>): string | undefined {
-  return ancestry(name).find((one) => zones.has(one));
+  return ancestry(name).find((candidate) => zones.has(candidate));
 }
 
-/** Whether it is a CNAME. */
+/** Whether the record is a CNAME. */
 export function isAlias({ values }: Pick<DnsRecordConfig, 'values'>): boolean {
   const [first] = values;
   return first !== undefined && !isIpv4(first) && !isIpv6(first);
 }
 
-/** Whether it has nothing but TXT and CAA records. */
+/** Whether the record has only TXT and CAA data. */
 export function isTextOnly({ nodes, addresses, pool, values, txt, caa }: DnsRecordConfig): boolean {
   return !nodes && pool === null && addresses.length + values.length === 0 && txt.length + caa.length > 0;
 }

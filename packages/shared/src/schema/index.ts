@@ -1,4 +1,6 @@
-/** Schemas: one source of types, validation, defaults and OpenAPI for the configuration document and the API. Pure. */
+/**
+ * Pure schemas that define the types, validation, defaults and OpenAPI description of the configuration and the API.
+ */
 export * from './address.ts';
 export * from './build.ts';
 export { checkShape, Faults } from './check.ts';

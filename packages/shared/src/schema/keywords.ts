@@ -1,10 +1,10 @@
-/** The keywords of JSON Schema that our schemas use, and three of our own for what came after the first release: see `levels.ts`. */
+/** The JSON Schema keywords that Flotilla uses, and three extensions for feature levels (see `levels.ts`). */
 
-/** Of a property: the feature level that it came with. OpenAPI shows these as they are. */
+/** The feature level at which a property was added. The OpenAPI document includes these keywords unchanged. */
 export const SINCE = 'x-since';
-/** Of an enum: the levels of values that came later than the others. */
+/** The feature levels of enum values that were added later. */
 export const ENUM_SINCE = 'x-enum-since';
-/** What a place took before a level. */
+/** The schema that applied before a feature level. */
 export const BEFORE = 'x-before';
 
 export interface SchemaNode {

@@ -1,20 +1,21 @@
 /**
- * One schema, every version of it. While a cluster is upgraded, old and new nodes apply the same log and must make the same
- * of each document. So a version reads with the schema that the cluster's feature level had (`schemaAt`), stores nothing that
- * an older one would not have stored (`compact`), and fills in what it knows better only for its readers (`complete`).
+ * Derives the schema of each feature level from the current one. During an upgrade, old and new nodes apply the same
+ * log and must interpret each document identically. Nodes therefore validate against the schema of the cluster's level
+ * (`schemaAt`), store only what an older version would store (`compact`), and fill in newer defaults only when reading
+ * (`complete`).
  *
- * Properties of the first release stand in the state with their defaults, as that release wrote them. Later ones stand there
- * only where they differ from their default.
+ * Properties of the first release are always stored, as that release stored them. Later properties are stored only if
+ * they differ from their default.
  */
 import type { TSchema } from 'typebox';
 import type { CompleteStatic, StoredStatic } from './build.ts';
 import { checkShape, Faults } from './check.ts';
 import { BEFORE, ENUM_SINCE, type SchemaNode, SINCE } from './keywords.ts';
 
-/** All that this version knows. */
+/** A level that enables every feature of this version. */
 export const NEWEST_LEVEL = Number.POSITIVE_INFINITY;
 
-/** The level that each property of an object came with; those of the first release are left out. */
+/** Returns the feature level of each property of an object that was added after the first release. */
 export function laterProperties(schema: TSchema): Record<string, number> {
   const all = Object.entries((schema as SchemaNode).properties ?? {});
   return Object.fromEntries(all.flatMap(([name, { [SINCE]: level }]) => (level === undefined ? [] : [[name, level]])));
@@ -22,23 +23,23 @@ export function laterProperties(schema: TSchema): Record<string, number> {
 
 const views = new WeakMap<object, Map<number, SchemaNode>>();
 
-/** The schema as it was at a feature level; the very same one where nothing in it came later. */
+/** Returns the schema as it was at a feature level, or the same object if nothing in it was added later. */
 export function schemaAt<T extends TSchema>(schema: T, level: number): T {
   if (level === NEWEST_LEVEL) return schema;
-  let known = views.get(schema);
-  if (known === undefined) views.set(schema, (known = new Map()));
-  let view = known.get(level);
-  if (view === undefined) known.set(level, (view = viewOf(schema as SchemaNode, level)));
+  let cached = views.get(schema);
+  if (cached === undefined) views.set(schema, (cached = new Map()));
+  let view = cached.get(level);
+  if (view === undefined) cached.set(level, (view = viewOf(schema as SchemaNode, level)));
   return view as T;
 }
 
 function viewOf(node: SchemaNode, level: number): SchemaNode {
   const { [BEFORE]: before, [ENUM_SINCE]: enumSince = {} } = node;
   if (before !== undefined && before.level > level) {
-    const { [SINCE]: since, default: standard } = node;
+    const { [SINCE]: since, default: defaultValue } = node;
     const kept = {
       ...(since === undefined ? {} : { [SINCE]: since }),
-      ...(standard === undefined ? {} : { default: standard }),
+      ...(defaultValue === undefined ? {} : { default: defaultValue }),
     };
     return { ...viewOf(before.schema, level), ...kept };
   }
@@ -47,8 +48,8 @@ function viewOf(node: SchemaNode, level: number): SchemaNode {
     changed.enum = node.enum.filter((value) => (enumSince[String(value)] ?? 0) <= level);
   if (node.properties !== undefined) {
     const all = Object.entries(node.properties);
-    const spoken = all.filter(([, property]) => (property[SINCE] ?? 0) <= level);
-    const seen = spoken.map(([name, property]) => [name, viewOf(property, level)] as const);
+    const supported = all.filter(([, property]) => (property[SINCE] ?? 0) <= level);
+    const seen = supported.map(([name, property]) => [name, viewOf(property, level)] as const);
     if (seen.length < all.length || seen.some(([name, view]) => view !== node.properties?.[name]))
       changed.properties = Object.fromEntries(seen);
   }
@@ -63,7 +64,7 @@ function viewOf(node: SchemaNode, level: number): SchemaNode {
   return Object.keys(changed).length === 0 ? node : { ...node, ...changed };
 }
 
-/** Fills in what a row of the state lacks because it is the default. The very same value where it lacks nothing. */
+/** Fills in the defaults that a stored value omits. Returns the same object if nothing is missing. */
 export function complete<S extends TSchema>(schema: S, value: StoredStatic<S>): CompleteStatic<S> {
   return fill(schema as SchemaNode, value) as CompleteStatic<S>;
 }
@@ -72,7 +73,7 @@ function fill(node: SchemaNode, value: unknown): unknown {
   return rebuild(node, value, fill, (property, given) => (given === undefined ? defaultOf(property) : given));
 }
 
-/** Leaves out what came later and is the default: the one form in which all versions store a value. */
+/** Removes later properties that have their default value, so that all versions store the same form. */
 export function compact<S extends TSchema>(schema: S, value: CompleteStatic<S>): StoredStatic<S> {
   return strip(schema as SchemaNode, value) as StoredStatic<S>;
 }
@@ -85,7 +86,7 @@ function strip(node: SchemaNode, value: unknown): unknown {
   );
 }
 
-/** Goes through every place at which something later can stand, and nothing else; answers the same object where none changed. */
+/** Transforms the parts of a value that can contain later properties. Returns the same object if nothing changed. */
 function rebuild(
   node: SchemaNode,
   value: unknown,
@@ -117,26 +118,26 @@ function rebuild(
 
 const later = new WeakMap<object, boolean>();
 
-/** Can there be anything in it that came after the first release? */
+/** Whether the schema contains a property that was added after the first release. */
 function hasLater(node: SchemaNode): boolean {
-  let known = later.get(node);
-  if (known !== undefined) return known;
+  let cached = later.get(node);
+  if (cached !== undefined) return cached;
   const inside = [...Object.values(node.properties ?? {}), ...(node.anyOf ?? []), ...(node.items ? [node.items] : [])];
-  known = inside.some((one: SchemaNode) => one[SINCE] !== undefined || hasLater(one));
-  later.set(node, known);
-  return known;
+  cached = inside.some((child: SchemaNode) => child[SINCE] !== undefined || hasLater(child));
+  later.set(node, cached);
+  return cached;
 }
 
 const defaults = new WeakMap<object, { readonly value: unknown }>();
 
-/** With everything in it filled in; undefined where the property is required. */
+/** Returns the property's normalized default, or undefined if the property is required. */
 function defaultOf(property: SchemaNode): unknown {
-  let known = defaults.get(property);
-  if (known === undefined) {
+  let cached = defaults.get(property);
+  if (cached === undefined) {
     const { default: written } = property;
     const value =
       written === undefined || written === null ? written : checkShape(property as TSchema, written, new Faults());
-    defaults.set(property, (known = { value }));
+    defaults.set(property, (cached = { value }));
   }
-  return known.value;
+  return cached.value;
 }

@@ -2,10 +2,12 @@
 
 export const LISTENERS_MAX_COUNT = 1_000;
 export const POOLS_MAX_COUNT = 25_000;
-/** All pools together. Below the slots of the shared memory (65,536), so that slots are not reused at once. */
+/**
+ * The total over all pools. It is below the 65,536 shared memory slots, so that a freed slot is not reused immediately.
+ */
 export const BACKENDS_MAX_COUNT = 50_000;
 export const CERTIFICATES_MAX_COUNT = 25_000;
-/** Routes of one listener, and its certificates. */
+/** The limit for both the routes and the certificates of one listener. */
 export const ROUTES_MAX_COUNT = 25_000;
 export const SPLITS_MAX_COUNT = 16;
 export const CIDRS_MAX_COUNT = 256;
@@ -14,25 +16,25 @@ export const TAGS_MAX_COUNT = 32;
 export const PEM_MAX_CHARS = 131_072;
 export const TEXT_MAX_CHARS = 1_024;
 export const HEADER_VALUE_MAX_CHARS = 4_096;
-/** A day: no timeout, interval or age needs more. */
+/** One day, the limit for timeouts, intervals and ages. */
 export const DURATION_MAX_MS = 86_400_000;
-/** Pins may outlive a day: a month. */
+/** 31 days, because sessions may need to last longer than a day. */
 export const PIN_TTL_MAX_MS = 2_678_400_000;
 export const WEIGHT_MAX = 1_000;
 export const PRIORITY_MAX = 100;
-/** The largest limit that a body can be given: a tebibyte. */
+/** 1 TiB, the largest configurable body size limit. */
 export const BODY_MAX_BYTES = 1_099_511_627_776;
-/** Faults reported for one document; what is beyond is counted in one last line. */
+/** The number of errors reported for one document. Further errors are only counted. */
 export const FAULTS_MAX_COUNT = 1_000;
-/** Levels of nesting that any input may have. The document itself has eight. */
+/** The maximum nesting depth of any input. A configuration document has eight levels. */
 export const DEPTH_MAX_COUNT = 32;
-/** Values visited in one document: bounds time and memory whatever the shape. Fifty thousand backends have 400,000. */
+/** The number of values visited per document, which bounds time and memory. 50,000 backends have 400,000 values. */
 export const VALUES_MAX_COUNT = 4_000_000;
-/** The text of a whole document. */
+/** The maximum size of a serialized document. */
 export const DOCUMENT_MAX_BYTES = 256 * 1024 * 1024;
-/** All listeners together. */
+/** The total over all listeners. */
 export const ROUTES_TOTAL_MAX_COUNT = 50_000;
-/** The limits below feature level 5. */
+/** The limits that apply below feature level 5. */
 export const LEVEL_4_MAX_COUNT = {
   pools: 5_000,
   certificates: 2_000,
@@ -40,12 +42,12 @@ export const LEVEL_4_MAX_COUNT = {
   routesTotal: 20_000,
   values: 1_500_000,
 };
-/** Addresses of one listener, and of all together. Each is a socket in every proxy thread. */
+/** Addresses per listener and in total. Each address needs a socket in every proxy thread. */
 export const LISTENER_ADDRESSES_MAX_COUNT = 256;
 export const LISTENER_ADDRESSES_TOTAL_MAX_COUNT = 4_096;
-/** Backends that one name may stand for. */
+/** Backends discovered from one DNS name. */
 export const DISCOVERED_MAX_COUNT = 1_000;
-/** DNS servers of one name. */
+/** DNS servers per discovered name. */
 export const DNS_SERVERS_MAX_COUNT = 8;
-/** `maxConnections` of a listener that does not set it. */
+/** The default `maxConnections` of a listener. */
 export const DEFAULT_CONNECTIONS_COUNT = 20_000;

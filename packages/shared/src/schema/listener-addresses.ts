@@ -1,8 +1,10 @@
-/** Resolves the `addresses` of listeners to IP addresses. Whether they are valid is checked in `relations-listener.ts`. */
+/**
+ * Resolves the `addresses` of listeners to IP addresses. Whether they are valid is checked in `relations-listener.ts`.
+ */
 import { canonicalIp } from './address.ts';
 import { type StoredListener, transportOf } from './listener.ts';
 
-/** A virtual address, as far as listeners depend on it. */
+/** The fields of a virtual address that listeners depend on. */
 export interface NamedAddress {
   readonly name: string;
   /** In CIDR notation, such as 10.0.0.100/24. */
@@ -17,7 +19,10 @@ export function virtualIp({ address }: Pick<NamedAddress, 'address'>): string {
   return canonicalIp(ip) ?? ip;
 }
 
-/** The canonical IP address for an entry of `addresses`, or null if it is neither an IP address nor the name of a virtual one. */
+/**
+ * The canonical IP address for an entry of `addresses`, or null if it is neither an IP address nor the name of a
+ * virtual one.
+ */
 export function resolveListenerAddress(entry: string, virtual: readonly NamedAddress[]): string | null {
   const named = virtual.find(({ name }) => name === entry);
   return named === undefined ? canonicalIp(entry) : virtualIp(named);
@@ -30,7 +35,10 @@ export function listenerIps(
   return addresses.flatMap((entry) => resolveListenerAddress(entry, virtual) ?? []);
 }
 
-/** The virtual addresses that belong to a listener: those that it lists, or else those that no listener on its port lists. */
+/**
+ * The virtual addresses that belong to a listener: those that it lists, or else those that no listener on its port
+ * lists.
+ */
 export function virtualAddressesOf<T extends NamedAddress>(
   listener: AddressedListener,
   listeners: readonly AddressedListener[],
@@ -40,6 +48,6 @@ export function virtualAddressesOf<T extends NamedAddress>(
   const sharesPort = ({ port, protocol }: AddressedListener): boolean =>
     port === listener.port && transportOf(protocol) === transportOf(listener.protocol);
   const sources = hasAddresses ? [listener] : listeners.filter(sharesPort);
-  const listed = new Set(sources.flatMap((one) => listenerIps(one, virtual)));
-  return virtual.filter((one) => (listed.size > 0 && listed.has(virtualIp(one))) === hasAddresses);
+  const listed = new Set(sources.flatMap((item) => listenerIps(item, virtual)));
+  return virtual.filter((item) => (listed.size > 0 && listed.has(virtualIp(item))) === hasAddresses);
 }

@@ -1,4 +1,4 @@
-/** Schema of a listener and its routes: where clients connect, and which pool answers what. Relations are in `relations.ts`. */
+/** Schema of a listener and its routes. Cross-field rules are in `relations.ts`. */
 import Type from 'typebox';
 import {
   closed,
@@ -14,31 +14,40 @@ import {
   type StoredStatic,
   withDefault,
 } from './build.ts';
+import { durationMs, text } from './fields.ts';
 import {
   DEFAULT_CONNECTIONS_COUNT,
   BODY_MAX_BYTES,
   CIDRS_MAX_COUNT,
-  DURATION_MAX_MS,
   HEADER_EDITS_MAX_COUNT,
   HEADER_VALUE_MAX_CHARS,
   LEVEL_4_MAX_COUNT,
   LISTENER_ADDRESSES_MAX_COUNT,
   ROUTES_MAX_COUNT,
   SPLITS_MAX_COUNT,
-  TEXT_MAX_CHARS,
   WEIGHT_MAX,
 } from './limits.ts';
 
-const text = (description: string) => Type.String({ minLength: 1, maxLength: TEXT_MAX_CHARS, description });
-const durationMs = (minimum: number, description: string) =>
-  Type.Integer({ minimum, maximum: DURATION_MAX_MS, description });
 const ratio = (description: string) => Type.Number({ minimum: 0, maximum: 1, description });
 const cidrs = (description: string) =>
   Type.Array(Type.String({ maxLength: 64 }), { maxItems: CIDRS_MAX_COUNT, description });
 
 const HeaderEditsSchema = {
-  set: withDefault(headerMap(HEADER_VALUE_MAX_CHARS, HEADER_EDITS_MAX_COUNT), {}),
-  remove: withDefault(Type.Array(token('Header name.'), { maxItems: HEADER_EDITS_MAX_COUNT }), []),
+  set: withDefault(
+    headerMap(
+      HEADER_VALUE_MAX_CHARS,
+      HEADER_EDITS_MAX_COUNT,
+      'Headers to add or replace, as a map from name to value.',
+    ),
+    {},
+  ),
+  remove: withDefault(
+    Type.Array(token('A header name.'), {
+      maxItems: HEADER_EDITS_MAX_COUNT,
+      description: 'The names of headers to remove.',
+    }),
+    [],
+  ),
 };
 
 export const RouteSchema = closed(
@@ -47,73 +56,124 @@ export const RouteSchema = closed(
       closed(
         {
           host: orNull(
-            text('Exact host name, or `*.example.com` for all subdomains. Case-insensitive, without a port.'),
+            text(
+              'Matches this host name, or all subdomains if written as `*.example.com`. Case and the port are ignored.',
+            ),
           ),
           pathPrefix: orNull(text('Matches this path and all paths below it.')),
           path: orNull(text('Matches exactly this path.')),
-          method: orNull(token('Method, e.g. GET.')),
-          header: withDefault(headerMap(HEADER_VALUE_MAX_CHARS, HEADER_EDITS_MAX_COUNT), {}),
-          sni: orNull(text('Server name of a TLS client; on tls listeners only.')),
+          method: orNull(token('Matches this request method, such as GET.')),
+          header: withDefault(
+            headerMap(
+              HEADER_VALUE_MAX_CHARS,
+              HEADER_EDITS_MAX_COUNT,
+              'Matches requests that have all of these headers with these values.',
+            ),
+            {},
+          ),
+          sni: orNull(text('Matches the server name (SNI) that the client sends. It applies only to `tls` listeners.')),
         },
-        'All given conditions must match. Without conditions, every request matches.',
+        'The conditions of the route, all of which must match. A route without conditions matches every request.',
       ),
       {},
     ),
-    pool: orNull(id('Pool that handles the request. Set either `pool` or `redirect`.')),
+    pool: orNull(id('The pool that handles the request. Set either `pool` or `redirect`.')),
     split: withDefault(
       Type.Array(
         closed({
-          pool: id('Pool that gets this share.'),
-          weight: Type.Integer({ minimum: 0, maximum: WEIGHT_MAX, description: 'Percent of the requests.' }),
+          pool: id('The pool that receives this share of the requests.'),
+          weight: Type.Integer({
+            minimum: 0,
+            maximum: WEIGHT_MAX,
+            description: 'The percentage of requests to send to this pool.',
+          }),
         }),
         {
           maxItems: SPLITS_MAX_COUNT,
-          description: 'Percentages of requests for other pools; the rest goes to `pool`.',
+          description: 'Sends a percentage of the requests to other pools. The rest goes to `pool`.',
         },
       ),
       [],
     ),
     redirect: orNull(
-      closed({
-        scheme: orNull(oneOf(['http', 'https'])),
-        host: orNull(text('Host of the redirect.')),
-        path: orNull(text('Path of the redirect.')),
-        status: withDefault(oneOf([301, 302, 303, 307, 308] as const), 308),
-      }),
+      closed(
+        {
+          scheme: orNull(
+            oneOf(['http', 'https'], 'The scheme to redirect to. If null, the scheme of the request is kept.'),
+          ),
+          host: orNull(text('The host to redirect to. If null, the host of the request is kept.')),
+          path: orNull(text('The path to redirect to. If null, the path and query of the request are kept.')),
+          status: withDefault(oneOf([301, 302, 303, 307, 308] as const, 'The status code of the redirect.'), 308),
+        },
+        'Responds with a redirect instead of forwarding the request.',
+      ),
     ),
     rewrite: withDefault(
-      closed({
-        pathPrefix: orNull(text('Replaces the part matched by `match.pathPrefix`.')),
-        host: orNull(text('Host header for the backend.')),
-      }),
+      closed(
+        {
+          pathPrefix: orNull(text('Replaces the part of the path that `match.pathPrefix` matched.')),
+          host: orNull(text('Replaces the Host header that is sent to the backend.')),
+        },
+        'Changes the request before it is forwarded.',
+      ),
       {},
     ),
-    headers: withDefault(closed({ ...HeaderEditsSchema, response: withDefault(closed(HeaderEditsSchema), {}) }), {}),
+    headers: withDefault(
+      closed(
+        {
+          ...HeaderEditsSchema,
+          response: withDefault(closed(HeaderEditsSchema, 'Changes to the response headers.'), {}),
+        },
+        'Changes to the request headers and, under `response`, to the response headers.',
+      ),
+      {},
+    ),
   },
-  'The first matching route is used.',
+  'A rule that sends matching requests to a pool or redirects them.',
 );
 
-export const ListenerTlsSchema = closed({
-  certificates: withDefault(
-    longerList(id('Certificate name.'), ROUTES_MAX_COUNT, LEVEL_4_MAX_COUNT.routes, 'The first is the default.'),
-    [],
-  ),
-  clientCa: orNull(id('Certificate with the CA that signs client certificates.')),
-  clientAuth: withDefault(
-    oneOf(['require', 'optional'], 'With a clientCa: whether clients need a certificate.'),
-    'require',
-  ),
-  minVersion: withDefault(oneOf(['1.2', '1.3']), '1.2'),
-  alpn: withDefault(Type.Array(oneOf(['h2', 'http/1.1']), { maxItems: 2 }), ['h2', 'http/1.1']),
-});
+export const ListenerTlsSchema = closed(
+  {
+    certificates: withDefault(
+      longerList(
+        id('The name of a certificate.'),
+        ROUTES_MAX_COUNT,
+        LEVEL_4_MAX_COUNT.routes,
+        'The server certificates, which are selected by server name (SNI). The first one is the default.',
+      ),
+      [],
+    ),
+    clientCa: orNull(
+      id(
+        'The name of the CA bundle that verifies client certificates. If null, clients are not asked for a certificate.',
+      ),
+    ),
+    clientAuth: withDefault(
+      oneOf(
+        ['require', 'optional'],
+        'Whether clients must present a certificate. It applies only if `clientCa` is set.',
+      ),
+      'require',
+    ),
+    minVersion: withDefault(oneOf(['1.2', '1.3'], 'The minimum TLS version that clients may use.'), '1.2'),
+    alpn: withDefault(
+      Type.Array(oneOf(['h2', 'http/1.1']), {
+        maxItems: 2,
+        description: 'The protocols that are offered to clients through ALPN.',
+      }),
+      ['h2', 'http/1.1'],
+    ),
+  },
+  'TLS termination settings. They are required for `https` listeners and not allowed for others.',
+);
 
 export const ListenerSchema = closed(
   {
-    name: id('Name.'),
+    name: id('The unique name of the listener.'),
     port: Type.Integer({
       minimum: 1,
       maximum: 65_535,
-      description: 'Each node adds its port offset.',
+      description: 'The port to listen on. Each node adds its `portOffset`.',
     }),
     addresses: since(
       5,
@@ -121,18 +181,21 @@ export const ListenerSchema = closed(
         Type.Array(Type.String({ minLength: 1, maxLength: 64 }), {
           maxItems: LISTENER_ADDRESSES_MAX_COUNT,
           description:
-            "Names of virtual addresses, or IP addresses, on which it accepts. Empty: each node's bind address, except for the addresses of other listeners on this port.",
+            "The virtual address names or IP addresses to listen on. If the list is empty, the listener uses each node's bind address, except for addresses that other listeners have on this port.",
         }),
         [],
       ),
     ),
-    protocol: oneOf(['http', 'https', 'tcp', 'tls', 'udp'], 'tls: passed through by server name, not terminated.'),
+    protocol: oneOf(
+      ['http', 'https', 'tcp', 'tls', 'udp'],
+      'The protocol that clients use. `https` terminates TLS, whereas `tls` routes by server name and passes TLS through.',
+    ),
     engine: since(
       4,
       withDefault(
         oneOf(
           ['proxy', 'kernel', 'auto'],
-          'For tcp and udp. kernel: the kernel of each node passes packets of virtual addresses on to the backends, which answer clients directly; connections outlive their node. auto: where that is not possible, the proxy serves.',
+          'How `tcp` and `udp` traffic is forwarded. With `proxy`, the proxy threads forward it. With `kernel`, the kernel forwards packets for virtual addresses, and connections survive the failure of a node. `auto` uses the kernel if possible and the proxy otherwise.',
         ),
         'proxy',
       ),
@@ -141,84 +204,140 @@ export const ListenerSchema = closed(
       4,
       orNull(
         id(
-          'With engine kernel or auto: virtual address that backends use as their gateway, so that their answers pass a node. null: backends answer clients directly.',
+          'The name of the virtual address that backends use as their gateway with the kernel engine, so that responses pass through a node. If null, backends respond directly to clients (direct server return).',
         ),
       ),
     ),
     tls: orNull(ListenerTlsSchema),
     proxyProtocol: withDefault(
-      closed({
-        accept: withDefault(Type.Boolean(), false),
-        trusted: withDefault(cidrs('Networks that may send PROXY headers.'), []),
-      }),
+      closed(
+        {
+          accept: withDefault(
+            Type.Boolean({
+              description: 'If true, the listener accepts PROXY protocol headers from the trusted networks.',
+            }),
+            false,
+          ),
+          trusted: withDefault(cidrs('The networks that may send PROXY protocol headers.'), []),
+        },
+        'Settings for receiving the PROXY protocol from a load balancer in front of Flotilla.',
+      ),
       {},
     ),
-    trustedProxies: withDefault(cidrs('Networks whose X-Forwarded-* headers are trusted.'), []),
+    trustedProxies: withDefault(cidrs('The networks whose X-Forwarded-* headers are trusted.'), []),
     maxConnections: withDefault(
-      Type.Integer({ minimum: 1, maximum: 1_000_000, description: 'Per node.' }),
+      Type.Integer({
+        minimum: 1,
+        maximum: 1_000_000,
+        description: 'The maximum number of client connections per node.',
+      }),
       DEFAULT_CONNECTIONS_COUNT,
     ),
     maxConnectionsPerClient: withDefault(
       Type.Integer({
         minimum: 0,
         maximum: 1_000_000,
-        description: 'Per client address (IPv6: per /64) and proxy thread. 0: no limit.',
+        description:
+          'The maximum number of connections per client address (per /64 for IPv6) and proxy thread. 0 means no limit.',
       }),
       0,
     ),
-    maxConnectionAgeMs: withDefault(durationMs(0, '0: no limit.'), 0),
+    maxConnectionAgeMs: withDefault(
+      durationMs(0, 'A client connection that is older than this is closed after its next response. 0 means no limit.'),
+      0,
+    ),
     abortOnClose: since(
       5,
       withDefault(
         Type.Boolean({
           description:
-            'true: cancel a request as soon as its HTTP/1 client closes its sending side. Clients that half-close get no response.',
+            'If true, a request is cancelled as soon as its HTTP/1 client closes its sending side. Clients that half-close then get no response.',
         }),
         false,
       ),
     ),
     maxRequestBodyBytes: withDefault(
-      Type.Integer({ minimum: 0, maximum: BODY_MAX_BYTES, description: '0: no limit.' }),
+      Type.Integer({
+        minimum: 0,
+        maximum: BODY_MAX_BYTES,
+        description: 'The maximum size of a request body. 0 means no limit.',
+      }),
       0,
     ),
     maxResponseBodyBytes: withDefault(
-      Type.Integer({ minimum: 0, maximum: BODY_MAX_BYTES, description: 'A larger response is an error. 0: no limit.' }),
+      Type.Integer({
+        minimum: 0,
+        maximum: BODY_MAX_BYTES,
+        description: 'The maximum size of a response body. A larger response is treated as an error. 0 means no limit.',
+      }),
       0,
     ),
     timeouts: withDefault(
-      closed({
-        headerMs: withDefault(durationMs(10, 'Time to receive the complete request headers.'), 10_000),
-        idleMs: withDefault(durationMs(10, 'Idle time between requests, and within a body.'), 75_000),
-        requestMs: withDefault(durationMs(10, 'From the end of a request to the start of its response.'), 60_000),
-        tunnelMs: withDefault(durationMs(10, 'Idle time of tunnels and of tcp and tls connections.'), 3_600_000),
-        udpIdleMs: withDefault(durationMs(10, 'Idle time of a UDP session.'), 30_000),
-      }),
+      closed(
+        {
+          headerMs: withDefault(
+            durationMs(10, 'The time that a client has to send the complete request headers.'),
+            10_000,
+          ),
+          idleMs: withDefault(
+            durationMs(10, 'The maximum idle time between requests, and within a request or response body.'),
+            75_000,
+          ),
+          requestMs: withDefault(
+            durationMs(10, 'The maximum time from the end of a request to the start of its response.'),
+            60_000,
+          ),
+          tunnelMs: withDefault(
+            durationMs(10, 'The maximum idle time of WebSockets and of `tcp` and `tls` connections.'),
+            3_600_000,
+          ),
+          udpIdleMs: withDefault(durationMs(10, 'The idle time after which a UDP session ends.'), 30_000),
+        },
+        'The timeouts of the listener.',
+      ),
       {},
     ),
     accessLog: withDefault(
-      closed({ sampleRatio: withDefault(ratio('Share of requests to log. 0: none, 1: all.'), 0) }),
+      closed(
+        { sampleRatio: withDefault(ratio('The fraction of requests to log, from 0 (none) to 1 (all).'), 0) },
+        'Access log settings.',
+      ),
       {},
     ),
     traceContext: withDefault(
-      closed({
-        startRatio: withDefault(ratio('Share of requests without a W3C trace context for which one is started.'), 0),
-      }),
+      closed(
+        {
+          startRatio: withDefault(
+            ratio('The fraction of requests without a trace context for which Flotilla starts a new trace.'),
+            0,
+          ),
+        },
+        'W3C Trace Context settings.',
+      ),
       {},
     ),
-    routes: withDefault(longerList(RouteSchema, ROUTES_MAX_COUNT, LEVEL_4_MAX_COUNT.routes), []),
+    routes: withDefault(
+      longerList(
+        RouteSchema,
+        ROUTES_MAX_COUNT,
+        LEVEL_4_MAX_COUNT.routes,
+        'The routes of the listener. The first matching route is used.',
+      ),
+      [],
+    ),
   },
-  'A port for clients.',
+  'A port on which the cluster accepts clients.',
 );
 
-/** As written by people: defaults may be left out. */
+/** User input, in which properties with defaults may be omitted. */
 export type ListenerInput = GivenStatic<typeof ListenerSchema>;
-/** Normalised: every property there. */
+/** The normalized form, with every property present. */
 export type ListenerConfig = CompleteStatic<typeof ListenerSchema>;
-/** As the replicated state has it: see `levels.ts`. */
+/** The form in the replicated state (see `levels.ts`). */
 export type StoredListener = StoredStatic<typeof ListenerSchema>;
 export type RouteConfig = CompleteStatic<typeof RouteSchema>;
 
-/** Complete, so that a new protocol does not pass the type checker before it has its line. */
+/** Exhaustive, so that a new protocol fails the type check until it is added here. */
 const TRANSPORTS: Readonly<Record<ListenerConfig['protocol'], 'tcp' | 'udp'>> = {
   http: 'tcp',
   https: 'tcp',
@@ -227,7 +346,7 @@ const TRANSPORTS: Readonly<Record<ListenerConfig['protocol'], 'tcp' | 'udp'>> = 
   udp: 'udp',
 };
 
-/** What a listener's port is opened for; tcp where a document that nobody has checked yet names no protocol that there is. */
+/** Returns the transport of a listener protocol. An unknown protocol in an unvalidated document counts as TCP. */
 export function transportOf(protocol: unknown): 'tcp' | 'udp' {
   return Object.entries(TRANSPORTS).find(([name]) => name === protocol)?.[1] ?? 'tcp';
 }

@@ -1,4 +1,4 @@
-/** JSON merge patch: the examples of RFC 7396 appendix A, and what hostile patches cannot do. */
+/** Tests JSON merge patch with the examples of RFC 7396 appendix A, and with malicious patches. */
 import { expect, it } from 'vitest';
 import { mergePatch } from './merge-patch.ts';
 
@@ -22,19 +22,19 @@ it.each([
   [{ e: null }, { a: 1 }, { e: null, a: 1 }],
   [[1, 2], { a: 'b', c: null }, { a: 'b' }],
   [{}, { a: { bb: { ccc: null } } }, { a: { bb: {} } }],
-])('%j with %j', (target, patch, expected) => {
+])('patches %j with %j', (target, patch, expected) => {
   const before = JSON.stringify(target);
   expect(mergePatch(target, patch)).toEqual(expected);
   expect(JSON.stringify(target)).toBe(before);
 });
 
-it('keeps an own key __proto__ an ordinary key', () => {
+it('treats __proto__ in a patch as an ordinary key', () => {
   const merged = mergePatch({}, JSON.parse('{"__proto__":{"polluted":true}}')) as { polluted?: boolean };
   expect(merged.polluted).toBeUndefined();
   expect(Object.keys(merged as object)).toEqual(['__proto__']);
 });
 
-it('takes a patch of any depth', () => {
+it('does not overflow the stack on a deeply nested patch', () => {
   let deep: unknown = 1;
   for (let level = 0; level < 100_000; level++) deep = { a: deep };
   expect(mergePatch({}, deep)).toHaveProperty('a');

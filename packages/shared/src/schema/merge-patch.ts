@@ -7,7 +7,7 @@ export function mergePatch(target: unknown, patch: unknown): unknown {
 
 function merge(target: unknown, patch: unknown, depth: number): unknown {
   if (!isObject(patch)) return patch;
-  // Nothing of ours is that deep: what follows is refused by the schema anyway, so it need not be merged.
+  // The schema rejects anything this deep, so there is no need to merge further.
   if (depth > DEPTH_MAX_COUNT) return patch;
   const result = new Map<string, unknown>(isObject(target) ? Object.entries(target) : []);
   for (const [key, value] of Object.entries(patch)) {

@@ -1,4 +1,4 @@
-/** `steering.bgp`: what is wrong with bad neighbors and communities, and what is accepted. */
+/** Tests validation of `steering.bgp`. */
 import { expect, it, test } from 'vitest';
 import { compact } from './levels.ts';
 import { SteeringSchema } from './steering.ts';
@@ -7,12 +7,12 @@ import { validateConfig } from './validate.ts';
 const router = { address: '10.0.0.1', asn: 65_000 };
 const unnumbered = { interface: 'eth1', asn: 65_000 };
 
-function faultsOf(more: object): string[] {
-  const result = validateConfig({ steering: { bgp: { asn: 65_010, neighbors: [router], ...more } } });
+function errorsOf(overrides: object): string[] {
+  const result = validateConfig({ steering: { bgp: { asn: 65_010, neighbors: [router], ...overrides } } });
   return result.ok ? [] : result.faults.map(({ path, message }) => `${path.replace('steering.bgp.', '')}: ${message}`);
 }
 
-test('what is left out has defaults', () => {
+test('fills in the BGP defaults', () => {
   const result = validateConfig({ steering: { bgp: { asn: 65_010, neighbors: [router] } } });
   expect(result.ok && result.config.steering.bgp).toEqual({
     asn: 65_010,
@@ -30,11 +30,11 @@ test('what is left out has defaults', () => {
   });
 });
 
-const FAULTS: readonly [what: string, more: object, fault: string | null][] = [
+const CASES: readonly [what: string, overrides: object, error: string | null][] = [
   ['a reserved AS number', { asn: 23_456 }, 'asn: 23456 is reserved'],
   ['a 4-byte AS number', { asn: 4_200_000_001 }, null],
   ['a hold time below 3 s', { holdMs: 2_000 }, 'holdMs: must be from 3000 to 65535000, is 2000'],
-  ['a hold time between two seconds', { holdMs: 3_500 }, 'holdMs: must be whole seconds, is 3500 ms'],
+  ['a hold time with fractional seconds', { holdMs: 3_500 }, 'holdMs: must be whole seconds, is 3500 ms'],
   ['both kinds of communities', { communities: ['65010:100', '4200000001:1:2'] }, null],
   [
     'a community that is too large',
@@ -47,7 +47,7 @@ const FAULTS: readonly [what: string, more: object, fault: string | null][] = [
     'communities[0]: must not be the graceful shutdown community, which draining nodes set, is "65535:0"',
   ],
   [
-    'a name as a neighbor',
+    'a host name as a neighbor',
     { neighbors: [{ ...router, address: 'router' }] },
     'neighbors[0].address: must be the IP address of a router, is "router"',
   ],
@@ -72,7 +72,7 @@ const FAULTS: readonly [what: string, more: object, fault: string | null][] = [
     'neighbors[0].localAddress: belongs to one node: name that node alone in "nodes"',
   ],
   [
-    'a local address of the other kind',
+    'a local address of the other family',
     { neighbors: [{ ...router, localAddress: 'fd00::1', nodes: ['n1'] }] },
     'neighbors[0].localAddress: must be an address of the same kind as 10.0.0.1, is "fd00::1"',
   ],
@@ -124,8 +124,8 @@ const FAULTS: readonly [what: string, more: object, fault: string | null][] = [
   ],
 ];
 
-it.each(FAULTS)('%s', (_, more, fault) => {
-  expect(faultsOf(more)).toEqual(fault === null ? [] : [fault]);
+it.each(CASES)('validates a BGP configuration with %s', (_, overrides, error) => {
+  expect(errorsOf(overrides)).toEqual(error === null ? [] : [error]);
 });
 
 test('feature level 4 still requires the address of a neighbor', () => {

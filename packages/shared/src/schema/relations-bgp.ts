@@ -1,89 +1,92 @@
-/** `steering.bgp`: routers that can be reached, once from each node, and communities that fit into their fields. */
+/** Validates `steering.bgp`: router addresses, duplicate sessions, AS numbers and communities. */
 import { canonicalIp, isIpv6, isUnicast } from './address.ts';
 import type { Faults } from './check.ts';
 import type { SteeringConfig } from './steering.ts';
 import { ASN_MAX, type BgpNeighbor } from './steering-bgp.ts';
 
-/** Stands for a 4-byte number towards old routers (RFC 6793), and numbers that RFC 7607 and RFC 7300 reserve. */
+/** AS_TRANS (RFC 6793), and the AS numbers that RFC 7300 reserves. */
 const RESERVED_ASNS: ReadonlySet<number> = new Set([23_456, 65_535, ASN_MAX]);
 const HALF_MAX = 65_535;
-/** Nodes set it themselves, when they drain. */
+/** Nodes set this community themselves when they drain. */
 const GRACEFUL_SHUTDOWN = '65535:0';
 const LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
-/** The name keeps a configuration from selecting another secret of the node, which a router could then guess offline. */
+/**
+ * Requiring "bgp" in the file name stops a configuration from selecting another secret, which a router could crack
+ * offline.
+ */
 const PASSWORD_FILE = /^\/(.*\/)?[^/]*bgp[^/]*$/i;
 
 /** Whether node names exist depends on the members, so the API checks that. */
-export function checkBgp({ bgp, addresses }: SteeringConfig, path: string, faults: Faults): void {
+export function checkBgp({ bgp, addresses }: SteeringConfig, path: string, errors: Faults): void {
   if (bgp === null) return;
-  checkAsn(bgp.asn, `${path}.asn`, faults);
-  if (bgp.holdMs % 1_000 !== 0) faults.add(`${path}.holdMs`, `must be whole seconds, is ${bgp.holdMs} ms`);
+  checkAsn(bgp.asn, `${path}.asn`, errors);
+  if (bgp.holdMs % 1_000 !== 0) errors.add(`${path}.holdMs`, `must be whole seconds, is ${bgp.holdMs} ms`);
   for (const [at, text] of bgp.communities.entries()) {
-    const fault = communityFault(text);
-    if (fault !== '') faults.add(`${path}.communities[${at}]`, `${fault}, is "${text}"`);
+    const error = communityError(text);
+    if (error !== '') errors.add(`${path}.communities[${at}]`, `${error}, is "${text}"`);
   }
-  checkNeighbors(bgp.neighbors, `${path}.neighbors`, faults);
+  checkNeighbors(bgp.neighbors, `${path}.neighbors`, errors);
   for (const [at, { name, asn }] of bgp.nodes.entries()) {
-    if (asn !== null) checkAsn(asn, `${path}.nodes[${at}].asn`, faults);
+    if (asn !== null) checkAsn(asn, `${path}.nodes[${at}].asn`, errors);
     const first = bgp.nodes.findIndex((other) => other.name === name);
-    if (first < at) faults.add(`${path}.nodes[${at}].name`, `"${name}" is already the name of ${path}.nodes[${first}]`);
+    if (first < at) errors.add(`${path}.nodes[${at}].name`, `"${name}" is already the name of ${path}.nodes[${first}]`);
   }
   for (const [at, name] of bgp.announce.entries()) {
     if (!addresses.some((address) => address.name === name))
-      faults.add(`${path}.announce[${at}]`, `there is no address "${name}" in steering.addresses`);
+      errors.add(`${path}.announce[${at}]`, `there is no address "${name}" in steering.addresses`);
   }
 }
 
-function checkAsn(asn: number, path: string, faults: Faults): void {
-  if (RESERVED_ASNS.has(asn)) faults.add(path, `${asn} is reserved`);
+function checkAsn(asn: number, path: string, errors: Faults): void {
+  if (RESERVED_ASNS.has(asn)) errors.add(path, `${asn} is reserved`);
 }
 
-function checkNeighbors(neighbors: readonly BgpNeighbor[], path: string, faults: Faults): void {
+function checkNeighbors(neighbors: readonly BgpNeighbor[], path: string, errors: Faults): void {
   for (const [at, neighbor] of neighbors.entries()) {
-    const here = `${path}[${at}]`;
-    checkAsn(neighbor.asn, `${here}.asn`, faults);
-    if (neighbor.interface === null) checkNumbered(neighbor, here, faults);
-    else checkUnnumbered(neighbor, here, faults);
+    const itemPath = `${path}[${at}]`;
+    checkAsn(neighbor.asn, `${itemPath}.asn`, errors);
+    if (neighbor.interface === null) checkNumbered(neighbor, itemPath, errors);
+    else checkUnnumbered(neighbor, itemPath, errors);
     // The value is not repeated in the message: it may be a password that was put here by mistake.
     if (neighbor.passwordFile !== null && !PASSWORD_FILE.test(neighbor.passwordFile))
-      faults.add(
-        `${here}.passwordFile`,
+      errors.add(
+        `${itemPath}.passwordFile`,
         'must be the absolute path of a file with "bgp" in its name, such as /etc/flotilla/bgp-password',
       );
     const earlier = neighbors.slice(0, at);
     const duplicate = earlier.findIndex((other) => isSameRouter(other, neighbor) && other.port === neighbor.port);
     const withBfd = earlier.findIndex((other) => isSameRouter(other, neighbor) && other.bfd !== null);
-    if (duplicate !== -1) faults.add(here, `some nodes would connect to it twice: see ${path}[${duplicate}]`);
+    if (duplicate !== -1) errors.add(itemPath, `some nodes would connect to it twice: see ${path}[${duplicate}]`);
     else if (withBfd !== -1 && neighbor.bfd !== null)
-      faults.add(`${here}.bfd`, `a node can have only one BFD session with a router: see ${path}[${withBfd}]`);
+      errors.add(`${itemPath}.bfd`, `a node can have only one BFD session with a router: see ${path}[${withBfd}]`);
   }
 }
 
-function checkNumbered({ address, localAddress, nodes }: BgpNeighbor, path: string, faults: Faults): void {
+function checkNumbered({ address, localAddress, nodes }: BgpNeighbor, path: string, errors: Faults): void {
   if (address === null) {
-    faults.add(`${path}.address`, 'is required unless "interface" is set');
+    errors.add(`${path}.address`, 'is required unless "interface" is set');
     return;
   }
   const ip = canonicalIp(address);
   if (ip === null || !isUnicast(ip)) {
-    faults.add(`${path}.address`, `must be the IP address of a router, is "${address}"`);
+    errors.add(`${path}.address`, `must be the IP address of a router, is "${address}"`);
     return;
   }
   if (localAddress === null) return;
   const local = canonicalIp(localAddress);
   if (local === null || isIpv6(local) !== isIpv6(ip))
-    faults.add(`${path}.localAddress`, `must be an address of the same kind as ${address}, is "${localAddress}"`);
+    errors.add(`${path}.localAddress`, `must be an address of the same kind as ${address}, is "${localAddress}"`);
   else if (nodes.length !== 1)
-    faults.add(`${path}.localAddress`, 'belongs to one node: name that node alone in "nodes"');
+    errors.add(`${path}.localAddress`, 'belongs to one node: name that node alone in "nodes"');
 }
 
-function checkUnnumbered({ address, localAddress }: BgpNeighbor, path: string, faults: Faults): void {
+function checkUnnumbered({ address, localAddress }: BgpNeighbor, path: string, errors: Faults): void {
   if (address !== null && !LINK_LOCAL.test(canonicalIp(address) ?? ''))
-    faults.add(
+    errors.add(
       `${path}.address`,
       `must be left out or be a link-local address such as fe80::1 if "interface" is set, is "${address}"`,
     );
-  if (localAddress !== null) faults.add(`${path}.localAddress`, 'must be left out if "interface" is set');
+  if (localAddress !== null) errors.add(`${path}.localAddress`, 'must be left out if "interface" is set');
 }
 
 /** True if both entries can lead one node to the same router. */
@@ -94,7 +97,7 @@ function isSameRouter(a: BgpNeighbor, b: BgpNeighbor): boolean {
   return a.nodes.length === 0 || b.nodes.length === 0 || a.nodes.some((node) => b.nodes.includes(node));
 }
 
-function communityFault(text: string): string {
+function communityError(text: string): string {
   const parts = text.split(':');
   const max = parts.length === 2 ? HALF_MAX : ASN_MAX;
   const fits = parts.every((part) => /^(0|[1-9][0-9]{0,9})$/.test(part) && Number(part) <= max);

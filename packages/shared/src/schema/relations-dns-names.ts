@@ -1,6 +1,6 @@
 /**
- * Finds CNAME loops, and names that are too long for a DNS message. Released versions have stored such zones, so this is not part of
- * the validation in the state machine: the API applies it to changes.
+ * Finds CNAME loops, and names that are too long for a DNS message. Released versions have stored such zones, so this
+ * is not part of the validation in the state machine: the API applies it to changes.
  */
 import { allowsCname, hasHostName } from '../dns-selection.ts';
 import type { FaultDetail } from '../errors.ts';
@@ -30,7 +30,10 @@ interface NamedRecord {
   readonly pool: PoolConfig | undefined;
 }
 
-/** `config` must be valid otherwise. Messages contain no positions, so an error keeps its message when records are reordered. */
+/**
+ * `config` must be valid otherwise. Messages contain no positions, so an error keeps its message when records are
+ * reordered.
+ */
 export function findDnsErrors(config: Pick<Config, 'pools' | 'steering'>, nodeIds: readonly string[]): FaultDetail[] {
   const zones = config.steering.dns?.zones ?? [];
   const zoneNames = new Set(zones.map(({ name }) => absolute(name)));
@@ -49,7 +52,7 @@ export function findDnsErrors(config: Pick<Config, 'pools' | 'steering'>, nodeId
     .filter(({ name, zone }) => enclosingZone(name, zoneNames) === zone);
   return [
     ...zones.flatMap((zone, at) => zoneErrors(zone, pathOf(at), nodeIds)),
-    ...records.flatMap((one) => serviceErrors(one, nodeIds)),
+    ...records.flatMap((entry) => serviceErrors(entry, nodeIds)),
     ...loopErrors(records, zoneNames),
   ];
 }
@@ -91,7 +94,7 @@ function tooLong(names: readonly string[], path: string, advice: string): FaultD
     }));
 }
 
-/** Returns null for an IP address. */
+/** Returns the host name of a backend address, or null if it is an IP address. */
 function hostNameOf(address: string): string | null {
   const host = parseAddress(address)?.host;
   return host !== undefined && hasHostName({ hosts: [host] }) ? absolute(host) : null;
@@ -108,7 +111,7 @@ function cnameTargets({ name, zone, record, pool }: NamedRecord): readonly strin
 
 function loopErrors(records: readonly NamedRecord[], zones: ReadonlySet<string>): FaultDetail[] {
   const ownerOf = ownerFinder(records, zones);
-  const next = new Map(records.map((one) => [one.name, cnameTargets(one).map(ownerOf)]));
+  const next = new Map(records.map((entry) => [entry.name, cnameTargets(entry).map(ownerOf)]));
   removeResolvable(next);
   const paths = new Map(records.map(({ name, path }) => [name, path]));
   const errors: FaultDetail[] = [];
@@ -156,7 +159,7 @@ function ownerFinder(records: readonly NamedRecord[], zones: ReadonlySet<string>
   const servers = [...zones].map((zone) => `${NAME_SERVERS_LABEL}.${zone}`);
   const existing = new Set([...records.map(({ name }) => name), ...servers].flatMap(ancestry));
   return (name) => {
-    const closest = ancestry(name).find((one) => existing.has(one));
+    const closest = ancestry(name).find((entry) => existing.has(entry));
     return closest === undefined || closest === name ? name : `*.${closest}`;
   };
 }

@@ -6,7 +6,7 @@ import { ancestry, isAlias, isTextOnly, recordName, utf8Bytes } from './dns-name
 import type { PoolConfig } from './pool.ts';
 import type { RelationContext } from './relation-context.ts';
 import type { DnsRecordConfig, DnsZoneConfig } from './steering-dns.ts';
-import { showValue } from './words.ts';
+import { showValue } from './message-helpers.ts';
 
 /** All TXT records of a name are sent in one message, which has at most 65,535 bytes. */
 const TXT_TOTAL_MAX_BYTES = 32_768;
@@ -19,23 +19,23 @@ export function checkTxtAndCaa(
   path: string,
   context: RelationContext,
 ): void {
-  const { faults, warnings } = context;
+  const { errors, warnings } = context;
   const records = [...zone.records.entries()].filter(([, { txt, caa }]) => txt.length + caa.length > 0);
   if (records.length === 0) return;
   const hiddenName = hiddenNameFinder(zone);
   const withHostNames = new Set(pools.filter(hasHostNameBackend).map(({ name }) => name));
   for (const [at, record] of records) {
-    const here = `${path}.records[${at}]`;
-    checkTxt(record.txt, `${here}.txt`, context);
-    checkCaa(record.caa, `${here}.caa`, faults);
+    const itemPath = `${path}.records[${at}]`;
+    checkTxt(record.txt, `${itemPath}.txt`, context);
+    checkCaa(record.caa, `${itemPath}.caa`, errors);
     if (isAlias(record))
-      faults.add(here, 'is a CNAME, which cannot have txt or caa; add them to the name that it points to');
+      errors.add(itemPath, 'is a CNAME, which cannot have txt or caa; add them to the name that it points to');
     if (record.pool !== null && withHostNames.has(record.pool))
-      warnings.add(here, 'has txt or caa and so cannot be a CNAME: backends with host names are left out');
+      warnings.add(itemPath, 'has txt or caa and so cannot be a CNAME: backends with host names are left out');
     const hidden = isTextOnly(record) ? hiddenName(recordName(record.name, zone.name)) : undefined;
     if (hidden !== undefined)
       warnings.add(
-        here,
+        itemPath,
         `makes "${hidden}" exist, so the wildcard no longer answers for it; give that name its own addresses`,
       );
   }
@@ -47,7 +47,7 @@ function hasHostNameBackend({ backends }: PoolConfig): boolean {
 
 /** A wildcard does not cover names that exist, even if only as the parent of another name (RFC 4592 section 2.2.2). */
 function hiddenNameFinder(zone: DnsZoneConfig): (name: string) => string | undefined {
-  const addressed = zone.records.filter((one) => !isTextOnly(one)).map((one) => recordName(one.name, zone.name));
+  const addressed = zone.records.filter((item) => !isTextOnly(item)).map((item) => recordName(item.name, zone.name));
   const existing = new Set(addressed.flatMap(ancestry));
   // Names like _dmarc are not host names: no client needs their addresses.
   const isHidden = (name: string): boolean =>
@@ -55,31 +55,34 @@ function hiddenNameFinder(zone: DnsZoneConfig): (name: string) => string | undef
   return (name) => ancestry(name).find(isHidden);
 }
 
-function checkTxt(texts: readonly string[], path: string, { faults, warnings }: RelationContext): void {
-  checkUnique(texts, path, faults);
+function checkTxt(texts: readonly string[], path: string, { errors, warnings }: RelationContext): void {
+  checkUnique(texts, path, errors);
   const bytes = utf8Bytes(texts.join(''));
   if (bytes > TXT_TOTAL_MAX_BYTES)
-    faults.add(path, `must have at most ${TXT_TOTAL_MAX_BYTES} bytes together, has ${bytes}`);
+    errors.add(path, `must have at most ${TXT_TOTAL_MAX_BYTES} bytes together, has ${bytes}`);
   for (const [at, text] of texts.entries())
     if (text.startsWith('"') && text.endsWith('"'))
       warnings.add(`${path}[${at}]`, 'is sent with its quotes; write the text as one string without them');
 }
 
-function checkCaa(properties: DnsRecordConfig['caa'], path: string, faults: Faults): void {
+function checkCaa(properties: DnsRecordConfig['caa'], path: string, errors: Faults): void {
   checkUnique(
     properties.map(({ flags, tag, value }) => `${flags} ${tag} ${value}`),
     path,
-    faults,
+    errors,
   );
   for (const [at, { tag, value }] of properties.entries()) {
     const expected = expectedCaaValue(tag, value);
-    // If the tag is invalid, a placeholder stands for it.
-    if (expected !== null && !faults.has(`${path}[${at}].tag`))
-      faults.add(`${path}[${at}].value`, `must be ${expected}, is ${showValue(value)}`);
+    // An invalid tag has been replaced by a placeholder, so its value cannot be checked.
+    if (expected !== null && !errors.has(`${path}[${at}].tag`))
+      errors.add(`${path}[${at}].value`, `must be ${expected}, is ${showValue(value)}`);
   }
 }
 
-/** Returns null if the value is valid. Authorities read a malformed issuer as "nobody may issue". */
+/**
+ * Describes the expected format, or returns null if the value is valid. CAs treat a malformed issuer as a ban on
+ * issuance.
+ */
 function expectedCaaValue(tag: string, value: string): string | null {
   if (!/^[ -~]*$/.test(value)) return 'ASCII text';
   if (tag === 'iodef')
@@ -87,16 +90,16 @@ function expectedCaaValue(tag: string, value: string): string | null {
   if (!tag.startsWith('issue')) return null;
   const [issuer = '', ...parameters] = value.split(';').map((part) => part.trim());
   const isIssuer = issuer === '' || issuer.split('.').every((label) => ISSUER_LABEL.test(label));
-  const areParameters = parameters.join(';') === '' || parameters.every((one) => ISSUER_PARAMETER.test(one));
+  const areParameters = parameters.join(';') === '' || parameters.every((item) => ISSUER_PARAMETER.test(item));
   return isIssuer && areParameters
     ? null
     : 'a domain such as "letsencrypt.org", optionally followed by "; name=value", or ";" for none';
 }
 
 /** RFC 2181 section 5: a name must not have the same record twice. */
-function checkUnique(items: readonly string[], path: string, faults: Faults): void {
+function checkUnique(items: readonly string[], path: string, errors: Faults): void {
   for (const [at, item] of items.entries()) {
     const first = items.indexOf(item);
-    if (first < at) faults.add(`${path}[${at}]`, `is the same as ${path}[${first}]`);
+    if (first < at) errors.add(`${path}[${at}]`, `is the same as ${path}[${first}]`);
   }
 }

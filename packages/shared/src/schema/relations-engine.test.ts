@@ -1,4 +1,4 @@
-/** What the kernel can serve, and what people are told of the rest. */
+/** Tests which listeners the kernel engine accepts, and the errors and warnings for the others. */
 import { expect, it } from 'vitest';
 import { validateConfig } from './validate.ts';
 
@@ -18,11 +18,11 @@ function check({
     pools: [{ name: 'db', backends: [{ id: 'b1', address: '10.0.0.1:5432' }], ...pool }],
     steering,
   });
-  const told = result.ok ? result.warnings : result.faults;
-  return [result.ok, ...told.map(({ path, message }) => `${path} ${message}`)];
+  const findings = result.ok ? result.warnings : result.faults;
+  return [result.ok, ...findings.map(({ path, message }) => `${path} ${message}`)];
 }
 
-it('takes a listener whose packets can go on unchanged', () => {
+it('accepts plain TCP and UDP listeners for the kernel engine', () => {
   expect(check({})).toEqual([true]);
   expect(check({ listener: { protocol: 'udp' } })).toEqual([true]);
 });
@@ -36,14 +36,14 @@ it.each([
   [{ listener: { maxConnectionsPerClient: 10 } }, 'each client (maxConnectionsPerClient)'],
   [{ listener: { routes: [] } }, 'it needs a route to one pool'],
   [{ steering: {} }, 'virtual addresses only'],
-])('refuses %j, and leaves it to the proxy where it may', (draft: Draft, reason) => {
-  const [isTaken, ...faults] = check(draft);
-  expect([isTaken, faults.join()]).toEqual([false, expect.stringContaining(reason)]);
-  const [isLeft, ...warnings] = check({ ...draft, listener: { ...draft.listener, engine: 'auto' } });
-  expect([isLeft, warnings.join()]).toEqual([true, expect.stringContaining(reason)]);
+])('rejects %j with engine kernel, and warns with engine auto', (draft: Draft, reason) => {
+  const [isKernelValid, ...errors] = check(draft);
+  expect([isKernelValid, errors.join()]).toEqual([false, expect.stringContaining(reason)]);
+  const [isAutoValid, ...warnings] = check({ ...draft, listener: { ...draft.listener, engine: 'auto' } });
+  expect([isAutoValid, warnings.join()]).toEqual([true, expect.stringContaining(reason)]);
 });
 
-it('refuses protocols that somebody has to read', () => {
+it('rejects the kernel engine for HTTP listeners', () => {
   const http = { protocol: 'http', engine: 'auto' };
   expect(check({ listener: http })).toEqual([
     false,
@@ -51,7 +51,7 @@ it('refuses protocols that somebody has to read', () => {
   ]);
 });
 
-it('takes any port of backends that answer through a gateway, for one address of clients', () => {
+it('accepts any backend port with a gateway, but only one client-facing address', () => {
   const pool = { backends: [{ id: 'b1', address: '10.0.0.1:5433' }] };
   const [db, inner, more] = ['db', 'inner', 'more'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
   const listener = { gateway: 'inner' };
@@ -94,7 +94,7 @@ it('rejects two gateway listeners whose responses come from the same backend por
   });
 });
 
-it('says what becomes of a backend that only the proxy can reach', () => {
+it('warns about a backend that only the proxy can reach', () => {
   const [named, plain] = ['app.internal:5432', '10.0.0.1:5432'].map((address, at) => ({ id: `b${at}`, address }));
   const listener = { engine: 'auto' };
   expect(check({ listener, pool: { backends: [named] } })[1]).toContain('the proxy serves the listener');

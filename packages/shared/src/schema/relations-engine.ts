@@ -1,4 +1,4 @@
-/** What a listener must be like for the kernel to serve it: packets go on as they are, to a backend that is known by its address. */
+/** Validates listeners for the kernel engine, which cannot change the payload and needs backends with IP addresses. */
 import { type HostPort, isIpv4, isIpv6, parseAddress } from './address.ts';
 import type { Config } from './config.ts';
 import type { ListenerConfig, StoredListener } from './listener.ts';
@@ -13,7 +13,7 @@ import type { StoredPool } from './pool.ts';
 import type { RelationContext } from './relation-context.ts';
 import type { StoredSteering } from './steering.ts';
 
-/** Each has tables of its own in the kernel of every node. */
+/** Each listener needs its own tables in the kernel of every node. */
 const KERNEL_LISTENERS_MAX_COUNT = 64;
 
 type Served = Pick<StoredListener, 'proxyProtocol' | 'routes' | 'maxConnectionsPerClient'>;
@@ -28,12 +28,12 @@ interface Located {
   readonly path: string;
 }
 
-/** The pool that the kernel sends all connections of a listener to; null where there is none, or several. */
+/** Returns the pool that gets all connections of a kernel listener, or null if there is no pool or a split. */
 export function kernelPool({ routes: [route] }: Pick<StoredListener, 'routes'>): string | null {
   return route === undefined || route.split.length > 0 ? null : route.pool;
 }
 
-/** Why the kernel cannot serve a tcp or udp listener as it is configured; null where it can. */
+/** Returns why the kernel cannot serve a TCP or UDP listener, or null if it can. */
 export function kernelObstacle(
   listener: Served,
   pool: Pick<StoredPool, 'name' | 'upstream'> | undefined,
@@ -50,7 +50,7 @@ export function kernelObstacle(
     : `it cannot send PROXY headers (upstream.proxyProtocol of pool "${pool.name}")`;
 }
 
-/** Where packets for a listener can be passed on to; null where they cannot: only with a gateway can another port stand in them. */
+/** Returns the backend's endpoint, or null if the kernel cannot forward to it. A different port requires a gateway. */
 export function kernelPlace(
   address: string,
   { port, gateway = null }: Pick<StoredListener, 'port' | 'gateway'>,
@@ -60,29 +60,32 @@ export function kernelPlace(
   return isIp && (gateway !== null || parsed.port === port) ? parsed : null;
 }
 
-/** The listener's virtual addresses of one family. With a gateway: only those of the gateway's family, and not the gateway itself. */
+/**
+ * The listener's virtual addresses of one family. With a gateway: only those of the gateway's family, and not the
+ * gateway itself.
+ */
 export function kernelAddresses(
   { listeners, steering: { addresses } }: Addressing,
   listener: AddressedListener & Pick<StoredListener, 'gateway'>,
   isV6: boolean,
 ): string[] {
   const { gateway = null } = listener;
-  const isOf = ({ address }: { readonly address: string }): boolean => address.includes(':') === isV6;
-  const inner = addresses.find(({ name }) => name === gateway);
-  if (gateway !== null && (inner === undefined || !isOf(inner))) return [];
+  const hasFamily = ({ address }: { readonly address: string }): boolean => address.includes(':') === isV6;
+  const gatewayAddress = addresses.find(({ name }) => name === gateway);
+  if (gateway !== null && (gatewayAddress === undefined || !hasFamily(gatewayAddress))) return [];
   return virtualAddressesOf(listener, listeners, addresses)
-    .filter((one) => one !== inner && isOf(one))
+    .filter((candidate) => candidate !== gatewayAddress && hasFamily(candidate))
     .map(({ address }) => address.split('/')[0] ?? '');
 }
 
 export function checkEngines(config: Config, context: RelationContext): void {
   const count = config.listeners.filter(({ engine }) => engine !== 'proxy').length;
   if (count > KERNEL_LISTENERS_MAX_COUNT)
-    context.faults.add('listeners', `${count} are for the kernel; at most ${KERNEL_LISTENERS_MAX_COUNT}`);
+    context.errors.add('listeners', `${count} are for the kernel; at most ${KERNEL_LISTENERS_MAX_COUNT}`);
   for (const [at, listener] of config.listeners.entries())
     if (listener.engine !== 'proxy') checkEngine(config, { listener, path: `listeners[${at}]` }, context);
     else if (listener.gateway !== null)
-      context.faults.add(
+      context.errors.add(
         `listeners[${at}].gateway`,
         'is for the kernel engine; with engine proxy, answers pass the proxy',
       );
@@ -91,32 +94,32 @@ export function checkEngines(config: Config, context: RelationContext): void {
 
 function checkEngine(config: Config, { listener, path }: Located, context: RelationContext): void {
   const { pools } = config;
-  const { faults, warnings } = context;
+  const { errors, warnings } = context;
   const { engine, protocol, port, name } = listener;
   if (protocol !== 'tcp' && protocol !== 'udp') {
-    faults.add(`${path}.engine`, `"${engine}" is for tcp and udp listeners; this one is ${protocol}`);
+    errors.add(`${path}.engine`, `"${engine}" is for tcp and udp listeners; this one is ${protocol}`);
     return;
   }
-  const at = pools.findIndex((one) => one.name === kernelPool(listener));
-  const isUnknown = faults.has('steering') || faults.has('steering.addresses');
+  const at = pools.findIndex((candidate) => candidate.name === kernelPool(listener));
+  const isUnknown = errors.has('steering') || errors.has('steering.addresses');
   if (!isUnknown) checkGateway(config, { listener, path }, context);
   if (!isUnknown && engine === 'kernel') checkOnlyVirtual(config, { listener, path }, context);
   const noAddress = isUnknown ? null : addressObstacle(config, listener);
   const obstacle = kernelObstacle(listener, pools[at]) ?? noAddress;
   if (obstacle !== null) {
-    if (engine === 'kernel') faults.add(`${path}.engine`, `the kernel cannot serve this listener: ${obstacle}`);
+    if (engine === 'kernel') errors.add(`${path}.engine`, `the kernel cannot serve this listener: ${obstacle}`);
     else warnings.add(`${path}.engine`, `the proxy serves this listener, not the kernel: ${obstacle}`);
     return;
   }
   const backends = pools[at]?.backends ?? [];
-  const unfit = [...backends.entries()].filter(([, { address }]) => kernelPlace(address, listener) === null);
+  const unsupported = [...backends.entries()].filter(([, { address }]) => kernelPlace(address, listener) === null);
   const needed = listener.gateway === null ? `an IP address with port ${port}` : 'an IP address';
-  for (const [place] of unfit) {
-    const field = `pools[${at}].backends[${place}].address`;
+  for (const [backendIndex] of unsupported) {
+    const field = `pools[${at}].backends[${backendIndex}].address`;
     const result =
-      unfit.length === backends.length ? 'the proxy serves the listener' : 'it gets no connections from it';
+      unsupported.length === backends.length ? 'the proxy serves the listener' : 'it gets no connections from it';
     const rule = `must be ${needed} for the kernel engine of listener "${name}"`;
-    if (engine === 'kernel') faults.add(field, rule);
+    if (engine === 'kernel') errors.add(field, rule);
     else warnings.add(field, `${rule}; ${result}`);
   }
 }
@@ -131,21 +134,21 @@ function addressObstacle({ listeners, steering }: Config, listener: ListenerConf
 }
 
 /** With engine auto, the proxy serves the other addresses. */
-function checkOnlyVirtual({ steering }: Config, { listener, path }: Located, { faults }: RelationContext): void {
+function checkOnlyVirtual({ steering }: Config, { listener, path }: Located, { errors }: RelationContext): void {
   if (listener.addresses.length === 0) return;
   const virtual = new Set(steering.addresses.map(virtualIp));
   for (const [at, entry] of listener.addresses.entries()) {
     const ip = resolveListenerAddress(entry, steering.addresses);
     if (ip !== null && !virtual.has(ip))
-      faults.add(`${path}.addresses[${at}]`, `must be a virtual address with engine kernel, is "${entry}"`);
+      errors.add(`${path}.addresses[${at}]`, `must be a virtual address with engine kernel, is "${entry}"`);
   }
 }
 
 /**
- * The gateway recognizes a response by the backend's address and port, so these can stand for only one address of clients.
- * Released levels accept two such listeners without addresses.
+ * The gateway recognizes a response by the backend's address and port, so each pair can serve only one client-facing
+ * address. Released levels accept two such listeners without addresses.
  */
-function checkSharedBackends({ listeners, pools, steering }: Config, { faults }: RelationContext): void {
+function checkSharedBackends({ listeners, pools, steering }: Config, { errors }: RelationContext): void {
   const users = new Map<string, ListenerConfig>();
   for (const [at, listener] of listeners.entries()) {
     if (listener.engine === 'proxy' || listener.gateway === null) continue;
@@ -153,9 +156,12 @@ function checkSharedBackends({ listeners, pools, steering }: Config, { faults }:
     for (const { address } of backends) {
       const first = users.get(`${listener.protocol} ${address}`) ?? listener;
       users.set(`${listener.protocol} ${address}`, first);
-      if (first === listener || [first, listener].every((one) => listenerIps(one, steering.addresses).length === 0))
+      if (
+        first === listener ||
+        [first, listener].every((candidate) => listenerIps(candidate, steering.addresses).length === 0)
+      )
         continue;
-      faults.add(
+      errors.add(
         `listeners[${at}].gateway`,
         `cannot tell responses of backend ${address} from those for listener "${first.name}"; use another backend port`,
       );
@@ -164,19 +170,19 @@ function checkSharedBackends({ listeners, pools, steering }: Config, { faults }:
   }
 }
 
-/** Nothing in an answer tells at which address its client had asked, so there can be one only. */
-function checkGateway(config: Config, { listener, path }: Located, { faults, level }: RelationContext): void {
+/** A response does not reveal which address the client connected to, so a gateway listener can have only one. */
+function checkGateway(config: Config, { listener, path }: Located, { errors, level }: RelationContext): void {
   const { addresses } = config.steering;
   const { gateway } = listener;
   if (gateway === null) return;
   if (!addresses.some(({ name }) => name === gateway)) {
-    faults.add(`${path}.gateway`, `there is no virtual address "${gateway}"`);
+    errors.add(`${path}.gateway`, `there is no virtual address "${gateway}"`);
     return;
   }
   const count = [false, true].reduce((sum, isV6) => sum + kernelAddresses(config, listener, isV6).length, 0);
   const hint = level >= 5 && count > 1 ? ": choose one in the listener's addresses" : '';
   if (count !== 1)
-    faults.add(
+    errors.add(
       `${path}.gateway`,
       `needs exactly one other virtual address of its family, for clients; there are ${count}${hint}`,
     );

@@ -9,12 +9,12 @@ const ADDRESSES = [
 
 function messages(listeners: readonly object[], level?: number): string[] {
   const document = {
-    listeners: listeners.map((one, at) => ({
+    listeners: listeners.map((overrides, at) => ({
       name: `l${at}`,
       port: 80,
       protocol: 'tcp',
       routes: [{ pool: 'p' }],
-      ...one,
+      ...overrides,
     })),
     pools: [{ name: 'p', backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
     steering: { addresses: ADDRESSES },
@@ -53,7 +53,7 @@ it.each([
   expect(messages([{ addresses: [entry] }])).toEqual([expect.stringContaining(message)]);
 });
 
-it('warns of a virtual address that no listener has', () => {
+it('warns about a virtual address that no listener uses', () => {
   expect(messages([{ addresses: ['shop'] }])).toEqual([
     'steering.addresses[1] no listener has "six" in its addresses, so no node holds it',
   ]);

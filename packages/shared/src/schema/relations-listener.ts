@@ -9,31 +9,31 @@ import type { RelationContext } from './relation-context.ts';
 export function checkListenerPorts(config: Config, context: RelationContext): void {
   checkPorts(config, context);
   const total = config.listeners.reduce((sum, { addresses }) => sum + addresses.length, 0);
-  const { faults } = context;
+  const { errors } = context;
   if (total > LISTENER_ADDRESSES_TOTAL_MAX_COUNT)
-    faults.add('listeners', `have ${total} addresses together; at most ${LISTENER_ADDRESSES_TOTAL_MAX_COUNT}`);
-  else if (total > 0 && !faults.has('steering') && !faults.has('steering.addresses')) {
+    errors.add('listeners', `have ${total} addresses together; at most ${LISTENER_ADDRESSES_TOTAL_MAX_COUNT}`);
+  else if (total > 0 && !errors.has('steering') && !errors.has('steering.addresses')) {
     checkAddresses(config, context);
-    warnOfUnusedAddresses(config, context);
+    warnAboutUnusedAddresses(config, context);
   }
 }
 
-/** One listener without addresses per port. TCP and UDP have ports of their own. */
-function checkPorts({ listeners }: Config, { faults, level }: RelationContext): void {
+/** Allows one listener without addresses per port. TCP and UDP ports are separate. */
+function checkPorts({ listeners }: Config, { errors, level }: RelationContext): void {
   // Messages are part of the replicated state, so those of released levels must not change.
   const hint = level >= 5 ? '; to share it, give one of them addresses' : '';
   const seen = new Map<string, number>();
   for (const [at, { port, protocol, addresses }] of listeners.entries()) {
-    if (addresses.length > 0 || faults.has(`listeners[${at}].addresses`)) continue;
+    if (addresses.length > 0 || errors.has(`listeners[${at}].addresses`)) continue;
     const transport = transportOf(protocol);
     const first = seen.get(`${transport} ${port}`);
     if (first === undefined) seen.set(`${transport} ${port}`, at);
     else
-      faults.add(`listeners[${at}].port`, `${port} (${transport}) is already the port of listeners[${first}]${hint}`);
+      errors.add(`listeners[${at}].port`, `${port} (${transport}) is already the port of listeners[${first}]${hint}`);
   }
 }
 
-function checkAddresses({ listeners, steering }: Config, { faults }: RelationContext): void {
+function checkAddresses({ listeners, steering }: Config, { errors }: RelationContext): void {
   const seen = new Map<string, string>();
   for (const [at, { port, protocol, addresses }] of listeners.entries()) {
     const transport = transportOf(protocol);
@@ -43,7 +43,7 @@ function checkAddresses({ listeners, steering }: Config, { faults }: RelationCon
       const key = `port ${port} (${transport}) of ${ip}`;
       const error = addressError(entry, ip) ?? (seen.has(key) ? `${key} is already used by ${seen.get(key)}` : null);
       if (error === null) seen.set(key, path);
-      else faults.add(path, error);
+      else errors.add(path, error);
     }
   }
 }
@@ -61,10 +61,13 @@ function addressError(entry: string, ip: string | null): string | null {
     : `must not be a multicast, link-local or IPv4-mapped address, is "${entry}"`;
 }
 
-function warnOfUnusedAddresses({ listeners, steering }: Config, { warnings }: RelationContext): void {
+function warnAboutUnusedAddresses({ listeners, steering }: Config, { warnings }: RelationContext): void {
   if (steering.dns !== null || listeners.some(({ addresses }) => addresses.length === 0)) return;
   const used = new Set(listeners.flatMap((listener) => listenerIps(listener, steering.addresses)));
-  for (const [at, one] of steering.addresses.entries())
-    if (!used.has(virtualIp(one)) && !listeners.some(({ gateway }) => gateway === one.name))
-      warnings.add(`steering.addresses[${at}]`, `no listener has "${one.name}" in its addresses, so no node holds it`);
+  for (const [at, address] of steering.addresses.entries())
+    if (!used.has(virtualIp(address)) && !listeners.some(({ gateway }) => gateway === address.name))
+      warnings.add(
+        `steering.addresses[${at}]`,
+        `no listener has "${address.name}" in its addresses, so no node holds it`,
+      );
 }

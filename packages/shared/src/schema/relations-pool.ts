@@ -1,4 +1,4 @@
-/** Relations inside one pool: backends, affinity, health, the way to the backends. */
+/** Cross-field validation of a pool: backends, affinity, health checks and upstream settings. */
 import type { BackendTls } from '../contract/snapshot.ts';
 import { parseAddress } from './address.ts';
 import { type Faults, fieldPath } from './check.ts';
@@ -9,80 +9,84 @@ import { checkCertificateName, type RelationContext } from './relation-context.t
 const FIELD_NAME = /^[!#$%&'*+.^_`|~0-9A-Za-z-]+$/;
 
 export function checkPool(pool: PoolConfig, path: string, context: RelationContext): void {
-  const { faults } = context;
+  const { errors } = context;
   checkBackends(pool, `${path}.backends`, context);
-  if (pool.discover !== null) checkDiscover(pool.discover, `${path}.discover`, faults);
-  checkAffinity(pool, path, faults);
-  if (pool.health.timeoutMs > pool.health.intervalMs && !faults.has(`${path}.health.intervalMs`)) {
+  if (pool.discover !== null) checkDiscover(pool.discover, `${path}.discover`, errors);
+  checkAffinity(pool, path, errors);
+  if (pool.health.timeoutMs > pool.health.intervalMs && !errors.has(`${path}.health.intervalMs`)) {
     const { timeoutMs, intervalMs } = pool.health;
-    faults.add(`${path}.health.timeoutMs`, `is ${timeoutMs}; must not be more than intervalMs, which is ${intervalMs}`);
+    errors.add(`${path}.health.timeoutMs`, `is ${timeoutMs}; must not be more than intervalMs, which is ${intervalMs}`);
   }
   const { tls, tlsOptions } = pool.health;
   if (tlsOptions !== null) {
-    if (!tls) faults.add(`${path}.health.tlsOptions`, 'must not be set if health.tls is false');
+    if (!tls) errors.add(`${path}.health.tlsOptions`, 'must not be set if health.tls is false');
     checkCertificateNames(tlsOptions, `${path}.health.tlsOptions`, context);
   }
   checkUpstream(pool, `${path}.upstream`, context);
 }
 
-/** What one backend must satisfy by itself. */
-export function checkBackend(backend: BackendConfig, path: string, faults: Faults): void {
+/** Checks the rules that concern a single backend. */
+export function checkBackend(backend: BackendConfig, path: string, errors: Faults): void {
   if (parseAddress(backend.address) === null) {
     const example = '"10.0.0.1:3000", "app.internal:3000" or "[fd00::1]:3000"';
-    faults.add(fieldPath(path, 'address'), `must be HOST:PORT such as ${example}, is "${backend.address}"`);
+    errors.add(fieldPath(path, 'address'), `must be HOST:PORT such as ${example}, is "${backend.address}"`);
   }
 }
 
-function checkBackends(pool: PoolConfig, path: string, { faults, warnings }: RelationContext): void {
+function checkBackends(pool: PoolConfig, path: string, { errors, warnings }: RelationContext): void {
   const ids = new Map<string, number>();
   const addresses = new Map<string, number>();
   let weights = 0;
   for (const [at, backend] of pool.backends.entries()) {
-    const here = `${path}[${at}]`;
-    checkBackend(backend, here, faults);
+    const itemPath = `${path}[${at}]`;
+    checkBackend(backend, itemPath, errors);
     weights += backend.state === 'enabled' ? backend.weight : 0;
     const sameId = ids.get(backend.id);
-    if (sameId !== undefined) faults.add(`${here}.id`, `"${backend.id}" is already the id of ${path}[${sameId}]`);
+    if (sameId !== undefined) errors.add(`${itemPath}.id`, `"${backend.id}" is already the id of ${path}[${sameId}]`);
     else ids.set(backend.id, at);
     const sameAddress = addresses.get(backend.address);
-    if (sameAddress !== undefined) warnings.add(`${here}.address`, `is the same as that of ${path}[${sameAddress}]`);
+    if (sameAddress !== undefined)
+      warnings.add(`${itemPath}.address`, `is the same as that of ${path}[${sameAddress}]`);
     else addresses.set(backend.address, at);
   }
-  // Those that are discovered come and go.
+  // A pool with discovery needs no static backends.
   if (pool.discover !== null) return;
   if (pool.backends.length === 0) warnings.add(path, 'is empty: this pool serves nothing');
   else if (weights === 0) warnings.add(path, 'none is enabled with a weight above 0: this pool takes no new work');
 }
 
-function checkAffinity({ affinity }: PoolConfig, path: string, faults: Faults): void {
+function checkAffinity({ affinity }: PoolConfig, path: string, errors: Faults): void {
   if (affinity === null) return;
   const at = `${path}.affinity.name`;
   if (affinity.name === '' && (affinity.type === 'header' || affinity.type === 'cookie-learn')) {
-    faults.add(at, `is required for ${affinity.type}`);
+    errors.add(at, `is required for ${affinity.type}`);
   } else if (affinity.name !== '' && !FIELD_NAME.test(affinity.name)) {
-    faults.add(at, `must be a name without spaces and separators, is ${JSON.stringify(affinity.name)}`);
+    errors.add(at, `must be a name without spaces and separators, is ${JSON.stringify(affinity.name)}`);
   }
-  checkCookie(affinity, `${path}.affinity.cookie`, faults);
+  checkCookie(affinity, `${path}.affinity.cookie`, errors);
 }
 
-/** Browsers drop a cookie whose attributes contradict each other or its name, and every request would begin a new session. */
-function checkCookie({ name, cookie }: NonNullable<PoolConfig['affinity']>, path: string, faults: Faults): void {
+/**
+ * Browsers drop a cookie whose attributes contradict each other or its name, and every request would begin a new
+ * session.
+ */
+function checkCookie({ name, cookie }: NonNullable<PoolConfig['affinity']>, path: string, errors: Faults): void {
   const [prefix] = /^__(?:host|secure)-/i.exec(name) ?? [];
   if (cookie.secure === 'never' && cookie.sameSite === 'none') {
-    faults.add(`${path}.secure`, 'must not be never if sameSite is none: browsers would refuse the cookie');
+    errors.add(`${path}.secure`, 'must not be never if sameSite is none: browsers would refuse the cookie');
   } else if (cookie.secure === 'never' && prefix !== undefined) {
-    faults.add(`${path}.secure`, `must not be never if the name begins with ${prefix}`);
+    errors.add(`${path}.secure`, `must not be never if the name begins with ${prefix}`);
   }
   if (prefix?.toLowerCase() !== '__host-') return;
-  if (cookie.domain !== null) faults.add(`${path}.domain`, `must be null if the name begins with ${prefix}`);
-  if (cookie.path !== '/') faults.add(`${path}.path`, `must be / if the name begins with ${prefix}`);
+  if (cookie.domain !== null) errors.add(`${path}.domain`, `must be null if the name begins with ${prefix}`);
+  if (cookie.path !== '/') errors.add(`${path}.path`, `must be / if the name begins with ${prefix}`);
 }
 
 function checkUpstream({ upstream, discover }: PoolConfig, path: string, context: RelationContext): void {
-  const { faults, warnings } = context;
+  const { errors, warnings } = context;
   const { protocol, tls } = upstream;
-  if (protocol === 'h2' && tls === null) faults.add(`${path}.tls`, 'is required for h2; without TLS it is h2c');
-  if (protocol === 'h2c' && tls !== null) faults.add(`${path}.protocol`, 'h2c is without TLS; with tls it is h2');
+  if (protocol === 'h2' && tls === null) errors.add(`${path}.tls`, 'is required for h2; without TLS it is h2c');
+  if (protocol === 'h2c' && tls !== null) errors.add(`${path}.protocol`, 'h2c is without TLS; with tls it is h2');
   if (tls === null) return;
   if (discover?.type === 'srv' && tls.verify && tls.serverName === null)
     warnings.add(`${path}.tls.serverName`, 'is not set: certificates must name the IP addresses of the backends');

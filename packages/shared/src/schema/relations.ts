@@ -1,7 +1,8 @@
 /**
- * What a schema cannot say: names that must exist or be unique, ports that must differ, fields that need or forbid each other.
+ * Cross-field validation that a schema cannot express: references, unique names and ports, and dependent fields.
  *
- * Works on a normalised document, adds every fault with its path, and warns of what is allowed but surely not meant.
+ * It takes a normalized document, reports each error with its path, and warns about valid settings that are probably
+ * mistakes. The messages are stored in the replicated state and must not change.
  */
 import { LIST_NAMES } from '../kinds.ts';
 import { isCidr } from './address.ts';
@@ -25,62 +26,64 @@ import { checkSteering } from './relations-steering.ts';
 
 export function checkRelations(
   config: Config,
-  { faults, warnings, level }: Pick<RelationContext, 'faults' | 'warnings' | 'level'>,
+  { errors, warnings, level }: Pick<RelationContext, 'errors' | 'warnings' | 'level'>,
 ): void {
   const context: RelationContext = {
-    pools: faults.has('pools') ? null : new Set(config.pools.map((pool) => pool.name)),
-    certificates: faults.has('certificates') ? null : new Map(config.certificates.map((one) => [one.name, one])),
-    faults,
+    pools: errors.has('pools') ? null : new Set(config.pools.map((pool) => pool.name)),
+    certificates: errors.has('certificates')
+      ? null
+      : new Map(config.certificates.map((certificate) => [certificate.name, certificate])),
+    errors,
     warnings,
     level,
   };
-  for (const list of LIST_NAMES) unique(config[list], list, faults);
+  for (const list of LIST_NAMES) unique(config[list], list, errors);
   checkListenerPorts(config, context);
   checkTotals(config, context);
   for (const [at, listener] of config.listeners.entries()) checkListener(listener, `listeners[${at}]`, context);
   for (const [at, pool] of config.pools.entries()) checkPool(pool, `pools[${at}]`, context);
-  if (!faults.has('steering')) checkSteering(config.steering, 'steering', faults);
+  if (!errors.has('steering')) checkSteering(config.steering, 'steering', errors);
   checkDns(config, 'steering.dns', context);
   checkEngines(config, context);
-  for (const [at, one] of config.certificates.entries()) checkPem(one, `certificates[${at}]`, context);
+  for (const [at, certificate] of config.certificates.entries()) checkPem(certificate, `certificates[${at}]`, context);
 }
 
-function checkTotals(config: Config, { faults, level }: RelationContext): void {
+function checkTotals(config: Config, { errors, level }: RelationContext): void {
   const backends = config.pools.reduce((sum, pool) => sum + pool.backends.length, 0);
   if (backends > BACKENDS_MAX_COUNT) {
-    faults.add('pools', `have ${backends} backends together; at most ${BACKENDS_MAX_COUNT}`);
+    errors.add('pools', `have ${backends} backends together; at most ${BACKENDS_MAX_COUNT}`);
   }
   const routes = config.listeners.reduce((sum, listener) => sum + listener.routes.length, 0);
   const routesMax = level >= 5 ? ROUTES_TOTAL_MAX_COUNT : LEVEL_4_MAX_COUNT.routesTotal;
-  if (routes > routesMax) faults.add('listeners', `have ${routes} routes together; at most ${routesMax}`);
+  if (routes > routesMax) errors.add('listeners', `have ${routes} routes together; at most ${routesMax}`);
   // The schema limits these lists too, but it does not see them when one item is added.
   for (const [list, max] of [
     ['pools', POOLS_MAX_COUNT],
     ['certificates', CERTIFICATES_MAX_COUNT],
   ] as const) {
     const { length } = config[list];
-    if (level >= 5 && length > max) faults.add(list, `must have at most ${max} items, has ${length}`);
+    if (level >= 5 && length > max) errors.add(list, `must have at most ${max} items, has ${length}`);
   }
 }
 
-function unique(items: readonly { readonly name: string }[], path: string, faults: Faults): void {
+function unique(items: readonly { readonly name: string }[], path: string, errors: Faults): void {
   const seen = new Map<string, number>();
   for (const [at, { name }] of items.entries()) {
     const first = seen.get(name);
     if (first === undefined) seen.set(name, at);
-    else faults.add(`${path}[${at}].name`, `"${name}" is already the name of ${path}[${first}]`);
+    else errors.add(`${path}[${at}].name`, `"${name}" is already the name of ${path}[${first}]`);
   }
 }
 
 function checkListener(listener: ListenerConfig, path: string, context: RelationContext): void {
-  const { faults, warnings } = context;
-  // Most relations hang on the protocol: where that is unknown they would only mislead.
-  const known = !faults.has(`${path}.protocol`);
+  const { errors, warnings } = context;
+  // Most rules depend on the protocol, so their errors would be misleading if the protocol is invalid.
+  const known = !errors.has(`${path}.protocol`);
   if (known) checkTls(listener, path, context);
-  checkCidrs(listener.trustedProxies, `${path}.trustedProxies`, faults);
-  checkCidrs(listener.proxyProtocol.trusted, `${path}.proxyProtocol.trusted`, faults);
+  checkCidrs(listener.trustedProxies, `${path}.trustedProxies`, errors);
+  checkCidrs(listener.proxyProtocol.trusted, `${path}.proxyProtocol.trusted`, errors);
   if (listener.proxyProtocol.accept && listener.protocol === 'udp') {
-    faults.add(`${path}.proxyProtocol.accept`, 'is for listeners over TCP; this one is udp');
+    errors.add(`${path}.proxyProtocol.accept`, 'is for listeners over TCP; this one is udp');
   } else if (listener.proxyProtocol.accept && listener.proxyProtocol.trusted.length === 0) {
     warnings.add(`${path}.proxyProtocol.trusted`, 'is empty: nobody is trusted to send the PROXY protocol');
   }
@@ -89,17 +92,17 @@ function checkListener(listener: ListenerConfig, path: string, context: Relation
 }
 
 function checkTls(listener: ListenerConfig, path: string, context: RelationContext): void {
-  const { faults } = context;
+  const { errors } = context;
   const { tls, protocol } = listener;
   if (tls === null) {
-    if (protocol === 'https') faults.add(`${path}.tls`, 'is required for https, with at least one certificate');
+    if (protocol === 'https') errors.add(`${path}.tls`, 'is required for https, with at least one certificate');
     return;
   }
   if (protocol !== 'https') {
     const why = protocol === 'tls' ? 'a tls listener passes TLS through and ends none' : `this one is ${protocol}`;
-    faults.add(`${path}.tls`, `is for https listeners only; ${why}`);
+    errors.add(`${path}.tls`, `is for https listeners only; ${why}`);
   } else if (tls.certificates.length === 0) {
-    faults.add(`${path}.tls.certificates`, 'needs at least one certificate');
+    errors.add(`${path}.tls.certificates`, 'needs at least one certificate');
   }
   for (const [at, name] of tls.certificates.entries()) {
     checkCertificateName(name, `${path}.tls.certificates[${at}]`, context, { key: true });
@@ -109,18 +112,18 @@ function checkTls(listener: ListenerConfig, path: string, context: RelationConte
   }
 }
 
-function checkCidrs(cidrs: readonly string[], path: string, faults: Faults): void {
+function checkCidrs(cidrs: readonly string[], path: string, errors: Faults): void {
   for (const [at, cidr] of cidrs.entries()) {
-    if (!isCidr(cidr)) faults.add(`${path}[${at}]`, `must be an address or a network such as 10.0.0.0/8, is "${cidr}"`);
+    if (!isCidr(cidr)) errors.add(`${path}[${at}]`, `must be an address or a network such as 10.0.0.0/8, is "${cidr}"`);
   }
 }
 
-/** The look of PEM only. Whether it is a certificate, and the key its own, is `checkCertificates`' to say: that takes a crypto library. */
+/** Checks only for PEM headers. Parsing needs a crypto library and is left to `checkCertificates`. */
 function checkPem(certificate: CertificateConfig, path: string, context: RelationContext): void {
   if (!/-----BEGIN (X509 |TRUSTED )?CERTIFICATE-----/.test(certificate.certPem)) {
-    context.faults.add(`${path}.certPem`, 'must be PEM text with "-----BEGIN CERTIFICATE-----"');
+    context.errors.add(`${path}.certPem`, 'must be PEM text with "-----BEGIN CERTIFICATE-----"');
   }
   if (certificate.keyPem !== '' && !/-----BEGIN ([A-Z]+ )?PRIVATE KEY-----/.test(certificate.keyPem)) {
-    context.faults.add(`${path}.keyPem`, 'must be PEM text with "-----BEGIN PRIVATE KEY-----", or empty');
+    context.errors.add(`${path}.keyPem`, 'must be PEM text with "-----BEGIN PRIVATE KEY-----", or empty');
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Schema of `steering.bgp`: the routers to which the nodes announce virtual addresses, and the attributes of the routes. Rules that
- * involve several fields are in `relations-bgp.ts`.
+ * Schema of `steering.bgp`: the routers to which the nodes announce virtual addresses, and the attributes of the
+ * routes. Rules that involve several fields are in `relations-bgp.ts`.
  */
 import Type from 'typebox';
 import { closed, type CompleteStatic, id, orNull, since, widened, withDefault } from './build.ts';
@@ -23,7 +23,8 @@ const BfdSchema = closed(
       Type.Integer({
         minimum: 50,
         maximum: 10_000,
-        description: 'Time between BFD packets in both directions. The longer time of both sides applies.',
+        description:
+          "The time between BFD packets in both directions. The longer of the node's and the router's intervals applies.",
       }),
       250,
     ),
@@ -36,28 +37,28 @@ const BfdSchema = closed(
       3,
     ),
   },
-  'Bidirectional Forwarding Detection with a directly connected router. null: off.',
+  'Enables Bidirectional Forwarding Detection with a directly connected router. If null, BFD is disabled.',
 );
 
 const routerAddress = Type.String({
   maxLength: 45,
-  description: 'IPv4 or IPv6 address of the router. null: the router that is found on `interface`.',
+  description: 'The IPv4 or IPv6 address of the router. If null, the router is discovered on `interface`.',
 });
 
 const sessionFields = {
-  asn: asn('AS number of the router.'),
-  port: withDefault(Type.Integer({ minimum: 1, maximum: 65_535, description: 'Port of the router.' }), 179),
+  asn: asn('The AS number of the router.'),
+  port: withDefault(Type.Integer({ minimum: 1, maximum: 65_535, description: 'The TCP port of the router.' }), 179),
   localAddress: orNull(
     Type.String({
       maxLength: 45,
       description:
-        'Address of the node that the session uses; only if `nodes` has exactly one node. null: the kernel chooses.',
+        'The source address of the session. It requires exactly one node in `nodes`. If null, the kernel chooses the address.',
     }),
   ),
   nodes: withDefault(
-    Type.Array(id('Node.'), {
+    Type.Array(id('The name of a node.'), {
       maxItems: BGP_NODES_MAX_COUNT,
-      description: 'Nodes that connect to this router. Empty: all nodes.',
+      description: 'The nodes that connect to this router. If the list is empty, all nodes connect.',
     }),
     [],
   ),
@@ -74,7 +75,7 @@ export const BgpNeighborSchema = widened(
         orNull(
           Type.String({
             pattern: '^[A-Za-z0-9._-]{1,15}$',
-            description: 'Network interface of a session over IPv6 link-local addresses (unnumbered peering).',
+            description: 'The network interface for a session over IPv6 link-local addresses (unnumbered peering).',
           }),
         ),
       ),
@@ -83,7 +84,8 @@ export const BgpNeighborSchema = widened(
         orNull(
           Type.String({
             maxLength: 1_024,
-            description: 'File on each node with the TCP MD5 password. An absolute path; the name must contain "bgp".',
+            description:
+              'The absolute path of a file on each node that contains the TCP MD5 password. The file name must contain "bgp".',
           }),
         ),
       ),
@@ -96,26 +98,30 @@ export const BgpNeighborSchema = widened(
 
 const BgpNodeSchema = closed(
   {
-    name: id('Node.'),
-    asn: orNull(asn('AS number of this node.')),
-    med: orNull(uint32('Multi-exit discriminator of this node.')),
-    localPreference: orNull(uint32('Local preference of this node.')),
-    prependCount: orNull(prependCount('Additional copies of the AS number of this node in the AS path.')),
+    name: id('The name of the node.'),
+    asn: orNull(asn('The AS number of this node.')),
+    med: orNull(uint32("The multi-exit discriminator of this node's routes.")),
+    localPreference: orNull(uint32("The local preference of this node's routes.")),
+    prependCount: orNull(prependCount('How many extra times this node prepends its AS number to the AS path.')),
   },
-  'Values for one node. null: the value for all nodes applies.',
+  'Overrides for one node. Fields that are null use the cluster-wide value.',
 );
 
 export const BgpSchema = closed(
   {
-    asn: asn('AS number of the nodes.'),
-    neighbors: Type.Array(BgpNeighborSchema, { minItems: 1, maxItems: BGP_NEIGHBORS_MAX_COUNT }),
+    asn: asn('The AS number of the nodes.'),
+    neighbors: Type.Array(BgpNeighborSchema, {
+      minItems: 1,
+      maxItems: BGP_NEIGHBORS_MAX_COUNT,
+      description: 'The routers that nodes connect to.',
+    }),
     communities: withDefault(
       Type.Array(
         Type.String({
           maxLength: 32,
-          description: 'Community such as 65010:100, or large community such as 65010:1:100.',
+          description: 'A community such as 65010:100, or a large community such as 65010:1:100.',
         }),
-        { maxItems: BGP_COMMUNITIES_MAX_COUNT },
+        { maxItems: BGP_COMMUNITIES_MAX_COUNT, description: 'The communities to attach to every route.' },
       ),
       [],
     ),
@@ -123,7 +129,8 @@ export const BgpSchema = closed(
       Type.Integer({
         minimum: 3_000,
         maximum: 65_535_000,
-        description: 'Whole seconds after which a silent session ends. The shorter time of both sides applies.',
+        description:
+          "The BGP hold time, which must be a whole number of seconds. The shorter of the node's and the router's values applies.",
       }),
       9_000,
     ),
@@ -132,32 +139,48 @@ export const BgpSchema = closed(
         minimum: 0,
         maximum: 60_000,
         description:
-          'When a node drains or stops: time between the graceful shutdown community (65535:0) and the withdrawal.',
+          'How long a draining or stopping node announces the graceful shutdown community (65535:0) before it withdraws its routes.',
       }),
       1_000,
     ),
-    med: since(5, orNull(uint32('Multi-exit discriminator; routers prefer the lowest. null: not sent.'))),
+    med: since(
+      5,
+      orNull(uint32('The multi-exit discriminator. Routers prefer the lowest value. If null, none is sent.')),
+    ),
     localPreference: since(
       5,
-      withDefault(uint32('Sent only to routers in the same AS, which prefer the highest.'), 100),
+      withDefault(
+        uint32('The local preference, which is sent only to routers in the same AS. Routers prefer the highest value.'),
+        100,
+      ),
     ),
     prependCount: since(
       5,
-      withDefault(prependCount('Additional copies of the AS number in the AS path, for routers in another AS.'), 0),
+      withDefault(
+        prependCount('How many extra times the AS number is prepended to the AS path for routers in another AS.'),
+        0,
+      ),
     ),
-    nodes: since(5, withDefault(Type.Array(BgpNodeSchema, { maxItems: BGP_NODES_MAX_COUNT }), [])),
+    nodes: since(
+      5,
+      withDefault(
+        Type.Array(BgpNodeSchema, { maxItems: BGP_NODES_MAX_COUNT, description: 'Overrides for individual nodes.' }),
+        [],
+      ),
+    ),
     announce: since(
       5,
       withDefault(
-        Type.Array(id('Name of an address.'), {
+        Type.Array(id('The name of a virtual address.'), {
           maxItems: ANNOUNCED_MAX_COUNT,
-          description: 'Addresses of mode single that their holder announces. Anycast addresses are always announced.',
+          description:
+            'The addresses in `single` mode that their holder announces. Anycast addresses are always announced.',
         }),
         [],
       ),
     ),
   },
-  'Announces virtual addresses to routers.',
+  'Announces virtual addresses to routers over BGP.',
 );
 
 export type BfdConfig = CompleteStatic<typeof BfdSchema>;

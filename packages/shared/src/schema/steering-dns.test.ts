@@ -1,21 +1,21 @@
-/** DNS zones as people write them, and what is refused in them. */
+/** Tests validation of DNS zones. */
 import { describe, expect, it } from 'vitest';
 import { findDnsErrors } from './relations-dns-names.ts';
 import { validateConfig } from './validate.ts';
 
 const address = { name: 'web', address: '10.0.0.9/24' };
 
-function faults(zone: object, more: object = {}): string[] {
+function errorsOf(zone: object, more: object = {}): string[] {
   const dns = { zones: [{ name: 'lb.example.com', ...zone }], ...more };
   const document = { pools: [{ name: 'api' }], steering: { addresses: [address], dns } };
   const result = validateConfig(document);
   return result.ok ? [] : result.faults.map(({ path, message }) => `${path.replace('steering.dns.', '')} ${message}`);
 }
 
-const record = (one: object): string[] => faults({ records: [one] });
+const record = (input: object): string[] => errorsOf({ records: [input] });
 const issue = (value: string) => ({ tag: 'issue', value });
 
-it('takes every kind of record', () => {
+it('accepts every kind of DNS record', () => {
   const records = [
     { nodes: true },
     { name: 'vip', addresses: ['web'] },
@@ -34,7 +34,7 @@ it('takes every kind of record', () => {
     { name: 'ns1', values: ['192.0.2.2'] },
   ];
   expect(
-    faults({ records, nameServers: ['ns1.lb.example.com', 'ns.example.org'], contact: 'a.b@example.com' }),
+    errorsOf({ records, nameServers: ['ns1.lb.example.com', 'ns.example.org'], contact: 'a.b@example.com' }),
   ).toEqual([]);
 });
 
@@ -58,22 +58,22 @@ it.each([
   [{ name: 'a', caa: [issue('ca.example; dns-01')] }, 'must be a domain such as'],
   [{ name: 'a', caa: [{ tag: 'iodef', value: 'ops@example.com' }] }, 'must be a URL'],
   [{ name: 'a', caa: [{ tag: 'isue', value: '?' }] }, 'did you mean "issue"'],
-])('refuses %j', (one, words) => {
-  expect(record(one)).toEqual([expect.stringContaining(words)]);
+])('rejects the DNS record %j', (input, expected) => {
+  expect(record(input)).toEqual([expect.stringContaining(expected)]);
 });
 
-it('refuses names that occur twice, and name servers that are nowhere', () => {
+it('rejects duplicate names, and in-zone name servers without a record', () => {
   const twice = ['WWW', 'www'].map((name) => ({ name, nodes: true }));
-  expect(faults({ records: twice })).toEqual([expect.stringContaining('"www" is already the name of')]);
-  expect(faults({ nameServers: ['ns1.lb.example.com'] })).toEqual([expect.stringContaining('needs a record there')]);
+  expect(errorsOf({ records: twice })).toEqual([expect.stringContaining('"www" is already the name of')]);
+  expect(errorsOf({ nameServers: ['ns1.lb.example.com'] })).toEqual([expect.stringContaining('needs a record there')]);
 });
 
 it('rejects TXT records that do not fit into one message, and name servers without addresses', () => {
-  expect(record({ txt: ['ä', 'ö', 'ü', 'é', 'ß'].map((one) => one.repeat(4_000)) })).toEqual([
+  expect(record({ txt: ['ä', 'ö', 'ü', 'é', 'ß'].map((input) => input.repeat(4_000)) })).toEqual([
     expect.stringContaining('has 40000'),
   ]);
   const zone = { nameServers: ['ns1.lb.example.com'], records: [{ name: 'ns1', txt: ['a'] }] };
-  expect(faults(zone)).toEqual([expect.stringContaining('needs IP addresses')]);
+  expect(errorsOf(zone)).toEqual([expect.stringContaining('needs IP addresses')]);
 });
 
 const POOLS = [
@@ -99,8 +99,8 @@ it.each([
   [{ name: 'a', pool: 'mixed', txt: ['a'] }, ['backends with host names are left out']],
   [{ name: '_acme-challenge.shop.apps', txt: ['a'] }, ['makes "shop.apps.lb.test" exist']],
   [{ name: '_acme-challenge.apps', txt: ['a'] }, []],
-])('warns about %j: %j', (one, expected) => {
-  const { warnings } = validated({ records: [{ name: '*.apps', nodes: true }, one] });
+])('warns about %j: %j', (input, expected) => {
+  const { warnings } = validated({ records: [{ name: '*.apps', nodes: true }, input] });
   expect(warnings.map(({ message }) => message)).toEqual(expected.map((text) => expect.stringContaining(text)));
 });
 

@@ -1,6 +1,6 @@
 /**
- * Schema of `steering.dns`: zones that every node answers for, with the addresses of nodes, virtual addresses or backends. What
- * fields mean for one another is in `relations-dns.ts`.
+ * Schema of `steering.dns`: authoritative zones whose names resolve to nodes, virtual addresses or backends.
+ * Cross-field rules are in `relations-dns.ts`.
  */
 import Type from 'typebox';
 import { closed, type CompleteStatic, id, oneOf, orNull, since, withDefault } from './build.ts';
@@ -16,11 +16,21 @@ const hostName = (description: string) => Type.String({ maxLength: NAME_MAX_CHAR
 
 const CaaSchema = closed(
   {
-    flags: withDefault(oneOf([0, 128], '128: authorities that do not know the tag must not issue certificates.'), 0),
-    tag: oneOf(['issue', 'issuewild', 'issuemail', 'issuevmc', 'iodef', 'contactemail', 'contactphone'], 'Property.'),
+    flags: withDefault(
+      oneOf(
+        [0, 128],
+        'The CAA flags. With 128 (critical), a CA that does not know the tag must not issue certificates.',
+      ),
+      0,
+    ),
+    tag: oneOf(
+      ['issue', 'issuewild', 'issuemail', 'issuevmc', 'iodef', 'contactemail', 'contactphone'],
+      'The CAA property.',
+    ),
     value: Type.String({
       maxLength: CAA_VALUE_MAX_CHARS,
-      description: 'For issue: the domain of an authority, such as letsencrypt.org, or ";" for none.',
+      description:
+        'The value of the property. For `issue`, it is the domain of a CA, such as letsencrypt.org, or ";" to allow none.',
     }),
   },
   'A CAA record (RFC 8659).',
@@ -29,22 +39,25 @@ const CaaSchema = closed(
 export const DnsRecordSchema = closed(
   {
     name: withDefault(
-      hostName('Name in the zone, such as www or *.apps. @ is the zone itself; each name occurs once.'),
+      hostName(
+        'The name relative to the zone, such as `www` or `*.apps`, or `@` for the zone itself. Each name may occur only once.',
+      ),
       '@',
     ),
-    nodes: withDefault(Type.Boolean({ description: 'true: the public addresses of ready nodes.' }), false),
+    nodes: withDefault(
+      Type.Boolean({ description: 'If true, the name resolves to the public addresses of the ready nodes.' }),
+      false,
+    ),
     addresses: withDefault(
-      Type.Array(id('Virtual address.'), {
+      Type.Array(id('The name of a virtual address.'), {
         maxItems: VALUES_MAX_COUNT,
-        description: 'Names of virtual addresses. Those that no node has are left out.',
+        description: 'The virtual addresses that the name resolves to. Addresses that no node holds are omitted.',
       }),
       [],
     ),
-    pool: orNull(
-      id('Pool. Its available backends are returned according to weight and priority, as in the pool itself.'),
-    ),
+    pool: orNull(id('The pool whose available backends the name resolves to, according to their weight and priority.')),
     values: withDefault(
-      Type.Array(hostName('IP address or host name.'), {
+      Type.Array(hostName('An IP address or a host name.'), {
         maxItems: VALUES_MAX_COUNT,
         description: 'Fixed IP addresses (A and AAAA), or one host name (CNAME).',
       }),
@@ -53,10 +66,13 @@ export const DnsRecordSchema = closed(
     txt: since(
       5,
       withDefault(
-        Type.Array(Type.String({ maxLength: TXT_MAX_CHARS, description: 'Text, without surrounding quotes.' }), {
-          maxItems: VALUES_MAX_COUNT,
-          description: 'TXT records. Long texts are split into strings of 255 bytes.',
-        }),
+        Type.Array(
+          Type.String({ maxLength: TXT_MAX_CHARS, description: 'The text of a record, without surrounding quotes.' }),
+          {
+            maxItems: VALUES_MAX_COUNT,
+            description: 'The TXT records of the name. Long values are split into strings of 255 bytes.',
+          },
+        ),
         [],
       ),
     ),
@@ -65,7 +81,8 @@ export const DnsRecordSchema = closed(
       withDefault(
         Type.Array(CaaSchema, {
           maxItems: VALUES_MAX_COUNT,
-          description: 'CAA records: which authorities may issue certificates for this name and the names below it.',
+          description:
+            'The CAA records, which specify the CAs that may issue certificates for this name and its subdomains.',
         }),
         [],
       ),
@@ -74,34 +91,35 @@ export const DnsRecordSchema = closed(
       Type.Integer({
         minimum: 1,
         maximum: 16,
-        description: 'Addresses in one answer. Others follow in later answers.',
+        description: 'The maximum number of addresses in one answer. The others appear in later answers.',
       }),
       4,
     ),
     service: orNull(
       Type.String({
         pattern: '^_[A-Za-z0-9]([A-Za-z0-9-]{0,14})\\._(tcp|udp)$',
-        description: 'Service with SRV records below this name, such as _http._tcp.',
+        description: 'The service for which SRV records are published under this name, such as `_http._tcp`.',
       }),
     ),
     port: orNull(
       Type.Integer({
         minimum: 1,
         maximum: 65_535,
-        description: 'Port in SRV records; default for pools: the port of each backend.',
+        description: 'The port in SRV records. For a pool, it defaults to the port of each backend.',
       }),
     ),
   },
-  'A name and what it answers with: one of nodes, addresses, pool and values, and any TXT and CAA records.',
+  'A name and its data: one of `nodes`, `addresses`, `pool` and `values`, plus any TXT and CAA records.',
 );
 
 export const DnsZoneSchema = closed(
   {
-    name: hostName('Name of the zone, such as lb.example.com.'),
+    name: hostName('The name of the zone, such as lb.example.com.'),
     nameServers: withDefault(
-      Type.Array(hostName('Host name.'), {
+      Type.Array(hostName('A host name.'), {
         maxItems: 16,
-        description: 'Name servers (NS). Empty: one name for each node, such as n1.ns.lb.example.com.',
+        description:
+          'The name servers (NS records). If the list is empty, each node gets a name such as n1.ns.lb.example.com.',
       }),
       [],
     ),
@@ -109,7 +127,7 @@ export const DnsZoneSchema = closed(
       Type.String({
         pattern: '^[^\\s@]{1,63}@[^\\s@]+$',
         maxLength: NAME_MAX_CHARS,
-        description: 'Mail address for the SOA record; default: hostmaster in the zone.',
+        description: 'The email address in the SOA record. If null, it is hostmaster at the name of the zone.',
       }),
     ),
     ttlSeconds: withDefault(
@@ -117,11 +135,14 @@ export const DnsZoneSchema = closed(
         minimum: 0,
         maximum: 3_600,
         description:
-          'How long resolvers may keep answers. Draining nodes wait for this time before they close connections.',
+          'How long resolvers may cache answers. Draining nodes wait this long before they close connections.',
       }),
       10,
     ),
-    records: withDefault(Type.Array(DnsRecordSchema, { maxItems: DNS_RECORDS_MAX_COUNT }), []),
+    records: withDefault(
+      Type.Array(DnsRecordSchema, { maxItems: DNS_RECORDS_MAX_COUNT, description: 'The records of the zone.' }),
+      [],
+    ),
   },
   'A DNS zone.',
 );
@@ -132,7 +153,8 @@ export const DnsSchema = closed(
       Type.Integer({
         minimum: 1,
         maximum: 65_535,
-        description: 'UDP and TCP port; each node adds its `bindAddress` and `portOffset`.',
+        description:
+          'The UDP and TCP port of the DNS server. Each node listens on its `bindAddress` and adds its `portOffset`.',
       }),
       53,
     ),
@@ -141,11 +163,15 @@ export const DnsSchema = closed(
         minimum: 0,
         maximum: 1_000_000,
         description:
-          'UDP answers for one client network (/24, IPv6: /56). Further clients are told to use TCP. 0: no limit.',
+          'The maximum number of UDP answers per second for one client network (/24, or /56 for IPv6). Beyond it, clients are told to use TCP. 0 means no limit.',
       }),
       500,
     ),
-    zones: Type.Array(DnsZoneSchema, { minItems: 1, maxItems: DNS_ZONES_MAX_COUNT }),
+    zones: Type.Array(DnsZoneSchema, {
+      minItems: 1,
+      maxItems: DNS_ZONES_MAX_COUNT,
+      description: 'The zones that the nodes are authoritative for.',
+    }),
   },
   'Makes every node an authoritative DNS server.',
 );

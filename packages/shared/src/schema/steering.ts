@@ -1,6 +1,6 @@
 /**
- * Schema of steering: how clients reach healthy nodes. Virtual addresses are held by the nodes themselves; who holds which is
- * decided by the replicated state.
+ * Schema of `steering`, which directs clients to healthy nodes. The replicated state assigns virtual addresses to
+ * nodes.
  */
 import Type from 'typebox';
 import { closed, type CompleteStatic, id, oneOf, orNull, type StoredStatic, withDefault } from './build.ts';
@@ -8,20 +8,20 @@ import { BgpSchema } from './steering-bgp.ts';
 import { DnsSchema } from './steering-dns.ts';
 
 export const ADDRESSES_MAX_COUNT = 256;
-/** The kernel counts the life of an address in whole seconds: a shorter right could not be enforced by it. */
+/** The kernel counts address lifetimes in whole seconds, so it could not enforce a shorter lease. */
 export const LEASE_MIN_MS = 1_500;
 
 export const VirtualAddressSchema = closed(
   {
-    name: id('Name.'),
+    name: id('The unique name of the virtual address.'),
     address: Type.String({
       maxLength: 49,
-      description: 'IPv4 or IPv6 address with the prefix length of its network, such as 192.0.2.10/24.',
+      description: 'The IPv4 or IPv6 address with the prefix length of its network, such as 192.0.2.10/24.',
     }),
     mode: withDefault(
       oneOf(
         ['single', 'anycast'],
-        'single: one ready node has the address. anycast: all ready nodes have it on their loopback interface, and routers choose.',
+        'With `single`, one ready node holds the address. With `anycast`, all ready nodes have it on their loopback interface, and routers choose among them.',
       ),
       'single',
     ),
@@ -29,14 +29,14 @@ export const VirtualAddressSchema = closed(
       Type.String({
         pattern: '^[A-Za-z0-9._-]{1,15}$',
         description:
-          'Network interface of mode single. null: the interface whose network contains the address, on each node.',
+          'The network interface for an address in `single` mode. If null, each node uses the interface whose network contains the address.',
       }),
     ),
     prefer: withDefault(
-      Type.Array(id('Node.'), {
+      Type.Array(id('The name of a node.'), {
         maxItems: 64,
         description:
-          'Nodes in order of preference. Empty: addresses are distributed evenly and move as little as possible.',
+          'The nodes that should hold the address, in order of preference. If the list is empty, addresses are distributed evenly and move as little as possible.',
       }),
       [],
     ),
@@ -46,11 +46,17 @@ export const VirtualAddressSchema = closed(
 
 export const SteeringSchema = closed(
   {
-    addresses: withDefault(Type.Array(VirtualAddressSchema, { maxItems: ADDRESSES_MAX_COUNT }), []),
+    addresses: withDefault(
+      Type.Array(VirtualAddressSchema, {
+        maxItems: ADDRESSES_MAX_COUNT,
+        description: 'The virtual addresses that the nodes hold.',
+      }),
+      [],
+    ),
     takeWithoutQuorum: withDefault(
       Type.Boolean({
         description:
-          'true: if a majority of nodes is lost, holders keep their addresses, and a survivor takes addresses on which nobody answers. If the network is divided instead, both sides can then have an address.',
+          'If true, nodes keep their addresses when the quorum is lost, and take over addresses on which no machine responds. During a network partition, both sides can then hold the same address.',
       }),
       false,
     ),
@@ -59,14 +65,14 @@ export const SteeringSchema = closed(
         minimum: LEASE_MIN_MS,
         maximum: 60_000,
         description:
-          'A node that fails without a sign keeps its addresses for this long. Increase it if the nodes or their network can stall for more than 300 ms.',
+          'How long an unresponsive node keeps its addresses. Increase it if the nodes or their network can stall for more than 300 ms.',
       }),
       LEASE_MIN_MS,
     ),
     bgp: orNull(BgpSchema),
     dns: orNull(DnsSchema),
   },
-  'How clients reach healthy nodes.',
+  'Directs clients to healthy nodes with virtual addresses, BGP or DNS.',
 );
 
 export type VirtualAddress = CompleteStatic<typeof VirtualAddressSchema>;

@@ -1,7 +1,7 @@
 /**
- * From anything to a normalised configuration document, or to the full list of what is wrong with it.
+ * Turns arbitrary input into a normalized configuration, or into a complete list of errors.
  *
- * Pure and total. Faults of shape and of relations are reported together, wherever the relations can still be judged.
+ * The functions are pure and never throw. Schema errors and cross-field errors are reported together whenever possible.
  */
 import type { TSchema } from 'typebox';
 import type { FaultDetail } from '../errors.ts';
@@ -29,43 +29,46 @@ export type ValidatedConfig =
   | { readonly ok: true; readonly config: Config; readonly warnings: readonly FaultDetail[] }
   | { readonly ok: false; readonly faults: readonly FaultDetail[] };
 
-/** Private keys by certificate name, which `(kept)` stands for. */
+/** Private keys by certificate name, used to resolve the `(kept)` placeholder. */
 type Keys = Pick<ReadonlyMap<string, string>, 'get'>;
 const NO_KEYS: Keys = new Map();
 
-/** `level`: the feature level whose rules hold; what came later is not known then. */
+/** Validates with the rules of feature level `level`. Fields of later levels are rejected as unknown. */
 export function validateConfig(
   document: unknown,
   keys = NO_KEYS,
   level = NEWEST_LEVEL,
   { checksRelations = true } = {},
 ): ValidatedConfig {
-  const faults = new Faults();
-  const shaped = shapeAt(level, ConfigSchema, document ?? {}, faults);
-  const wellShaped = !faults.any;
-  faults.settle();
-  const config = keepKeys(fitTimeouts(shaped as Config, document), keys, faults);
+  const errors = new Faults();
+  const shaped = shapeAt(level, ConfigSchema, document ?? {}, errors);
+  const wellShaped = !errors.any;
+  errors.settle();
+  const config = keepKeys(fitTimeouts(shaped as Config, document), keys, errors);
   const warnings = new Faults();
-  if (checksRelations && (wellShaped || !faults.has(''))) checkRelations(config, { faults, warnings, level });
-  return faults.any ? { ok: false, faults: faults.all() } : { ok: true, config, warnings: warnings.all() };
+  if (checksRelations && (wellShaped || !errors.has(''))) checkRelations(config, { errors, warnings, level });
+  return errors.any ? { ok: false, faults: errors.all() } : { ok: true, config, warnings: warnings.all() };
 }
 
-/** With all that this version knows, at its defaults, where the level does not know it. */
-function shapeAt(level: number, schema: TSchema, value: unknown, faults: Faults): unknown {
-  const spoken = schemaAt(schema, level);
-  const shaped = checkShape(spoken, value, faults, level >= 5 ? VALUES_MAX_COUNT : LEVEL_4_MAX_COUNT.values);
-  return spoken === schema ? shaped : complete<TSchema>(schema, shaped);
+/** Validates against the schema of `level`, then fills in the defaults of later properties. */
+function shapeAt(level: number, schema: TSchema, value: unknown, errors: Faults): unknown {
+  const levelSchema = schemaAt(schema, level);
+  const shaped = checkShape(levelSchema, value, errors, level >= 5 ? VALUES_MAX_COUNT : LEVEL_4_MAX_COUNT.values);
+  return levelSchema === schema ? shaped : complete<TSchema>(schema, shaped);
 }
 
-/** Relations only, of a document that is made of normalised parts. */
+/** Runs only the cross-field checks, on a document assembled from normalized parts. */
 export function validateRelations(config: Config, level = NEWEST_LEVEL): ValidatedConfig {
-  const faults = new Faults();
+  const errors = new Faults();
   const warnings = new Faults();
-  checkRelations(config, { faults, warnings, level });
-  return faults.any ? { ok: false, faults: faults.all() } : { ok: true, config, warnings: warnings.all() };
+  checkRelations(config, { errors, warnings, level });
+  return errors.any ? { ok: false, faults: errors.all() } : { ok: true, config, warnings: warnings.all() };
 }
 
-/** A short interval alone is not a fault: the default timeout gives way. One that was written down is kept, and may be at fault. */
+/**
+ * Shortens the default health check timeout to fit a short interval. An explicit timeout is kept, and may cause an
+ * error.
+ */
 function fitTimeouts(config: Config, document: unknown): Config {
   const given = (document as { readonly pools?: readonly unknown[] } | null | undefined)?.pools;
   return { ...config, pools: config.pools.map((pool, at) => fitTimeout(pool, given?.[at])) };
@@ -79,19 +82,19 @@ function fitTimeout(pool: PoolConfig, given: unknown): PoolConfig {
   return written === undefined ? { ...pool, health: { ...health, timeoutMs: health.intervalMs } } : pool;
 }
 
-function keepKeys(config: Config, keys: Keys, faults: Faults): Config {
+function keepKeys(config: Config, keys: Keys, errors: Faults): Config {
   if (!config.certificates.some(({ keyPem }) => keyPem === KEPT_KEY)) return config;
   const certificates = config.certificates.map((certificate, at) =>
-    keepKey(certificate, `certificates[${at}]`, keys, faults),
+    keepKey(certificate, `certificates[${at}]`, keys, errors),
   );
   return { ...config, certificates };
 }
 
-function keepKey(certificate: CertificateConfig, path: string, keys: Keys, faults: Faults): CertificateConfig {
+function keepKey(certificate: CertificateConfig, path: string, keys: Keys, errors: Faults): CertificateConfig {
   if (certificate.keyPem !== KEPT_KEY) return certificate;
   const keyPem = keys.get(certificate.name);
   if (keyPem !== undefined && keyPem !== '') return { ...certificate, keyPem };
-  faults.add(
+  errors.add(
     fieldPath(path, 'keyPem'),
     `is "${KEPT_KEY}", but there is no key of certificate "${certificate.name}" to keep`,
   );
@@ -102,10 +105,10 @@ export function validatePool(value: unknown, level = NEWEST_LEVEL): Validated<Po
   return validateItem<PoolConfig>(PoolSchema, level, value, (pool) => fitTimeout(pool, value));
 }
 
-/** A backend stands alone: nothing outside it is referred to. */
+/** Validates a backend completely, which is possible because it refers to no other resource. */
 export function validateBackend(value: unknown, level = NEWEST_LEVEL): Validated<BackendConfig> {
-  return validateItem<BackendConfig>(BackendSchema, level, value, (backend, faults) => {
-    checkBackend(backend, '', faults);
+  return validateItem<BackendConfig>(BackendSchema, level, value, (backend, errors) => {
+    checkBackend(backend, '', errors);
     return backend;
   });
 }
@@ -115,8 +118,8 @@ export function validateCertificate(
   keys = NO_KEYS,
   level = NEWEST_LEVEL,
 ): Validated<CertificateConfig> {
-  return validateItem<CertificateConfig>(CertificateSchema, level, value, (one, faults) =>
-    keepKey(one, '', keys, faults),
+  return validateItem<CertificateConfig>(CertificateSchema, level, value, (certificate, errors) =>
+    keepKey(certificate, '', keys, errors),
   );
 }
 
@@ -124,16 +127,16 @@ export function validateSettings(value: unknown, level = NEWEST_LEVEL): Validate
   return validateItem<SettingsConfig>(SettingsSchema, level, value);
 }
 
-/** One item of a list, alone. */
+/** Validates a single resource, without the rest of the document. */
 export function validateItem<T>(
   schema: TSchema,
   level: number,
   value: unknown,
-  more: (value: T, faults: Faults) => T = (same) => same,
+  refine: (value: T, errors: Faults) => T = (same) => same,
 ): Validated<T> {
-  const faults = new Faults();
-  const shaped = shapeAt(level, schema, value ?? {}, faults) as T;
-  faults.settle();
-  const result = more(shaped, faults);
-  return faults.any ? { ok: false, faults: faults.all() } : { ok: true, value: result, warnings: [] };
+  const errors = new Faults();
+  const shaped = shapeAt(level, schema, value ?? {}, errors) as T;
+  errors.settle();
+  const result = refine(shaped, errors);
+  return errors.any ? { ok: false, faults: errors.all() } : { ok: true, value: result, warnings: [] };
 }

@@ -1,4 +1,4 @@
-/** A DNS server of a test's own on loopback, over UDP and TCP, whose records and moods change while the test runs. */
+/** A loopback DNS server for tests, over UDP and TCP. Its records and failure mode can change while a test runs. */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer, isIPv4, type Server, type Socket } from 'node:net';
@@ -12,7 +12,7 @@ const TTL_DEFAULT_S = 1;
 const NOT_FOUND = 3;
 const FAILED = 2;
 const TRUNCATED = 0x02;
-/** The name of the question, for answers about the same one. */
+/** A compression pointer to the name in the question section. */
 const SAME_NAME = Buffer.from([0xc0, HEADER_BYTES]);
 
 export interface ServiceRecord {
@@ -27,18 +27,18 @@ export interface NameRecords {
   readonly aaaa?: readonly string[];
   readonly srv?: readonly ServiceRecord[];
   readonly ttlS?: number;
-  /** SERVFAIL for this name alone. */
+  /** Whether to respond with SERVFAIL for this name. */
   readonly fails?: boolean;
 }
 
 export class NameServer {
   readonly port: number;
-  /** `silent`: takes questions and says nothing. `fails`: SERVFAIL. */
+  /** `silent` ignores queries, and `fails` responds with SERVFAIL. */
   mood: 'answers' | 'silent' | 'fails' = 'answers';
-  /** So many records of each answer, the next ones each time. */
+  /** The maximum number of records per answer. Successive answers rotate through all records. */
   partCount = Infinity;
-  /** By name and type. */
-  readonly asked = new Map<string, number>();
+  /** Query counts by name and type. */
+  readonly queryCounts = new Map<string, number>();
   tcpCount = 0;
   readonly #udp: UdpSocket;
   readonly #tcp: Server;
@@ -54,7 +54,7 @@ export class NameServer {
       if (answer === null) return;
       udp.send(answer.length > UDP_MAX_BYTES ? truncated(answer) : answer, from.port, from.address);
     });
-    tcp.on('connection', (socket) => this.#converse(socket));
+    tcp.on('connection', (socket) => this.#serveTcp(socket));
   }
 
   static async start(port?: number): Promise<NameServer> {
@@ -66,19 +66,19 @@ export class NameServer {
     return new NameServer(udp, tcp);
   }
 
-  /** As a configuration names it. */
+  /** The server's address, as written in a configuration. */
   get address(): string {
     return `127.0.0.1:${this.port}`;
   }
 
-  /** Null: there is no such name. */
+  /** Sets the records of a name. Null removes the name. */
   set(name: string, records: NameRecords | null): void {
     if (records === null) this.#names.delete(name);
     else this.#names.set(name, records);
   }
 
   countOf(name: string, type: keyof typeof TYPES): number {
-    return this.asked.get(`${name} ${TYPES[type]}`) ?? 0;
+    return this.queryCounts.get(`${name} ${TYPES[type]}`) ?? 0;
   }
 
   async close(): Promise<void> {
@@ -89,7 +89,7 @@ export class NameServer {
     ]);
   }
 
-  #converse(socket: Socket): void {
+  #serveTcp(socket: Socket): void {
     this.#connections.add(socket);
     socket.on('close', () => this.#connections.delete(socket));
     socket.on('error', () => socket.destroy());
@@ -117,8 +117,8 @@ export class NameServer {
     const name = labels.join('.');
     const type = query.readUInt16BE(at + 1);
     const key = `${name} ${type}`;
-    const count = this.asked.get(key) ?? 0;
-    this.asked.set(key, count + 1);
+    const count = this.queryCounts.get(key) ?? 0;
+    this.queryCounts.set(key, count + 1);
     const records = this.#names.get(name);
     const fails = this.mood === 'fails' || records?.fails === true;
     const all = fails ? [] : recordsOf(records, type);
@@ -163,7 +163,7 @@ function addressBytes(text: string): Buffer {
   return words(...before, ...Array.from({ length: 8 - before.length - after.length }, () => 0), ...after);
 }
 
-/** Nothing but the question, and the sign that there is more. */
+/** Reduces a response to its question section and sets the TC bit. */
 function truncated(answer: Buffer): Buffer {
   let end = HEADER_BYTES;
   while ((answer[end] ?? 0) !== 0) end += 1 + (answer[end] ?? 0);

@@ -1,6 +1,7 @@
 /**
- * Collects the logs of the nodes that a test starts, and finds incidents in them. A node recovers from a divergence or a
- * crashed thread within seconds, so the test's own assertions would often miss it. test/runner/setup.ts fails the test.
+ * Collects the logs of the nodes that a test starts, and finds incidents in them. A node recovers from a divergence or
+ * a crashed thread within seconds, so the test's own assertions would often miss it. test/runner/setup.ts fails the
+ * test.
  */
 import type { Readable } from 'node:stream';
 
@@ -84,8 +85,8 @@ export class NodeLog {
 }
 
 /**
- * Declares that the current test causes these incidents. Each must then occur, which also proves that the patterns above
- * still match the product's messages.
+ * Declares that the current test causes these incidents. Each must then occur, which also proves that the patterns
+ * above still match the product's messages.
  */
 export function expectIncidents(...kinds: readonly IncidentKind[]): void {
   for (const kind of kinds) expectedKinds.add(kind);

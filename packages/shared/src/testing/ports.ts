@@ -1,25 +1,24 @@
 /**
- * Free ports on loopback for tests that must know a port before something listens on it, or that stop and start a server. They lie
- * below the range from which the system takes ports, so that no other socket gets one meanwhile. Test files that run at once each have a
- * range of their own.
+ * Finds free loopback ports for tests that must know a port in advance or restart a server. The ports are below the
+ * ephemeral range, so no other socket takes them by chance. Test files that run concurrently use separate ranges.
  */
 import { createServer } from 'node:net';
 
 const RANGES_COUNT = 9;
 const RANGE_PORTS_COUNT = 2_000;
 const FIRST = 12_000 + RANGE_PORTS_COUNT * (Number(process.env.VITEST_POOL_ID ?? 0) % RANGES_COUNT);
-/** A node has its further listeners on the ports behind that of its first. */
-const NEIGHBOURS_COUNT = 5;
-const PLACES_COUNT = RANGE_PORTS_COUNT / NEIGHBOURS_COUNT;
+/** Ports are spaced apart because a node's additional listeners use the ports after its first. */
+const SLOT_PORTS_COUNT = 5;
+const SLOTS_COUNT = RANGE_PORTS_COUNT / SLOT_PORTS_COUNT;
 
-/** In turn, so that a port comes again as late as possible. */
-let place = Math.floor(Math.random() * PLACES_COUNT);
+/** Ports are handed out in rotation, so that each is reused as late as possible. */
+let nextSlot = Math.floor(Math.random() * SLOTS_COUNT);
 
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   for (let tried = 0; ports.length < count; tried++) {
-    if (tried === PLACES_COUNT) throw new Error(`there are no ${count} free ports from ${FIRST} on`);
-    const port = FIRST + NEIGHBOURS_COUNT * (place++ % PLACES_COUNT);
+    if (tried === SLOTS_COUNT) throw new Error(`could not find ${count} free ports starting at ${FIRST}`);
+    const port = FIRST + SLOT_PORTS_COUNT * (nextSlot++ % SLOTS_COUNT);
     if (await isFree(port)) ports.push(port);
   }
   return ports;

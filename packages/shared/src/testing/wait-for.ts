@@ -1,14 +1,12 @@
-/**
- * Waiting for a condition instead of for a time: the only kind of waiting that tests do.
- */
+/** Polls for a condition. Tests use this instead of sleeping for a fixed time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 /** Ends a wait at once. For violated invariants, which must fail the test even if a later poll succeeds. */
 export class FatalError extends Error {}
 
 /**
- * Resolves with the first truthy value of `condition`. Errors other than `FatalError` count as "not yet". Rejects with `what`
- * and the last result after `timeoutMs`.
+ * Resolves with the first truthy value of `condition`. Errors other than `FatalError` count as "not yet". Rejects with
+ * `what` and the last result after `timeoutMs`.
  */
 export async function waitFor<T>(
   what: string,
@@ -33,7 +31,7 @@ export async function waitFor<T>(
   }
 }
 
-/** Longer as time passes: on two cores, asking all the time takes the processor from what is being waited for. */
+/** Backs off over time, because on two cores frequent polling would starve the code under test. */
 function pauseMs(waitedMs: number): number {
   return Math.min(Math.max(10, waitedMs / 20), 100);
 }

@@ -1,25 +1,26 @@
 /**
  * Reads and writes configuration documents as YAML, in time proportional to their size.
  *
- * The library `yaml` defines what released versions accept, and has the better error messages. It needs more than a second and
- * 100 MB per megabyte, though, so documents beyond the limit of those versions go to `js-yaml`. Both implement YAML 1.2.
+ * The library `yaml` defines what released versions accept, and has the better error messages. It needs more than a
+ * second and 100 MB per megabyte, though, so documents beyond the limit of those versions go to `js-yaml`. Both
+ * implement YAML 1.2.
  */
 import { createRequire } from 'node:module';
 import type * as JsYaml from 'js-yaml';
 import type * as Yaml from 'yaml';
 import { resolveDurations } from '../durations.ts';
 import { errorText, FlotillaError } from '../errors.ts';
-import { escapedInQuotes, hasHidden } from '../hidden-text.ts';
+import { escapedInQuotes, hasHidden } from '../control-characters.ts';
 import { DEPTH_MAX_COUNT, DOCUMENT_MAX_BYTES, VALUES_MAX_COUNT } from '../schema/limits.ts';
 
 const LARGE_CHARS = 1_048_576;
 
-/** On first use: most threads never read YAML. */
+/** The libraries are loaded on first use, because most threads never read YAML. */
 const load = createRequire(import.meta.url);
 const yaml = () => load('yaml') as typeof Yaml;
 const jsYaml = () => load('js-yaml') as typeof JsYaml;
 
-/** Also reads JSON. Durations with units become numbers. Throws BAD_REQUEST. */
+/** Parses YAML or JSON, and converts durations with units to numbers. Throws BAD_REQUEST. */
 export function parseYaml(text: string): unknown {
   let value: unknown;
   try {
@@ -67,7 +68,7 @@ function parseSmall(text: string): unknown {
   return document.toJS({ maxAliasCount: -1 });
 }
 
-/** Aliases share their value, so a small text can stand for a document of any size. */
+/** Limits the expanded size, because aliases let a small input describe an arbitrarily large document. */
 function checkExpandedSize(root: unknown): void {
   let [count, chars] = [0, 0];
   const visit = (value: unknown, depth: number): void => {
@@ -87,7 +88,7 @@ function checkExpandedSize(root: unknown): void {
   visit(root, 0);
 }
 
-/** Characters that a terminal would not show are escaped. */
+/** Serializes a value as YAML, escaping terminal control characters. */
 export function yamlText(value: unknown): string {
   if (JSON.stringify(value ?? null).length > LARGE_CHARS) {
     const text = jsYaml().dump(value, { lineWidth: -1, noRefs: true });
@@ -98,7 +99,7 @@ export function yamlText(value: unknown): string {
   const text = stringify(value, options);
   if (!hasHidden(text)) return text;
   const document = new Document(value, options);
-  // Only quoted text can have escapes.
+  // Only double-quoted scalars support escapes.
   visit(document, {
     Scalar: (_key, node) => {
       if (typeof node.value === 'string' && hasHidden(node.value)) node.type = 'QUOTE_DOUBLE';

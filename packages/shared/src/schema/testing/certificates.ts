@@ -1,4 +1,4 @@
-/** Two real certificates with their keys, self-signed for tests, valid from November 2026 to November 2036. They protect nothing. */
+/** Two self-signed certificates with their keys, for tests only. They are valid from November 2026 to November 2036. */
 
 export const CERTIFICATES_END_MS = Date.UTC(2036, 10, 18, 4, 29, 8);
 

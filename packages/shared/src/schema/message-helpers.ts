@@ -1,10 +1,10 @@
-/** Words for people in fault messages: how a value is shown, and which known name somebody may have meant. */
+/** Helpers for validation messages: formatting values, and suggesting corrections for misspelled names. */
 
 const SHOWN_MAX_CHARS = 60;
-/** Longer names are not compared: the distance costs the product of the lengths. */
+/** Longer names get no suggestion, because the cost of the edit distance is quadratic. */
 const COMPARED_MAX_CHARS = 40;
 
-/** A short picture of any value; never the whole of a large one. */
+/** Formats any value briefly, truncating long strings. */
 export function showValue(value: unknown): string {
   switch (typeof value) {
     case 'string': {
@@ -25,7 +25,7 @@ export function showValue(value: unknown): string {
   }
 }
 
-/** The known name nearest to `name`: at most two edits away and more alike than not. Null where there is none. */
+/** Returns the known name closest to `name`, within two edits and at most half its length, or null. */
 export function closestName(name: string, known: readonly string[]): string | null {
   if (name.length > COMPARED_MAX_CHARS) return null;
   const wanted = name.toLowerCase();
@@ -42,7 +42,7 @@ export function closestName(name: string, known: readonly string[]): string | nu
   return best;
 }
 
-/** Levenshtein's distance. */
+/** Returns the Levenshtein distance. */
 function editDistance(a: string, b: string): number {
   let previous = Array.from({ length: b.length + 1 }, (_, at) => at);
   for (let row = 1; row <= a.length; row++) {
