@@ -1,7 +1,7 @@
-/** The replicated log in a database outside the cluster. */
+/** Stores the replicated log in an external database: etcd or DynamoDB. */
 export type * from './port.ts';
 export type * from './dynamodb/options.ts';
 export { openDynamo } from './dynamodb/open.ts';
 export type * from './etcd/options.ts';
 export { openEtcd } from './etcd/open.ts';
-export { openStoreLog, type OpenStoreLogOptions } from './log/founding.ts';
+export { openStoreLog, type OpenStoreLogOptions } from './log/bootstrap.ts';

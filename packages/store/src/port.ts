@@ -1,14 +1,14 @@
 /**
- * What the log needs of a database: values by key, of which one is replaced only where it is still the one that was read. etcd and
- * DynamoDB have one file each that fills this port; all pass the suite in `testing/store-suite.ts`.
+ * The interface that the log needs from a database: a key-value store with compare-and-swap. Every implementation must
+ * pass `testing/store-suite.ts`.
  *
- * Reads are linearizable: they see every write that was answered before them. Each call ends within `REQUEST_TIMEOUT_MS`, with a
- * `StoreError` where the database did not answer well; only a removal may take longer, while it gets on.
+ * Reads are linearizable. Each call succeeds or throws a `StoreError` within `REQUEST_TIMEOUT_MS`, except that `remove`
+ * may take longer while it makes progress.
  */
 
 export interface Stored {
   readonly value: Uint8Array;
-  /** Higher with each write of the key. */
+  /** Increases with each write of the key. */
   readonly version: number;
 }
 
@@ -18,8 +18,9 @@ export interface Pair {
 }
 
 /**
- * Keys from `from` up to and without `to`, in the order of their bytes (keys are ASCII). All are of one folder, which is what `from` has
- * before its first slash: DynamoDB keeps each in a place of its own, so that a snapshot being written does not slow the rest down.
+ * The ASCII keys from `from` (inclusive) to `to` (exclusive). A range must stay in one folder, the part of `from`
+ * before the first slash: DynamoDB puts each folder in its own partition, so that writing a snapshot does not slow down
+ * the log.
  */
 export interface KeySpan {
   readonly from: string;
@@ -27,18 +28,18 @@ export interface KeySpan {
 }
 
 export interface Replacement extends Pair {
-  /** That of the value to replace; null where there must be none. */
+  /** The expected current version, or null if the key must not exist. */
   readonly version: number | null;
   /**
-   * Durable before, or at the same time as, the replacement. Where that fails they may be written all the same: they are to be facts
-   * that are true anyway.
+   * Pairs that become durable no later than the replacement. They may be written even if the replacement fails, so they
+   * must be valid in either case.
    */
   readonly first?: readonly Pair[];
 }
 
 export interface TidyRequest {
   readonly isLeader: boolean;
-  /** Applies if the address of the store says nothing about compaction. */
+  /** Applies if the store URL has no `compact` parameter. */
   readonly compactsByDefault: boolean;
   /** On the monotonic clock. */
   readonly nowMs: number;
@@ -47,59 +48,68 @@ export interface TidyRequest {
 export interface Store {
   /** For messages: `etcd` or `DynamoDB`. */
   readonly name: string;
-  /** Of one value. */
+  /** The maximum size of one value. */
   readonly valueMaxBytes: number;
-  /** How often a node writes that it lives. Seldom, where each write is paid for. */
+  /** The heartbeat interval. It is longer for databases that charge per write. */
   readonly beatMs: number;
   get(key: string): Promise<Stored | null>;
   /**
-   * Answers the new version; null where another value was there. An answer may be lost after the write was made, and a repetition by
-   * the client then finds its own value: after null or an error only the value tells whose it is.
+   * Compare-and-swap. Returns the new version, or null if the version did not match. If a response is lost, the
+   * client's retry can conflict with its own write, so after null or an error the caller must read the value to learn
+   * the outcome.
    */
   replace(replacement: Replacement): Promise<number | null>;
-  /** A repetition may come true late, even after a later value: what is put is a fact, or is soon put anew. */
+  /**
+   * Writes unconditionally. A delayed retry can overwrite a later value, so use it only for immutable or periodic
+   * values.
+   */
   put(pair: Pair): Promise<void>;
-  /** The first pairs of the span: at least one where there is any, and at most some megabytes. */
+  /** Returns the first page of the range: at least one pair unless the range is empty, and at most a few megabytes. */
   list(span: KeySpan): Promise<readonly Pair[]>;
   remove(span: KeySpan): Promise<void>;
   /**
-   * The value of the key whenever it differs from `version`, from now on. Some between may be left out, never the last. Ends with the
-   * signal; throws a `StoreError` where the database can't be followed any longer.
+   * Yields the key's value whenever its version changes from `version`. It may skip intermediate values, but never the
+   * latest. It ends when the signal aborts, and throws a `StoreError` if the watch fails.
    */
-  follow(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored>;
+  watch(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored>;
   /**
-   * Looks after the history that the database keeps beside the values. Called every `TIDY_EVERY_MS`. Returns a warning for people if
-   * that history grows without a limit.
+   * Maintains the database's revision history, every `TIDY_EVERY_MS`. Returns a warning if the history grows without
+   * bound.
    */
   tidy?(request: TidyRequest): Promise<string | null>;
   close(): Promise<void>;
 }
 
-/** Why a call failed: what an operator can do about it differs. */
-export type StoreFault =
-  /** No answer, no leader, or a fault on its side. */
+/** The kind of a store error. */
+export type StoreErrorKind =
+  /** A timeout, a missing leader or a server error. */
   | 'unreachable'
-  /** More requests than it takes now. */
+  /** The request rate is too high. */
   | 'throttled'
-  /** No space, or a quota is used up. */
+  /** The database is out of space or quota. */
   | 'full'
-  /** Wrong credentials, missing rights, no such table, or read-only. */
+  /** Invalid credentials, missing permissions, a missing table, or a read-only database. */
   | 'refused';
 
 /**
- * Its message is for people and names no credentials. Whether a write took effect is open where the fault is `unreachable`; otherwise it
- * did not, and no earlier try of the same call did.
+ * A failed store call. The message is for operators and contains no credentials. If the kind is `unreachable`, a write
+ * may have taken effect. With any other kind, no attempt of the call took effect.
  */
 export class StoreError extends Error {
-  readonly fault: StoreFault;
+  readonly kind: StoreErrorKind;
 
-  constructor(fault: StoreFault, message: string, cause?: unknown) {
+  constructor(kind: StoreErrorKind, message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'StoreError';
-    this.fault = fault;
+    this.kind = kind;
   }
 }
 
+/** Whether the error guarantees that the write had no effect. */
+export function isRejection(error: unknown): error is StoreError {
+  return error instanceof StoreError && error.kind !== 'unreachable';
+}
+
 export const TIDY_EVERY_MS = 300_000;
-/** Of one call, with all its repetitions. */
+/** The deadline of one store call, including retries. */
 export const REQUEST_TIMEOUT_MS = 3_000;

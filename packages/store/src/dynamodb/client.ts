@@ -1,6 +1,6 @@
 /**
- * The client of AWS's library with the patience of the port: each command ends in time, with a `StoreError` where it fails. The library
- * signs, repeats and corrects the clock, and its usual chain finds and renews the credentials.
+ * Wraps the AWS SDK client so that every command has a deadline and fails with a `StoreError`. The SDK handles signing,
+ * retries and clock skew, and its default provider chain finds and refreshes credentials.
  */
 import type {
   $Command,
@@ -11,8 +11,8 @@ import type {
 import { DynamoDBClient } from '@aws-sdk/client-dynamodb';
 import { defaultProvider } from '@aws-sdk/credential-provider-node';
 import { StoreError } from '../port.ts';
-import type { Place } from './faults.ts';
-import { isConflict, isOfCredentials, isRefusal, storeError } from './faults.ts';
+import type { TableLocation } from './errors.ts';
+import { isConflict, isCredentialsError, isRejection, storeError } from './errors.ts';
 import { ATTEMPT_TIMEOUT_MS } from './limits.ts';
 import type { DynamoOptions } from './options.ts';
 
@@ -25,19 +25,19 @@ type Command<Input extends ServiceInputTypes, Output extends ServiceOutputTypes>
 >;
 
 export class Client {
-  readonly place: Place;
+  readonly location: TableLocation;
   readonly #client: DynamoDBClient;
 
-  private constructor(client: DynamoDBClient, place: Place) {
+  private constructor(client: DynamoDBClient, location: TableLocation) {
     this.#client = client;
-    this.place = place;
+    this.location = location;
   }
 
   static async create({ table, region, endpoint }: DynamoOptions): Promise<Client> {
     const client = new DynamoDBClient({
       ...(region === null ? {} : { region }),
       ...(endpoint === null ? {} : { endpoint }),
-      // Whoever renews the keys in the file of a profile need not restart the nodes.
+      // Bypass the cache, so that keys in a profile can be rotated without restarting the node.
       credentials: defaultProvider({ ignoreCache: true }),
       requestHandler: {
         connectionTimeout: ATTEMPT_TIMEOUT_MS,
@@ -48,29 +48,29 @@ export class Client {
     try {
       return new Client(client, { table, region: await client.config.region() });
     } catch {
-      // It has this reason only.
+      // A missing region is the only possible cause.
       const advice = `Write dynamodb://${table}?region=REGION, or set AWS_REGION.`;
       throw new StoreError('refused', `DynamoDB table ${table}: the region is missing. ${advice}`);
     }
   }
 
-  /** What a condition refuses is thrown as it is: see `isConflict`. */
+  /** Sends a command. A failed condition is rethrown unchanged (see `isConflict`). */
   async send<Input extends ServiceInputTypes, Output extends ServiceOutputTypes>(
     command: Command<Input, Output>,
     signal: AbortSignal,
   ): Promise<Output> {
     let last: unknown = null;
-    // One attempt without a clear answer may have done it, whatever the later ones are told.
-    let isOpen = false;
+    // An attempt without a definite response may have taken effect, regardless of how later attempts end.
+    let isIndeterminate = false;
     command.middlewareStack.add(
       (next) => async (request) => {
-        const wasOpen = isOpen;
-        isOpen = true;
+        const wasIndeterminate = isIndeterminate;
+        isIndeterminate = true;
         try {
           return await next(request);
         } catch (error) {
           last = error;
-          isOpen = wasOpen || !isRefusal(error);
+          isIndeterminate = wasIndeterminate || !isRejection(error);
           throw error;
         }
       },
@@ -79,11 +79,11 @@ export class Client {
     try {
       return await unlessAborted(signal, this.#client.send(command, { abortSignal: signal }));
     } catch (error) {
-      // Where the time ends before the next attempt, the library does not tell why it waited.
+      // If the deadline expires between attempts, the SDK does not report the error that caused the retry.
       const reason: unknown = signal.aborted ? (last ?? signal.reason) : error;
       if (isConflict(reason)) throw reason;
-      if (isOfCredentials(reason)) this.#renewCredentials();
-      throw storeError(reason, this.place, isOpen);
+      if (isCredentialsError(reason)) this.#renewCredentials();
+      throw storeError(reason, this.location, isIndeterminate);
     }
   }
 
@@ -91,15 +91,18 @@ export class Client {
     this.#client.destroy();
   }
 
-  /** Those without an end count as good for ever, until they are asked for again. */
+  /** Forces a refresh, because the SDK caches credentials without an expiry time forever. */
   #renewCredentials(): void {
     this.#client.config.credentials({ forceRefresh: true }).catch(() => {
-      // The next command meets the same error and tells it.
+      // The next command fails with the same error and reports it.
     });
   }
 }
 
-/** Needed beside the signal that the library gets: it does not end a search for credentials. The work then goes on unheard. */
+/**
+ * Rejects when the signal aborts, and lets `work` continue. The SDK's own abort signal does not cancel a credential
+ * lookup.
+ */
 export async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
   const { promise: aborted, reject } = Promise.withResolvers<never>();
   const stop = (): void => reject(signal.reason);

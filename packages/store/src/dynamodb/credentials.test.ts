@@ -1,4 +1,4 @@
-/** Where the credentials of a node come from, and that new ones are taken without a restart. */
+/** Tests where a node gets its AWS credentials, and that it picks up new ones without a restart. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import type { Server } from 'node:http';
 import { createServer } from 'node:http';
@@ -8,17 +8,17 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { Store } from '../port.ts';
 import { openDynamo } from './open.ts';
-import { Aws, awsError } from './testing/aws.ts';
+import { AwsProxy, awsError } from './testing/aws-proxy.ts';
 import type { Dynalite } from './testing/dynalite.ts';
 import { createTable, startDynalite } from './testing/dynalite.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'flotilla-aws-'));
 const file = join(folder, 'credentials');
 let dynalite: Dynalite;
-let aws: Aws;
+let aws: AwsProxy;
 let store: Store | null = null;
 
-/** The only settings of AWS that the library finds. Never the address where machines of AWS learn their role. */
+/** Replaces all AWS environment variables, and disables the EC2 instance metadata service. */
 function environment(values: Readonly<Record<string, string>>): void {
   for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
   const none = join(folder, 'none');
@@ -35,12 +35,12 @@ beforeAll(async () => {
   environment({ AWS_ACCESS_KEY_ID: 'AKIDSETUP', AWS_SECRET_ACCESS_KEY: 'secret' });
   dynalite = await startDynalite();
   await createTable(dynalite.url, 'logs');
-  aws = new Aws(dynalite.url);
+  aws = new AwsProxy(dynalite.url);
   await aws.start();
 });
 afterEach(async () => {
   await store?.close();
-  aws.fate = () => 'pass';
+  aws.behavior = () => 'pass';
   rmSync(file, { force: true });
 });
 afterAll(async () => {
@@ -52,29 +52,29 @@ afterAll(async () => {
 const writeProfile = (key: string): void =>
   writeFileSync(file, `[balancer]\naws_access_key_id = ${key}\naws_secret_access_key = secret\n`);
 
-it('takes the keys of a profile, and new ones once those are refused', async () => {
+it('uses the keys of a profile, and reloads them after they are rejected', async () => {
   writeProfile('AKIDOLD');
   environment({ AWS_PROFILE: 'balancer', AWS_REGION: 'eu-west-1' });
   const profiled = await open(null);
   expect(await profiled.get('tail')).toBeNull();
   expect(aws.requests.at(-1)?.accessKey).toBe('AKIDOLD');
 
-  aws.fate = ({ accessKey }) =>
+  aws.behavior = ({ accessKey }) =>
     accessKey === 'AKIDNEW'
       ? 'pass'
       : awsError('UnrecognizedClientException', 'The security token is invalid.', 'com.amazon.coral.service');
-  await expect(profiled.get('tail')).rejects.toMatchObject({ fault: 'refused' });
+  await expect(profiled.get('tail')).rejects.toMatchObject({ kind: 'refused' });
   writeProfile('AKIDNEW');
-  await expect(profiled.get('tail')).rejects.toMatchObject({ fault: 'refused' });
+  await expect(profiled.get('tail')).rejects.toMatchObject({ kind: 'refused' });
   await expect.poll(() => profiled.get('tail').catch(() => 'refused')).toBeNull();
 });
 
-it('takes the role of a container, and renews it before it ends', async () => {
-  // Renewed within the last five minutes.
-  let [AccessKeyId, lastsMs] = ['ASIAOLD', 60_000];
+it('uses container credentials and refreshes them before they expire', async () => {
+  // The SDK refreshes credentials that expire within five minutes.
+  let [AccessKeyId, lifetimeMs] = ['ASIAOLD', 60_000];
   const role: Server = createServer((request, response) => {
     if (request.headers.authorization !== 'for the role') return void response.writeHead(403).end();
-    const Expiration = new Date(Date.now() + lastsMs).toISOString();
+    const Expiration = new Date(Date.now() + lifetimeMs).toISOString();
     response.end(JSON.stringify({ AccessKeyId, SecretAccessKey: 'secret', Token: `of ${AccessKeyId}`, Expiration }));
   });
   await new Promise<void>((resolve) => void role.listen(0, '127.0.0.1', resolve));
@@ -85,27 +85,27 @@ it('takes the role of a container, and renews it before it ends', async () => {
   const contained = await open();
   expect(await contained.get('tail')).toBeNull();
   expect(aws.requests.at(-1)).toMatchObject({ accessKey: 'ASIAOLD', token: 'of ASIAOLD' });
-  [AccessKeyId, lastsMs] = ['ASIANEW', 3_600_000];
+  [AccessKeyId, lifetimeMs] = ['ASIANEW', 3_600_000];
   await expect.poll(async () => (await contained.get('tail'), aws.requests.at(-1)?.accessKey)).toBe('ASIANEW');
   role.closeAllConnections();
   await new Promise((resolve) => void role.close(resolve));
 });
 
-it('says so when there are none, and takes them when they come', async () => {
+it('reports missing credentials, and uses them once they appear', async () => {
   environment({ AWS_PROFILE: 'balancer' });
-  const poor = await open();
-  await expect(poor.get('tail')).rejects.toMatchObject({
-    fault: 'refused',
-    message: expect.stringContaining('finds no AWS credentials'),
+  const withoutCredentials = await open();
+  await expect(withoutCredentials.get('tail')).rejects.toMatchObject({
+    kind: 'refused',
+    message: expect.stringContaining('found no AWS credentials'),
   });
   writeProfile('AKIDLATE');
-  expect(await poor.get('tail')).toBeNull();
+  expect(await withoutCredentials.get('tail')).toBeNull();
 });
 
-it('says what to write where the region is missing', async () => {
+it('explains how to set a missing region', async () => {
   environment({});
   await expect(open(null)).rejects.toMatchObject({
-    fault: 'refused',
+    kind: 'refused',
     message: expect.stringContaining('dynamodb://logs?region='),
   });
 });

@@ -1,4 +1,4 @@
-/** DynamoDB's port against dynalite, which has its API in memory. */
+/** Runs the store test suite against dynalite, an in-memory implementation of the DynamoDB API. */
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import type { Store } from '../port.ts';
 import { storeCases } from '../testing/store-suite.ts';
@@ -29,6 +29,6 @@ afterAll(async () => {
   await server.close();
 });
 
-describe('the port', () => {
+describe('DynamoDB store', () => {
   test.each(storeCases)('$name', ({ run }) => run(open));
 });

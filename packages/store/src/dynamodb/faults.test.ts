@@ -1,10 +1,10 @@
-/** What happens to a node when DynamoDB, or the way there, is not well. */
+/** Tests the DynamoDB store with throttling, lost responses, network failures and configuration errors. */
 import { inspect } from 'node:util';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Store } from '../port.ts';
 import { StoreError } from '../port.ts';
 import { openDynamo } from './open.ts';
-import { Aws, awsError } from './testing/aws.ts';
+import { AwsProxy, awsError } from './testing/aws-proxy.ts';
 import type { Dynalite } from './testing/dynalite.ts';
 import { createTable, startDynalite } from './testing/dynalite.ts';
 
@@ -14,7 +14,7 @@ const THROTTLED = awsError(
 );
 
 let dynalite: Dynalite;
-let aws: Aws;
+let aws: AwsProxy;
 const opened: Store[] = [];
 
 async function open({ table = 'logs', endpoint = aws.url } = {}): Promise<Store> {
@@ -32,11 +32,11 @@ beforeAll(async () => {
   });
   dynalite = await startDynalite();
   await createTable(dynalite.url, 'logs');
-  aws = new Aws(dynalite.url);
+  aws = new AwsProxy(dynalite.url);
   await aws.start();
 });
 afterEach(async () => {
-  aws.fate = () => 'pass';
+  aws.behavior = () => 'pass';
   for (const store of opened.splice(0)) await store.close();
 });
 afterAll(async () => {
@@ -46,7 +46,7 @@ afterAll(async () => {
 
 const textOf = (stored: { readonly value: Uint8Array } | null): string => Buffer.from(stored?.value ?? []).toString();
 
-/** As the log does it: after anything but a new version, only a look tells whose value is there. */
+/** Appends as the log does: after a conflict or an error, it reads the value to see whether the write took effect. */
 async function append(store: Store, word: string): Promise<void> {
   for (;;) {
     try {
@@ -61,69 +61,69 @@ async function append(store: Store, word: string): Promise<void> {
   }
 }
 
-describe('DynamoDB that is not well', () => {
-  it('keeps every acknowledged value, and each once', async () => {
+describe('DynamoDB failures', () => {
+  it('stores every acknowledged write exactly once despite errors and lost responses', async () => {
     let count = 0;
-    aws.fate = ({ action }) => {
+    aws.behavior = ({ action }) => {
       count++;
       if (count % 11 === 0) return THROTTLED;
       if (count % 17 === 0) return { status: 500, body: { __type: 'com.amazonaws.dynamodb#InternalServerError' } };
       if (action === 'UpdateItem' && count % 5 === 0) return 'lost';
       return count % 29 === 0 ? { delayMs: 1_200 } : { delayMs: 2 };
     };
-    const words = [0, 1, 2, 3].map((client) => Array.from({ length: 6 }, (_, i) => `${client}:${i}`));
+    const expected = [0, 1, 2, 3].map((client) => Array.from({ length: 6 }, (_, i) => `${client}:${i}`));
     await Promise.all(
-      words.map(async (own) => {
+      expected.map(async (clientWords) => {
         const store = await open();
-        for (const word of own) await append(store, word);
+        for (const word of clientWords) await append(store, word);
       }),
     );
-    aws.fate = () => 'pass';
+    aws.behavior = () => 'pass';
     const found = textOf(await (await open()).get('tail')).split(' ');
-    expect(found.toSorted()).toEqual(words.flat().toSorted());
-    for (const own of words) expect(found.filter((word) => own.includes(word))).toEqual(own);
+    expect(found.toSorted()).toEqual(expected.flat().toSorted());
+    for (const clientWords of expected) expect(found.filter((word) => clientWords.includes(word))).toEqual(clientWords);
   });
 
   it.each([
-    ['takes no more requests', THROTTLED, 'throttled', /raise its capacity/],
-    ['is silent', 'silent', 'unreachable', /no answer in time/],
-    ['takes a request, then throttles', 'lost first', 'unreachable', /takes no more requests/],
-  ] as const)('fails with the cause, and recovers, when it %s', async (_what, fate, fault, words) => {
+    ['throttles requests', THROTTLED, 'throttled', /raise its capacity/],
+    ['does not respond', 'silent', 'unreachable', /request timed out/],
+    ['loses a response, then throttles', 'lost first', 'unreachable', /requests are throttled/],
+  ] as const)('reports the cause and recovers when DynamoDB %s', async (_what, behavior, kind, expected) => {
     const store = await open();
     let attempts = 0;
-    aws.fate = () => (fate === 'lost first' ? (attempts++ === 0 ? 'lost' : THROTTLED) : fate);
+    aws.behavior = () => (behavior === 'lost first' ? (attempts++ === 0 ? 'lost' : THROTTLED) : behavior);
     await expect(store.put({ key: 'beat', value: Buffer.from('1') })).rejects.toMatchObject({
-      fault,
-      message: expect.stringMatching(words),
+      kind,
+      message: expect.stringMatching(expected),
     });
-    aws.fate = () => 'pass';
+    aws.behavior = () => 'pass';
     await store.put({ key: 'beat', value: Buffer.from('2') });
     expect(textOf(await store.get('beat'))).toBe('2');
   });
 
-  it('tells followers that it is away, and goes on with what they missed', async () => {
+  it('fails a watch while DynamoDB is unavailable, and delivers the missed change afterwards', async () => {
     const store = await open();
     const version = await store.replace({ key: 'followed', value: Buffer.from('1'), version: null });
     const { signal } = new AbortController();
-    const following = store.follow('followed', version, signal)[Symbol.asyncIterator]();
-    aws.fate = () => ({ status: 503, body: { __type: 'com.amazon.coral.availability#ServiceUnavailable' } });
-    await expect(following.next()).rejects.toMatchObject({ fault: 'unreachable' });
-    aws.fate = () => 'pass';
+    const following = store.watch('followed', version, signal)[Symbol.asyncIterator]();
+    aws.behavior = () => ({ status: 503, body: { __type: 'com.amazon.coral.availability#ServiceUnavailable' } });
+    await expect(following.next()).rejects.toMatchObject({ kind: 'unreachable' });
+    aws.behavior = () => 'pass';
     await store.replace({ key: 'followed', value: Buffer.from('2'), version });
     let seen = '';
-    for await (const stored of store.follow('followed', version, signal)) {
+    for await (const stored of store.watch('followed', version, signal)) {
       seen = textOf(stored);
       break;
     }
     expect(seen).toBe('2');
   });
 
-  it('removes what a batch left over', async () => {
+  it('retries the unprocessed items of a batch delete', async () => {
     const store = await open();
     const keys = Array.from({ length: 30 }, (_, i) => `log/${String(i).padStart(3, '0')}`);
     await Promise.all(keys.map((key) => store.put({ key, value: Buffer.from(key) })));
     let batches = 0;
-    aws.fate = ({ action, body }) => {
+    aws.behavior = ({ action, body }) => {
       if (action !== 'BatchWriteItem' || batches++ > 0) return 'pass';
       return { status: 200, body: { UnprocessedItems: (JSON.parse(body) as { RequestItems: object }).RequestItems } };
     };
@@ -132,9 +132,9 @@ describe('DynamoDB that is not well', () => {
     expect(batches).toBe(3);
   });
 
-  it('works with a wrong clock on the machine of the node', async () => {
+  it('works despite clock skew on the node', async () => {
     const aheadMs = 3_600_000;
-    aws.fate = ({ sentMs }) => {
+    aws.behavior = ({ sentMs }) => {
       const now = new Date(Date.now() + aheadMs);
       if (Math.abs(now.getTime() - sentMs) < aheadMs / 2) return 'pass';
       const error = awsError('InvalidSignatureException', 'Signature expired', 'com.amazon.coral.service');
@@ -144,41 +144,41 @@ describe('DynamoDB that is not well', () => {
   });
 });
 
-describe('the operator', () => {
-  it('learns how to create a table that is missing', async () => {
+describe('DynamoDB error messages', () => {
+  it('explains how to create a missing table', async () => {
     const store = await open({ table: 'missing' });
     await expect(store.get('tail')).rejects.toMatchObject({
-      fault: 'refused',
+      kind: 'refused',
       message: expect.stringContaining('aws dynamodb create-table --region eu-west-1 --table-name missing '),
     });
   });
 
-  it('learns which right is missing', async () => {
-    const said =
+  it('names the missing IAM permission', async () => {
+    const message =
       'User: arn:aws:iam::111122223333:user/lb is not authorized to perform: dynamodb:GetItem on resource: arn:aws:dynamodb:eu-west-1:111122223333:table/logs';
-    aws.fate = () => awsError('AccessDeniedException', said, 'com.amazon.coral.service');
+    aws.behavior = () => awsError('AccessDeniedException', message, 'com.amazon.coral.service');
     await expect((await open()).get('tail')).rejects.toMatchObject({
-      fault: 'refused',
-      message: expect.stringContaining(said),
+      kind: 'refused',
+      message: expect.stringContaining(message),
     });
   });
 
-  it('learns where nobody answers', async () => {
-    const closed = new Aws('');
+  it('names the endpoint that is unreachable', async () => {
+    const closed = new AwsProxy('');
     await closed.start();
     const endpoint = closed.url;
     await closed.close();
     await expect((await open({ endpoint })).get('tail')).rejects.toMatchObject({
-      fault: 'unreachable',
+      kind: 'unreachable',
       message: expect.stringContaining(endpoint.replace('http://', '')),
     });
   });
 
-  it('never sees credentials', async () => {
+  it('never includes credentials in an error', async () => {
     const canonical = "The Canonical String should have been 'POST\n/\nx-amz-security-token:secret-token'";
-    aws.fate = () => awsError('InvalidSignatureException', canonical, 'com.amazon.coral.service');
+    aws.behavior = () => awsError('InvalidSignatureException', canonical, 'com.amazon.coral.service');
     const error: unknown = await (await open()).get('tail').catch((reason: unknown) => reason);
-    expect(error).toMatchObject({ fault: 'refused', message: expect.stringContaining('InvalidSignatureException') });
+    expect(error).toMatchObject({ kind: 'refused', message: expect.stringContaining('InvalidSignatureException') });
     expect(inspect(error, { depth: null, showHidden: true })).not.toMatch(/AKIDTEST|secret/);
   });
 });

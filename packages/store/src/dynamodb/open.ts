@@ -1,8 +1,8 @@
-/** Opens a table of DynamoDB as a store. AWS's library is loaded here and not before: a cluster without DynamoDB never pays for it. */
+/** Opens a DynamoDB table as a store. The AWS SDK is loaded lazily, so that clusters without DynamoDB never load it. */
 import type { Store } from '../port.ts';
 import type { DynamoOptions } from './options.ts';
 
-/** Connects with the first call, so that a node starts without the database too. */
+/** Connects on the first call, so that a node can start while the database is unavailable. */
 export async function openDynamo(options: DynamoOptions): Promise<Store> {
   const { DynamoStore } = await import('./store.ts');
   return DynamoStore.open(options);

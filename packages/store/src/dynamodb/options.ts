@@ -1,10 +1,10 @@
-/** Where the table is. Who we are there is the business of AWS's own settings. */
+/** The location of the table. Credentials come from the standard AWS configuration. */
 export interface DynamoOptions {
   readonly table: string;
-  /** Null: as the environment or the profile says. */
+  /** If null, the region comes from the environment or the AWS profile. */
   readonly region: string | null;
-  /** Null: the one of the region. */
+  /** If null, the region's default endpoint is used. */
   readonly endpoint: string | null;
-  /** Not empty: several clusters may share a table. */
+  /** A non-empty key prefix, which lets several clusters share a table. */
   readonly prefix: string;
 }

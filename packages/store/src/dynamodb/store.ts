@@ -1,7 +1,7 @@
 /**
- * The port on a table of DynamoDB. An item has the key, its value and version, and as `log` the prefix with the folder of the key: what
- * has one `log` shares 1,000 write units a second. It creates no table: a node with a wrong name or region would begin a cluster of its
- * own there.
+ * Implements `Store` on a DynamoDB table. An item has the attributes `key`, `value` and `version`. Its partition key
+ * `log` is the prefix plus the key's folder, because each partition is limited to 1,000 write units per second. The
+ * table is never created automatically: a node with a wrong table name or region would start a separate cluster there.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AttributeValue, QueryCommandInput, UpdateItemCommandInput, WriteRequest } from '@aws-sdk/client-dynamodb';
@@ -9,8 +9,15 @@ import { BatchWriteItemCommand, GetItemCommand, QueryCommand, UpdateItemCommand 
 import type { KeySpan, Pair, Replacement, Store, Stored } from '../port.ts';
 import { REQUEST_TIMEOUT_MS } from '../port.ts';
 import { Client, unlessAborted } from './client.ts';
-import { isConflict, leftover } from './faults.ts';
-import { BATCH_MAX_COUNT, LEFTOVER_PAUSE_MS, POLL_MAX_MS, POLL_MIN_MS, VALUE_MAX_BYTES, BEAT_MS } from './limits.ts';
+import { isConflict, unprocessedItemsError } from './errors.ts';
+import {
+  BATCH_MAX_COUNT,
+  UNPROCESSED_RETRY_MS,
+  POLL_MAX_MS,
+  POLL_MIN_MS,
+  VALUE_MAX_BYTES,
+  HEARTBEAT_MS,
+} from './limits.ts';
 import type { DynamoOptions } from './options.ts';
 
 type Item = Record<string, AttributeValue>;
@@ -18,7 +25,7 @@ type Item = Record<string, AttributeValue>;
 export class DynamoStore implements Store {
   readonly name = 'DynamoDB';
   readonly valueMaxBytes = VALUE_MAX_BYTES;
-  readonly beatMs = BEAT_MS;
+  readonly beatMs = HEARTBEAT_MS;
   readonly #client: Client;
   readonly #table: string;
   readonly #prefix: string;
@@ -74,7 +81,7 @@ export class DynamoStore implements Store {
     }
   }
 
-  async *follow(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored> {
+  async *watch(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored> {
     let last = version;
     let pauseMs = POLL_MIN_MS;
     try {
@@ -106,7 +113,9 @@ export class DynamoStore implements Store {
     return { S: `${this.#prefix}/${key.split('/', 1)[0]}` };
   }
 
-  /** The first version is the time, so that a key that is removed and written again has none of its former ones. */
+  /**
+   * Versions start at the current time, so that a key that is deleted and recreated never repeats an earlier version.
+   */
   #update({ key, value }: Pair, start = Date.now()): UpdateItemCommandInput {
     return {
       TableName: this.#table,
@@ -117,8 +126,8 @@ export class DynamoStore implements Store {
     };
   }
 
-  /** The first megabyte of the span. */
-  async #page({ from, to }: KeySpan, more: Partial<QueryCommandInput> = {}): Promise<readonly Item[]> {
+  /** Returns the first page of the range, which has at most 1 MB. */
+  async #page({ from, to }: KeySpan, overrides: Partial<QueryCommandInput> = {}): Promise<readonly Item[]> {
     if (from >= to) return [];
     const input: QueryCommandInput = {
       TableName: this.#table,
@@ -126,26 +135,27 @@ export class DynamoStore implements Store {
       KeyConditionExpression: '#log = :log AND #key BETWEEN :from AND :to',
       ExpressionAttributeNames: { '#log': 'log', '#key': 'key' },
       ExpressionAttributeValues: { ':log': this.#log(from), ':from': { S: from }, ':to': { S: to } },
-      ...more,
+      ...overrides,
     };
     const { Items: items = [] } = await this.#client.send(new QueryCommand(input), deadline());
-    // BETWEEN takes both ends.
+    // BETWEEN includes the upper bound.
     return items.filter((item) => keyOf(item) !== to);
   }
 
   async #delete(keys: readonly string[]): Promise<void> {
     let signal = deadline();
     let requests: WriteRequest[] = keys.map((key) => ({ DeleteRequest: { Key: this.#key(key) } }));
-    for (let pauseMs = LEFTOVER_PAUSE_MS; ; pauseMs *= 2) {
+    for (let pauseMs = UNPROCESSED_RETRY_MS; ; pauseMs *= 2) {
       const command = new BatchWriteItemCommand({ RequestItems: { [this.#table]: requests } });
       const { UnprocessedItems = {} } = await this.#client.send(command, signal);
-      const left = Object.values(UnprocessedItems).flat();
-      if (left.length === 0) return;
-      // A deletion costs as much as writing the item, so that a batch may well take some seconds.
-      if (left.length < requests.length) [signal, pauseMs] = [deadline(), LEFTOVER_PAUSE_MS];
-      requests = left;
+      const unprocessed = Object.values(UnprocessedItems).flat();
+      if (unprocessed.length === 0) return;
+      // A delete costs as much capacity as writing the item, so a batch can take seconds. Extend the deadline while it
+      // progresses.
+      if (unprocessed.length < requests.length) [signal, pauseMs] = [deadline(), UNPROCESSED_RETRY_MS];
+      requests = unprocessed;
       await sleep(pauseMs);
-      if (signal.aborted) throw leftover(this.#client.place);
+      if (signal.aborted) throw unprocessedItemsError(this.#client.location);
     }
   }
 }

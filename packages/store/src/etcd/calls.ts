@@ -1,26 +1,26 @@
-/** One call at whichever member answers it: with a token where one is needed, repeated where that can help, in a limited time. */
+/** Calls etcd with a deadline, authenticating if necessary, and retries on other members if that can help. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Metadata } from '@grpc/grpc-js';
 import { REQUEST_TIMEOUT_MS, StoreError } from '../port.ts';
-import { failureOf, SILENCE } from './errors.ts';
-import { PATIENCE_MS, RETRY_PAUSE_MS } from './limits.ts';
+import { failureOf, TIMEOUT } from './errors.ts';
+import { HEDGE_DELAY_MS, RETRY_PAUSE_MS } from './limits.ts';
 import { Login } from './login.ts';
 import { Members } from './members.ts';
-import type { Member, Question } from './members.ts';
+import type { Member, UnaryCall } from './members.ts';
 import { METHODS, nameAndPassword, tokenOf } from './messages.ts';
 import type { EtcdOptions } from './options.ts';
 import type { Message } from './protobuf.ts';
 
 export interface CallLimits {
-  /** As `performance.now()` counts. */
+  /** The deadline, on the `performance.now()` clock. */
   readonly until?: number;
   readonly signal?: AbortSignal;
 }
 
-export interface Conversation {
+export interface MemberStream {
   readonly member: Member;
   readonly metadata: Metadata;
-  readonly stream: ReturnType<Member['converse']>;
+  readonly stream: ReturnType<Member['openStream']>;
 }
 
 interface Response {
@@ -45,62 +45,69 @@ export class Calls {
     const before = this.members;
     this.members = new Members({ ...this.#options, tls });
     this.#login = new Login(user);
-    // Calls that are under way can finish.
+    // Give calls in flight time to finish.
     setTimeout(() => before.close(), REQUEST_TIMEOUT_MS).unref();
   }
 
   async call(method: string, request: Buffer, { until = newDeadline(), signal }: CallLimits = {}): Promise<Message> {
-    const said = new Map<string, string>();
+    const errorsByMember = new Map<string, string>();
     /** Earlier attempts stay open: their members may be slow rather than dead, so the first response wins. */
     const late: Promise<Response>[] = [];
-    let isOpen = false;
+    let isIndeterminate = false;
     for (let tries = 1; ; tries++) {
       const member = this.members.current;
       const timeoutMs = until - performance.now();
-      const asked = this.#ask(member, { method, request, timeoutMs, signal }).then((message) => ({ member, message }));
-      let failure = SILENCE;
+      const attempt = this.#request(member, { method, request, timeoutMs, signal }).then((message) => ({
+        member,
+        message,
+      }));
+      let failure = TIMEOUT;
       let cause: unknown;
       try {
-        const patienceMs = this.members.count === 1 ? timeoutMs : Math.min(timeoutMs, PATIENCE_MS);
-        const response = await firstWithin(patienceMs, [asked, ...late]);
+        const waitMs = this.members.count === 1 ? timeoutMs : Math.min(timeoutMs, HEDGE_DELAY_MS);
+        const response = await firstWithin(waitMs, [attempt, ...late]);
         if (response !== null) {
           // The attempts may have moved on to a member that hangs, and the next call must not start there.
           if (response.member !== member) this.members.prefer(response.member);
           return response.message;
         }
-        late.push(asked.catch(() => new Promise<never>(() => undefined)));
+        late.push(attempt.catch(() => new Promise<never>(() => undefined)));
       } catch (error) {
         failure = failureOf(error, this.#options);
         cause = error;
       }
-      said.set(member.address, failure.words);
-      isOpen ||= failure.isOpen === true;
-      if (failure.next === 'another member') this.members.leave(member);
+      errorsByMember.set(member.address, failure.message);
+      isIndeterminate ||= failure.isIndeterminate === true;
+      if (failure.next === 'another member') this.members.markFailed(member);
       const pauseMs = tries % this.members.count === 0 ? RETRY_PAUSE_MS : 0;
       const isOver = performance.now() + pauseMs + RETRY_PAUSE_MS > until;
       if (failure.next === 'give up' || isOver || signal?.aborted === true) {
-        // A refusal now says nothing about the tries before.
-        throw new StoreError(isOpen ? 'unreachable' : failure.fault, `etcd at ${inWords(said)}`, cause);
+        // Even if this attempt was rejected, an earlier one may have taken effect.
+        throw new StoreError(
+          isIndeterminate ? 'unreachable' : failure.kind,
+          `etcd at ${formatErrors(errorsByMember)}`,
+          cause,
+        );
       }
       await sleep(pauseMs);
     }
   }
 
-  /** With the member that answered last. Throws a `ServiceError`. */
-  async converse(method: string): Promise<Conversation> {
+  /** Opens a bidirectional stream to the current member. Throws a `ServiceError`. */
+  async openStream(method: string): Promise<MemberStream> {
     const member = this.members.current;
-    const metadata = metadataWith(await this.#token(member, PATIENCE_MS));
-    return { member, metadata, stream: member.converse(method, metadata) };
+    const metadata = metadataWith(await this.#token(member, HEDGE_DELAY_MS));
+    return { member, metadata, stream: member.openStream(method, metadata) };
   }
 
   close(): void {
     this.members.close();
   }
 
-  async #ask(member: Member, question: Omit<Question, 'metadata'>): Promise<Message> {
-    const token = await this.#token(member, question.timeoutMs);
+  async #request(member: Member, call: Omit<UnaryCall, 'metadata'>): Promise<Message> {
+    const token = await this.#token(member, call.timeoutMs);
     try {
-      return await member.ask({ ...question, metadata: metadataWith(token) });
+      return await member.request({ ...call, metadata: metadataWith(token) });
     } catch (error) {
       if (failureOf(error, this.#options).next === 'new token') this.#login.forget(token);
       throw error;
@@ -111,7 +118,7 @@ export class Calls {
     return this.#login.token(async (name, password) => {
       const request = nameAndPassword(name, password);
       return tokenOf(
-        await member.ask({ method: METHODS.authenticate, request, metadata: metadataWith(null), timeoutMs }),
+        await member.request({ method: METHODS.authenticate, request, metadata: metadataWith(null), timeoutMs }),
       );
     });
   }
@@ -119,25 +126,26 @@ export class Calls {
 
 function metadataWith(token: string | null): Metadata {
   const metadata = new Metadata();
-  // A member that is cut off from the others says so at once, instead of waiting for them.
+  // Makes a member without a leader fail immediately instead of waiting for one.
   metadata.set('hasleader', 'true');
   if (token !== null) metadata.set('token', token);
   return metadata;
 }
 
-/** By what was said, as often all members say the same. */
-function inWords(said: ReadonlyMap<string, string>): string {
-  const words = [...new Set(said.values())];
-  const addresses = (of: string): string[] => [...said.keys()].filter((address) => said.get(address) === of);
-  return words.map((of) => `${addresses(of).join(', ')}: ${of}`).join('; ');
+/** Groups the members by error message, because they often all fail in the same way. */
+function formatErrors(errorsByMember: ReadonlyMap<string, string>): string {
+  const messages = [...new Set(errorsByMember.values())];
+  const addresses = (message: string): string[] =>
+    [...errorsByMember.keys()].filter((address) => errorsByMember.get(address) === message);
+  return messages.map((message) => `${addresses(message).join(', ')}: ${message}`).join('; ');
 }
 
-/** Null where there is none yet. */
+/** Returns the first result, or null if there is none within the timeout. */
 async function firstWithin<T>(timeoutMs: number, promises: readonly Promise<T>[]): Promise<T | null> {
   let timer: NodeJS.Timeout | undefined;
-  const silence = new Promise<null>((resolve) => void (timer = setTimeout(resolve, timeoutMs, null)));
+  const timeout = new Promise<null>((resolve) => void (timer = setTimeout(resolve, timeoutMs, null)));
   try {
-    return await Promise.race([...promises, silence]);
+    return await Promise.race([...promises, timeout]);
   } finally {
     clearTimeout(timer);
   }

@@ -1,4 +1,6 @@
-/** The client with a real etcd of three members: the suite of all stores, then what goes wrong in production. Needs `etcd` and `openssl`. */
+/**
+ * Runs the store test suite and failure scenarios against a real three-member etcd cluster. Needs `etcd` and `openssl`.
+ */
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
@@ -20,15 +22,17 @@ const text = (stored: Stored | null | undefined): string => Buffer.from(stored?.
 const base64 = (value: string): string => Buffer.from(value).toString('base64');
 const failure = (promise: Promise<unknown>): Promise<StoreError> =>
   promise.then(
-    () => expect.unreachable('it succeeded'),
+    () => expect.unreachable('expected the call to fail'),
     (error: StoreError) => error,
   );
 
-/** etcd hashes passwords slowly, so on a busy machine a request can time out before it has been judged. */
-const verdict = (store: Store): Promise<StoreError> =>
+/**
+ * Retries on timeouts, because etcd hashes passwords slowly and a busy machine may not finish authenticating in time.
+ */
+const authError = (store: Store): Promise<StoreError> =>
   waitFor('a response of etcd', async () => {
     const error = await failure(store.get('auth'));
-    return error.fault === 'unreachable' ? null : error;
+    return error.kind === 'unreachable' ? null : error;
   });
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
@@ -43,13 +47,13 @@ describe.skipIf(!hasEtcd)('etcd', () => {
   });
   afterAll(() => cluster.stop());
 
-  interface Openings extends Partial<EtcdOptions> {
-    /** The member to ask first. */
+  interface OpenOptions extends Partial<EtcdOptions> {
+    /** The index of the member to try first. */
     readonly first?: number;
     readonly host?: string;
   }
 
-  async function open({ first = 0, host = '127.0.0.1', ...options }: Openings = {}): Promise<Store> {
+  async function open({ first = 0, host = '127.0.0.1', ...options }: OpenOptions = {}): Promise<Store> {
     const members = [...cluster.members.slice(first), ...cluster.members.slice(0, first)];
     const { tls = null } = options;
     const own = members.map(({ port, tlsPort }) => ({ host, port: tls === null ? port : tlsPort }));
@@ -60,13 +64,15 @@ describe.skipIf(!hasEtcd)('etcd', () => {
 
   it.each(storeCases)('$name', ({ run }) => run(() => open({ host: 'localhost' })));
 
-  it('keeps every acknowledged value once while the leader dies', async () => {
+  it('stores every acknowledged write exactly once when the etcd leader dies', async () => {
     const first = await cluster.leader();
     const writers = await Promise.all([0, 1, 2, 3].map(() => open({ first })));
     const acknowledged: string[] = [];
-    const faults = new Set(['unreachable']);
+    const errorKinds = new Set(['unreachable']);
     let isOver = false;
-    /** As the log does it: what became of a write without a clear answer is read from the value. */
+    /**
+     * Appends as the log does: after an indeterminate write, it reads the value to see whether the write took effect.
+     */
     const append = async (store: Store, entry: string): Promise<void> => {
       for (;;) {
         try {
@@ -76,7 +82,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
           const value = bytes([...entries, entry].join(' '));
           if ((await store.replace({ key: 'tail', value, version: tail?.version ?? null })) !== null) break;
         } catch (error) {
-          faults.add((error as StoreError).fault);
+          errorKinds.add((error as StoreError).kind);
         }
       }
       acknowledged.push(entry);
@@ -91,15 +97,15 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     cluster.restart(first);
     isOver = true;
     await Promise.all(writing);
-    const kept = text(await writers[0]!.get('tail'))
+    const stored = text(await writers[0]!.get('tail'))
       .trim()
       .split(' ');
-    expect(kept.toSorted()).toEqual(acknowledged.toSorted());
-    expect([...faults]).toEqual(['unreachable']);
+    expect(stored.toSorted()).toEqual(acknowledged.toSorted());
+    expect([...errorKinds]).toEqual(['unreachable']);
     await cluster.isReady();
   });
 
-  it('goes on with another member when one hangs, and so do followers', async () => {
+  it('moves writes and watches to another member when one hangs', async () => {
     const first = await cluster.leader();
     const store = await open({ first });
     const follower = await open({ first });
@@ -107,7 +113,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     const abort = new AbortController();
     const seen: string[] = [];
     const following = (async () => {
-      for await (const stored of follower.follow('hang', null, abort.signal)) seen.push(text(stored));
+      for await (const stored of follower.watch('hang', null, abort.signal)) seen.push(text(stored));
     })();
     await waitFor('the value', () => seen.includes('before'));
     const { process } = cluster.members[first]!;
@@ -141,7 +147,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     member.on('data', (data) => void gate().then(() => socket.write(data)));
   }
 
-  it('waits for a database that takes longer than a second', async () => {
+  it('waits for an etcd cluster that takes longer than a second to respond', async () => {
     const slowed = cluster.members.map(({ port }) => listen((socket) => relay(socket, port, () => sleep(1_200))));
     const store = await open({ endpoints: await Promise.all(slowed) });
     await store.put({ key: 'slow', value: bytes('1') });
@@ -175,7 +181,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
   it('reports a request on a closed connection as unreachable', async () => {
     const store = await open();
     await store.close();
-    expect(await failure(store.get('closed'))).toMatchObject({ fault: 'unreachable' });
+    expect(await failure(store.get('closed'))).toMatchObject({ kind: 'unreachable' });
   });
 
   it.each([
@@ -194,14 +200,14 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     expect(warnings.at(-1) ?? 'none').toContain(compacts ? 'none' : '--auto-compaction-retention');
   });
 
-  it('follows over a compaction', async () => {
+  it('continues a watch after its revision has been compacted', async () => {
     const store = await open();
     await store.put({ key: 'compact', value: bytes('0') });
     const seen: string[] = [];
-    for await (const stored of store.follow('compact', null, new AbortController().signal)) {
+    for await (const stored of store.watch('compact', null, new AbortController().signal)) {
       seen.push(text(stored));
       if (seen.length > 1) break;
-      // While the reader is busy, what happened since is forgotten.
+      // Compact the new revisions while the reader is paused.
       for (const value of ['1', '2', '3']) await store.put({ key: 'compact', value: bytes(value) });
       const last = await store.get('compact');
       await cluster.control('kv/compaction', { revision: last?.version, physical: true });
@@ -209,13 +215,16 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     expect(seen).toEqual(['0', '3']);
   });
 
-  it('says when there is no space, and writes again when there is', async () => {
+  it('reports that etcd is full, and resumes writing when space is freed', async () => {
     const store = await open();
     const value = new Uint8Array(store.valueMaxBytes);
     const errors: StoreError[] = [];
     // These writes can keep etcd too busy to respond in time.
     const read = (key: string) => waitFor(`a response for ${key}`, async () => ({ stored: await store.get(key) }));
-    /** Many at once: etcd looks at the space before and after it writes, and what it then complains about is written. */
+    /**
+     * Write concurrently: etcd checks its quota before and after a write, and a write that fails the second check takes
+     * effect.
+     */
     for (let round = 0; errors.length === 0; round++) {
       const keys = Array.from({ length: 16 }, (_, at) => `space/${round * 16 + at}`);
       const write = async (key: string): Promise<void> => {
@@ -223,14 +232,14 @@ describe.skipIf(!hasEtcd)('etcd', () => {
           () => null,
           (thrown: StoreError) => thrown,
         );
-        // A member of a busy machine did not answer in time: the write may or may not have happened.
-        if (error?.fault === 'unreachable') return;
+        // On a busy machine a member can time out, and the outcome of the write is then unknown.
+        if (error?.kind === 'unreachable') return;
         if (error !== null) errors.push(error);
-        expect((await read(key)).stored === null, 'what is refused is not written').toBe(error !== null);
+        expect((await read(key)).stored === null, 'a rejected write must not take effect').toBe(error !== null);
       };
       await Promise.all(keys.map(write));
     }
-    for (const error of errors) expect(error).toMatchObject({ fault: 'full' });
+    for (const error of errors) expect(error).toMatchObject({ kind: 'full' });
     expect(errors[0]?.message).toContain('etcdctl alarm disarm');
     expect((await read('space/0')).stored?.value.length).toBe(value.length);
     await waitFor('the removal', () => store.remove({ from: 'space/', to: 'space0' }).then(() => true));
@@ -251,7 +260,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     await store.put({ key: 'quorum', value: bytes('1') });
     await Promise.all([cluster.kill(0), cluster.kill(1)]);
     const error = await failure(store.put({ key: 'quorum', value: bytes('2') }));
-    expect(error.fault).toBe('unreachable');
+    expect(error.kind).toBe('unreachable');
     for (const { port } of cluster.members) expect(error.message).toContain(`127.0.0.1:${port}`);
     cluster.restart(0);
     cluster.restart(1);
@@ -259,7 +268,7 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     await cluster.isReady();
   });
 
-  it('knows users by password and by certificate, and names missing rights', async () => {
+  it('authenticates by password and by certificate, and reports missing permissions', async () => {
     const web = { name: 'web', password: 'secret-of-web' };
     const guest = { name: 'guest', password: 'secret-of-guest' };
     await cluster.control('auth/user/add', { name: 'root', password: 'secret-of-root' });
@@ -273,7 +282,8 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     await early.put({ key: 'auth', value: bytes('0') });
     await cluster.control('auth/enable');
 
-    // Authentication was switched on while the client was there; then tokens are lost, by a restart and by a change of the user.
+    // Authentication was enabled while the client was connected. A restart and a password change then invalidate its
+    // token.
     await early.put({ key: 'auth', value: bytes('1') });
     await cluster.kill(0);
     cluster.restart(0);
@@ -285,35 +295,40 @@ describe.skipIf(!hasEtcd)('etcd', () => {
     await early.put({ key: 'auth', value: bytes('2') });
     const again = await open({ user: web });
     let seen = '';
-    for await (const stored of again.follow('auth', null, new AbortController().signal)) {
+    for await (const stored of again.watch('auth', null, new AbortController().signal)) {
       seen = text(stored);
       break;
     }
     expect(seen).toBe('2');
 
-    const byCertificate = await open({ tls: cluster.certify('web') });
+    const byCertificate = await open({ tls: cluster.issueCertificate('web') });
     await byCertificate.put({ key: 'auth', value: bytes('3') });
     expect(text(await early.get('auth'))).toBe('3');
 
     const endpoints = cluster.members.map(({ tlsPort }) => ({ host: '127.0.0.1', port: tlsPort }));
-    const withCertificate = (name: string) => ({ endpoints, prefix: PREFIX, tls: cluster.certify(name), user: null });
+    const withCertificate = (name: string) => ({
+      endpoints,
+      prefix: PREFIX,
+      tls: cluster.issueCertificate(name),
+      user: null,
+    });
     const renewed = await openEtcd(withCertificate('guest'));
     opened.push(renewed);
-    expect(await verdict(renewed)).toMatchObject({ fault: 'refused' });
+    expect(await authError(renewed)).toMatchObject({ kind: 'refused' });
     renewed.renew(withCertificate('web'));
     expect(text(await renewed.get('auth')), 'with the renewed certificate').toBe('3');
 
     const errors = [
-      await verdict(await open({ user: guest })),
-      await verdict(await open({ tls: cluster.certify('guest'), host: 'localhost' })),
-      await verdict(await open({ user: { ...web, password: 'secret-that-is-wrong' } })),
-      await verdict(await open()),
+      await authError(await open({ user: guest })),
+      await authError(await open({ tls: cluster.issueCertificate('guest'), host: 'localhost' })),
+      await authError(await open({ user: { ...web, password: 'secret-that-is-wrong' } })),
+      await authError(await open()),
     ];
     expect(errors[0]?.message).toContain('etcdctl role grant-permission ROLE readwrite --prefix=true "/test/"');
     const keyPem = 'secret that is no key';
-    errors.push(await failure(open({ tls: { ...cluster.certify('web'), keyPem } })));
-    for (const { fault, message, cause } of errors) {
-      expect(fault).toBe('refused');
+    errors.push(await failure(open({ tls: { ...cluster.issueCertificate('web'), keyPem } })));
+    for (const { kind, message, cause } of errors) {
+      expect(kind).toBe('refused');
       expect(`${message} ${JSON.stringify(cause)}`).not.toContain('secret');
     }
   });

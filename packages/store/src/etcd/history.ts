@@ -1,6 +1,6 @@
 /**
- * etcd keeps every value that ever was until somebody compacts its history, or until its quota is used up. Compaction applies to all
- * applications in the database, and current versions allow it only to root.
+ * Compacts etcd's history, or warns if it grows. etcd keeps every revision until it is compacted or its quota is
+ * exhausted. Compaction affects all applications in the database, and current versions allow it only for root.
  */
 import type { ServiceError } from '@grpc/grpc-js';
 import { StoreError, type TidyRequest } from '../port.ts';
@@ -11,7 +11,7 @@ import * as messages from './messages.ts';
 import { METHODS } from './messages.ts';
 import type { EtcdOptions } from './options.ts';
 
-const REMEDY =
+const ADVICE =
   'so it will fill its quota and refuse writes. Start etcd with --auto-compaction-retention=1h, or add ?compact=on to the store address if its user may compact';
 
 export class History {
@@ -25,31 +25,31 @@ export class History {
     this.#options = options;
   }
 
-  /** Returns a warning if nobody compacts. */
+  /** Compacts if this node is responsible for it. Returns a warning if the history is not being compacted. */
   async tidy({ isLeader, compactsByDefault, nowMs }: TidyRequest): Promise<string | null> {
     const olderThan = (ms: number) => this.#revisions.findLast(({ atMs }) => nowMs - atMs >= ms);
     const [old, veryOld] = [olderThan(HISTORY_MS), olderThan(HISTORY_WARN_MS)];
     this.#revisions = this.#revisions.filter(({ atMs }) => atMs >= (veryOld?.atMs ?? -Infinity));
-    const answer = await this.#calls.call(METHODS.range, messages.oneKey(this.#key));
-    this.#revisions.push({ revision: messages.revisionOf(answer), atMs: nowMs });
+    const response = await this.#calls.call(METHODS.range, messages.oneKey(this.#key));
+    this.#revisions.push({ revision: messages.revisionOf(response), atMs: nowMs });
     if (old === undefined) return null;
     const { keepsHistory = !compactsByDefault } = this.#options;
     if (isLeader && !keepsHistory) await this.#compact(old.revision);
-    if (await this.#has(1)) return `the history of etcd has never been compacted, ${REMEDY}`;
+    if (await this.#has(1)) return `the history of etcd has never been compacted, ${ADVICE}`;
     if (veryOld !== undefined && (await this.#has(veryOld.revision)))
-      return `the history of etcd has not been compacted for a day, ${REMEDY}`;
+      return `the history of etcd has not been compacted for a day, ${ADVICE}`;
     return null;
   }
 
-  /** Any will do: only revisions count. */
+  /** An arbitrary key, because only the revision in the response matters. */
   get #key(): string {
     return `${this.#options.prefix}none`;
   }
 
   async #compact(revision: number): Promise<void> {
     await this.#calls.call(METHODS.compact, messages.upTo(revision)).catch((error: unknown) => {
-      // Somebody else was quicker, or this user may not: the warning then says what to do.
-      if (!isCompacted(error) && !(error instanceof StoreError && error.fault === 'refused')) throw error;
+      // Ignore a revision that is already compacted, and a missing permission, which leads to a warning later.
+      if (!isCompacted(error) && !(error instanceof StoreError && error.kind === 'refused')) throw error;
     });
   }
 

@@ -1,11 +1,11 @@
-/** The token that etcd gives for a name and a password. It ends after some minutes, and with a restart of the member that gave it. */
+/** Caches the etcd auth token. A token expires after a few minutes, or when the member that issued it restarts. */
 import type { ServiceError } from '@grpc/grpc-js';
 import { AUTHENTICATION_IS_OFF } from './errors.ts';
 import type { EtcdOptions } from './options.ts';
 
 export class Login {
   readonly #user: EtcdOptions['user'];
-  /** One for all calls, as the server takes its time to check a password. */
+  /** Shared by all calls, because checking a password is slow. */
   #token: Promise<string> | null = null;
   #last: string | null = null;
 
@@ -13,7 +13,7 @@ export class Login {
     this.#user = user;
   }
 
-  /** Null where none is needed. */
+  /** Returns the token, or null if no authentication is needed. */
   async token(authenticate: (name: string, password: string) => Promise<string>): Promise<string | null> {
     if (this.#user === null) return null;
     const token = (this.#token ??= authenticate(this.#user.name, this.#user.password));
@@ -27,7 +27,7 @@ export class Login {
     }
   }
 
-  /** The next call asks for another. Of many calls that failed with the same one, the first forgets it. */
+  /** Discards a rejected token, unless another call has already replaced it. */
   forget(old: string | null): void {
     if (old !== null && old !== this.#last) return;
     this.#token = null;

@@ -1,15 +1,15 @@
-/** The members of the etcd cluster: a connection to each, and the one to ask. */
+/** Holds a connection to each member of the etcd cluster, and tracks which member to use. */
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import { Client, credentials } from '@grpc/grpc-js';
 import type { ChannelCredentials, Metadata } from '@grpc/grpc-js';
 import { errorText } from '@flotilla/shared';
 import { StoreError } from '../port.ts';
-import { ANSWER_MAX_BYTES, PING_EVERY_MS, PING_TIMEOUT_MS, RECONNECT_MS, RESOLVE_EVERY_MS } from './limits.ts';
+import { RESPONSE_MAX_BYTES, PING_EVERY_MS, PING_TIMEOUT_MS, RECONNECT_MS, RESOLVE_EVERY_MS } from './limits.ts';
 import type { EtcdOptions, EtcdTls } from './options.ts';
 import { Message } from './protobuf.ts';
 
-export interface Question {
+export interface UnaryCall {
   readonly method: string;
   readonly request: Buffer;
   readonly metadata: Metadata;
@@ -17,35 +17,38 @@ export interface Question {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** TLS has no server names that are addresses, and Node.js refuses them; `secure` compares the certificate with the address. */
-const NAME_OF_ADDRESSES = 'etcd';
+/**
+ * A placeholder server name, because SNI does not allow IP addresses. `secure` verifies the certificate against the
+ * address.
+ */
+const PLACEHOLDER_SERVER_NAME = 'etcd';
 
 const asIs = (bytes: Buffer): Buffer => bytes;
 const received = (bytes: Buffer): Message => new Message(bytes);
 
 export class Member {
-  /** For messages. */
+  /** The member's address, for error messages. */
   readonly address: string;
   readonly #client: Client;
 
   constructor(host: string, port: number, tls: EtcdTls | null) {
     this.address = isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
     this.#client = new Client(`dns:${this.address}`, tls === null ? credentials.createInsecure() : secure(host, tls), {
-      'grpc.max_receive_message_length': ANSWER_MAX_BYTES,
-      'grpc.initial_reconnect_backoff_ms': RECONNECT_MS.least,
-      'grpc.max_reconnect_backoff_ms': RECONNECT_MS.most,
+      'grpc.max_receive_message_length': RESPONSE_MAX_BYTES,
+      'grpc.initial_reconnect_backoff_ms': RECONNECT_MS.min,
+      'grpc.max_reconnect_backoff_ms': RECONNECT_MS.max,
       'grpc.dns_min_time_between_resolutions_ms': RESOLVE_EVERY_MS,
       'grpc.keepalive_time_ms': PING_EVERY_MS,
       'grpc.keepalive_timeout_ms': PING_TIMEOUT_MS,
-      // A proxy for web pages leads to no database, and name servers have no settings for it.
+      // HTTP proxies are not meant for database traffic, and DNS has no gRPC service config for etcd.
       'grpc.enable_http_proxy': 0,
       'grpc.service_config_disable_resolution': 1,
-      ...(isIP(host) === 0 ? {} : { 'grpc.ssl_target_name_override': NAME_OF_ADDRESSES }),
+      ...(isIP(host) === 0 ? {} : { 'grpc.ssl_target_name_override': PLACEHOLDER_SERVER_NAME }),
     });
   }
 
-  /** Throws a `ServiceError`. */
-  ask({ method, request, metadata, timeoutMs, signal }: Question): Promise<Message> {
+  /** Makes a unary call. Throws a `ServiceError`. */
+  request({ method, request, metadata, timeoutMs, signal }: UnaryCall): Promise<Message> {
     return new Promise((resolve, reject) => {
       const options = { deadline: Date.now() + timeoutMs };
       const call = this.#client.makeUnaryRequest(
@@ -55,10 +58,10 @@ export class Member {
         request,
         metadata,
         options,
-        (error, answer) => {
+        (error, response) => {
           signal?.removeEventListener('abort', cancel);
           if (error !== null) reject(error);
-          else resolve(answer as Message);
+          else resolve(response as Message);
         },
       );
       const cancel = (): void => call.cancel();
@@ -67,8 +70,8 @@ export class Member {
     });
   }
 
-  /** Both sides send messages until one ends it. */
-  converse(method: string, metadata: Metadata) {
+  /** Opens a bidirectional stream. */
+  openStream(method: string, metadata: Metadata) {
     return this.#client.makeBidiStreamRequest(method, asIs, received, metadata);
   }
 
@@ -100,13 +103,13 @@ export class Members {
     return this.#members.length;
   }
 
-  /** The first one, until it failed. */
+  /** The member to use. It stays the same until it fails. */
   get current(): Member {
     return this.#members[this.#at] as Member;
   }
 
-  /** After a failure; many calls may fail at once, and the next member is not to be blamed for them. */
-  leave(member: Member): void {
+  /** Moves on to the next member if `member` is still current, so that concurrent failures advance only once. */
+  markFailed(member: Member): void {
     if (member === this.current) this.#at = (this.#at + 1) % this.count;
   }
 

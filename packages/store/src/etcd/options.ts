@@ -1,21 +1,21 @@
-/** Where the etcd cluster is, and who we are there. */
+/** The endpoints and credentials of an etcd cluster. */
 
 export interface EtcdTls {
-  /** Null: the authorities that Node.js trusts. */
+  /** If null, the default CAs of Node.js are trusted. */
   readonly caPem: string | null;
-  /** Of the client, or null: with its key. Where `user` is null, etcd takes its common name for the name of the user. */
+  /** The client certificate, if any. If `user` is null, etcd uses its common name as the user name. */
   readonly certPem: string | null;
   readonly keyPem: string | null;
 }
 
 export interface EtcdOptions {
-  /** At least one; the first that answers is used until it fails. */
+  /** At least one endpoint. The first that responds is used until it fails. */
   readonly endpoints: readonly { readonly host: string; readonly port: number }[];
-  /** All keys begin with it, as it is. */
+  /** Prepended verbatim to all keys. */
   readonly prefix: string;
-  /** Null: without encryption. */
+  /** If null, connections are not encrypted. */
   readonly tls: EtcdTls | null;
-  /** Whether to compact the history of the whole database. Absent: only if the cluster always has. */
+  /** If false, Flotilla compacts the history of the whole database. If absent, the cluster's owner record decides. */
   readonly keepsHistory?: boolean;
   readonly user: { readonly name: string; readonly password: string } | null;
 }

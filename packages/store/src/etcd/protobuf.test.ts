@@ -1,8 +1,8 @@
-/** The codec against bytes as the specification of Protocol Buffers has them. */
+/** Tests the codec against examples from the Protocol Buffers specification. */
 import { expect, it } from 'vitest';
 import { encode, Message } from './protobuf.ts';
 
-it('writes and reads numbers, texts and messages', () => {
+it('encodes and decodes numbers, strings and nested messages', () => {
   // 150 in field 1 and "testing" in field 2: the examples of the specification.
   expect(encode([[1, 150]]).toString('hex')).toBe('089601');
   expect(encode([[2, 'testing']]).toString('hex')).toBe('120774657374696e67');
@@ -19,7 +19,7 @@ it('writes and reads numbers, texts and messages', () => {
   expect([message.number(5), message.bytes(5).length]).toEqual([0, 0]);
 });
 
-it('passes over fields of other types, and refuses what is cut off', () => {
+it('skips fixed-width fields and rejects truncated messages', () => {
   const fixed = Buffer.from('0d01020304' + '110102030405060708' + '1807', 'hex');
   expect(new Message(fixed).number(3)).toBe(7);
   for (const length of [1, 4, 8, fixed.length - 1]) expect(() => new Message(fixed.subarray(0, length))).toThrow();

@@ -1,4 +1,4 @@
-/** etcd as the store of the log: each operation is one call of its API. */
+/** Implements `Store` with etcd's gRPC API. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServiceError } from '@grpc/grpc-js';
 import type { KeySpan, Pair, Replacement, Store, StoreError, Stored, TidyRequest } from '../port.ts';
@@ -6,7 +6,14 @@ import { Calls, newDeadline } from './calls.ts';
 import type { CallLimits } from './calls.ts';
 import { RESOURCE_EXHAUSTED } from './errors.ts';
 import { History } from './history.ts';
-import { BEAT_MS, LIST_BYTES, LIST_COUNT, RETRY_PAUSE_MS, TRANSACTION_MAX_BYTES, VALUE_MAX_BYTES } from './limits.ts';
+import {
+  HEARTBEAT_MS,
+  LIST_BYTES,
+  LIST_COUNT,
+  RETRY_PAUSE_MS,
+  TRANSACTION_MAX_BYTES,
+  VALUE_MAX_BYTES,
+} from './limits.ts';
 import * as messages from './messages.ts';
 import { METHODS } from './messages.ts';
 import type { EtcdOptions } from './options.ts';
@@ -15,11 +22,13 @@ import { watch } from './watch.ts';
 export class EtcdStore implements Store {
   readonly name = 'etcd';
   readonly valueMaxBytes = VALUE_MAX_BYTES;
-  readonly beatMs = BEAT_MS;
+  readonly beatMs = HEARTBEAT_MS;
   readonly #prefix: string;
   readonly #calls: Calls;
-  /** How many pairs the next list asks for: etcd counts them, while what is limited are their bytes. */
-  #listCount: number = LIST_COUNT.least;
+  /**
+   * The page size of the next list. It adapts, because etcd limits pages by count while responses are limited in bytes.
+   */
+  #listCount: number = LIST_COUNT.min;
   readonly #history: History;
 
   constructor(options: EtcdOptions) {
@@ -28,7 +37,7 @@ export class EtcdStore implements Store {
     this.#history = new History(this.#calls, options);
   }
 
-  /** New connections use this certificate and password. Throws if they cannot be used; nothing changes then. */
+  /** Switches new connections to this certificate and password. If they are unusable, it throws and changes nothing. */
   renew(options: EtcdOptions): void {
     this.#calls.renew(options);
   }
@@ -49,18 +58,18 @@ export class EtcdStore implements Store {
     }
     const request = messages.replacement({ ...this.#prefixed({ key, value }), version, first: together });
     try {
-      const answer = await this.#calls.call(METHODS.transaction, request, limits);
-      return messages.hasSucceeded(answer) ? messages.revisionOf(answer) : null;
+      const response = await this.#calls.call(METHODS.transaction, request, limits);
+      return messages.hasSucceeded(response) ? messages.revisionOf(response) : null;
     } catch (error) {
-      // The write that fills the database up takes effect, and is answered with this error too.
-      if ((error as StoreError).fault !== 'full') throw error;
+      // The write that exceeds the quota takes effect even though it returns this error.
+      if ((error as StoreError).kind !== 'full') throw error;
       const { found } = await this.#read(key, limits);
       if ((found?.version ?? null) !== version) return null;
       throw error;
     }
   }
 
-  /** May be refused as `full` and be written all the same: nobody but its writer minds. */
+  /** A put that fails as `full` may still take effect, which callers tolerate. */
   async put(pair: Pair): Promise<void> {
     await this.#calls.call(METHODS.put, messages.onePut(this.#prefixed(pair)));
   }
@@ -69,15 +78,15 @@ export class EtcdStore implements Store {
     const limits = { until: newDeadline() };
     const count = this.#listCount;
     const found = await this.#first(span, count, limits).catch((error: unknown) => {
-      // More bytes than an answer may have: the values have grown since the last time.
+      // The response can exceed the size limit if values have grown since the last list. Retry with the smallest page.
       const cause = (error as StoreError).cause as ServiceError | undefined;
       const isTooLarge = cause?.code === RESOURCE_EXHAUSTED;
-      if (!isTooLarge || count === LIST_COUNT.least) throw error;
-      return this.#first(span, LIST_COUNT.least, limits);
+      if (!isTooLarge || count === LIST_COUNT.min) throw error;
+      return this.#first(span, LIST_COUNT.min, limits);
     });
     const bytes = found.reduce((sum, { value }) => sum + value.length, 1);
     const fitting = Math.floor((LIST_BYTES / bytes) * found.length);
-    this.#listCount = Math.max(LIST_COUNT.least, Math.min(LIST_COUNT.most, fitting));
+    this.#listCount = Math.max(LIST_COUNT.min, Math.min(LIST_COUNT.max, fitting));
     return found;
   }
 
@@ -85,7 +94,7 @@ export class EtcdStore implements Store {
     await this.#calls.call(METHODS.deleteRange, messages.allKeys(this.#prefixedSpan(span)));
   }
 
-  async *follow(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored> {
+  async *watch(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored> {
     let last = version;
     while (!signal.aborted) {
       const read = await this.#read(key, { signal }).catch((error: unknown) => {
@@ -116,13 +125,13 @@ export class EtcdStore implements Store {
   }
 
   async #read(key: string, limits?: CallLimits): Promise<{ readonly revision: number; readonly found: Stored | null }> {
-    const answer = await this.#calls.call(METHODS.range, messages.oneKey(this.#prefix + key), limits);
-    return { revision: messages.revisionOf(answer), found: messages.pairsOf(answer)[0] ?? null };
+    const response = await this.#calls.call(METHODS.range, messages.oneKey(this.#prefix + key), limits);
+    return { revision: messages.revisionOf(response), found: messages.pairsOf(response)[0] ?? null };
   }
 
   async #first(span: KeySpan, count: number, limits: CallLimits): Promise<readonly Pair[]> {
-    const answer = await this.#calls.call(METHODS.range, messages.firstKeys(this.#prefixedSpan(span), count), limits);
-    return messages.pairsOf(answer).map(({ key, value }) => ({ key: key.slice(this.#prefix.length), value }));
+    const response = await this.#calls.call(METHODS.range, messages.firstKeys(this.#prefixedSpan(span), count), limits);
+    return messages.pairsOf(response).map(({ key, value }) => ({ key: key.slice(this.#prefix.length), value }));
   }
 
   #prefixed({ key, value }: Pair): Pair {

@@ -1,32 +1,32 @@
 /**
- * The changes of one key as one member tells them, until it can't or has forgotten them. Whoever follows then reads the key anew, which
- * also says what is wrong, and watches again.
+ * Watches one key on one etcd member, until the member fails or the revision is compacted. The caller then reads the
+ * key again, which surfaces any error, and starts a new watch.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Stored } from '../port.ts';
-import type { Calls, Conversation } from './calls.ts';
+import type { Calls, MemberStream } from './calls.ts';
 import { CHECK_EVERY_MS, CHECK_TIMEOUT_MS } from './limits.ts';
 import { changesOf, isCanceled, METHODS, oneKeyWithoutValue, pairsOf, watchFrom } from './messages.ts';
 import type { Message } from './protobuf.ts';
 
-/** What is known already: the key had that version in that revision of the database (0: there was none). */
+/** The last known state: the key's version (0 if absent) at this revision of the database. */
 export interface WatchStart {
   readonly key: string;
   readonly revision: number;
   readonly version: number;
 }
 
-/** The last change whenever there are several: nothing piles up while the reader is busy. */
+/** Yields changes of the key. While the reader is busy, only the latest change is retained. */
 export async function* watch(calls: Calls, start: WatchStart, signal: AbortSignal): AsyncGenerator<Stored> {
-  let conversation: Conversation;
+  let opened: MemberStream;
   try {
-    conversation = await calls.converse(METHODS.watch);
+    opened = await calls.openStream(METHODS.watch);
   } catch {
-    // No token: the next read says why.
+    // Authentication failed. The caller's next read reports the error.
     return;
   }
-  const { member, metadata, stream } = conversation;
-  let told = start.version;
+  const { member, metadata, stream } = opened;
+  let deliveredVersion = start.version;
   let latest: Stored | null = null;
   let isOver = false;
   let wake = (): void => undefined;
@@ -36,13 +36,13 @@ export async function* watch(calls: Calls, start: WatchStart, signal: AbortSigna
     wake();
   };
   const fail = (): void => {
-    if (!isOver) calls.members.leave(member);
+    if (!isOver) calls.members.markFailed(member);
     end();
   };
-  stream.on('data', (answer: Message) => {
-    latest = changesOf(answer).at(-1) ?? latest;
-    told = latest?.version ?? told;
-    if (isCanceled(answer)) end();
+  stream.on('data', (response: Message) => {
+    latest = changesOf(response).at(-1) ?? latest;
+    deliveredVersion = latest?.version ?? deliveredVersion;
+    if (isCanceled(response)) end();
     else wake();
   });
   stream.on('error', fail);
@@ -51,15 +51,18 @@ export async function* watch(calls: Calls, start: WatchStart, signal: AbortSigna
   if (signal.aborted) end();
   stream.write(watchFrom(start.key, start.revision + 1));
 
-  /** A dead connection looks like a quiet one. etcd's own signs of life stop while other watchers are slow, so this is a read. */
+  /**
+   * Detects a dead or lagging watch by reading the key. etcd's progress notifications stop while other watchers are
+   * slow.
+   */
   const check = async (): Promise<void> => {
     const request = oneKeyWithoutValue(start.key);
     for (let expected = 0; !isOver; ) {
       await sleep(CHECK_EVERY_MS, undefined, { ref: false });
-      if (told < expected) end();
+      if (deliveredVersion < expected) end();
       if (isOver) return;
-      const answer = await member.ask({ method: METHODS.range, request, metadata, timeoutMs: CHECK_TIMEOUT_MS });
-      expected = pairsOf(answer)[0]?.version ?? 0;
+      const response = await member.request({ method: METHODS.range, request, metadata, timeoutMs: CHECK_TIMEOUT_MS });
+      expected = pairsOf(response)[0]?.version ?? 0;
     }
   };
   check().catch(fail);

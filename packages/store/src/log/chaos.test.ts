@@ -1,6 +1,6 @@
 /**
- * Everything at once, as a seed decides: answers get lost, writes come true late, the store is slow, full or away for some nodes, nodes are
- * killed, come back, or lose their disks, and snapshots remove the log behind them. What callers were told must hold all the same.
+ * A seeded chaos test: lost responses, delayed writes, a slow, full or unreachable store, node restarts, lost disks and
+ * log compaction. The results returned to callers must remain true throughout.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
@@ -15,17 +15,17 @@ const STEP_MS = 120;
 const NAMES = ['n1', 'n2', 'n3'];
 const WRITERS_COUNT = 12;
 const BURST_COUNT = 8;
-const PATIENCE_MS = 500;
+const TIMEOUT_MS = 500;
 const PAUSE_MAX_MS = 20;
 const ACKNOWLEDGED_MIN_COUNT = 100;
 const LAST = 'last';
 const VALUE_MAX_BYTES = 1 << 15;
 const LARGE_BYTES = 2 * VALUE_MAX_BYTES;
-/** Whoever is told one of these may rely on it that nothing happened. */
-const NOTHING_HAPPENED = ['NO_LEADER', 'NO_QUORUM', 'OVERLOADED', 'DISK_FULL', 'STOPPED'];
-const HEALTHY = { away: false, full: false, lostAnswers: 0, lateWrites: 0, delayMs: 2 };
+/** Error codes which guarantee that the proposal had no effect. */
+const NO_EFFECT_CODES = ['NO_LEADER', 'NO_QUORUM', 'OVERLOADED', 'DISK_FULL', 'STOPPED'];
+const HEALTHY = { unreachable: false, full: false, lostResponses: 0, lateWrites: 0, delayMs: 2 };
 
-/** Answers numbers from 0 up to 1. */
+/** Returns a seeded generator of numbers in [0, 1). */
 function randomOf(seed: number): () => number {
   let state = seed * 2_654_435_761;
   return () => {
@@ -38,7 +38,7 @@ interface Outcome {
   readonly acknowledged: number;
   readonly repeated: number;
   readonly lost: readonly string[];
-  readonly madeThoughRefused: readonly string[];
+  readonly appliedButRejected: readonly string[];
 }
 
 class Chaos {
@@ -46,8 +46,8 @@ class Chaos {
   readonly #faults: ReadonlyMap<string, MemoryFaults>;
   readonly #cluster: StoreCluster;
   readonly #busy = new Set<string>();
-  readonly #done: string[] = [];
-  readonly #undone: string[] = [];
+  readonly #acknowledged: string[] = [];
+  readonly #rejected: string[] = [];
   #isOver = false;
 
   private constructor(cluster: StoreCluster, random: () => number, faults: ReadonlyMap<string, MemoryFaults>) {
@@ -68,7 +68,7 @@ class Chaos {
       await chaos.#run();
       return await chaos.#outcome();
     } finally {
-      for (const one of faults.values()) Object.assign(one, HEALTHY);
+      for (const nodeFaults of faults.values()) Object.assign(nodeFaults, HEALTHY);
       await cluster.close();
     }
   }
@@ -93,12 +93,20 @@ class Chaos {
 
   #disturb(faults: MemoryFaults): void {
     const { random } = faults;
-    const kinds = [{}, {}, { away: true }, { full: true }, { lostAnswers: 0.3 }, { lateWrites: 0.3 }, { delayMs: 100 }];
+    const kinds = [
+      {},
+      {},
+      { unreachable: true },
+      { full: true },
+      { lostResponses: 0.3 },
+      { lateWrites: 0.3 },
+      { delayMs: 100 },
+    ];
     Object.assign(faults, HEALTHY, { random }, this.#pick(kinds));
   }
 
   async #restart(name: string): Promise<void> {
-    // The others go on: one of them has all there is.
+    // Restart only one node at a time, so that the others keep running.
     if (this.#busy.size > 0) return;
     this.#busy.add(name);
     await this.#cluster.kill(name);
@@ -110,27 +118,27 @@ class Chaos {
   async #write(writer: number): Promise<void> {
     for (let i = 0; !this.#isOver; i++) {
       const { log } = this.#cluster.member(this.#pick(NAMES));
-      const texts = Array.from({ length: BURST_COUNT }, (_, at) => `${writer}:${i}:${at} ${this.#ballast()}`);
+      const texts = Array.from({ length: BURST_COUNT }, (_, at) => `${writer}:${i}:${at} ${this.#padding()}`);
       await Promise.all(texts.map((text) => this.#propose(log, text)));
       await sleep(this.#random() * PAUSE_MAX_MS);
     }
   }
 
-  #ballast(): string {
+  #padding(): string {
     return this.#random() < 0.002 ? 'x'.repeat(LARGE_BYTES) : '';
   }
 
   async #propose(log: ReplicatedLog, text: string): Promise<void> {
     try {
-      await log.propose(Buffer.from(text), { timeoutMs: PATIENCE_MS });
-      this.#done.push(text);
+      await log.propose(Buffer.from(text), { timeoutMs: TIMEOUT_MS });
+      this.#acknowledged.push(text);
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
-      if (NOTHING_HAPPENED.includes(error.code)) this.#undone.push(text);
+      if (NO_EFFECT_CODES.includes(error.code)) this.#rejected.push(text);
     }
   }
 
-  /** What all nodes hold at the end, and what of it contradicts what callers were told. */
+  /** Waits for the nodes to converge, then compares their state with the results returned to callers. */
   async #outcome(): Promise<Outcome> {
     const members = NAMES.map((name) => this.#cluster.member(name));
     for (const { log } of members) await waitFor('a write', () => log.propose(Buffer.from(LAST)).then(() => true));
@@ -139,19 +147,19 @@ class Chaos {
     const commands = members[0]?.machine.commands.filter((text) => text !== LAST) ?? [];
     const found = new Set(commands);
     return {
-      acknowledged: this.#done.length,
+      acknowledged: this.#acknowledged.length,
       repeated: commands.length - found.size,
-      lost: this.#done.filter((text) => !found.has(text)),
-      madeThoughRefused: this.#undone.filter((text) => found.has(text)),
+      lost: this.#acknowledged.filter((text) => !found.has(text)),
+      appliedButRejected: this.#rejected.filter((text) => found.has(text)),
     };
   }
 }
 
 it.each(Array.from({ length: SEED_COUNT }, (_, at) => at + 1))(
-  'keeps its word through faults of seed %i',
+  'applies acknowledged writes exactly once and rejected writes never, with fault seed %i',
   async (seed) => {
-    const { acknowledged, ...faults } = await Chaos.run(seed);
-    expect(faults).toEqual({ repeated: 0, lost: [], madeThoughRefused: [] });
+    const { acknowledged, ...violations } = await Chaos.run(seed);
+    expect(violations).toEqual({ repeated: 0, lost: [], appliedButRejected: [] });
     expect(acknowledged).toBeGreaterThan(ACKNOWLEDGED_MIN_COUNT);
   },
 );

@@ -1,8 +1,8 @@
-/** The log over real databases: three members of etcd, and a table as DynamoDB keeps it. */
+/** Runs the log test suite against a three-member etcd cluster and against dynalite. */
 import { spawnSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { openDynamo } from '../dynamodb/open.ts';
-import { Aws } from '../dynamodb/testing/aws.ts';
+import { AwsProxy } from '../dynamodb/testing/aws-proxy.ts';
 import { createTable, type Dynalite, startDynalite } from '../dynamodb/testing/dynalite.ts';
 import { openEtcd } from '../etcd/open.ts';
 import { EtcdCluster } from '../testing/etcd-cluster.ts';
@@ -10,7 +10,7 @@ import { logCases } from '../testing/log-suite.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
 
 const hasEtcd = spawnSync('etcd', ['--version']).status === 0;
-if (!hasEtcd) console.log('the log is not tried with etcd: it is not installed');
+if (!hasEtcd) console.log('skipping the log tests for etcd, which is not installed');
 
 describe.skipIf(!hasEtcd)('the log in etcd', () => {
   const etcd = new EtcdCluster();
@@ -27,19 +27,19 @@ describe.skipIf(!hasEtcd)('the log in etcd', () => {
   it.each(logCases)('$name', ({ run }) => run(cluster));
 });
 
-describe('the log in DynamoDB, which loses answers', () => {
+describe('the log in DynamoDB with lost responses', () => {
   let server: Dynalite;
-  let aws: Aws;
+  let aws: AwsProxy;
   let cluster: StoreCluster;
   beforeAll(async () => {
     const credentials = { AWS_ACCESS_KEY_ID: 'AKIDTEST', AWS_SECRET_ACCESS_KEY: 'secret' };
     Object.assign(process.env, { ...credentials, AWS_EC2_METADATA_DISABLED: 'true' });
     server = await startDynalite();
     await createTable(server.url, 'logs');
-    aws = new Aws(server.url);
+    aws = new AwsProxy(server.url);
     await aws.start();
     let writes = 0;
-    aws.fate = ({ action }) => (action === 'UpdateItem' && ++writes % 20 === 0 ? 'lost' : 'pass');
+    aws.behavior = ({ action }) => (action === 'UpdateItem' && ++writes % 20 === 0 ? 'lost' : 'pass');
     const options = { table: 'logs', region: 'eu-west-1', endpoint: aws.url, prefix: 'test' };
     cluster = await StoreCluster.start({ open: () => openDynamo(options) });
   });

@@ -1,26 +1,24 @@
-/**
- * Gives the log to the raft node of this process as a leader would: in order, without a gap, and no faster than its disk follows.
- */
+/** Delivers the store's log to the local Raft node as a leader would: in order, without gaps, and with backpressure. */
 import type { Entry, Index, Recovered, SnapshotMeta, Term, TransportHandlers } from '@flotilla/raft';
 import { STORE_REPLICA } from '@flotilla/raft';
 import { entryBytes } from '@flotilla/raft/internals';
 import { UNACKNOWLEDGED_MAX_BYTES } from './limits.ts';
-import { type Batch, markOf } from './records.ts';
+import { type Batch, fingerprintOf } from './records.ts';
 import { WrongStore } from './wrong-store.ts';
 
 export class Delivery {
   readonly #handlers: TransportHandlers;
-  /** Last index given, and its term. */
+  /** The index and term of the last delivered entry. */
   index: Index;
   term: Term;
-  /** Of the entry there; null where only a snapshot tells of it. */
-  #mark: string | null;
-  /** What the node was told is the term now. Never falls. */
-  #now: Term;
-  /** Given and not on its disk yet: the last index of each message, and its size. */
-  #underWay: { readonly last: Index; readonly bytes: number }[] = [];
-  #underWayBytes = 0;
-  #onRoom: (() => void) | null = null;
+  /** The fingerprint of the last delivered entry, or null if it is unknown, as after a snapshot. */
+  #fingerprint: string | null;
+  /** The current term as announced to the node. It never decreases. */
+  #currentTerm: Term;
+  /** The last index and size of each delivered message that the node has not yet persisted. */
+  #inFlight: { readonly last: Index; readonly bytes: number }[] = [];
+  #inFlightBytes = 0;
+  #onCapacity: (() => void) | null = null;
 
   constructor(handlers: TransportHandlers, { entries, snapshot, hard }: Recovered) {
     this.#handlers = handlers;
@@ -29,18 +27,24 @@ export class Delivery {
     const end = isLast ? last : snapshot;
     this.index = end?.index ?? 0;
     this.term = end?.term ?? 0;
-    this.#mark = isLast ? markOf(last) : null;
-    this.#now = Math.max(hard.term, this.term);
+    this.#fingerprint = isLast ? fingerprintOf(last) : null;
+    this.#currentTerm = Math.max(hard.term, this.term);
   }
 
-  /** Answers the entries that the node did not have. `entries`: those of the batch, with all their data. */
-  give({ head, prevTerm }: Batch, entries: readonly Entry[]): readonly Entry[] {
+  /**
+   * Delivers a batch and returns the entries that were new. `entries` are the batch's entries, with large payloads
+   * loaded.
+   */
+  deliver({ head, prevTerm }: Batch, entries: readonly Entry[]): readonly Entry[] {
     if (head.last < this.index) return [];
     const known = this.index + 1 - head.first;
     if (known < 0) throw new WrongStore('GAP');
     const before = entries[known - 1];
-    const [term, mark] = before === undefined ? [prevTerm, head.after] : [before.term, markOf(before)];
-    if (term !== this.term || (this.#mark !== null && mark !== undefined && mark !== this.#mark))
+    const [term, fingerprint] = before === undefined ? [prevTerm, head.after] : [before.term, fingerprintOf(before)];
+    if (
+      term !== this.term ||
+      (this.#fingerprint !== null && fingerprint !== undefined && fingerprint !== this.#fingerprint)
+    )
       throw new WrongStore('OTHER_HISTORY');
     // Only after the check above: a restored database may hold a different log of exactly the same length.
     if (head.last === this.index) return [];
@@ -48,70 +52,70 @@ export class Delivery {
     this.#send({ prevIndex: this.index, prevTerm: this.term, entries: fresh, commit: head.last }, head.term);
     this.index = head.last;
     this.term = head.term;
-    this.#mark = markOf(entries.at(-1) as Entry);
+    this.#fingerprint = fingerprintOf(entries.at(-1) as Entry);
     const bytes = fresh.reduce((sum, entry) => sum + entryBytes(entry), 0);
-    this.#underWay.push({ last: head.last, bytes });
-    this.#underWayBytes += bytes;
+    this.#inFlight.push({ last: head.last, bytes });
+    this.#inFlightBytes += bytes;
     return fresh;
   }
 
-  /** Gives a snapshot in place of the log up to it. */
+  /** Delivers a snapshot, which replaces the log up to its index. */
   async install(meta: SnapshotMeta, chunks: (offsetBytes: number) => AsyncIterable<Uint8Array>): Promise<void> {
-    // No later than what follows: the node takes nothing of an earlier term.
-    this.#now = Math.max(this.#now, meta.term);
+    // Raise the term only to the snapshot's term: the node would reject later entries if their term were lower.
+    this.#currentTerm = Math.max(this.#currentTerm, meta.term);
     let offsetBytes = 0;
     const resumed = async function* (): AsyncGenerator<Uint8Array> {
       yield* chunks(offsetBytes);
     };
     await this.#handlers.onSnapshot({
       from: STORE_REPLICA,
-      term: this.#now,
+      term: this.#currentTerm,
       meta,
       chunks: resumed(),
       resumeAt: (offset) => (offsetBytes = offset),
     });
     this.index = meta.index;
     this.term = meta.term;
-    this.#mark = null;
+    this.#fingerprint = null;
   }
 
-  /** The node has less than it was given: its log agrees up to the hint. */
+  /** Moves back to the hinted index after the node has rejected an append. */
   rewind({ term, hintIndex, hintTerm }: { term: Term; hintIndex: Index; hintTerm: Term }): void {
-    this.#now = Math.max(this.#now, term);
+    this.#currentTerm = Math.max(this.#currentTerm, term);
     this.index = hintIndex;
     this.term = hintTerm;
-    this.#mark = null;
-    this.#underWay = [];
-    this.#underWayBytes = 0;
-    this.#onRoom?.();
+    this.#fingerprint = null;
+    this.#inFlight = [];
+    this.#inFlightBytes = 0;
+    this.#onCapacity?.();
   }
 
-  /** The leader lives. */
-  beat(): void {
-    if (this.#now === 0) return;
-    const message = { type: 'heartbeat', term: this.#now, commit: this.index, readSeq: 0 } as const;
+  /** Sends the node a Raft heartbeat on behalf of the store. */
+  sendHeartbeat(): void {
+    if (this.#currentTerm === 0) return;
+    const message = { type: 'heartbeat', term: this.#currentTerm, commit: this.index, readSeq: 0 } as const;
     this.#handlers.onMessage(STORE_REPLICA, message);
   }
 
   acknowledged(index: Index): void {
-    while ((this.#underWay[0]?.last ?? Infinity) <= index) this.#underWayBytes -= this.#underWay.shift()?.bytes ?? 0;
-    if (this.#underWayBytes < UNACKNOWLEDGED_MAX_BYTES) this.#onRoom?.();
+    while ((this.#inFlight[0]?.last ?? Infinity) <= index) this.#inFlightBytes -= this.#inFlight.shift()?.bytes ?? 0;
+    if (this.#inFlightBytes < UNACKNOWLEDGED_MAX_BYTES) this.#onCapacity?.();
   }
 
-  /** Resolves when there is room for more. */
-  async room(): Promise<void> {
-    if (this.#underWayBytes < UNACKNOWLEDGED_MAX_BYTES) return;
-    await new Promise<void>((resolve) => (this.#onRoom = resolve));
-    this.#onRoom = null;
+  /** Resolves when the unpersisted bytes are below the limit. */
+  async waitForCapacity(): Promise<void> {
+    if (this.#inFlightBytes < UNACKNOWLEDGED_MAX_BYTES) return;
+    await new Promise<void>((resolve) => (this.#onCapacity = resolve));
+    this.#onCapacity = null;
   }
 
-  /** Nobody waits any more. */
+  /** Releases any caller that is waiting for capacity. */
   close(): void {
-    this.#onRoom?.();
+    this.#onCapacity?.();
   }
 
   #send(part: { prevIndex: Index; prevTerm: Term; entries: readonly Entry[]; commit: Index }, term: Term): void {
-    this.#now = Math.max(this.#now, term);
-    this.#handlers.onMessage(STORE_REPLICA, { type: 'append', term: this.#now, ...part });
+    this.#currentTerm = Math.max(this.#currentTerm, term);
+    this.#handlers.onMessage(STORE_REPLICA, { type: 'append', term: this.#currentTerm, ...part });
   }
 }

@@ -1,10 +1,13 @@
-/** What callers are told while the store is away, full, or loses its answers; and that everything goes on afterwards. */
+/**
+ * Tests the errors that callers get while the store is unreachable, full or losing responses, and the recovery
+ * afterwards.
+ */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { LevelStorage } from '@flotilla/raft';
 import { waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
 import { StoreCluster } from '../testing/store-cluster.ts';
-import { SILENCE_MAX_MS } from './limits.ts';
+import { STORE_TIMEOUT_MS } from './limits.ts';
 
 const TIMEOUT = { timeoutMs: 1_500 };
 let faults: MemoryFaults;
@@ -17,14 +20,14 @@ beforeEach(async () => {
   await write('n1', 'first');
 });
 afterEach(async () => {
-  Object.assign(faults, { away: false, full: false, lostAnswers: 0 });
+  Object.assign(faults, { unreachable: false, full: false, lostResponses: 0 });
   await cluster.close();
 });
 
 const write = (name: string, text: string): Promise<unknown> =>
   cluster.member(name).log.propose(Buffer.from(text), TIMEOUT);
 
-async function goesOn(commands: readonly string[]): Promise<void> {
+async function expectRecovery(commands: readonly string[]): Promise<void> {
   await waitFor('a write', () => write('n2', 'last').then(() => true));
   for (const name of ['n1', 'n2']) {
     const { log, machine } = cluster.member(name);
@@ -33,36 +36,39 @@ async function goesOn(commands: readonly string[]): Promise<void> {
   }
 }
 
-it('says that nothing was changed where it was away all the time', async () => {
-  faults.away = true;
+it('rejects writes with NO_QUORUM while the store is unreachable', async () => {
+  faults.unreachable = true;
   const { log } = cluster.member('n1');
   await waitFor('it to be noticed', () => !log.status().quorum);
-  expect(log.status()).toMatchObject({ leader: null, role: 'follower', store: { fault: 'the memory is away' } });
-  const expected = { code: 'NO_QUORUM', message: 'memory cannot be used: the memory is away. Nothing was changed' };
+  expect(log.status()).toMatchObject({ leader: null, role: 'follower', store: { fault: 'the store is unreachable' } });
+  const expected = {
+    code: 'NO_QUORUM',
+    message: 'memory cannot be used: the store is unreachable. Nothing was changed',
+  };
   await expect(write('n1', 'in vain')).rejects.toMatchObject(expected);
   await expect(log.readIndex(TIMEOUT)).rejects.toMatchObject(expected);
-  faults.away = false;
-  await goesOn(['first']);
+  faults.unreachable = false;
+  await expectRecovery(['first']);
 });
 
-it('says that there is no space, and that nothing was changed', async () => {
+it('rejects writes with DISK_FULL while the store is full', async () => {
   faults.full = true;
   const refused = cluster.member('n1').log.propose(Buffer.from('in vain'), { timeoutMs: 4_000 });
   await expect(refused).rejects.toMatchObject({
     code: 'DISK_FULL',
-    message: expect.stringMatching(/the memory is full\. Nothing was changed/),
+    message: expect.stringMatching(/the store is full\. Nothing was changed/),
   });
   faults.full = false;
-  await goesOn(['first']);
+  await expectRecovery(['first']);
 });
 
-it('leaves open what became of a change whose answer was lost, and makes it once at most', async () => {
-  faults.lostAnswers = 1;
-  const asked = write('n1', 'perhaps');
+it('reports UNKNOWN_OUTCOME after a lost response, and applies the write at most once', async () => {
+  faults.lostResponses = 1;
+  const proposal = write('n1', 'perhaps');
   await waitFor('the write', () => cluster.member('n1').log.status().pendingProposals > 0);
-  faults.away = true;
-  await expect(asked).rejects.toMatchObject({ code: 'UNKNOWN_OUTCOME' });
-  Object.assign(faults, { away: false, lostAnswers: 0 });
+  faults.unreachable = true;
+  await expect(proposal).rejects.toMatchObject({ code: 'UNKNOWN_OUTCOME' });
+  Object.assign(faults, { unreachable: false, lostResponses: 0 });
   await waitFor('a write', () => write('n2', 'last').then(() => true));
   const { log, machine } = cluster.member('n1');
   await log.readIndex();
@@ -70,39 +76,39 @@ it('leaves open what became of a change whose answer was lost, and makes it once
   expect(machine.commands.at(-1)).toBe('last');
 });
 
-it('says that there is no space for a large change, and does not keep the others waiting', async () => {
+it('rejects a large write to a full store without blocking later writes', async () => {
   faults.full = true;
   const refused = cluster.member('n1').log.propose(Buffer.alloc(200_000, 'x'), { timeoutMs: 4_000 });
   await expect(refused).rejects.toMatchObject({ code: 'DISK_FULL' });
   faults.full = false;
-  await goesOn(['first']);
+  await expectRecovery(['first']);
 });
 
-it('goes on after the process stood still, though nobody writes', async () => {
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, SILENCE_MAX_MS + 200);
+it('reconnects to the store after the process was paused, even without writes', async () => {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STORE_TIMEOUT_MS + 200);
   await waitFor('it to be noticed', () => !cluster.member('n1').log.status().quorum);
   await waitFor('the store', () => cluster.member('n1').log.status().quorum);
-  await goesOn(['first']);
+  await expectRecovery(['first']);
 });
 
-it('has its last change after a crash, also while the store is away', async () => {
+it('restores its last write after a crash while the store is unreachable', async () => {
   await write('n1', 'second');
   await cluster.kill('n1');
   const storage = new LevelStorage({ directory: cluster.directoryOf('n1') });
   const { hard } = await storage.open();
-  // What is committed reaches the disk later than the entries.
+  // Simulate a commit index that was not yet persisted, although the entries were.
   await storage.persist({ hard: { ...hard, commit: 1 }, truncateFrom: null, append: [], installSnapshot: null });
   await storage.close();
-  faults.away = true;
+  faults.unreachable = true;
   await cluster.restart('n1');
   await waitFor('the state', () => cluster.member('n1').machine.commands.length === 2);
-  faults.away = false;
+  faults.unreachable = false;
 });
 
-it('finds out by itself what became of changes where it only loses answers', async () => {
-  faults.lostAnswers = 0.5;
+it('applies each write exactly once when the store loses responses', async () => {
+  faults.lostResponses = 0.5;
   const texts = Array.from({ length: 20 }, (_, i) => `change ${i}`);
   for (const text of texts) await cluster.member('n1').log.propose(Buffer.from(text));
-  faults.lostAnswers = 0;
-  await goesOn(['first', ...texts]);
+  faults.lostResponses = 0;
+  await expectRecovery(['first', ...texts]);
 });

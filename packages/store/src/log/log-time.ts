@@ -1,4 +1,4 @@
-/** The time that the log goes by, as this node knows it: a node with a wrong clock does not change it. */
+/** Tracks the log's clock on this node, so that a node with a wrong wall clock cannot shift it. */
 import { type LogClock, nextStamp, noteStamp } from '@flotilla/raft/internals';
 
 export class LogTime {
@@ -9,18 +9,18 @@ export class LogTime {
     this.#clock = { nowMs, wallMs: Date.now(), wallAtMs: nowMs, logLeadMs: null, stampedAtMs: nowMs };
   }
 
-  /** Null where this node has not learned it yet, and has only its own clock. */
+  /** The current log time, or null if this node has not learned it yet. */
   get nowMs(): number | null {
     const { nowMs, logLeadMs } = this.#read();
     return logLeadMs === null ? null : Math.floor(nowMs + logLeadMs);
   }
 
-  /** Somebody else stamped something with this, a moment ago. */
-  note(stampMs: number): void {
+  /** Records a recent timestamp from another node. */
+  observe(stampMs: number): void {
     noteStamp(this.#read(), { stampMs });
   }
 
-  /** For what comes behind an entry with this stamp. */
+  /** Returns the timestamp for the entry that follows one stamped `previousMs`. */
   next(previousMs: number): number {
     return nextStamp(this.#read(), { stampMs: previousMs });
   }

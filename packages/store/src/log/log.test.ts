@@ -1,4 +1,6 @@
-/** The suite of all logs, in memory: that of the nodes, and one in a store that is slow and loses answers. */
+/**
+ * Runs the log test suite against the embedded Raft log, and against in-memory stores that are slow or lose responses.
+ */
 import { afterAll, beforeAll, describe, it } from 'vitest';
 import { RecordingMachine, TestCluster } from '@flotilla/raft/testing';
 import { type LogCluster, logCases } from '../testing/log-suite.ts';
@@ -21,11 +23,11 @@ async function embedded(): Promise<LogCluster> {
 
 const database = new MemoryDatabase();
 const kinds = {
-  'of the nodes': embedded,
+  'in embedded Raft': embedded,
   'in a store': () => StoreCluster.start({ open: () => Promise.resolve(database.client({ delayMs: 3 })) }),
-  'in a store that loses answers': () => {
+  'in a store that loses responses': () => {
     const lossy = new MemoryDatabase();
-    return StoreCluster.start({ open: () => Promise.resolve(lossy.client({ delayMs: 3, lostAnswers: 0.1 })) });
+    return StoreCluster.start({ open: () => Promise.resolve(lossy.client({ delayMs: 3, lostResponses: 0.1 })) });
   },
 };
 

@@ -1,6 +1,7 @@
 /**
- * The record by which a node with an empty disk recognizes its own cluster. Two clusters that are given the same database and the
- * same name would otherwise become one. It guards against mistakes: anyone with write access to the database can replace it.
+ * The record by which a node with an empty disk recognizes its own cluster. Two clusters that are given the same
+ * database and the same name would otherwise become one. It guards against mistakes: anyone with write access to the
+ * database can replace it.
  */
 import { scrypt } from 'node:crypto';
 import { promisify } from 'node:util';
@@ -27,18 +28,21 @@ export class Ownership {
     this.#secret = secret;
   }
 
-  /** To be written with the first entry of a log. */
-  async founding(cluster: string): Promise<Pair> {
+  /** Returns the record to write with the first entry of a new log. */
+  async initialRecord(cluster: string): Promise<Pair> {
     return this.#pair(cluster, false);
   }
 
-  /** Throws if the cluster has another secret. One that has not been upgraded yet has no record. */
+  /** Throws if the cluster has a different secret. Clusters that have not been upgraded yet have no record. */
   async check(cluster: string): Promise<void> {
     const record = await this.#read(cluster);
     if (record !== null && record.proof !== (await this.#proof(cluster))) throw new WrongStore('OTHER_SECRET');
   }
 
-  /** By the leader, whose secret is the one that counts. Returns whether the cluster compacts by default. */
+  /**
+   * Updates the record with the leader's secret, which is authoritative. Returns whether the cluster compacts by
+   * default.
+   */
   async update(cluster: string): Promise<boolean> {
     const record = await this.#read(cluster);
     const compactsByDefault = record?.compactsByDefault ?? true;

@@ -1,10 +1,10 @@
-/** What is larger than a value of the store, in pieces: snapshots and large commands. */
+/** Splits snapshots and large commands into pieces that fit the store's value size limit. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Pair, type Store, StoreError } from '../port.ts';
 import { PIECE_TRIES_COUNT, RETRY_MIN_MS } from './limits.ts';
 import { pieceKey } from './records.ts';
 
-/** Answers how many there are. What breaks off leaves pieces that nobody knows of; they go with the others of their age. */
+/** Writes the pieces and returns their count. A failure leaves orphaned pieces, which compaction removes later. */
 export async function writePieces(
   store: Store,
   folder: string,
@@ -17,7 +17,7 @@ export async function writePieces(
     const value = Buffer.concat(waiting);
     waiting = [];
     waitingBytes = 0;
-    await putSurely(store, { key: pieceKey(folder, pieces), value });
+    await putWithRetry(store, { key: pieceKey(folder, pieces), value });
     pieces++;
   };
   for await (const chunk of chunks) {
@@ -33,27 +33,29 @@ export async function writePieces(
   return pieces;
 }
 
-/** Of many pieces one is always unlucky, and to begin anew with all of them would never end. */
-async function putSurely(store: Store, pair: Pair): Promise<void> {
+/**
+ * Retries transient errors. With many pieces some are likely to fail, and restarting from the first might never finish.
+ */
+async function putWithRetry(store: Store, pair: Pair): Promise<void> {
   for (let tries = 1; ; tries++) {
     try {
       return await store.put(pair);
     } catch (error) {
-      const isLost = error instanceof StoreError && (error.fault === 'unreachable' || error.fault === 'throttled');
-      if (!isLost || tries >= PIECE_TRIES_COUNT) throw error;
+      const isTransient = error instanceof StoreError && (error.kind === 'unreachable' || error.kind === 'throttled');
+      if (!isTransient || tries >= PIECE_TRIES_COUNT) throw error;
     }
     await sleep(tries * RETRY_MIN_MS);
   }
 }
 
-/** Throws where one is missing: a newer snapshot has taken the place of this one. */
+/** Reads the pieces in order. Throws if one is missing, which happens when a newer snapshot has replaced this one. */
 export async function* readPieces(store: Store, folder: string, pieces: number): AsyncGenerator<Uint8Array> {
   const to = pieceKey(folder, pieces);
   for (let piece = 0; piece < pieces; ) {
     const pairs = await store.list({ from: pieceKey(folder, piece), to });
-    if (pairs.length === 0) throw new Error(`${folder} is not whole any more`);
+    if (pairs.length === 0) throw new Error(`${folder} is missing a piece`);
     for (const { key, value } of pairs) {
-      if (key !== pieceKey(folder, piece)) throw new Error(`${folder} is not whole any more`);
+      if (key !== pieceKey(folder, piece)) throw new Error(`${folder} is missing a piece`);
       piece++;
       yield value;
     }

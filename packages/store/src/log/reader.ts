@@ -1,4 +1,4 @@
-/** Reads the log of the store from any index on. */
+/** Reads the log from the store, starting at any index. */
 import { EntryKind, type Entry, type Index } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import type { Pair, Store } from '../port.ts';
@@ -15,18 +15,21 @@ export function read(value: Uint8Array): Batch {
   }
 }
 
-/** The next batches from the one that holds `index`, before the one that begins with `to`; none where they were removed. */
+/**
+ * Returns consecutive batches, from the one containing `index` up to the one starting at `to`. Empty if they were
+ * compacted.
+ */
 export async function batchesFrom(store: Store, index: Index, to: Index): Promise<readonly Batch[]> {
   const pairs = await store.list({ from: logKey(index), to: logKey(to) });
   const isNext = pairs[0] !== undefined && firstOf(pairs[0].key) === index;
-  const batches = (isNext ? pairs : await holding(store, index)).map(({ value }) => read(value));
-  // While some are being removed, and where one was written late, the next one may be missing.
+  const batches = (isNext ? pairs : await batchContaining(store, index)).map(({ value }) => read(value));
+  // Stop at the first gap, which a concurrent compaction or a delayed write can cause.
   const end = batches.findIndex(({ head }, at) => at > 0 && head.first !== (batches[at - 1] as Batch).head.last + 1);
   return end < 0 ? batches : batches.slice(0, end);
 }
 
-/** The node knows the log up to the middle of a batch, as it does after a snapshot. */
-async function holding(store: Store, index: Index): Promise<readonly Pair[]> {
+/** Finds the batch that contains `index` but starts before it, as is needed after a snapshot. */
+async function batchContaining(store: Store, index: Index): Promise<readonly Pair[]> {
   const to = logKey(index);
   for (let from = Math.max(1, index - BATCH_MAX_ENTRIES_COUNT + 1); from < index; ) {
     const pairs = await store.list({ from: logKey(from), to });
@@ -39,8 +42,8 @@ async function holding(store: Store, index: Index): Promise<readonly Pair[]> {
   return [];
 }
 
-/** The entries with their data, also where that did not fit into the batch. */
-export async function wholeEntries(store: Store, { head, entries }: Batch): Promise<readonly Entry[]> {
+/** Returns a batch's entries, with the data of large entries loaded from their pieces. */
+export async function loadEntries(store: Store, { head, entries }: Batch): Promise<readonly Entry[]> {
   if (head.large === undefined) return entries;
   const whole = [...entries];
   for (const { at, folder, pieces } of head.large) {

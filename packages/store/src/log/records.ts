@@ -1,15 +1,15 @@
 /**
  * Keys and values of the log in the store.
  *
- *   tail                          the newest batch: the only key that is replaced, and only where it is still the one that was read
- *   log/<first index>             the batches before it
+ *   tail                          the latest batch; the only log key that is replaced, always by compare-and-swap
+ *   log/<first index>             earlier batches
  *   large/<index>-<id>/<n>        pieces of a command that does not fit into a batch
- *   snapshot/<cluster>            the newest snapshot: its description and where its pieces are
- *   snapshots/<index>-<id>/<n>    those
+ *   snapshot/<cluster>            the manifest of the latest snapshot
+ *   snapshots/<index>-<id>/<n>    pieces of a snapshot
  *   owner/<cluster>               proof of the cluster secret; since 0.3.0, and ignored by earlier versions
- *   nodes/<replica>               sign of life of a node
+ *   nodes/<replica>               the heartbeat of a node
  *
- * A batch is one line of JSON, for people who look, and then its entries as a block of the embedded log.
+ * A batch is a human-readable line of JSON, followed by its entries in the block format of the embedded log.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -30,9 +30,9 @@ const INDEX_DIGITS = 16;
 const PIECE_DIGITS = 6;
 const ID_BYTES = 6;
 
-/** Where the bytes of an entry are that has none in the batch. */
+/** The location of an entry's data if it is stored outside the batch. */
 export interface Large {
-  /** Of the entry in its batch. */
+  /** The entry's position in its batch. */
   readonly at: number;
   readonly folder: string;
   readonly pieces: number;
@@ -40,22 +40,22 @@ export interface Large {
 
 export interface Head {
   readonly cluster: string;
-  /** As in the settings of the nodes: one of another name has come to the wrong place. */
+  /** The cluster name from the node settings, which detects nodes that are configured with the wrong store. */
   readonly name: string;
   readonly first: Index;
   readonly last: Index;
   readonly term: Term;
-  /** Who does what only one node may do; '' where nobody. */
+  /** The current leader, or '' if there is none. */
   readonly leader: ReplicaId;
   readonly members: readonly ReplicaId[];
-  /** Mark of the entry before the first. */
+  /** The fingerprint of the entry that precedes this batch. */
   readonly after?: string;
   readonly large?: readonly Large[];
 }
 
 export interface Batch {
   readonly head: Head;
-  /** Term of the entry before the first. */
+  /** The term of the entry that precedes this batch. */
   readonly prevTerm: Term;
   readonly entries: readonly Entry[];
 }
@@ -72,7 +72,10 @@ export function logKey(first: Index): string {
   return `log/${number(first, INDEX_DIGITS)}`;
 }
 
-/** A restored node writes its snapshot before it knows whether its cluster will be the one in the store. */
+/**
+ * The key includes the cluster ID, because a restored node writes its snapshot before it knows whether it wins the
+ * bootstrap.
+ */
 export function manifestKey(cluster: string): string {
   return `snapshot/${cluster}`;
 }
@@ -85,7 +88,7 @@ export function firstOf(key: string): Index {
   return Number(key.slice(-INDEX_DIGITS));
 }
 
-/** A place for pieces that nobody else writes to; in the order of `index`. */
+/** Returns a unique folder for pieces. Folders sort by `index`. */
 export function newFolder(kind: 'large' | 'snapshots', index: Index): string {
   return `${kind}/${number(index, INDEX_DIGITS)}-${randomBytes(ID_BYTES).toString('hex')}`;
 }
@@ -110,10 +113,10 @@ export function membershipOf(members: readonly ReplicaId[]): ConfState {
 }
 
 /**
- * Tells entries of equal index and term apart: where the database is restored, a second history begins, and whoever has more of the first
- * one must not go on in it.
+ * Returns a fingerprint that distinguishes entries with the same index and term. Restoring the database forks the
+ * history, and a node that has entries of the old history must not continue in the new one.
  */
-export function markOf({ origin, seq, stampMs }: Entry): string {
+export function fingerprintOf({ origin, seq, stampMs }: Entry): string {
   return `${origin}/${seq}/${stampMs}`;
 }
 
@@ -122,25 +125,25 @@ export function encodeBatch({ head, prevTerm, entries }: Batch): Buffer {
   return Buffer.concat([line, encodeBlock(entries, prevTerm)]);
 }
 
-/** Throws where it is no batch, or one of a later format. */
+/** Throws if the value is not a batch or has a newer format. */
 export function decodeHead(value: Uint8Array): Head {
   return headAndEnd(value).head;
 }
 
 export function decodeBatch(value: Uint8Array): Batch {
   const { head, end } = headAndEnd(value);
-  // Entries alias the bytes that they are read from, and live on.
+  // Copy the bytes, because the decoded entries refer to them and outlive this call.
   const block = Buffer.from(value.subarray(end));
   const { prevTerm, entries } = decodeBlock(block, head.first);
   if (entries.length !== head.last - head.first + 1 || entries[0]?.index !== head.first)
-    throw new FormatError(`the batch ${head.first} holds other entries`);
+    throw new FormatError(`the entries of batch ${head.first} do not match its header`);
   return { head, prevTerm, entries };
 }
 
 function headAndEnd(value: Uint8Array): { readonly head: Head; readonly end: number } {
   const end = value.indexOf(0x0a) + 1;
   const head = parse(value.subarray(0, end)) as (Head & { readonly format?: number }) | null;
-  if (end === 0 || head === null) throw new FormatError('something other than Flotilla has written here');
+  if (end === 0 || head === null) throw new FormatError('the value was not written by Flotilla');
   if (head.format !== FORMAT)
     throw new FormatError(`the log has format ${head.format}; this version reads ${FORMAT}: install a newer one`);
   return { head, end };
@@ -152,7 +155,7 @@ export function encodeManifest(manifest: Manifest): Buffer {
 
 export function decodeManifest(value: Uint8Array): Manifest {
   const manifest = parse(value) as Manifest | null;
-  if (manifest === null) throw new FormatError('the description of the snapshot is damaged');
+  if (manifest === null) throw new FormatError('the snapshot manifest is corrupt');
   return manifest;
 }
 

@@ -1,4 +1,7 @@
-/** A database that was restored from a backup while nodes have newer state: they keep it until somebody decides. */
+/**
+ * Tests a database that is restored from a backup while nodes have newer state, which they keep until an operator
+ * intervenes.
+ */
 import { afterEach, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase } from '../testing/memory-store.ts';
@@ -9,7 +12,7 @@ import { beatKey, encodeBatch, TAIL } from './records.ts';
 let cluster: StoreCluster;
 afterEach(() => cluster.close());
 
-it('never mixes two histories, however long the second one becomes', async () => {
+it('never mixes two histories, even if the new one grows longer', async () => {
   const database = new MemoryDatabase();
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1', 'n2'] });
   const write = (name: string, text: string): Promise<unknown> =>
@@ -56,7 +59,7 @@ it('never mixes two histories, however long the second one becomes', async () =>
   expect(cluster.member('n2').machine.commands.at(-1)).toBe('together');
 });
 
-it('gives a node with an empty disk the log up to a gap, and says how to go on from there', async () => {
+it('loads the log up to a gap on a new node, and explains how to recover', async () => {
   const database = new MemoryDatabase();
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1'] });
   for (const text of ['kept', 'missing', 'after the gap']) await cluster.member('n1').log.propose(Buffer.from(text));
@@ -95,7 +98,7 @@ it('sends no heartbeats from a node that rejects the log', async () => {
   expect(stale.status().role).toBe('follower');
 });
 
-it('rejects another history that is exactly as long as its own', async () => {
+it('rejects a different history that is exactly as long as its own', async () => {
   const database = new MemoryDatabase();
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1'] });
   const { log } = cluster.member('n1');
@@ -106,5 +109,5 @@ it('rejects another history that is exactly as long as its own', async () => {
     TAIL,
     encodeBatch({ ...batch, entries: batch.entries.map((entry) => ({ ...entry, origin: 'n2#1' })) }),
   );
-  expect(await waitFor('a fault', () => log.status().store?.fault)).toContain('an older log');
+  expect(await waitFor('an error', () => log.status().store?.fault)).toContain('an older log');
 });

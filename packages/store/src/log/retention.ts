@@ -1,6 +1,6 @@
 /**
- * The sizes of the batches that this node has seen, so that the log behind a snapshot is limited in bytes too. Batches from before
- * its start are removed by their number alone.
+ * Tracks the sizes of the batches that this node has seen, to limit the log retained before a snapshot in bytes.
+ * Batches written before the node started are limited only by entry count.
  */
 import type { Entry, Index } from '@flotilla/raft';
 import { RETENTION_SEGMENT_BYTES, RETENTION_SEGMENTS_MAX_COUNT } from './limits.ts';
@@ -14,9 +14,9 @@ interface Segment {
 }
 
 export interface Surplus {
-  /** The first index to keep, which begins a batch; 0 if nothing has to go. */
+  /** The first index to keep, which starts a batch, or 0 if nothing needs to be removed. */
   readonly keepFrom: Index;
-  /** The large commands before it. */
+  /** The folders of large commands before `keepFrom`. */
   readonly folders: readonly string[];
 }
 
@@ -34,7 +34,7 @@ export class Retention {
     for (const { folder } of head.large ?? []) segment.folders.push(folder);
   }
 
-  /** What lies more than `maxBytes` behind the snapshot at `index`. */
+  /** Returns the part of the log that is more than `maxBytes` before the snapshot at `index`. */
   surplus(index: Index, maxBytes: number): Surplus {
     const covered = this.#segments.filter(({ last }) => last <= index);
     for (let bytes = 0; covered.length > 0 && bytes <= maxBytes; ) bytes += covered.pop()?.bytes ?? 0;

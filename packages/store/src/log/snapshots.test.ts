@@ -1,11 +1,11 @@
-/** Snapshots and what is left of the log, where others were here before, or write late. */
+/** Tests snapshots and compaction with leftovers of other clusters, concurrent bootstraps and delayed writes. */
 import { expect, it } from 'vitest';
 import { type Entry, EntryKind, type SnapshotMeta } from '@flotilla/raft';
 import type { Store } from '../port.ts';
 import { MemoryDatabase } from '../testing/memory-store.ts';
 import { batchesFrom } from './reader.ts';
 import { encodeBatch, logKey, membershipOf } from './records.ts';
-import { beginLog, readSnapshot, writeSnapshot } from './snapshots.ts';
+import { createLog, readSnapshot, writeSnapshot } from './snapshots.ts';
 
 const metaAt = (index: number): SnapshotMeta => ({
   index,
@@ -43,32 +43,32 @@ function batch(first: number, last = first): Uint8Array {
   return encodeBatch({ head, prevTerm: 1, entries });
 }
 
-it('keeps the own snapshot where a longer one of another cluster was left', async () => {
+it('keeps its own snapshot when another cluster has left one with a higher index', async () => {
   const store = new MemoryDatabase().client();
-  await writeSnapshot(store, { cluster: 'former', meta: metaAt(9_000), chunks: chunks('former'), trailing: 0 });
+  await writeSnapshot(store, { cluster: 'previous', meta: metaAt(9_000), chunks: chunks('previous'), trailing: 0 });
   await writeSnapshot(store, { cluster: 'ours', meta: metaAt(100), chunks: chunks(), trailing: 0 });
   expect(await textOf(store, 'ours')).toBe('state');
 });
 
-it('removes nothing of a log that another node began at the same time', async () => {
+it('does not compact a log that another node created concurrently', async () => {
   const database = new MemoryDatabase();
   const store = database.client();
   const own = { name: 'test', replica: 'n1#1', chunks: () => chunks() };
-  await beginLog(store, { ...own, cluster: 'quicker', snapshot: null });
+  await createLog(store, { ...own, cluster: 'quicker', snapshot: null });
   database.write(logKey(1), batch(1));
-  expect(await beginLog(store, { ...own, cluster: 'late', snapshot: metaAt(5_000) })).toBeNull();
+  expect(await createLog(store, { ...own, cluster: 'late', snapshot: metaAt(5_000) })).toBeNull();
   expect(database.values.has(logKey(1))).toBe(true);
 });
 
-it('keeps the state of whoever began the log, where two restored nodes start at the same time', async () => {
+it("keeps the winner's snapshot when two restored nodes bootstrap concurrently", async () => {
   const store = new MemoryDatabase().client();
   const own = { name: 'test', replica: 'n1#1', snapshot: metaAt(5_000) };
-  await beginLog(store, { ...own, cluster: 'quicker', chunks: () => chunks() });
-  expect(await beginLog(store, { ...own, cluster: 'late', chunks: () => chunks('other') })).toBeNull();
+  await createLog(store, { ...own, cluster: 'quicker', chunks: () => chunks() });
+  expect(await createLog(store, { ...own, cluster: 'late', chunks: () => chunks('other') })).toBeNull();
   expect(await textOf(store, 'quicker')).toBe('state');
 });
 
-it('does not take a batch that was written late for one that is followed by the next', async () => {
+it('stops reading at the gap before a batch that was written late', async () => {
   const database = new MemoryDatabase();
   database.write(logKey(1), batch(1, 3));
   database.write(logKey(900), batch(900));

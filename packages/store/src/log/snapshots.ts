@@ -1,4 +1,4 @@
-/** Snapshots in the store: what a node without the log reads, and what the log before it may be removed for. */
+/** Reads and writes snapshots in the store, compacts the log that they cover, and creates new logs. */
 import type { Index, ReplicaId, SnapshotMeta } from '@flotilla/raft';
 import { EntryKind } from '@flotilla/raft';
 import type { Pair, Store, Stored } from '../port.ts';
@@ -17,7 +17,7 @@ import {
 } from './records.ts';
 import type { Surplus } from './retention.ts';
 
-/** Begins the log of an empty store. Null where another node was quicker. */
+/** Creates the log in an empty store. Returns null if another node created it first. */
 export type Seed = () => Promise<Stored | null>;
 
 export interface FoundSnapshot {
@@ -39,30 +39,32 @@ export async function readSnapshot(store: Store, cluster: string): Promise<Found
   return { meta, chunks };
 }
 
-/** Makes this snapshot the one of the store, unless that has a newer one, and removes what it stands for. */
+/**
+ * Publishes a snapshot and compacts the log that it covers. Returns false if the store already has one at least as new.
+ */
 export async function writeSnapshot(
   store: Store,
-  own: {
+  options: {
     readonly cluster: string;
     readonly meta: SnapshotMeta;
     readonly chunks: AsyncIterable<Uint8Array>;
-    /** Entries to keep behind it. */
+    /** The number of entries to retain before the snapshot. */
     readonly trailing: number;
   },
 ): Promise<boolean> {
-  const { cluster, meta, chunks, trailing } = own;
+  const { cluster, meta, chunks, trailing } = options;
   const key = manifestKey(cluster);
   const before = await store.get(key);
-  const former = before === null ? null : decodeManifest(before.value);
-  if (former !== null && former.meta.index >= meta.index) return false;
+  const previous = before === null ? null : decodeManifest(before.value);
+  if (previous !== null && previous.meta.index >= meta.index) return false;
   const folder = newFolder('snapshots', meta.index);
   const manifest: Manifest = { meta, folder, pieces: await writePieces(store, folder, chunks) };
   const value = encodeManifest(manifest);
   const version = await store.replace({ key, value, version: before?.version ?? null });
   if (version === null && !(await isCurrent(store, key, folder))) return false;
-  // Whoever reads the former one may finish; what broke off before it goes as well.
-  await store.remove(folderSpan('snapshots', former?.meta.index ?? 0));
-  // The batch that its last entry stands in is needed: the log goes on there.
+  // Keep the previous snapshot for readers in progress. Remove all older pieces, including orphaned ones.
+  await store.remove(folderSpan('snapshots', previous?.meta.index ?? 0));
+  // Keep the batch that contains the snapshot's last entry, because the log continues in it.
   await removeLog(store, meta.index - Math.max(trailing, BATCH_MAX_ENTRIES_COUNT));
   return true;
 }
@@ -75,33 +77,33 @@ async function isCurrent(store: Store, key: string, folder: string): Promise<boo
 async function removeLog(store: Store, to: Index): Promise<void> {
   if (to <= 0) return;
   await store.remove({ from: logKey(0), to: logKey(to) });
-  // Their pieces may have been written when the log was shorter.
+  // Keep a margin, because pieces can be filed under an earlier index than their entry's.
   if (to > TRAILING_ENTRIES_COUNT) await store.remove(folderSpan('large', to - TRAILING_ENTRIES_COUNT));
 }
 
-/** The batches go first, so that none remains without its pieces. */
+/** Removes batches before their pieces, so that no batch refers to missing pieces. */
 export async function removeSurplus(store: Store, { keepFrom, folders }: Surplus): Promise<void> {
   if (keepFrom > 0) await store.remove({ from: logKey(0), to: logKey(keepFrom) });
   for (const folder of folders) await store.remove({ from: `${folder}/`, to: `${folder}0` });
 }
 
-export interface Beginning {
+export interface NewLog {
   readonly cluster: string;
   readonly name: string;
   readonly replica: ReplicaId;
-  /** What the log continues; null for a new cluster. */
+  /** The snapshot that the log continues from, or null for a new cluster. */
   readonly snapshot: SnapshotMeta | null;
   readonly chunks: (meta: SnapshotMeta) => AsyncIterable<Uint8Array>;
-  /** Written before the log exists. */
+  /** Records to write before the log is created. */
   readonly first?: readonly Pair[];
 }
 
-/** The first entry decides which cluster is in the store. */
-export async function beginLog(
+/** Writes the first entry, which decides which cluster owns the store. Returns null if another node wrote it first. */
+export async function createLog(
   store: Store,
-  { cluster, name, replica, snapshot, chunks, first = [] }: Beginning,
+  { cluster, name, replica, snapshot, chunks, first = [] }: NewLog,
 ): Promise<Stored | null> {
-  // Another node may be quicker: nothing of its log is to be removed.
+  // Do not compact: another node may win the race, and its log must stay intact.
   if (snapshot !== null)
     await writeSnapshot(store, { cluster, meta: snapshot, chunks: chunks(snapshot), trailing: Infinity });
   const prevTerm = snapshot?.term ?? 0;

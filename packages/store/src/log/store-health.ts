@@ -1,4 +1,4 @@
-/** Whether the store can be used, and why not. It logs each change once. */
+/** Tracks whether the store is usable, and logs each change once. */
 import type { RaftLogger } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import { StoreError } from '../port.ts';
@@ -7,32 +7,32 @@ import { WrongStore } from './wrong-store.ts';
 export class StoreHealth {
   readonly #logger: RaftLogger;
   /** Why the log cannot be read; null if it can. */
-  fault: string | null = 'no response yet';
-  /** The log in the store has been found to continue this node's, and nothing has contradicted that since. */
+  error: string | null = 'no response yet';
+  /** Whether the store's log is known to continue this node's log. */
   acceptsLog = false;
-  /** Kept apart, because reads succeed meanwhile. */
+  /** Tracked separately, because reads still succeed while the store is full. */
   #full: string | null = null;
 
   constructor(logger: RaftLogger) {
     this.#logger = logger;
   }
 
-  /** For people; null if the store can be used. */
+  /** A human-readable error, or null if the store is usable. */
   get text(): string | null {
-    return this.fault ?? this.#full;
+    return this.error ?? this.#full;
   }
 
   caughtUp(): void {
-    if (this.fault !== null) this.#logger.info({}, 'in touch with the store');
-    this.fault = null;
+    if (this.error !== null) this.#logger.info({}, 'connected to the store');
+    this.error = null;
     this.acceptsLog = true;
   }
 
   failed(error: unknown): void {
-    if (error instanceof StoreError && error.fault === 'full') return this.wrote(error);
+    if (error instanceof StoreError && error.kind === 'full') return this.wrote(error);
     const reason = errorText(error);
-    if (reason !== this.fault) this.#logger.warn({ reason }, 'cannot use the store');
-    this.fault = reason;
+    if (reason !== this.error) this.#logger.warn({ reason }, 'cannot use the store');
+    this.error = reason;
     if (error instanceof WrongStore) this.acceptsLog = false;
   }
 

@@ -1,15 +1,14 @@
 /**
- * The store as the leader that the raft node of this process follows: takes its proposals, appends them by compare-and-swap of the
- * newest batch, and gives it what anybody appended. So everything behind it is that of the embedded log: its disk, its order of writing
- * and applying, its answers to callers.
+ * Presents the store as the leader of the local Raft node. It appends the node's proposals by compare-and-swap on the
+ * tail, and delivers the entries of all nodes. Persisting, applying and responding therefore work as with the embedded
+ * log.
  *
- * One loop reads and writes. A write whose answer was lost is in doubt until the log tells: either its entries stand there, or another
- * batch stands in their place, and then it can never succeed any more.
+ * One loop reads and writes. A write whose response was lost is indeterminate until the log shows either its entries or
+ * another batch in their place, after which it can never succeed.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Entry,
-  type Index,
   type RaftLogger,
   type Recovered,
   type ReplicaId,
@@ -19,18 +18,18 @@ import {
 } from '@flotilla/raft';
 import type { Message } from '@flotilla/raft/internals';
 import { errorText } from '@flotilla/shared';
-import { type Store, StoreError, type Stored } from '../port.ts';
+import { isRejection, type Store, StoreError, type Stored } from '../port.ts';
 import { Delivery } from './delivery.ts';
-import { type Draft, Intake } from './intake.ts';
+import { type Draft, type PendingWrite, ProposalQueue } from './proposal-queue.ts';
 import * as limits from './limits.ts';
 import { LogTime } from './log-time.ts';
-import { Newest } from './newest.ts';
-import { batchesFrom, read, wholeEntries } from './reader.ts';
+import { TailTracker } from './tail-tracker.ts';
+import { batchesFrom, read, loadEntries } from './reader.ts';
 import { type Batch, decodeHead, encodeBatch, type Head, logKey, TAIL } from './records.ts';
 import type { Retention } from './retention.ts';
 import { readSnapshot, type Seed } from './snapshots.ts';
 import { StoreHealth } from './store-health.ts';
-import { WrongStore } from './wrong-store.ts';
+import { checkHead, WrongStore } from './wrong-store.ts';
 
 export interface StoreLeaderOptions {
   readonly store: Store;
@@ -39,22 +38,12 @@ export interface StoreLeaderOptions {
   readonly clusterName: string;
   readonly recovered: Recovered;
   readonly logger: RaftLogger;
-  /** Begins the log of an empty store; null where this node may not. */
+  /** Creates the log in an empty store, or null if this node may not do so. */
   readonly seed: Seed | null;
   readonly retention: Retention;
-  /** The node was given everything up to this batch. */
+  /** Called when all entries up to this batch have been delivered to the node. */
   readonly onHead: (head: Head) => void;
   readonly onChange: () => void;
-}
-
-/** A write that may have taken effect. */
-interface Doubt extends Draft {
-  readonly value: Uint8Array;
-  /** Of the tail that it replaces. */
-  readonly version: number;
-  readonly sinceMs: number;
-  /** An answer was lost. */
-  isOpen: boolean;
 }
 
 interface Tail extends Stored {
@@ -63,34 +52,34 @@ interface Tail extends Stored {
 
 export class StoreLeader implements Transport {
   readonly #options: StoreLeaderOptions;
-  readonly #intake: Intake;
+  readonly #queue: ProposalQueue;
   readonly #abort = new AbortController();
   #handlers: TransportHandlers | null = null;
   #delivery: Delivery | null = null;
-  readonly #newest: Newest;
-  /** The newest batch that the node was given. */
+  readonly #tracker: TailTracker;
+  /** The latest batch delivered to the node. */
   #tail: Tail | null = null;
-  #doubt: Doubt | null = null;
+  #pending: PendingWrite | null = null;
   #conflicts = 0;
   #isUp = false;
-  #answeredMs = -Infinity;
+  #lastResponseMs = -Infinity;
   #wake: () => void = () => undefined;
   #timer: NodeJS.Timeout | undefined;
   #loops: Promise<unknown> = Promise.resolve();
   readonly time = new LogTime();
   readonly health: StoreHealth;
-  #isOnTime = false;
+  #knowsLogTime = false;
   #isRefused = false;
 
   constructor(options: StoreLeaderOptions) {
     this.#options = options;
     const { store, logger } = options;
     this.health = new StoreHealth(logger);
-    const onAnswer = (sentMs: number): void => this.answered(sentMs);
-    this.#newest = new Newest({ store, logger, onAnswer, onNews: () => this.#wake() });
-    this.#intake = new Intake(options.store, options.replica, (seq, refused) => {
+    const onResponse = (sentMs: number): void => this.recordResponse(sentMs);
+    this.#tracker = new TailTracker({ store, logger, onResponse, onChange: () => this.#wake() });
+    this.#queue = new ProposalQueue(options.store, options.replica, (seq, refused) => {
       const results = [{ seq, index: 0, entryTerm: 0, refused }];
-      this.#tell({ type: 'forward-response', term: Math.max(1, this.#tail?.head.term ?? 1), results });
+      this.#sendToNode({ type: 'forward-response', term: Math.max(1, this.#tail?.head.term ?? 1), results });
     });
   }
 
@@ -102,56 +91,56 @@ export class StoreLeader implements Transport {
     this.#handlers = handlers;
     this.#delivery = new Delivery(handlers, this.#options.recovered);
     this.#timer = setInterval(() => this.#beat(), limits.HEARTBEAT_MS);
-    this.#loops = Promise.all([this.#run(this.#delivery), this.#newest.follow(this.#abort.signal)]);
+    this.#loops = Promise.all([this.#run(this.#delivery), this.#tracker.watch(this.#abort.signal)]);
     return Promise.resolve();
   }
 
-  /** The node has one leader, and its address is the store's business. */
+  /** Does nothing, because the node's only peer is the store. */
   setPeers(): void {}
 
   sendSnapshot(): Promise<void> {
-    return Promise.reject(new Error('nobody leads by raft here'));
+    return Promise.reject(new Error('a node with an external store never sends snapshots'));
   }
 
   send(_to: ReplicaId, message: Message): boolean {
     if (message.type === 'append-response') {
-      if (message.rejected) this.#giveAgain(message);
+      if (message.rejected) this.#resend(message);
       else this.#delivery?.acknowledged(message.index);
       return true;
     }
     if (!this.#isUp) return false;
     const { term } = message;
     if (message.type === 'forward')
-      this.#intake.add(message.proposals.map(({ seq, data }) => ({ type: 'command', seq, data, term })));
+      this.#queue.add(message.proposals.map(({ seq, data }) => ({ type: 'command', seq, data, term })));
     else if (message.type === 'forward-conf')
-      this.#intake.add([{ type: 'conf', seq: message.seq, change: message.change, term }]);
+      this.#queue.add([{ type: 'conf', seq: message.seq, change: message.change, term }]);
     else if (message.type === 'read-index') void this.#readIndex(message.seq);
     this.#wake();
     return true;
   }
 
-  /** Begins another term, with this leader, unless somebody is quicker. */
+  /** Proposes a new term with this leader. It has no effect if another node starts a term first. */
   appoint(leader: ReplicaId, term: number): void {
-    this.#intake.add([{ type: 'office', leader, term, seq: 0 }]);
+    this.#queue.add([{ type: 'leader', leader, term, seq: 0 }]);
     this.#wake();
   }
 
-  /** The store answered a request that was sent at this time. */
-  answered(sentMs: number): void {
-    this.#answeredMs = Math.max(this.#answeredMs, sentMs);
+  /** Records that the store responded to a request sent at `sentMs`. */
+  recordResponse(sentMs: number): void {
+    this.#lastResponseMs = Math.max(this.#lastResponseMs, sentMs);
   }
 
-  /** Somebody else's request failed. */
+  /** Makes the loop probe the store after a request outside the loop has failed. */
   check(): void {
-    if (this.health.fault !== null) return;
-    this.health.fault = 'no response';
+    if (this.health.error !== null) return;
+    this.health.error = 'no response';
     this.#wake();
   }
 
-  /** This node knows the log time of the others, if there are any: it may write. */
-  onTime(): void {
-    if (this.#isOnTime) return;
-    this.#isOnTime = true;
+  /** Enables writes, once this node has learned the log time from its peers, if it has any. */
+  enableWrites(): void {
+    if (this.#knowsLogTime) return;
+    this.#knowsLogTime = true;
     this.#wake();
   }
 
@@ -160,7 +149,7 @@ export class StoreLeader implements Transport {
     clearInterval(this.#timer);
     this.#delivery?.close();
     this.#wake();
-    // A request under way may wait for a store that is away; its answer is of no use any more.
+    // Do not wait long for a request to an unreachable store, because its result is no longer needed.
     await Promise.race([this.#loops, sleep(limits.CLOSE_MAX_MS)]);
   }
 
@@ -186,9 +175,11 @@ export class StoreLeader implements Transport {
     }
   }
 
-  /** Never seen. It would wait for ever for what it was given already. */
-  #giveAgain(refusal: Extract<Message, { type: 'append-response' }>): void {
-    this.#options.logger.error({ ...refusal }, 'the raft node refused a part of the log and is given it again');
+  /**
+   * Rewinds after a rejected append. That is not expected, but the node would otherwise wait for the entries forever.
+   */
+  #resend(refusal: Extract<Message, { type: 'append-response' }>): void {
+    this.#options.logger.error({ ...refusal }, 'the Raft node rejected log entries; resending them');
     this.#delivery?.rewind(refusal);
     this.#tail = null;
     this.#isRefused = true;
@@ -198,57 +189,51 @@ export class StoreLeader implements Transport {
   async #catchUp(delivery: Delivery): Promise<void> {
     if (this.#isRefused) {
       this.#isRefused = false;
-      throw new Error('this node did not take a part of the log');
+      throw new Error('this node rejected log entries');
     }
-    const isKnown = this.#newest.stored !== null && this.#doubt === null && this.health.fault === null;
-    if (!isKnown && (await this.#newest.look()) === null) await this.#begin();
-    const newest = this.#newest.stored as Stored;
+    const isKnown = this.#tracker.stored !== null && this.#pending === null && this.health.error === null;
+    if (!isKnown && (await this.#tracker.refresh()) === null) await this.#seedLog();
+    const newest = this.#tracker.stored as Stored;
     if (newest.version !== this.#tail?.version) {
       const batch = read(newest.value);
-      this.#check(batch.head, delivery.index);
-      await this.#giveUpTo(delivery, batch);
-      this.#become({ ...newest, head: batch.head });
+      checkHead(batch.head, this.#options, delivery.index);
+      await this.#deliverUpTo(delivery, batch);
+      this.#setTail({ ...newest, head: batch.head });
     }
-    if (this.#doubt !== null) this.#settle(this.#doubt);
+    if (this.#pending !== null) this.#resolvePending(this.#pending);
   }
 
-  async #begin(): Promise<void> {
+  async #seedLog(): Promise<void> {
     const { seed, logger } = this.#options;
     if (seed === null) throw new WrongStore('EMPTY');
-    const stored = (await seed()) ?? (await this.#newest.look());
+    const stored = (await seed()) ?? (await this.#tracker.refresh());
     if (stored === null) throw new WrongStore('EMPTY');
-    this.#newest.learn(stored);
-    logger.info({}, 'began the log of the store with the state of this node');
+    this.#tracker.update(stored);
+    logger.info({}, 'created the log in the store from the state of this node');
   }
 
-  #check(head: Head, known: Index): void {
-    const { clusterId, clusterName } = this.#options;
-    if (head.cluster !== clusterId) throw new WrongStore('OTHER_CLUSTER');
-    if (head.name !== clusterName) throw new WrongStore('OTHER_NAME');
-    if (head.last < known) throw new WrongStore('OTHER_HISTORY');
-  }
-
-  async #giveUpTo(delivery: Delivery, newest: Batch): Promise<void> {
+  async #deliverUpTo(delivery: Delivery, newest: Batch): Promise<void> {
     const { store } = this.#options;
     while (delivery.index + 1 < newest.head.first && !this.#closed) {
       const batches = await batchesFrom(store, delivery.index + 1, newest.head.first);
       if (batches.length === 0) await this.#install(delivery);
-      for (const batch of batches) await this.#give(delivery, batch);
-      this.answered(performance.now());
-      await delivery.room();
+      for (const batch of batches) await this.#deliver(delivery, batch);
+      this.recordResponse(performance.now());
+      await delivery.waitForCapacity();
     }
-    await this.#give(delivery, newest);
+    await this.#deliver(delivery, newest);
   }
 
-  async #give(delivery: Delivery, batch: Batch): Promise<void> {
-    const fresh = delivery.give(batch, await wholeEntries(this.#options.store, batch));
+  async #deliver(delivery: Delivery, batch: Batch): Promise<void> {
+    const fresh = delivery.deliver(batch, await loadEntries(this.#options.store, batch));
     this.#options.retention.add(batch.head, fresh);
-    const isOurs = this.#doubt !== null && batch.head.first === this.#doubt.batch.head.first;
-    const mine = this.#doubt?.batch.entries[0];
-    if (isOurs && batch.entries[0]?.origin === mine?.origin && batch.entries[0]?.seq === mine?.seq) this.#doubt = null;
+    const isOurs = this.#pending !== null && batch.head.first === this.#pending.batch.head.first;
+    const mine = this.#pending?.batch.entries[0];
+    if (isOurs && batch.entries[0]?.origin === mine?.origin && batch.entries[0]?.seq === mine?.seq)
+      this.#pending = null;
     const last = fresh.at(-1);
-    // What was written while nobody here listened says nothing about the time now.
-    if (last !== undefined && this.#tail !== null) this.time.note(last.stampMs);
+    // Entries read during the initial catch-up are old, so their timestamps do not indicate the current log time.
+    if (last !== undefined && this.#tail !== null) this.time.observe(last.stampMs);
   }
 
   async #install(delivery: Delivery): Promise<void> {
@@ -258,103 +243,106 @@ export class StoreLeader implements Transport {
     const { meta, chunks } = found;
     logger.info({ index: meta.index, sizeBytes: meta.sizeBytes }, 'reading a snapshot from the store');
     await delivery.install(meta, chunks);
-    // Whether its entries are among those that the snapshot stands for cannot be told.
-    if (this.#doubt !== null && this.#doubt.batch.head.first <= meta.index) this.#doubt = null;
+    // There is no way to tell whether the snapshot includes the pending write.
+    if (this.#pending !== null && this.#pending.batch.head.first <= meta.index) this.#pending = null;
   }
 
-  #become(tail: Tail): void {
+  #setTail(tail: Tail): void {
     this.#tail = tail;
     this.#options.onHead(tail.head);
   }
 
-  /** The node has everything that is in the log, and this write was not among it. */
-  #settle(doubt: Doubt): void {
-    if (this.#tail?.version !== doubt.version) {
-      this.#doubt = null;
-      this.#intake.giveBack(doubt.taken);
-    } else if (performance.now() - doubt.sinceMs > limits.REPEAT_MAX_MS) {
-      // Nobody waits any more; should it come true after all, that is what its callers were told.
-      this.#doubt = null;
+  /** Resolves a pending write that was not found in the log, after the node has caught up. */
+  #resolvePending(pending: PendingWrite): void {
+    if (this.#tail?.version !== pending.version) {
+      this.#pending = null;
+      this.#queue.requeue(pending.taken);
+    } else if (performance.now() - pending.sinceMs > limits.WRITE_RETRY_MAX_MS) {
+      // Its callers have timed out with an unknown outcome, so it may still take effect.
+      this.#pending = null;
     }
   }
 
-  /** False where there was nothing to write. */
+  /** Writes the next batch. Returns false if there was nothing to write. */
   async #append(): Promise<boolean> {
     const tail = this.#tail;
-    if (tail === null || !this.#isOnTime) return false;
-    if (this.#doubt !== null) return this.#write(this.#doubt, tail);
-    if (this.#intake.isEmpty) return false;
+    if (tail === null || !this.#knowsLogTime) return false;
+    if (this.#pending !== null) return this.#write(this.#pending, tail);
+    if (this.#queue.isEmpty) return false;
     const draft = await this.#draft(tail);
     if (draft === null) return false;
     const value = encodeBatch(draft.batch);
-    return this.#write({ ...draft, value, version: tail.version, sinceMs: performance.now(), isOpen: false }, tail);
+    return this.#write(
+      { ...draft, value, version: tail.version, sinceMs: performance.now(), isIndeterminate: false },
+      tail,
+    );
   }
 
   async #draft({ head, value }: Tail): Promise<Draft | null> {
     const last = read(value).entries.at(-1) as Entry;
     try {
-      return await this.#intake.next(head, last, () => this.time.next(last.stampMs));
+      return await this.#queue.next(head, last, () => this.time.next(last.stampMs));
     } catch (error) {
-      // Pieces of a large command: without its entry they are nothing.
-      this.#refuseFor(error);
+      // Writing the pieces of a large command failed. They have no effect without their entry.
+      this.#rejectQueued(error);
       throw error;
     }
   }
 
-  async #write(doubt: Doubt, tail: Tail): Promise<boolean> {
+  async #write(pending: PendingWrite, tail: Tail): Promise<boolean> {
     const { store } = this.#options;
-    this.#doubt = doubt;
+    this.#pending = pending;
     const sentMs = performance.now();
     let version: number | null;
     try {
-      // The batch that makes room is a fact: whoever is late writes the same again.
+      // Archive the old tail. It is already committed, so a delayed duplicate of this write stores the same value.
       const first = [{ key: logKey(tail.head.first), value: tail.value }];
-      version = await store.replace({ key: TAIL, value: doubt.value, version: doubt.version, first });
+      version = await store.replace({ key: TAIL, value: pending.value, version: pending.version, first });
     } catch (error) {
-      this.#refused(doubt, error);
+      this.#onWriteError(pending, error);
       throw error;
     }
-    this.answered(sentMs);
+    this.recordResponse(sentMs);
     if (version === null) {
       this.#conflicts++;
-      const mostMs = Math.min(this.#conflicts * limits.CONFLICT_PAUSE_MS, limits.CONFLICT_PAUSE_MAX_MS);
-      await sleep(Math.random() * mostMs);
+      const maxMs = Math.min(this.#conflicts * limits.CONFLICT_PAUSE_MS, limits.CONFLICT_PAUSE_MAX_MS);
+      await sleep(Math.random() * maxMs);
       return true;
     }
     this.#conflicts = 0;
-    this.#doubt = null;
-    this.#newest.learn({ value: doubt.value, version });
+    this.#pending = null;
+    this.#tracker.update({ value: pending.value, version });
     return true;
   }
 
-  /** A clear refusal leaves nothing in doubt, unless an answer was lost before. */
-  #refused(doubt: Doubt, error: unknown): void {
-    if (!isRefusal(error)) doubt.isOpen = true;
-    if (doubt.isOpen) return;
-    this.#doubt = null;
-    this.#intake.giveBack(doubt.taken);
-    this.#refuseFor(error);
+  /** Handles a failed write. A definite rejection means that it had no effect, unless an earlier response was lost. */
+  #onWriteError(pending: PendingWrite, error: unknown): void {
+    if (!isRejection(error)) pending.isIndeterminate = true;
+    if (pending.isIndeterminate) return;
+    this.#pending = null;
+    this.#queue.requeue(pending.taken);
+    this.#rejectQueued(error);
   }
 
-  #refuseFor(error: unknown): void {
-    if (isRefusal(error)) this.#intake.refuseAll(error.fault === 'full' ? 'disk-full' : 'no-quorum');
+  #rejectQueued(error: unknown): void {
+    if (isRejection(error)) this.#queue.rejectAll(error.kind === 'full' ? 'disk-full' : 'no-quorum');
   }
 
   async #readIndex(seq: number): Promise<void> {
     const term = this.#tail?.head.term ?? 1;
     try {
-      const stored = await this.#newest.look();
+      const stored = await this.#tracker.refresh();
       if (stored === null) throw new WrongStore('EMPTY');
       const index = decodeHead(stored.value).last;
-      this.#tell({ type: 'read-index-response', term, seq, index, refused: null });
+      this.#sendToNode({ type: 'read-index-response', term, seq, index, refused: null });
     } catch (error) {
-      this.#options.logger.debug({ reason: errorText(error) }, 'the store did not answer a read');
-      this.#tell({ type: 'read-index-response', term, seq, index: 0, refused: 'no-quorum' });
+      this.#options.logger.debug({ reason: errorText(error) }, 'a read from the store failed');
+      this.#sendToNode({ type: 'read-index-response', term, seq, index: 0, refused: 'no-quorum' });
       this.check();
     }
   }
 
-  #tell(message: Message): void {
+  #sendToNode(message: Message): void {
     if (!this.#closed) this.#handlers?.onMessage(STORE_REPLICA, message);
   }
 
@@ -369,29 +357,25 @@ export class StoreLeader implements Transport {
 
   #failed(error: unknown): void {
     this.health.failed(error);
-    // What is wrong with it stays so until somebody mends it; what only was not answered may be in a moment.
-    if (!(error instanceof StoreError) || error.fault === 'refused') this.#unreachable();
+    // A rejection or a wrong log persists until an operator fixes it. Other errors may be transient, so wait for the
+    // timeout.
+    if (!(error instanceof StoreError) || error.kind === 'refused') this.#unreachable();
   }
 
   #beat(): void {
     if (!this.#isUp) return;
-    if (performance.now() - this.#answeredMs <= limits.SILENCE_MAX_MS) return this.#delivery?.beat();
+    if (performance.now() - this.#lastResponseMs <= limits.STORE_TIMEOUT_MS) return this.#delivery?.sendHeartbeat();
     this.#unreachable();
-    // It may only have been this process that stood still.
+    // Probe again, in case this process was paused and the store is fine.
     this.#wake();
   }
 
   #unreachable(): void {
-    this.#intake.refuseAll('no-quorum');
+    this.#queue.rejectAll('no-quorum');
     if (!this.#isUp) return;
     this.#isUp = false;
-    this.health.fault ??= 'no response';
+    this.health.error ??= 'no response';
     this.#handlers?.onLinkDown(STORE_REPLICA, true);
     this.#options.onChange();
   }
-}
-
-/** The store took nothing, and says so. */
-function isRefusal(error: unknown): error is StoreError {
-  return error instanceof StoreError && error.fault !== 'unreachable';
 }

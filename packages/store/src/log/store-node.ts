@@ -1,6 +1,6 @@
 /**
- * One member of a group whose log is in a store outside: the same to callers as a raft node. Inside is one, which follows the store as
- * its leader; what only a leader of nodes can tell (who lives, whose state differs) comes from their signs of life.
+ * A `ReplicatedLog` backed by an external store. It wraps a Raft node that follows the store as its leader. Information
+ * that a Raft leader would have, such as which peers are alive or have diverged, comes from heartbeats in the store.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -19,34 +19,35 @@ import {
 } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import type { Store } from '../port.ts';
-import { Agreement } from './agreement.ts';
+import { DivergenceDetector } from './divergence.ts';
 import * as limits from './limits.ts';
-import { Office } from './office.ts';
+import { LeaderElection } from './leader-election.ts';
 import type { Ownership } from './ownership.ts';
-import { Presence } from './presence.ts';
+import { Heartbeats } from './heartbeats.ts';
 import type { Head } from './records.ts';
 import type { Seed } from './snapshots.ts';
 import { StoreLeader } from './store-leader.ts';
-import { Upkeep } from './upkeep.ts';
+import { Maintenance } from './maintenance.ts';
 
 export interface StoreNodeOptions extends Omit<RaftNodeOptions, 'transport' | 'core' | 'clock' | 'random'> {
   readonly store: Store;
   readonly clusterName: string;
   readonly seed: Seed | null;
   readonly ownership: Ownership;
-  /** The disk has a membership of the time when the nodes kept the log. It must not be taken for one that still holds. */
-  readonly isFormer: boolean;
+  /** Whether the membership on disk dates from the embedded log, and must therefore not be treated as current. */
+  readonly wasEmbedded: boolean;
   readonly logger: RaftLogger;
 }
 
 type Committed = Awaited<ReturnType<RaftNode['propose']>>;
 
-/** Proposals wait for the store rather than for an election, and a disk is slow at the same time as before. */
+/** The node never holds elections here, so these only control how long proposals wait for the store. */
 const CORE = { electionMinMs: 1_000, electionMaxMs: 4_000 } as const;
 const DISK_STALL_MS = 800;
-const OFFICE_LOOK_MS = 20;
-const AWAY = 'Try again when the database answers. Traffic and reads with ?consistency=local still work.';
-const FULL = 'Give the database more space. Traffic and reads still work.';
+const LEADER_POLL_MS = 20;
+const UNAVAILABLE_HINT =
+  'Try again when the database is available. Traffic and reads with ?consistency=local still work.';
+const FULL_HINT = 'Give the database more space. Traffic and reads still work.';
 
 export class StoreNode implements ReplicatedLog {
   readonly replica: ReplicaId;
@@ -54,13 +55,13 @@ export class StoreNode implements ReplicatedLog {
   readonly #options: StoreNodeOptions;
   readonly #raft: RaftNode;
   readonly #leader: StoreLeader;
-  readonly #presence: Presence;
-  readonly #office: Office;
-  readonly #agreement: Agreement;
+  readonly #heartbeats: Heartbeats;
+  readonly #election: LeaderElection;
+  readonly #divergence: DivergenceDetector;
   readonly #onRole = new Set<(value: RaftNodeEvents['role']) => void>();
   readonly #onDiverged = new Set<(value: RaftNodeEvents['diverged']) => void>();
   #role: RaftNodeEvents['role'] = { role: 'follower', term: 0, leader: null };
-  readonly #upkeep: Upkeep;
+  readonly #maintenance: Maintenance;
   #closed: Promise<void> | null = null;
 
   constructor(options: StoreNodeOptions) {
@@ -70,30 +71,32 @@ export class StoreNode implements ReplicatedLog {
     this.#options = options;
     const replica = (this.replica = identity.replica);
     const clusterId = (this.clusterId = identity.clusterId);
-    this.#agreement = new Agreement(replica);
-    this.#upkeep = new Upkeep({ ...options, clusterId });
-    this.#presence = new Presence({
+    this.#divergence = new DivergenceDetector(replica);
+    this.#maintenance = new Maintenance({ ...options, clusterId });
+    this.#heartbeats = new Heartbeats({
       mayWrite: () => this.#leader.health.acceptsLog,
       onWrite: (error) => this.#leader.health.wrote(error),
       store,
       replica,
-      tell: () => ({
+      status: () => ({
         appliedIndex: this.#raft.status().applied,
         logTimeMs: this.#leader.time.nowMs,
-        checkpoints: this.#agreement.recent,
+        checkpoints: this.#divergence.recent,
       }),
-      onAnswer: (sentMs) => this.#leader.answered(sentMs),
-      onFault: () => this.#leader.check(),
-      onLook: () => this.#look(),
+      onResponse: (sentMs) => this.#leader.recordResponse(sentMs),
+      onError: () => this.#leader.check(),
+      onPoll: () => this.#tick(),
     });
-    this.#office = new Office(replica, this.#presence, (leader, term) => this.#leader.appoint(leader, term));
+    this.#election = new LeaderElection(replica, this.#heartbeats, (leader, term) =>
+      this.#leader.appoint(leader, term),
+    );
     const onHead = (head: Head): void => {
-      this.#office.follow(head);
-      this.#look();
+      this.#election.observe(head);
+      this.#tick();
     };
     const onChange = (): void => {
-      this.#presence.beatIfDue();
-      this.#tellRole();
+      this.#heartbeats.beatIfDue();
+      this.#emitRole();
     };
     this.#leader = new StoreLeader({
       store,
@@ -103,15 +106,15 @@ export class StoreNode implements ReplicatedLog {
       recovered,
       logger,
       seed,
-      retention: this.#upkeep.retention,
+      retention: this.#maintenance.retention,
       onHead,
       onChange,
     });
     this.#raft = new RaftNode({ ...options, transport: this.#leader, core: CORE, diskStallMs: DISK_STALL_MS });
-    this.#raft.on('role', () => this.#tellRole());
-    this.#raft.on('checkpoint', ({ index, digest }) => this.#agreement.note(index, digest));
-    this.#raft.on('snapshot', (meta) => (this.#office.leads ? this.#upkeep.save(meta) : undefined));
-    if (options.isFormer) this.#leaveFormer(recovered.snapshot?.index ?? 0);
+    this.#raft.on('role', () => this.#emitRole());
+    this.#raft.on('checkpoint', ({ index, digest }) => this.#divergence.record(index, digest));
+    this.#raft.on('snapshot', (meta) => (this.#election.isLeader ? this.#maintenance.save(meta) : undefined));
+    if (options.wasEmbedded) this.#snapshotAfterMigration(recovered.snapshot?.index ?? 0);
   }
 
   on<K extends keyof RaftNodeEvents>(name: K, listener: (value: RaftNodeEvents[K]) => void): () => void {
@@ -125,39 +128,39 @@ export class StoreNode implements ReplicatedLog {
 
   async open(): Promise<void> {
     await this.#raft.open();
-    this.#presence.start();
+    this.#heartbeats.start();
   }
 
   propose(data: Uint8Array, options: TimeoutOption = {}): Promise<Committed> {
-    return this.#explained(this.#raft.propose(data, options));
+    return this.#withStoreErrors(this.#raft.propose(data, options));
   }
 
-  /** Nodes have no vote here, and follow alike: a voter is whoever is a member. */
+  /** Changes the membership. Only the store votes, so every node is added as a learner. */
   changeMembership(
     { steps, context }: ConfChange,
     options: TimeoutOption & { readonly once?: boolean } = {},
   ): Promise<Committed> {
     const members = steps.map(({ op, id }) => ({ op: op === 'remove' ? op : ('add-learner' as const), id }));
-    return this.#explained(this.#raft.changeMembership({ steps: members, context }, options));
+    return this.#withStoreErrors(this.#raft.changeMembership({ steps: members, context }, options));
   }
 
   readIndex(options: TimeoutOption = {}): Promise<Index> {
-    return this.#explained(this.#raft.readIndex(options));
+    return this.#withStoreErrors(this.#raft.readIndex(options));
   }
 
   async transferLeadership(to: ReplicaId | null = null, options: TimeoutOption = {}): Promise<ReplicaId> {
-    if (!this.#office.leads)
-      throw new RaftError('NOT_LEADER', 'only the leader hands leadership over', { leader: this.#office.leader });
-    const heir = to ?? this.#office.heir();
-    if (heir === this.replica) return heir;
-    if (heir !== '') this.#office.give(heir);
+    if (!this.#election.isLeader)
+      throw new RaftError('NOT_LEADER', 'only the leader can transfer leadership', { leader: this.#election.leader });
+    const successor = to ?? this.#election.successor();
+    if (successor === this.replica) return successor;
+    if (successor !== '') this.#election.transferTo(successor);
     const deadlineMs = performance.now() + (options.timeoutMs ?? this.#leaseMs);
-    while (this.#office.leader === this.replica || this.#office.leader === null) {
-      if (heir === '' || performance.now() > deadlineMs)
-        throw new RaftError('TIMEOUT', 'leadership was not taken over in time', { leader: this.#office.leader });
-      await sleep(OFFICE_LOOK_MS);
+    while (this.#election.leader === this.replica || this.#election.leader === null) {
+      if (successor === '' || performance.now() > deadlineMs)
+        throw new RaftError('TIMEOUT', 'the leadership transfer timed out', { leader: this.#election.leader });
+      await sleep(LEADER_POLL_MS);
     }
-    return this.#office.leader;
+    return this.#election.leader;
   }
 
   get #leaseMs(): number {
@@ -165,10 +168,10 @@ export class StoreNode implements ReplicatedLog {
   }
 
   announceBusy(): () => void {
-    return this.#presence.beginLongWork(this.#office.leads);
+    return this.#heartbeats.beginLongWork(this.#election.isLeader);
   }
 
-  /** The store knows who is there. */
+  /** Does nothing, because nodes find each other through the store. */
   setPeers(): void {}
 
   saveSnapshot(): Promise<void> {
@@ -179,7 +182,7 @@ export class StoreNode implements ReplicatedLog {
     const status = this.#raft.status();
     const { role, leader } = this.#roleNow();
     const nowMs = performance.now();
-    const peers = [...this.#presence.peers].map(([id, peer]) => ({
+    const peers = [...this.#heartbeats.peers].map(([id, peer]) => ({
       id,
       voter: true,
       state: 'replicate' as const,
@@ -187,8 +190,8 @@ export class StoreNode implements ReplicatedLog {
       next: peer.appliedIndex + 1,
       inflightMessages: 0,
       inflightBytes: 0,
-      agreed: this.#agreement.agreed(peer),
-      silentMs: Math.max(0, nowMs - this.#presence.aliveMs(peer)),
+      agreed: this.#divergence.agreed(peer),
+      silentMs: Math.max(0, nowMs - this.#heartbeats.aliveMs(peer)),
     }));
     return {
       ...status,
@@ -197,7 +200,7 @@ export class StoreNode implements ReplicatedLog {
       conf: nodesOf(status.conf),
       peers: role === 'leader' ? peers : [],
       linked: peers.filter(({ silentMs }) => silentMs < this.#leaseMs).map(({ id }) => id),
-      store: { name: this.#options.store.name, fault: this.#leader.health.text, warning: this.#upkeep.warning },
+      store: { name: this.#options.store.name, fault: this.#leader.health.text, warning: this.#maintenance.warning },
     };
   }
 
@@ -208,70 +211,70 @@ export class StoreNode implements ReplicatedLog {
 
   async #close(transfer: boolean): Promise<void> {
     const { store, logger } = this.#options;
-    if (transfer && this.#office.leads) {
-      this.#office.leave();
+    if (transfer && this.#election.isLeader) {
+      this.#election.resign();
       const deadlineMs = performance.now() + limits.CLOSE_MAX_MS;
-      while (this.#leader.head?.leader === this.replica && performance.now() < deadlineMs) await sleep(OFFICE_LOOK_MS);
+      while (this.#leader.head?.leader === this.replica && performance.now() < deadlineMs) await sleep(LEADER_POLL_MS);
     }
-    const farewell = this.#presence.close().catch((error: unknown) => {
-      logger.debug({ reason: errorText(error) }, 'cannot say goodbye to the other nodes');
+    const deregistered = this.#heartbeats.close().catch((error: unknown) => {
+      logger.debug({ reason: errorText(error) }, 'cannot delete the heartbeat of this node');
     });
-    await Promise.race([farewell, sleep(limits.CLOSE_MAX_MS)]);
+    await Promise.race([deregistered, sleep(limits.CLOSE_MAX_MS)]);
     await this.#raft.close({ transfer: false });
     await store.close();
   }
 
-  #look(): void {
-    if (this.#presence.isSettled) {
-      for (const { logTimeMs, heardMs } of this.#presence.peers.values())
-        if (logTimeMs !== null && heardMs > -Infinity)
-          this.#leader.time.note(logTimeMs + (performance.now() - heardMs));
-      this.#leader.onTime();
+  #tick(): void {
+    if (this.#heartbeats.isSettled) {
+      for (const { logTimeMs, lastSeenMs } of this.#heartbeats.peers.values())
+        if (logTimeMs !== null && lastSeenMs > -Infinity)
+          this.#leader.time.observe(logTimeMs + (performance.now() - lastSeenMs));
+      this.#leader.enableWrites();
     }
-    this.#office.look();
-    this.#tellRole();
-    if (this.#leader.health.text === null) this.#upkeep.look(this.#office.leads);
-    if (!this.#office.leads) return;
-    this.#presence.clear(this.#leader.head?.members ?? []);
-    for (const divergence of this.#agreement.compare(this.#presence.followers()))
+    this.#election.campaign();
+    this.#emitRole();
+    if (this.#leader.health.text === null) this.#maintenance.runIfDue(this.#election.isLeader);
+    if (!this.#election.isLeader) return;
+    this.#heartbeats.removeStale(this.#leader.head?.members ?? []);
+    for (const divergence of this.#divergence.compare(this.#heartbeats.followers()))
       for (const listener of this.#onDiverged) listener(divergence);
   }
 
   #roleNow(): RaftNodeEvents['role'] {
     const { term, leader } = this.#raft.status();
-    // Without the store nobody is in office, whatever was the last that this node knew.
+    // Without a connection to the store, the last known leader may no longer be valid.
     if (leader === null) return { role: 'follower', term, leader: null };
-    return { role: this.#office.leads ? 'leader' : 'follower', term, leader: this.#office.leader };
+    return { role: this.#election.isLeader ? 'leader' : 'follower', term, leader: this.#election.leader };
   }
 
-  #tellRole(): void {
+  #emitRole(): void {
     const before = this.#role;
     const now = (this.#role = this.#roleNow());
     if (now.role === before.role && now.term === before.term && now.leader === before.leader) return;
     for (const listener of this.#onRole) listener(now);
   }
 
-  /** With the first entry from the store a snapshot is due that has the new membership. */
-  #leaveFormer(former: Index): void {
+  /** Takes a snapshot after the first entry from the store, to persist the new membership. */
+  #snapshotAfterMigration(lastEmbeddedIndex: Index): void {
     const stop = this.#raft.on('applied', (index) => {
-      if (index <= former) return;
+      if (index <= lastEmbeddedIndex) return;
       stop();
       void this.#raft.saveSnapshot();
     });
   }
 
-  /** The same errors, which speak of the store rather than of a majority of nodes. */
-  async #explained<T>(asked: Promise<T>): Promise<T> {
+  /** Rewords quorum and disk errors to refer to the store. */
+  async #withStoreErrors<T>(request: Promise<T>): Promise<T> {
     try {
-      return await asked;
+      return await request;
     } catch (error) {
       if (!(error instanceof RaftError)) throw error;
       const { store } = this.#options;
       const reason = this.#leader.health.text ?? 'no response';
-      const isAway = error.code === 'NO_LEADER' || error.code === 'NO_QUORUM';
+      const isUnavailable = error.code === 'NO_LEADER' || error.code === 'NO_QUORUM';
       const text = `${store.name} cannot be used: ${reason}. Nothing was changed`;
-      if (isAway) throw new RaftError('NO_QUORUM', text, { hint: AWAY });
-      if (error.code === 'DISK_FULL') throw new RaftError('DISK_FULL', text, { hint: FULL });
+      if (isUnavailable) throw new RaftError('NO_QUORUM', text, { hint: UNAVAILABLE_HINT });
+      if (error.code === 'DISK_FULL') throw new RaftError('DISK_FULL', text, { hint: FULL_HINT });
       throw error;
     }
   }
@@ -282,7 +285,7 @@ function subscribe<T>(listeners: Set<(value: T) => void>, listener: (value: T) =
   return () => void listeners.delete(listener);
 }
 
-/** The store decides alone, so that no member is needed for a majority; whoever asks sees the nodes as voters. */
+/** Presents the nodes to callers as voters. Internally they are learners, because only the store votes. */
 function nodesOf(conf: ConfState): ConfState {
   return { ...conf, voters: conf.learners, learners: [] };
 }

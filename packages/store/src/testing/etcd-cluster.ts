@@ -1,4 +1,4 @@
-/** Three members of a real etcd on loopback, for tests: to be killed, paused and started again. */
+/** Runs a real three-member etcd cluster on loopback, whose members tests can kill, pause and restart. */
 import { execFileSync, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -18,18 +18,18 @@ const NUMBERS = [0, 1, 2];
 export class EtcdCluster {
   readonly members: EtcdMember[] = [];
   readonly #folder = mkdtempSync(join(tmpdir(), 'flotilla-etcd-'));
-  readonly #more: readonly string[];
+  readonly #extraArgs: readonly string[];
   #ports: number[] = [];
 
-  /** `more` are arguments of each member. */
-  constructor(more: readonly string[] = []) {
-    this.#more = more;
+  /** `extraArgs` are passed to each member. */
+  constructor(extraArgs: readonly string[] = []) {
+    this.#extraArgs = extraArgs;
   }
 
   async start(): Promise<void> {
     this.#ports = await freePorts(9);
     this.#openssl('req', '-x509', '-keyout', 'ca.key', '-out', 'ca.pem', '-subj', '/CN=authority');
-    this.certify('server');
+    this.issueCertificate('server');
     for (const number of NUMBERS) {
       const [, port, tlsPort] = this.#portsOf(number);
       const member = { port, tlsPort, url: `http://127.0.0.1:${port}`, process: this.#spawn(number) };
@@ -38,8 +38,8 @@ export class EtcdCluster {
     await this.isReady();
   }
 
-  /** A certificate with that common name, for the members; with its key and the authority, as PEM. */
-  certify(name: string): { readonly caPem: string; readonly certPem: string; readonly keyPem: string } {
+  /** Issues a certificate with this common name. Returns it with its key and the CA, in PEM format. */
+  issueCertificate(name: string): { readonly caPem: string; readonly certPem: string; readonly keyPem: string } {
     const names = ['-subj', `/CN=${name}`, '-addext', 'subjectAltName=IP:127.0.0.1,DNS:localhost'];
     const signed = ['-CA', 'ca.pem', '-CAkey', 'ca.key', '-keyout', `${name}.key`, '-out', `${name}.pem`];
     this.#openssl('req', '-x509', ...names, ...signed);
@@ -49,18 +49,18 @@ export class EtcdCluster {
     return { caPem, certPem, keyPem };
   }
 
-  /** Every member takes part. */
+  /** Waits until all members are healthy. */
   async isReady(): Promise<void> {
     for (const { url } of this.members) await waitFor(`etcd at ${url}`, () => isHealthy(url));
   }
 
-  /** By its JSON gateway: what an operator does with `etcdctl`. */
+  /** Calls etcd's JSON gateway, for operations that an operator would run with `etcdctl`. */
   async control(path: string, body: object = {}, { at = 0, token = '' } = {}): Promise<Record<string, unknown>> {
     const headers = token === '' ? {} : { authorization: token };
     const url = `${this.members[at]?.url}/v3/${path}`;
-    const answer = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
-    const text = await answer.text();
-    if (!answer.ok) throw new Error(`${path}: ${text}`);
+    const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
+    const text = await response.text();
+    if (!response.ok) throw new Error(`${path}: ${text}`);
     return JSON.parse(text) as Record<string, unknown>;
   }
 
@@ -114,11 +114,11 @@ export class EtcdCluster {
       'trusted-ca-file': join(this.#folder, 'ca.pem'),
     };
     const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, value]);
-    return spawn('etcd', [...args, '--client-cert-auth', ...this.#more], { stdio: 'ignore' });
+    return spawn('etcd', [...args, '--client-cert-auth', ...this.#extraArgs], { stdio: 'ignore' });
   }
 }
 
 async function isHealthy(url: string): Promise<boolean> {
-  const answer = await fetch(`${url}/health`);
-  return ((await answer.json()) as { health: string }).health === 'true';
+  const response = await fetch(`${url}/health`);
+  return ((await response.json()) as { health: string }).health === 'true';
 }

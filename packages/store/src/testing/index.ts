@@ -1,3 +1,3 @@
-/** For tests and benchmarks: real databases on this machine, and what answers as DynamoDB does. */
+/** Local etcd and DynamoDB-compatible servers for tests and benchmarks. */
 export { createTable, type Dynalite, startDynalite } from '../dynamodb/testing/dynalite.ts';
 export { EtcdCluster } from './etcd-cluster.ts';

@@ -1,6 +1,4 @@
-/**
- * What every replicated log must do for its nodes, wherever it is kept, as named cases: run them with any test runner.
- */
+/** Conformance tests for every implementation of the replicated log, independent of the test runner. */
 import assert from 'node:assert/strict';
 import type { ReplicatedLog } from '@flotilla/raft';
 import type { RecordingMachine } from '@flotilla/raft/testing';
@@ -11,10 +9,10 @@ export interface LogMember {
   readonly machine: RecordingMachine;
 }
 
-/** Three nodes, n1 to n3, that run. */
+/** A running cluster of the nodes n1, n2 and n3. */
 export interface LogCluster {
   member(name: string): LogMember;
-  /** Stops without handing anything over. */
+  /** Stops a node without transferring leadership. */
   kill(name: string): Promise<void>;
   restart(name: string): Promise<void>;
   close(): Promise<void>;
@@ -26,7 +24,7 @@ export interface LogCase {
 }
 
 const NAMES = ['n1', 'n2', 'n3'];
-/** More than a batch of any log has, and than are kept behind a snapshot. */
+/** More entries than fit into a batch or are retained before a snapshot. */
 const LONG_COUNT = 1_500;
 /** Three nodes and their store can share one thread of a busy machine, for which the default timeout is too short. */
 const TIMEOUT = { timeoutMs: 45_000 };
@@ -42,7 +40,7 @@ function converged(cluster: LogCluster, names = NAMES): Promise<unknown> {
 }
 
 function leaderOf(cluster: LogCluster, names = NAMES): Promise<string> {
-  return waitFor('one leader that all know', () => {
+  return waitFor('all nodes to agree on a leader', () => {
     const leaders = new Set(names.map((name) => cluster.member(name).log.status().leader));
     const leader = names.find((name) => cluster.member(name).log.status().role === 'leader');
     return leaders.size === 1 && leader !== undefined && leaders.has(cluster.member(leader).log.replica) && leader;
@@ -51,7 +49,7 @@ function leaderOf(cluster: LogCluster, names = NAMES): Promise<string> {
 
 export const logCases: readonly LogCase[] = [
   {
-    name: 'applies the commands of all nodes in one order, each once, and answers with its result',
+    name: 'applies the commands of all nodes once, in the same order, and returns their results',
     run: async (cluster) => {
       const members = NAMES.map((name) => cluster.member(name));
       const results = await Promise.all(
@@ -63,7 +61,7 @@ export const logCases: readonly LogCase[] = [
     },
   },
   {
-    name: 'reads whatever was acknowledged before, through any node',
+    name: 'reads all acknowledged writes through any node',
     run: async (cluster) => {
       for (let i = 0; i < 12; i++) {
         await write(cluster.member(NAMES[i % 3] as string), `read ${i}`);
@@ -74,7 +72,7 @@ export const logCases: readonly LogCase[] = [
     },
   },
   {
-    name: 'takes commands that are larger than a message or a value of the store',
+    name: 'replicates commands that are larger than a message or a store value',
     run: async (cluster) => {
       const text = 'large '.repeat(500_000);
       await Promise.all([write(cluster.member('n2'), text), write(cluster.member('n3'), 'small')]);
@@ -83,7 +81,7 @@ export const logCases: readonly LogCase[] = [
     },
   },
   {
-    name: 'goes on when the leader dies, without losing or repeating a command',
+    name: 'survives the death of the leader without losing or repeating a command',
     run: async (cluster) => {
       const leader = await leaderOf(cluster);
       const others = NAMES.filter((name) => name !== leader);
@@ -102,7 +100,7 @@ export const logCases: readonly LogCase[] = [
     },
   },
   {
-    name: 'brings back a node that was away for longer than the log reaches',
+    name: 'catches up a node whose missing entries have been compacted',
     run: async (cluster) => {
       await cluster.kill('n3');
       const [n1, n2] = [cluster.member('n1'), cluster.member('n2')];
@@ -114,18 +112,18 @@ export const logCases: readonly LogCase[] = [
     },
   },
   {
-    name: 'hands leadership over when it is asked to',
+    name: 'transfers leadership on request',
     run: async (cluster) => {
       const leader = await leaderOf(cluster);
-      const heir = NAMES.find((name) => name !== leader) as string;
-      const { replica } = cluster.member(heir).log;
+      const successor = NAMES.find((name) => name !== leader) as string;
+      const { replica } = cluster.member(successor).log;
       assert.equal(await cluster.member(leader).log.transferLeadership(replica, TIMEOUT), replica);
-      assert.equal(await leaderOf(cluster), heir);
+      assert.equal(await leaderOf(cluster), successor);
       await assert.rejects(cluster.member(leader).log.transferLeadership(), { code: 'NOT_LEADER' });
     },
   },
   {
-    name: 'holds everything after all nodes were gone at once',
+    name: 'retains all commands after all nodes restart at once',
     run: async (cluster) => {
       await write(cluster.member('n1'), 'before the end');
       await Promise.all(NAMES.map((name) => cluster.kill(name)));
@@ -136,7 +134,7 @@ export const logCases: readonly LogCase[] = [
     },
   },
   {
-    name: 'lets a member go',
+    name: 'removes a member from the cluster',
     run: async (cluster) => {
       const { replica } = cluster.member('n3').log;
       await cluster

@@ -1,4 +1,4 @@
-/** The store that the tests of the log use passes the suite of all stores, too. */
+/** Runs the store test suite against the in-memory store that the log tests use. */
 import { it } from 'vitest';
 import { MemoryDatabase } from './memory-store.ts';
 import { storeCases } from './store-suite.ts';

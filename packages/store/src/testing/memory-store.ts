@@ -1,22 +1,22 @@
 /**
- * The port over memory, shared by as many clients as one opens, with the faults that databases have: away, slow, answers lost after
- * the write was made, and writes that come true late.
+ * An in-memory `Store` shared by any number of clients, with fault injection: outages, latency, lost responses and
+ * delayed writes.
  */
 import type { KeySpan, Pair, Replacement, Store, Stored } from '../port.ts';
 import { StoreError } from '../port.ts';
 
 export interface MemoryFaults {
-  /** Calls fail before anything happens. */
-  away?: boolean;
-  /** Writes are refused. */
+  /** Calls fail without any effect. */
+  unreachable?: boolean;
+  /** Writes fail because the store is full. */
   full?: boolean;
-  /** Share of writes whose answer is lost. */
-  lostAnswers?: number;
-  /** Share of writes that are given up, and made all the same up to `LATE_MAX_MS` later. */
+  /** The fraction of writes whose response is lost. */
+  lostResponses?: number;
+  /** The fraction of writes that time out but still take effect up to `LATE_MAX_MS` later. */
   lateWrites?: number;
-  /** Of each call, up to. */
+  /** The maximum random delay of each call. */
   delayMs?: number;
-  /** Calls wait for it before anything happens. `key`: or where the span begins. */
+  /** Calls wait for the returned promise before they execute. For a range, `key` is its start. */
   hold?: (key: string) => Promise<void> | undefined;
   random?: () => number;
 }
@@ -25,21 +25,21 @@ const LATE_MAX_MS = 500;
 
 export class MemoryDatabase {
   readonly values = new Map<string, Stored>();
-  readonly #followers = new Set<() => void>();
+  readonly #watchers = new Set<() => void>();
   #version = 0;
 
-  /** One client; each has its own faults. */
+  /** Creates a client with its own injected faults. */
   client(faults: MemoryFaults = {}, valueMaxBytes = 1 << 16): Store {
     return new MemoryStore(this, faults, valueMaxBytes);
   }
 
   write(key: string, value: Uint8Array): number {
     this.values.set(key, { value: Uint8Array.from(value), version: ++this.#version });
-    for (const wake of [...this.#followers]) wake();
+    for (const wake of [...this.#watchers]) wake();
     return this.#version;
   }
 
-  /** Answers how to bring back what it holds now. Versions go on from there, too. */
+  /** Returns a function that restores the current contents, including the version counter. */
   backup(): () => void {
     const [values, version] = [new Map(this.values), this.#version];
     return () => {
@@ -50,8 +50,8 @@ export class MemoryDatabase {
   }
 
   onWrite(wake: () => void): () => void {
-    this.#followers.add(wake);
-    return () => void this.#followers.delete(wake);
+    this.#watchers.add(wake);
+    return () => void this.#watchers.delete(wake);
   }
 }
 
@@ -69,46 +69,46 @@ class MemoryStore implements Store {
   }
 
   async get(key: string): Promise<Stored | null> {
-    await this.#travel(key);
+    await this.#simulateNetwork(key);
     const found = this.#database.values.get(key) ?? null;
-    await this.#travel();
+    await this.#simulateNetwork();
     return found;
   }
 
   async replace({ key, value, version, first = [] }: Replacement): Promise<number | null> {
-    await this.#travel(key);
-    const written = this.#soonOrLate(() => {
+    await this.#simulateNetwork(key);
+    const written = this.#writeNowOrLate(() => {
       const found = this.#database.values.get(key)?.version ?? null;
       for (const pair of first) this.#write(pair);
       return found === version ? this.#write({ key, value }) : null;
     });
-    await this.#answer();
+    await this.#respond();
     return written;
   }
 
   async put(pair: Pair): Promise<void> {
-    await this.#travel(pair.key);
-    this.#soonOrLate(() => this.#write(pair));
-    await this.#answer();
+    await this.#simulateNetwork(pair.key);
+    this.#writeNowOrLate(() => this.#write(pair));
+    await this.#respond();
   }
 
   async list(span: KeySpan): Promise<readonly Pair[]> {
-    await this.#travel(span.from);
-    // A few at a time, so that callers have to go on.
+    await this.#simulateNetwork(span.from);
+    // Use small pages, so that callers must paginate.
     const keys = this.#keys(span).slice(0, 3);
     return keys.map((key) => ({ key, value: (this.#database.values.get(key) as Stored).value }));
   }
 
   async remove(span: KeySpan): Promise<void> {
-    await this.#travel(span.from);
+    await this.#simulateNetwork(span.from);
     for (const key of this.#keys(span)) this.#database.values.delete(key);
-    await this.#answer();
+    await this.#respond();
   }
 
-  async *follow(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored> {
+  async *watch(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored> {
     let last = version;
     while (!signal.aborted) {
-      if (this.#faults.away === true) throw new StoreError('unreachable', 'the memory is away');
+      if (this.#faults.unreachable === true) throw new StoreError('unreachable', 'the store is unreachable');
       const found = this.#database.values.get(key);
       if (found !== undefined && found.version !== last) {
         last = found.version;
@@ -134,39 +134,39 @@ class MemoryStore implements Store {
   }
 
   #write({ key, value }: Pair): number {
-    if (this.#faults.full === true) throw new StoreError('full', 'the memory is full');
+    if (this.#faults.full === true) throw new StoreError('full', 'the store is full');
     if (value.length > this.valueMaxBytes) throw new Error(`${key} has ${value.length} bytes`);
     return this.#database.write(key, value);
   }
 
-  #soonOrLate<T>(write: () => T): T {
+  #writeNowOrLate<T>(write: () => T): T {
     const { lateWrites = 0, random = Math.random } = this.#faults;
     if (random() >= lateWrites) return write();
     setTimeout(() => {
       if (this.#faults.full !== true) write();
     }, random() * LATE_MAX_MS);
-    throw new StoreError('unreachable', 'no answer in time');
+    throw new StoreError('unreachable', 'the request timed out');
   }
 
   #keys({ from, to }: KeySpan): string[] {
     const keys = [...this.#database.values.keys()].filter((key) => key >= from && key < to).toSorted();
     const folder = from.slice(0, from.indexOf('/') + 1);
     if (folder === '' || keys.some((key) => !key.startsWith(folder)))
-      throw new Error(`${from} to ${to} is more than one folder`);
+      throw new Error(`the range from ${from} to ${to} spans more than one folder`);
     return keys;
   }
 
-  async #travel(key = ''): Promise<void> {
+  async #simulateNetwork(key = ''): Promise<void> {
     const { delayMs = 0, random = Math.random, hold } = this.#faults;
     if (key !== '') await hold?.(key);
     if (delayMs > 0) await new Promise((resolve) => void setTimeout(resolve, random() * delayMs));
     else await Promise.resolve();
-    if (this.#faults.away === true) throw new StoreError('unreachable', 'the memory is away');
+    if (this.#faults.unreachable === true) throw new StoreError('unreachable', 'the store is unreachable');
   }
 
-  async #answer(): Promise<void> {
-    const { lostAnswers = 0, random = Math.random } = this.#faults;
-    await this.#travel();
-    if (random() < lostAnswers) throw new StoreError('unreachable', 'the answer was lost');
+  async #respond(): Promise<void> {
+    const { lostResponses = 0, random = Math.random } = this.#faults;
+    await this.#simulateNetwork();
+    if (random() < lostResponses) throw new StoreError('unreachable', 'the response was lost');
   }
 }

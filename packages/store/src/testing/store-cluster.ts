@@ -1,11 +1,11 @@
-/** Nodes in one process whose log is in a store outside; each with a LevelDB of its own. */
+/** An in-process test cluster whose log is in a store. Each node has its own LevelDB. */
 import { rmSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { LevelStorage, type RaftLogger, type RaftNodeOptions, replicaOf, silentLogger } from '@flotilla/raft';
 import { RecordingMachine } from '@flotilla/raft/testing';
-import { openStoreLog } from '../log/founding.ts';
+import { openStoreLog } from '../log/bootstrap.ts';
 import type { StoreNode } from '../log/store-node.ts';
 import type { Store } from '../port.ts';
 import type { LogCluster } from './log-suite.ts';
@@ -72,7 +72,7 @@ export class StoreCluster implements LogCluster {
     return join(this.#root, name);
   }
 
-  /** The disk of a member that does not run is lost. */
+  /** Deletes the data directory of a stopped member. */
   wipe(name: string): void {
     rmSync(join(this.#root, name), { recursive: true });
   }

@@ -1,6 +1,6 @@
 /**
- * What every store must do, as named cases: run them with any test runner. `open` answers another client of the same database; the keys
- * of each case are its own.
+ * Conformance tests for every `Store`, independent of the test runner. `open` returns a new client of the same
+ * database. Each case uses its own keys.
  */
 import assert from 'node:assert/strict';
 import type { Store, Stored } from '../port.ts';
@@ -16,7 +16,7 @@ const text = (stored: { readonly value: Uint8Array } | null): string | null =>
 
 export const storeCases: readonly NamedCase[] = [
   {
-    name: 'answers null where nothing is, and what was written last',
+    name: 'returns null for a missing key, and the latest value otherwise',
     run: async (open) => {
       const store = await open();
       assert.equal(await store.get('a/none'), null);
@@ -27,7 +27,7 @@ export const storeCases: readonly NamedCase[] = [
     },
   },
   {
-    name: 'keeps any bytes, none and as many as it says',
+    name: 'stores empty values and binary values of the maximum size',
     run: async (open) => {
       const store = await open();
       const large = Buffer.alloc(store.valueMaxBytes, 0);
@@ -36,7 +36,7 @@ export const storeCases: readonly NamedCase[] = [
       await store.put({ key: 'b/none', value: new Uint8Array(0) });
       assert.ok(large.equals((await store.get('b/large'))?.value ?? new Uint8Array(0)));
       assert.equal((await store.get('b/none'))?.value.length, 0);
-      // With as much before it.
+      // A replacement must also work if `first` has a value of the maximum size.
       assert.notEqual(
         await store.replace({ key: 'b/new', value: large, version: null, first: [{ key: 'b/first', value: large }] }),
         null,
@@ -45,7 +45,7 @@ export const storeCases: readonly NamedCase[] = [
     },
   },
   {
-    name: 'replaces only what is still there, and tells the new version',
+    name: 'replaces a value only if its version matches, and returns the new version',
     run: async (open) => {
       const [store, other] = [await open(), await open()];
       const created = await store.replace({ key: 'c/tail', value: bytes('1'), version: null });
@@ -61,7 +61,7 @@ export const storeCases: readonly NamedCase[] = [
     },
   },
   {
-    name: 'lets one of many win each round',
+    name: 'lets exactly one of several concurrent replacements succeed',
     run: async (open) => {
       const clients = await Promise.all([open(), open(), open(), open()]);
       let version = (await clients[0]?.replace({ key: 'd/tail', value: bytes('start'), version: null })) ?? null;
@@ -83,7 +83,7 @@ export const storeCases: readonly NamedCase[] = [
     },
   },
   {
-    name: 'lists and removes a span of keys in order, however much it is',
+    name: 'lists a large key range in order and removes part of it',
     run: async (open) => {
       const store = await open();
       const value = Buffer.alloc(Math.min(store.valueMaxBytes, 300_000), 7);
@@ -109,14 +109,14 @@ export const storeCases: readonly NamedCase[] = [
     },
   },
   {
-    name: 'tells followers of changes, the last one always',
+    name: 'notifies watchers of changes and always delivers the latest value',
     run: async (open) => {
       const [store, other] = [await open(), await open()];
       const version = await store.replace({ key: 'f/tail', value: bytes('0'), version: null });
       const abort = new AbortController();
       const seen: Stored[] = [];
       const following = (async () => {
-        for await (const stored of other.follow('f/tail', version, abort.signal)) {
+        for await (const stored of other.watch('f/tail', version, abort.signal)) {
           seen.push(stored);
           if (text(stored) === '20') return;
         }
@@ -129,20 +129,20 @@ export const storeCases: readonly NamedCase[] = [
       assert.ok(seen.every(({ version: at }, i) => i === 0 || at > (seen[i - 1] as Stored).version));
       assert.ok(!seen.some((stored) => text(stored) === '0'));
 
-      // What changed before anybody followed, and a key that is not there yet.
-      for await (const stored of other.follow('f/tail', version, abort.signal)) {
+      // A watch also reports a change from before it started, and the creation of a key.
+      for await (const stored of other.watch('f/tail', version, abort.signal)) {
         assert.equal(text(stored), '20');
         break;
       }
       const late = (async () => {
-        for await (const stored of other.follow('f/late', null, abort.signal)) return text(stored);
+        for await (const stored of other.watch('f/late', null, abort.signal)) return text(stored);
         return null;
       })();
       await store.put({ key: 'f/late', value: bytes('here') });
       assert.equal(await late, 'here');
 
       const idle = (async () => {
-        for await (const stored of other.follow('f/tail', last, abort.signal)) return text(stored);
+        for await (const stored of other.watch('f/tail', last, abort.signal)) return text(stored);
         return 'ended';
       })();
       setTimeout(() => abort.abort(), 50);

@@ -1,4 +1,4 @@
-/** Dynalite, the API of DynamoDB in memory, on loopback unless another address is given. */
+/** Starts dynalite, an in-memory implementation of the DynamoDB API, on loopback by default. */
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { CreateTableCommand, DynamoDBClient } from '@aws-sdk/client-dynamodb';

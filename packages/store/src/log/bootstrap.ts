@@ -1,6 +1,7 @@
 /**
- * How a node comes to its cluster in a store. With an empty disk it enters the one that is there, or begins one; any number may do so at
- * the same time. With the state of a cluster on its disk it goes on with that, whether the store answers or not.
+ * Bootstraps a node whose log is in a store. A node with an empty disk joins the existing cluster or creates one, and
+ * any number of nodes may do so concurrently. A node that has state on disk starts from it, even if the store is
+ * unreachable.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -17,23 +18,23 @@ import {
 import { applyChange, encodeConfEntry } from '@flotilla/raft/internals';
 import { errorText } from '@flotilla/shared';
 import type { Store, Stored } from '../port.ts';
-import { NAMESAKE_BEATS, RETRY_MAX_MS } from './limits.ts';
+import { DUPLICATE_CHECK_BEATS, RETRY_MAX_MS } from './limits.ts';
 import { Ownership } from './ownership.ts';
 import { read } from './reader.ts';
-import { beatKey, encodeBatch, logKey, markOf, membershipOf, TAIL } from './records.ts';
-import { beginLog } from './snapshots.ts';
+import { beatKey, encodeBatch, logKey, fingerprintOf, membershipOf, TAIL } from './records.ts';
+import { createLog } from './snapshots.ts';
 import { StoreNode, type StoreNodeOptions } from './store-node.ts';
 import { WrongStore } from './wrong-store.ts';
 
 const CLUSTER_ID_BYTES = 16;
 const STORE_FORMAT = 1;
 
-export interface OpenStoreLogOptions extends Omit<StoreNodeOptions, 'seed' | 'isFormer' | 'ownership'> {
-  /** '' if the cluster has none. */
+export interface OpenStoreLogOptions extends Omit<StoreNodeOptions, 'seed' | 'wasEmbedded' | 'ownership'> {
+  /** Empty if the cluster has no secret. */
   readonly clusterSecret: string;
   readonly replica: ReplicaId;
   readonly signal: AbortSignal;
-  /** What it waits for, for people. */
+  /** Receives a human-readable description of what the node is waiting for. */
   readonly onProgress: (text: string) => void;
 }
 
@@ -43,7 +44,7 @@ export async function openStoreLog(options: OpenStoreLogOptions): Promise<{ log:
   const ownership = new Ownership(store, options.clusterSecret);
   let { recovered } = options;
   if (recovered.identity === null) {
-    const clusterId = await enter(options, ownership).catch(async (error: unknown) => {
+    const clusterId = await joinOrCreate(options, ownership).catch(async (error: unknown) => {
       await store.close();
       throw error;
     });
@@ -54,47 +55,51 @@ export async function openStoreLog(options: OpenStoreLogOptions): Promise<{ log:
   }
   const { identity, snapshot, entries } = recovered;
   const conf = snapshot?.conf ?? recovered.initialConf;
-  // One that was restored or recovered holds all there is: its state may begin the log of an empty store.
-  const isWhole = snapshot !== null && entries.length === 0 && isAlone(conf, replica);
+  // A restored or recovered node has the complete state, so it may seed the log of an empty store.
+  const hasCompleteState = snapshot !== null && entries.length === 0 && isAlone(conf, replica);
   const seed = async (): Promise<Stored | null> =>
-    beginLog(store, {
+    createLog(store, {
       cluster: identity?.clusterId ?? '',
       name: clusterName,
       replica,
       snapshot,
       chunks: (meta) => storage.readSnapshot(meta),
-      first: [await ownership.founding(identity?.clusterId ?? '')],
+      first: [await ownership.initialRecord(identity?.clusterId ?? '')],
     });
-  const isFormer = !conf.voters.includes(STORE_REPLICA);
-  recovered = underStore(recovered, isFormer);
-  return { log: new StoreNode({ ...options, recovered, ownership, seed: isWhole ? seed : null, isFormer }), recovered };
+  const wasEmbedded = !conf.voters.includes(STORE_REPLICA);
+  recovered = convertToStoreMembership(recovered, wasEmbedded);
+  return {
+    log: new StoreNode({ ...options, recovered, ownership, seed: hasCompleteState ? seed : null, wasEmbedded }),
+    recovered,
+  };
 }
 
 function isAlone({ voters, votersOutgoing }: ConfState, replica: ReplicaId): boolean {
   return voters.length === 1 && voters[0] === replica && votersOutgoing.length === 0;
 }
 
-/** What a log of its own has left behind: the store decides from now on, and nobody votes. */
-function underStore(recovered: Recovered, isFormer: boolean): Recovered {
+/** Converts state left by an embedded Raft log, so that the store is the only voter and all nodes are learners. */
+function convertToStoreMembership(recovered: Recovered, wasEmbedded: boolean): Recovered {
   const { snapshot, initialConf, hard, entries } = recovered;
-  const follow = (conf: ConfState): ConfState =>
+  const convert = (conf: ConfState): ConfState =>
     conf.voters.includes(STORE_REPLICA) ? conf : membershipOf([...conf.voters, ...conf.learners]);
   return {
     ...recovered,
-    // The store gives only what is committed, and may not be there to say so.
-    hard: isFormer ? hard : { ...hard, commit: Math.max(hard.commit, entries.at(-1)?.index ?? 0) },
-    initialConf: follow(initialConf),
-    snapshot: snapshot === null ? null : { ...snapshot, conf: follow(snapshot.conf) },
+    // The store delivers only committed entries, so all local entries are committed even if the store is unreachable
+    // now.
+    hard: wasEmbedded ? hard : { ...hard, commit: Math.max(hard.commit, entries.at(-1)?.index ?? 0) },
+    initialConf: convert(initialConf),
+    snapshot: snapshot === null ? null : { ...snapshot, conf: convert(snapshot.conf) },
   };
 }
 
-/** Answers the cluster, of which this replica is a member then. */
-async function enter(
+/** Joins or creates the cluster, retrying until it succeeds. Returns the cluster ID. */
+async function joinOrCreate(
   { store, replica, clusterName, logger, signal, onProgress }: OpenStoreLogOptions,
   ownership: Ownership,
 ): Promise<string> {
   let reason = '';
-  const silent = new Set<ReplicaId>();
+  const deadReplicas = new Set<ReplicaId>();
   for (;;) {
     if (signal.aborted) throw new RaftError('STOPPED', 'stopped while waiting for the store');
     try {
@@ -102,22 +107,22 @@ async function enter(
       const cluster = randomBytes(CLUSTER_ID_BYTES).toString('hex');
       const found =
         stored === null
-          ? await beginLog(store, {
+          ? await createLog(store, {
               cluster,
               name: clusterName,
               replica,
               snapshot: null,
               chunks: () => none(),
-              first: [await ownership.founding(cluster)],
+              first: [await ownership.initialRecord(cluster)],
             })
-          : await join(store, stored, { replica, clusterName, silent, ownership });
+          : await join(store, stored, { replica, clusterName, silent: deadReplicas, ownership });
       if (found !== null) return read(found.value).head.cluster;
     } catch (error) {
       if (errorText(error) !== reason)
-        logger.warn({ reason: errorText(error) }, `cannot enter the cluster in ${store.name} yet`);
+        logger.warn({ reason: errorText(error) }, `cannot join the cluster in ${store.name} yet`);
       reason = errorText(error);
-      // Whoever was silent before may be back after it.
-      silent.clear();
+      // A replica that seemed dead before the error may be alive again afterwards.
+      deadReplicas.clear();
       onProgress(`waiting for ${store.name}: ${reason}`);
       await sleep(RETRY_MAX_MS, undefined, { signal }).catch(() => undefined);
     }
@@ -126,11 +131,11 @@ async function enter(
 
 async function* none(): AsyncGenerator<Uint8Array> {}
 
-/** Null where another write was quicker. */
+/** Adds this replica to the membership. Returns null if the caller must read the tail again and retry. */
 async function join(
   store: Store,
   stored: Stored,
-  own: {
+  options: {
     readonly replica: ReplicaId;
     readonly clusterName: string;
     readonly silent: Set<ReplicaId>;
@@ -138,20 +143,20 @@ async function join(
   },
 ): Promise<Stored | null> {
   const { head, entries } = read(stored.value);
-  const { replica, clusterName, silent } = own;
+  const { replica, clusterName, silent: deadReplicas } = options;
   if (head.name !== clusterName) throw new WrongStore('OTHER_NAME', head.name);
   if (head.members.includes(replica)) return stored;
-  await own.ownership.check(head.cluster);
-  const former = head.members.filter((member) => replicaName(member) === replicaName(replica));
-  const doubtful = former.filter((member) => !silent.has(member));
-  if (doubtful.length > 0) {
-    await Promise.all(doubtful.map((member) => refuseAlive(store, member)));
-    for (const member of doubtful) silent.add(member);
-    // That took a while, in which others wrote.
+  await options.ownership.check(head.cluster);
+  const sameName = head.members.filter((member) => replicaName(member) === replicaName(replica));
+  const unchecked = sameName.filter((member) => !deadReplicas.has(member));
+  if (unchecked.length > 0) {
+    await Promise.all(unchecked.map((member) => assertNotRunning(store, member)));
+    for (const member of unchecked) deadReplicas.add(member);
+    // Other nodes have probably written during the wait, so read the tail again.
     return null;
   }
   const steps: ConfStep[] = [
-    ...former.map((id) => ({ op: 'remove' as const, id })),
+    ...sameName.map((id) => ({ op: 'remove' as const, id })),
     { op: 'add-learner', id: replica },
   ];
   const change = { steps, context: new Uint8Array(0) };
@@ -164,7 +169,7 @@ async function join(
     index,
     term: head.term,
     kind: EntryKind.conf,
-    // Time goes on with the next entry of a node that knows it.
+    // Reuse the last timestamp, because this node does not know the log time yet.
     stampMs: last?.stampMs ?? 0,
     origin: replica,
     seq: 0,
@@ -176,7 +181,7 @@ async function join(
       first: index,
       last: index,
       members: conf.learners,
-      ...(last === undefined ? {} : { after: markOf(last) }),
+      ...(last === undefined ? {} : { after: fingerprintOf(last) }),
     },
     prevTerm: head.term,
     entries: [entry],
@@ -186,11 +191,11 @@ async function join(
   return version === null ? null : { value, version };
 }
 
-/** A name stands for one node at a time. One whose disk is lost gives no sign of life. */
-async function refuseAlive(store: Store, member: ReplicaId): Promise<void> {
+/** Throws if an existing replica with this node's name still sends heartbeats. */
+async function assertNotRunning(store: Store, member: ReplicaId): Promise<void> {
   const before = await store.get(beatKey(member));
   if (before === null) return;
-  await sleep(NAMESAKE_BEATS * store.beatMs);
+  await sleep(DUPLICATE_CHECK_BEATS * store.beatMs);
   const after = await store.get(beatKey(member));
   if (after !== null && after.version !== before.version)
     throw new Error(`another node with the id ${replicaName(member)} is running. Choose another id, or stop it`);

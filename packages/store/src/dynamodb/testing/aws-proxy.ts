@@ -1,7 +1,4 @@
-/**
- * What stands between a node and DynamoDB, on loopback: passes requests on to dynalite, and at will answers as AWS does when something is
- * wrong, late, or not at all.
- */
+/** A loopback proxy in front of dynalite that injects AWS errors, delays and lost responses. */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -12,28 +9,28 @@ export interface Request {
   readonly action: string;
   readonly accessKey: string;
   readonly token: string | undefined;
-  /** When the client believes it is. */
+  /** The request time according to the client's clock. */
   readonly sentMs: number;
   readonly body: string;
 }
 
-export interface Answer {
+export interface AwsResponse {
   readonly status: number;
   readonly body: object;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** `lost`: done, but the connection ends before the answer. `silent`: nothing happens at all. */
-export type Fate = 'pass' | 'lost' | 'silent' | Answer | { readonly delayMs: number };
+/** `lost`: the request is executed, but the connection closes before the response. `silent`: the request is ignored. */
+export type Behavior = 'pass' | 'lost' | 'silent' | AwsResponse | { readonly delayMs: number };
 
-/** As in the documentation: an error has the name of its service before its own. */
-export function awsError(name: string, message: string, service = 'com.amazonaws.dynamodb.v20120810'): Answer {
+/** Builds an error response in the AWS format, with the service name before the error name. */
+export function awsError(name: string, message: string, service = 'com.amazonaws.dynamodb.v20120810'): AwsResponse {
   return { status: 400, body: { __type: `${service}#${name}`, message } };
 }
 
-export class Aws {
+export class AwsProxy {
   readonly requests: Request[] = [];
-  fate: (request: Request) => Fate = () => 'pass';
+  behavior: (request: Request) => Behavior = () => 'pass';
   readonly #server: Server = createServer((request, response) => void this.#serve(request, response));
   readonly #target: string;
 
@@ -66,28 +63,28 @@ export class Aws {
       body: Buffer.concat(parts).toString(),
     };
     this.requests.push(request);
-    const fate = this.fate(request);
-    if (fate === 'silent') return;
-    if (typeof fate === 'object' && 'status' in fate) return send(response, fate);
+    const behavior = this.behavior(request);
+    if (behavior === 'silent') return;
+    if (typeof behavior === 'object' && 'status' in behavior) return send(response, behavior);
     const {
       'content-type': type = '',
       'x-amz-target': target = '',
       authorization = '',
       'x-amz-date': date = '',
     } = headers;
-    const answer = await fetch(this.#target, {
+    const upstream = await fetch(this.#target, {
       method: 'POST',
       headers: { 'content-type': type, 'x-amz-target': target, authorization, 'x-amz-date': date },
       body: request.body,
     });
-    const body = (await answer.json()) as object;
-    if (fate === 'lost') return void response.destroy();
-    if (typeof fate === 'object') await sleep(fate.delayMs);
-    send(response, { status: answer.status, body });
+    const body = (await upstream.json()) as object;
+    if (behavior === 'lost') return void response.destroy();
+    if (typeof behavior === 'object') await sleep(behavior.delayMs);
+    send(response, { status: upstream.status, body });
   }
 }
 
-function send(response: ServerResponse, { status, body, headers = {} }: Answer): void {
+function send(response: ServerResponse, { status, body, headers = {} }: AwsResponse): void {
   response.writeHead(status, { 'content-type': 'application/x-amz-json-1.0', ...headers });
   response.end(JSON.stringify(body));
 }

@@ -1,21 +1,21 @@
 /**
- * At equal index all nodes have equal state. Whoever leads compares the digests that the others tell with its own; where they differ, the
- * majority of those who told one is right, and the leader where there is none.
+ * Detects diverged replicas. The leader compares the state digests in the peers' heartbeats with its own. If they
+ * differ at an index, the majority's digest is taken as correct, or the leader's if there is no majority.
  */
 import type { Divergence, Index, ReplicaId } from '@flotilla/raft';
-import { CHECKPOINTS_KEPT_COUNT, CHECKPOINTS_TOLD_COUNT } from './limits.ts';
-import type { Peer } from './presence.ts';
+import { CHECKPOINTS_KEPT_COUNT, CHECKPOINTS_SENT_COUNT } from './limits.ts';
+import type { Peer } from './heartbeats.ts';
 
-export class Agreement {
+export class DivergenceDetector {
   readonly #replica: ReplicaId;
   readonly #own = new Map<Index, string>();
-  readonly #told = new Set<ReplicaId>();
+  readonly #reported = new Set<ReplicaId>();
 
   constructor(replica: ReplicaId) {
     this.#replica = replica;
   }
 
-  note(index: Index, digest: string): void {
+  record(index: Index, digest: string): void {
     this.#own.set(index, digest);
     for (const oldest of this.#own.keys()) {
       if (this.#own.size <= CHECKPOINTS_KEPT_COUNT) break;
@@ -24,16 +24,16 @@ export class Agreement {
   }
 
   get recent(): [Index, string][] {
-    return [...this.#own].slice(-CHECKPOINTS_TOLD_COUNT);
+    return [...this.#own].slice(-CHECKPOINTS_SENT_COUNT);
   }
 
-  /** The newest index at which its state was equal to ours; 0 where the last one that both know differed. */
+  /** Returns the latest index for which both nodes have a digest if the digests match, and 0 otherwise. */
   agreed({ checkpoints }: Peer): Index {
     const [index, digest] = checkpoints.findLast(([at]) => this.#own.has(at)) ?? [0, ''];
     return this.#own.get(index) === digest ? index : 0;
   }
 
-  /** Each replica is told once. */
+  /** Returns the diverged replicas, reporting each only once. */
   compare(peers: ReadonlyMap<ReplicaId, Peer>): Divergence[] {
     const found: Divergence[] = [];
     for (const [index, ours] of this.#own) {
@@ -42,12 +42,12 @@ export class Agreement {
         const theirs = checkpoints.find(([at]) => at === index);
         if (theirs !== undefined) digests.set(id, theirs[1]);
       }
-      const truth = majority([...digests.values()]) ?? ours;
+      const expected = majority([...digests.values()]) ?? ours;
       for (const [replica, digest] of digests) {
-        if (digest === truth || this.#told.has(replica)) continue;
-        this.#told.add(replica);
+        if (digest === expected || this.#reported.has(replica)) continue;
+        this.#reported.add(replica);
         const isOwn = replica === this.#replica;
-        found.push({ replica, index, ours: isOwn ? ours : truth, theirs: isOwn ? truth : digest });
+        found.push({ replica, index, ours: isOwn ? ours : expected, theirs: isOwn ? expected : digest });
       }
     }
     return found;

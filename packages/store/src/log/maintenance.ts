@@ -1,4 +1,4 @@
-/** What a node does for the database beside the log: snapshots, removal of old entries and history, and the owner record. */
+/** Store maintenance: saving snapshots, compacting the log and the database history, and updating the owner record. */
 import type { RaftLogger, RaftNodeOptions, SnapshotMeta } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import { type Store, TIDY_EVERY_MS } from '../port.ts';
@@ -7,37 +7,37 @@ import type { Ownership } from './ownership.ts';
 import { Retention } from './retention.ts';
 import { removeSurplus, writeSnapshot } from './snapshots.ts';
 
-export interface UpkeepOptions extends Pick<RaftNodeOptions, 'storage' | 'snapshots'> {
+export interface MaintenanceOptions extends Pick<RaftNodeOptions, 'storage' | 'snapshots'> {
   readonly store: Store;
   readonly clusterId: string;
   readonly ownership: Ownership;
   readonly logger: RaftLogger;
 }
 
-export class Upkeep {
+export class Maintenance {
   readonly retention = new Retention();
-  /** For people: why the database will run out of space; null if nothing says so. */
+  /** A human-readable reason why the database will run out of space, or null. */
   warning: string | null = null;
-  readonly #options: UpkeepOptions;
+  readonly #options: MaintenanceOptions;
   #last = { atMs: -Infinity, isLeader: false };
   #saving: Promise<void> = Promise.resolve();
 
-  constructor(options: UpkeepOptions) {
+  constructor(options: MaintenanceOptions) {
     this.#options = options;
   }
 
-  /** Call this often; it acts every few minutes, and when the node has become the leader. */
-  look(isLeader: boolean): void {
+  /** Runs maintenance every few minutes, and when the node becomes the leader. It may be called at any rate. */
+  runIfDue(isLeader: boolean): void {
     const { store, logger } = this.#options;
     const nowMs = performance.now();
     if (nowMs - this.#last.atMs < TIDY_EVERY_MS && (this.#last.isLeader || !isLeader)) return;
     this.#last = { atMs: nowMs, isLeader };
     this.#tidy(isLeader, nowMs).catch((error: unknown) =>
-      logger.warn({ reason: errorText(error) }, `cannot tidy up ${store.name}`),
+      logger.warn({ reason: errorText(error) }, `maintenance of ${store.name} failed`),
     );
   }
 
-  /** The leader puts its snapshots into the store, one after the other. */
+  /** Queues a snapshot for upload to the store. Only the leader calls this. */
   save(meta: SnapshotMeta): void {
     const { store, storage, clusterId, logger, snapshots } = this.#options;
     this.#saving = this.#saving.then(async () => {
@@ -52,7 +52,10 @@ export class Upkeep {
         const seconds = (performance.now() - startedMs) / 1000;
         logger.info({ index: meta.index, sizeBytes: meta.sizeBytes, seconds }, 'snapshot written to the store');
       } catch (error) {
-        logger.warn({ reason: errorText(error) }, 'the snapshot was not written to the store; the next one will be');
+        logger.warn(
+          { reason: errorText(error) },
+          'cannot write the snapshot to the store; will try again with the next one',
+        );
       }
     });
   }

@@ -1,4 +1,4 @@
-/** Who leads, and what time it is, where one node is slow, has a wrong clock, or is no member any more. */
+/** Tests leader election and log time when a node is slow, has a wrong clock, or has been removed. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
@@ -23,17 +23,17 @@ afterEach(() => cluster.close());
 const leader = (names = NAMES): Promise<string> =>
   waitFor('a leader', () => names.find((name) => cluster.member(name).log.status().role === 'leader'));
 
-it('leaves the office to whoever has it while it cannot look for signs of life', async () => {
+it('does not replace the leader while a follower cannot read heartbeats', async () => {
   const first = await leader();
   const other = NAMES.find((name) => name !== first) as string;
   const { replica } = cluster.member(first).log;
-  await waitFor('the other to hear it', () => cluster.member(other).log.status().linked.includes(replica));
+  await waitFor('a heartbeat of the leader', () => cluster.member(other).log.status().linked.includes(replica));
   const { term } = cluster.member(first).log.status();
   let release = (): void => undefined;
   const held = new Promise<void>((resolve) => (release = resolve));
   (faults[other] as MemoryFaults).hold = (key) => (key.startsWith('nodes/') ? held : undefined);
   const untilMs = performance.now() + (TAKEOVER_BEATS + 4) * BEAT_MS;
-  await waitFor('some time', async () => {
+  await waitFor('the takeover timeout', async () => {
     await cluster.member(first).log.propose(Buffer.from('busy'));
     return performance.now() > untilMs;
   });
@@ -41,27 +41,30 @@ it('leaves the office to whoever has it while it cannot look for signs of life',
   expect(cluster.member(first).log.status()).toMatchObject({ role: 'leader', term });
 });
 
-it.each(['the leader', 'the follower'])('waits for a silent leader while %s has announced long work', async (who) => {
-  const first = await leader();
-  const other = NAMES.find((name) => name !== first) as string;
-  const [leading, following] = [cluster.member(first).log, cluster.member(other).log];
-  await waitFor('a heartbeat of the leader', () => following.status().linked.includes(leading.replica));
-  const { term } = leading.status();
-  const version = (replica: string) => database.values.get(beatKey(replica))?.version;
-  const end = (who === 'the leader' ? leading : following).announceBusy();
-  const blocked = Promise.withResolvers<void>();
-  (faults[first] as MemoryFaults).hold = () => blocked.promise;
-  for (let count = 0; count < TAKEOVER_BEATS + 4; count++) {
-    const last = version(following.replica);
-    await waitFor('a heartbeat of the follower', () => version(following.replica) !== last);
-  }
-  const seen = following.status();
-  blocked.resolve();
-  end();
-  expect(seen).toMatchObject({ role: 'follower', term, leader: leading.replica });
-});
+it.each(['the leader', 'the follower'])(
+  'waits for an unresponsive leader while %s has announced long work',
+  async (who) => {
+    const first = await leader();
+    const other = NAMES.find((name) => name !== first) as string;
+    const [leading, following] = [cluster.member(first).log, cluster.member(other).log];
+    await waitFor('a heartbeat of the leader', () => following.status().linked.includes(leading.replica));
+    const { term } = leading.status();
+    const version = (replica: string) => database.values.get(beatKey(replica))?.version;
+    const end = (who === 'the leader' ? leading : following).announceBusy();
+    const blocked = Promise.withResolvers<void>();
+    (faults[first] as MemoryFaults).hold = () => blocked.promise;
+    for (let count = 0; count < TAKEOVER_BEATS + 4; count++) {
+      const last = version(following.replica);
+      await waitFor('a heartbeat of the follower', () => version(following.replica) !== last);
+    }
+    const seen = following.status();
+    blocked.resolve();
+    end();
+    expect(seen).toMatchObject({ role: 'follower', term, leader: leading.replica });
+  },
+);
 
-it('does not count an outage of the store as silence of a peer that returns later', async () => {
+it('does not count a store outage against a peer that reconnects later', async () => {
   const first = await leader();
   const other = NAMES.find((name) => name !== first) as string;
   const [leading, following] = [cluster.member(first).log, cluster.member(other).log];
@@ -77,7 +80,7 @@ it('does not count an outage of the store as silence of a peer that returns late
   expect(linked).toEqual([following.replica]);
 });
 
-it('does not follow the clock of a node that has just come', async () => {
+it('ignores the wrong clock of a node that has just joined', async () => {
   await leader();
   await cluster.member('n1').log.propose(Buffer.from('before'));
   const rightNow = Date.now;
@@ -85,7 +88,7 @@ it('does not follow the clock of a node that has just come', async () => {
   try {
     await cluster.restart('n3');
     const { log } = cluster.member('n1');
-    await waitFor('n1 to hear it', () => log.status().linked.includes(cluster.member('n3').log.replica));
+    await waitFor('a heartbeat of n3', () => log.status().linked.includes(cluster.member('n3').log.replica));
     await log.propose(Buffer.from('after'));
   } finally {
     Date.now = rightNow;
@@ -94,7 +97,7 @@ it('does not follow the clock of a node that has just come', async () => {
   expect(entries.at(-1)?.stampMs).toBeLessThan(Date.now() + DAY_MS / 2);
 });
 
-it('lets another node lead where the one that led is no member any more', async () => {
+it('elects another leader after the leader is removed from the cluster', async () => {
   const first = await leader();
   const other = NAMES.find((name) => name !== first) as string;
   const { replica } = cluster.member(first).log;

@@ -1,4 +1,4 @@
-/** How nodes come to a log in a store: with an empty disk, with a name that is taken, with the state of another cluster. */
+/** Tests how nodes join a log in a store: with an empty disk, with a name that is in use, and with restored state. */
 import { afterEach, expect, it } from 'vitest';
 import { LevelStorage, STORE_REPLICA } from '@flotilla/raft';
 import { RecordingMachine, TestCluster } from '@flotilla/raft/testing';
@@ -9,7 +9,7 @@ import { StoreCluster } from '../testing/store-cluster.ts';
 let cluster: StoreCluster;
 afterEach(() => cluster.close());
 
-it('brings everything back to nodes that all lost their disks at once, under their names', async () => {
+it('restores all nodes from the store after they lose their disks at once', async () => {
   const database = new MemoryDatabase();
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client({ delayMs: 3 })) });
   const names = ['n1', 'n2', 'n3'];
@@ -25,7 +25,7 @@ it('brings everything back to nodes that all lost their disks at once, under the
   }
 });
 
-it('takes a node with an empty disk back while the others write all the time', async () => {
+it('lets a node with an empty disk rejoin during continuous writes', async () => {
   const database = new MemoryDatabase();
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client({ delayMs: 3 })) });
   const { log } = cluster.member('n1');
@@ -33,7 +33,7 @@ it('takes a node with an empty disk back while the others write all the time', a
   const writing = (async () => {
     for (let i = 0; !isOver; i++) await log.propose(Buffer.from(`busy ${i}`));
   })();
-  // As a machine that lost power: its last sign of life stays.
+  // Simulate a power loss, which leaves the node's last heartbeat in the store.
   const beat = [...database.values].find(([key]) => key.startsWith('nodes/n3'));
   await cluster.kill('n3');
   database.write(beat?.[0] ?? '', beat?.[1].value ?? new Uint8Array(0));
@@ -45,17 +45,17 @@ it('takes a node with an empty disk back while the others write all the time', a
   expect(log.status().conf.voters).toHaveLength(3);
 });
 
-it('hands leadership over as soon as there is somebody who leads', async () => {
+it('transfers leadership immediately after the first election', async () => {
   const database = new MemoryDatabase();
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client({ delayMs: 3 })) });
   const logs = ['n1', 'n2', 'n3'].map((name) => cluster.member(name).log);
   const leader = await waitFor('a leader', () => logs.find((log) => log.status().role === 'leader'));
-  const [heir] = logs.filter((log) => log !== leader);
-  expect(await leader.transferLeadership(heir?.replica)).toBe(heir?.replica);
-  await waitFor('the heir to know', () => heir?.status().role === 'leader');
+  const [successor] = logs.filter((log) => log !== leader);
+  expect(await leader.transferLeadership(successor?.replica)).toBe(successor?.replica);
+  await waitFor('the successor to become leader', () => successor?.status().role === 'leader');
 });
 
-it('refuses a second node of the same name while the first one lives', async () => {
+it('rejects a second node with the name of a running node', async () => {
   const database = new MemoryDatabase();
   const open = () => Promise.resolve(database.client());
   cluster = await StoreCluster.start({ open, names: ['n1'] });
@@ -78,7 +78,7 @@ it('refuses a second node of the same name while the first one lives', async () 
   expect(closed).toBe(1);
 });
 
-it('writes nothing to the log of a cluster that has another secret', async () => {
+it('writes nothing to the log of a cluster with a different secret', async () => {
   const database = new MemoryDatabase();
   const open = () => Promise.resolve(database.client());
   cluster = await StoreCluster.start({ open, names: ['n1'], secretOf: () => 'ours' });
@@ -100,25 +100,25 @@ it('writes nothing to the log of a cluster that has another secret', async () =>
   await cluster.member('n2').log.propose(Buffer.from('with the same secret'));
 });
 
-it('continues in a store with what a backup of another cluster held, and never again without it', async () => {
+it('seeds an empty store from a restored backup, but only once', async () => {
   const database = new MemoryDatabase();
   const open = () => Promise.resolve(database.client());
-  const former = await TestCluster.start({ names: ['n1'], machine: () => new RecordingMachine() });
-  await former.member('n1').node.propose(Buffer.from('before'));
-  await former.member('n1').node.saveSnapshot();
-  const { directory } = former.member('n1');
-  await former.kill('n1');
+  const previous = await TestCluster.start({ names: ['n1'], machine: () => new RecordingMachine() });
+  await previous.member('n1').node.propose(Buffer.from('before'));
+  await previous.member('n1').node.saveSnapshot();
+  const { directory } = previous.member('n1');
+  await previous.kill('n1');
   cluster = await StoreCluster.start({ open, names: [] });
   await restoreFrom(directory, cluster.directoryOf('n1'));
-  await former.close();
+  await previous.close();
   await cluster.restart('n1');
   await cluster.member('n1').log.propose(Buffer.from('after'));
   await waitFor('a snapshot with the new membership', () => cluster.member('n1').log.status().snapshotIndex > 2);
-  const bringBack = database.backup();
+  const restore = database.backup();
   database.values.clear();
   await expect(cluster.member('n1').log.propose(Buffer.from('lost'), { timeoutMs: 500 })).rejects.toThrow();
   expect(database.values.has('tail')).toBe(false);
-  bringBack();
+  restore();
   await cluster.kill('n1');
   const storage = new LevelStorage({ directory: cluster.directoryOf('n1') });
   expect((await storage.open()).snapshot?.conf.voters).toEqual([STORE_REPLICA]);
@@ -129,14 +129,16 @@ it('continues in a store with what a backup of another cluster held, and never a
   expect(cluster.member('n2').machine.commands).toEqual(['before', 'after']);
 });
 
-/** As `flotilla restore` does it: a snapshot as the state of a new cluster of one, and nothing behind it. */
+/**
+ * Does what `flotilla restore` does: installs a snapshot as the state of a new single-node cluster with an empty log.
+ */
 async function restoreFrom(from: string, to: string): Promise<void> {
-  const former = new LevelStorage({ directory: from });
-  const { snapshot } = await former.open();
+  const previous = new LevelStorage({ directory: from });
+  const { snapshot } = await previous.open();
   if (snapshot === null) throw new Error('no snapshot');
   const parts: Uint8Array[] = [];
-  for await (const part of former.readSnapshot(snapshot)) parts.push(Uint8Array.from(part));
-  await former.close();
+  for await (const part of previous.readSnapshot(snapshot)) parts.push(Uint8Array.from(part));
+  await previous.close();
   const fresh = new LevelStorage({ directory: to });
   await fresh.open();
   const meta = { ...snapshot, conf: { ...snapshot.conf, voters: ['n1#0123'] } };

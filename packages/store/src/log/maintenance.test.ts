@@ -1,4 +1,4 @@
-/** What a cluster does for the database beside keeping its log, and what it reports about it. */
+/** Tests log compaction in the store, and the reporting of a full store. */
 import { afterEach, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { MemoryDatabase, type MemoryFaults } from '../testing/memory-store.ts';
@@ -9,7 +9,7 @@ const MIB = 1024 * 1024;
 let cluster: StoreCluster;
 afterEach(() => cluster.close());
 
-it('limits the log behind a snapshot in bytes', async () => {
+it('limits the size of the log that is retained before a snapshot', async () => {
   const database = new MemoryDatabase();
   const snapshots = { everyEntries: 1_000, trailingEntries: 1_000, trailingBytes: MIB };
   cluster = await StoreCluster.start({ open: () => Promise.resolve(database.client()), names: ['n1'], snapshots });
@@ -25,16 +25,16 @@ it('limits the log behind a snapshot in bytes', async () => {
   await waitFor('a new node to have everything', () => cluster.member('n2').machine.commands.length === 30);
 });
 
-it('reports a full store without waiting for a write of a user, and reports when it has space again', async () => {
+it('detects a full store and its recovery without a user write', async () => {
   const faults: MemoryFaults = {};
   cluster = await StoreCluster.start({
     open: () => Promise.resolve(new MemoryDatabase().client(faults)),
     names: ['n1'],
   });
-  const fault = () => cluster.member('n1').log.status().store?.fault;
-  await waitFor('a usable store', () => fault() === null);
+  const storeError = () => cluster.member('n1').log.status().store?.fault;
+  await waitFor('a usable store', () => storeError() === null);
   faults.full = true;
-  expect(await waitFor('the report', fault)).toMatch(/full|space/);
+  expect(await waitFor('the report', storeError)).toMatch(/full|space/);
   faults.full = false;
-  await waitFor('a usable store', () => fault() === null);
+  await waitFor('a usable store', () => storeError() === null);
 });
