@@ -1,4 +1,6 @@
-/** A configuration document checked without a node. The control plane, which has the rules, is loaded when it is asked for. */
+/**
+ * Validates a configuration document without a running node. The control plane, which has the rules, is loaded lazily.
+ */
 import type { DocumentCheck } from '@flotilla/controlplane';
 
 export type { DocumentCheck } from '@flotilla/controlplane';

@@ -1,4 +1,4 @@
-/** The commit is found wherever git keeps it, and git itself is the judge. */
+/** Tests that `commitOf` finds the same commit as git, in every repository layout. */
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,7 +21,7 @@ afterAll(() => {
   for (const directory of [clone, second]) rmSync(directory, { recursive: true, force: true });
 });
 
-it('of a branch, of packed branches, of a work tree and of a commit by itself', () => {
+it('finds the commit of a branch, a packed ref, a worktree and a detached HEAD', () => {
   const commit = git('rev-parse', 'HEAD').slice(0, 7);
   expect(commitOf(clone)).toBe(commit);
   git('worktree', 'add', '-q', '-b', 'topic/one', second);
@@ -32,12 +32,12 @@ it('of a branch, of packed branches, of a work tree and of a commit by itself', 
   expect(commitOf(clone)).toBe(commit);
 });
 
-it('of an archive and of an image is in a file, and nowhere where nobody knows', () => {
+it('reads the commit of an archive from its COMMIT file, and returns null without one', () => {
   for (const file of ['COMMIT', '.gitattributes']) cpSync(join(REPOSITORY, file), join(clone, file));
   git('add', '.');
   git('commit', '-q', '-m', 'Second');
   const commit = git('rev-parse', 'HEAD').slice(0, 7);
-  // The clone has the placeholder only.
+  // In a clone, COMMIT contains only the placeholder.
   expect(commitOf(clone)).toBe(commit);
   const archive = join(second, 'archive.tar');
   git('archive', '--output', archive, 'HEAD');

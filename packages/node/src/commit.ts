@@ -1,28 +1,31 @@
 /**
- * The commit that this code is of, where that is known: images and archives of the source have it in a file, a clone in `.git`,
- * which is read without git. A few small files, each time a thread starts: a node that restarts in place has other code by then.
+ * Finds the commit of the running code. Images and source archives record it in a file; in a clone it is read from
+ * `.git` without running git. Each new thread reads it again, because an in-place restart can load different code.
  */
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
-/** Beside `packages`. In a clone it has a placeholder, which `git archive` (.gitattributes) and the Dockerfile fill in. */
-const WRITTEN = 'COMMIT';
+/**
+ * A file in the repository root. It contains a placeholder, which `git archive` (.gitattributes) and the Dockerfile
+ * replace.
+ */
+const COMMIT_FILE = 'COMMIT';
 const COMMIT = /^[0-9a-f]{7,64}$/;
 const SHORT_CHARS = 7;
 
-/** Seven digits; null where it is not known. */
+/** Returns the seven-digit commit hash, or null if it is unknown. */
 export function commitOf(root: string): string | null {
-  const commit = [read(join(root, WRITTEN)), headOf(root)].find((text) => COMMIT.test(text));
+  const commit = [read(join(root, COMMIT_FILE)), headOf(root)].find((text) => COMMIT.test(text));
   return commit?.slice(0, SHORT_CHARS) ?? null;
 }
 
 function headOf(root: string): string {
-  // In a second work tree `.git` is a file that says where its own HEAD is; branches are in the directory of the clone.
-  const own = resolve(root, /^gitdir: (.+)$/.exec(read(join(root, '.git')))?.[1] ?? '.git');
-  const head = read(join(own, 'HEAD'));
+  // In a linked worktree, `.git` is a file that points to the worktree's HEAD. Branches are in the common directory.
+  const gitDir = resolve(root, /^gitdir: (.+)$/.exec(read(join(root, '.git')))?.[1] ?? '.git');
+  const head = read(join(gitDir, 'HEAD'));
   const ref = /^ref: (.+)$/.exec(head)?.[1];
   if (ref === undefined) return head;
-  const common = resolve(own, read(join(own, 'commondir')) || '.');
+  const common = resolve(gitDir, read(join(gitDir, 'commondir')) || '.');
   return read(join(common, ref)) || packed(read(join(common, 'packed-refs')), ref);
 }
 
@@ -32,7 +35,7 @@ const packed = (refs: string, ref: string): string =>
     .find((line) => line.endsWith(` ${ref}`))
     ?.split(' ')[0] ?? '';
 
-/** '' where there is no such file: then the commit is somewhere else, or not known. */
+/** Returns the trimmed contents of a file, or '' if it cannot be read. */
 function read(path: string): string {
   try {
     return readFileSync(path, 'utf8').trim();

@@ -1,4 +1,4 @@
-/** Files of a node are for its own user; what is not the node's is left alone. */
+/** Tests that a node restricts its own files to its user, and leaves other files alone. */
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,18 +16,18 @@ beforeEach(() => {
     writeFileSync(file, 'x');
     chmodSync(file, 0o644);
   }
-  for (const one of [at('raft', 'db'), at('raft'), directory]) chmodSync(one, 0o755);
+  for (const path of [at('raft', 'db'), at('raft'), directory]) chmodSync(path, 0o755);
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-it('an existing directory is closed to other users, once, with all that is in it', () => {
+it('restricts an existing data directory and its contents, and reports it once', () => {
   expect(tightenDataDir(directory)).toEqual({ closed: [directory], open: [] });
   expect([modeOf(), modeOf('raft'), modeOf('raft', 'db')]).toEqual(['700', '700', '700']);
   expect([modeOf('raft', 'identity.json'), modeOf('raft', 'db', '000005.log')]).toEqual(['600', '600']);
   expect(tightenDataDir(directory)).toEqual({ closed: [], open: [] });
 });
 
-it('what is not of the node keeps its mode, and so does a directory that holds it', () => {
+it('keeps the mode of unrelated files and of the directory that contains them', () => {
   writeFileSync(at('notes.txt'), 'x');
   chmodSync(at('notes.txt'), 0o644);
   const { closed } = tightenDataDir(directory);
@@ -35,13 +35,13 @@ it('what is not of the node keeps its mode, and so does a directory that holds i
   expect([modeOf(), modeOf('notes.txt'), modeOf('raft')]).toEqual(['755', '644', '700']);
 });
 
-it('what nobody else could reach is closed without a word', () => {
+it('restricts files without a report if their directory was already private', () => {
   chmodSync(directory, 0o700);
   expect(tightenDataDir(directory)).toEqual({ closed: [], open: [] });
   expect([modeOf('raft'), modeOf('raft', 'db', '000005.log')]).toEqual(['700', '600']);
 });
 
-it('a link leads nowhere, and is told', () => {
+it('reports a symbolic link instead of following it', () => {
   const elsewhere = mkdtempSync(join(tmpdir(), 'flotilla-elsewhere-'));
   try {
     chmodSync(elsewhere, 0o755);

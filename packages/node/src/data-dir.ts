@@ -1,6 +1,6 @@
 /**
- * Whether the data directory can be used, asked before any thread starts: the most common fault of a first start gets a
- * sentence instead of a stack. And whether others can read it: it holds private keys, in the clear where nothing encrypts them.
+ * Checks the data directory before any thread starts, so that the most common startup failure gets a clear message.
+ * Also restricts its permissions, because it holds private keys, which are unencrypted if no key is configured.
  */
 import {
   accessSync,
@@ -20,13 +20,16 @@ import { errorText } from '@flotilla/shared';
 
 const OWNER_ONLY = 0o700;
 const OTHERS = 0o077;
-/** The store, what recoveries made of it, and a backup that waits for the first start. */
-const OURS = /^(raft(\.(recovering|restoring|before-recovery-\d+))?|restored-state)$/;
-/** A store has its database in one more directory. */
+/**
+ * The node's own entries: the Raft storage, directories from recoveries, and a restored backup awaiting the first
+ * start.
+ */
+const OWN_ENTRIES = /^(raft(\.(recovering|restoring|before-recovery-\d+))?|restored-state)$/;
+/** Deep enough for the database directory inside the Raft storage. */
 const DEPTH_MAX = 3;
 
-/** Creates it where it is missing. Null: fine; otherwise what is wrong. */
-export function dataDirFault(path: string): string | null {
+/** Creates the directory if necessary. Returns an error message if it is unusable, otherwise null. */
+export function dataDirError(path: string): string | null {
   try {
     mkdirSync(path, { recursive: true, mode: OWNER_ONLY });
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
@@ -37,40 +40,41 @@ export function dataDirFault(path: string): string | null {
 }
 
 export interface Tightened {
-  /** What others could read until now. */
+  /** Paths that other users could read before they were restricted. */
   readonly closed: readonly string[];
-  /** What they may still be able to read, and why. */
+  /** Paths that other users may still be able to read, each with the reason. */
   readonly open: readonly string[];
 }
 
 type Found = { readonly [K in keyof Tightened]: string[] };
 
 /**
- * Takes from other users what an earlier version, or whoever made the directory, gave them. Touches the node's own files
- * only; the directory itself where nothing else is in it.
+ * Removes group and other permissions from the node's own files. The directory itself is changed only if it contains
+ * nothing else.
  */
 export function tightenDataDir(path: string): Tightened {
   const found: Found = { closed: [], open: [] };
   const names = readdirSync(path);
-  const isReachable = isOpen(statSync(path)) && !(names.every((name) => OURS.test(name)) && tighten(path, 0, found));
-  // Files below a closed directory are closed all the same, without a word: a copy would keep their modes.
+  const isReachable =
+    isOpen(statSync(path)) && !(names.every((name) => OWN_ENTRIES.test(name)) && tighten(path, 0, found));
+  // Restrict files in a private directory too, because a copy would keep their modes, but do not report them.
   const inner: Found = isReachable ? found : { closed: [], open: found.open };
-  for (const name of names) if (OURS.test(name)) tighten(join(path, name), DEPTH_MAX, inner);
+  for (const name of names) if (OWN_ENTRIES.test(name)) tighten(join(path, name), DEPTH_MAX, inner);
   return found;
 }
 
 const isOpen = ({ mode }: Stats): boolean => (mode & OTHERS) !== 0;
 
-/** True where others are shut out now. */
+/** Returns true if other users have no access afterwards. */
 function tighten(path: string, depth: number, found: Found): boolean {
   let file: number | null = null;
   try {
-    // Whoever may write here could have put a link to something else.
+    // Do not follow symbolic links: anyone with write access could have planted one.
     file = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
     const stats = fstatSync(file);
     if (isOpen(stats)) {
-      const foreign = whyForeign(stats);
-      if (foreign !== null) throw new Error(foreign);
+      const reason = reasonToSkip(stats);
+      if (reason !== null) throw new Error(reason);
       fchmodSync(file, stats.mode & OWNER_ONLY);
       found.closed.push(path);
     }
@@ -86,13 +90,13 @@ function tighten(path: string, depth: number, found: Found): boolean {
   }
 }
 
-function whyForeign(stats: Stats): string | null {
+function reasonToSkip(stats: Stats): string | null {
   if (stats.uid !== process.getuid?.()) return 'it belongs to another user';
   if (!stats.isDirectory() && stats.nlink > 1) return 'it is a hard link';
   return stats.isDirectory() || stats.isFile() ? null : 'it is not a regular file';
 }
 
-/** A container may run under a number that has no name. */
+/** Falls back to the UID, because a container may run as a user without a name. */
 function userName(): string {
   try {
     return userInfo().username;

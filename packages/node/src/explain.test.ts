@@ -1,5 +1,5 @@
 /**
- * One answer everywhere: replicas that came to the same log index in different ways explain any request alike, after any
+ * Tests that replicas which reach the same log index in different ways explain every request identically, after any
  * history of configurations, weights, observations, drains and pins.
  */
 import { ClusterStateMachine, compileRouting, readSession, type ReadonlyState } from '@flotilla/controlplane/state';
@@ -16,7 +16,7 @@ const request = fc.record({
   method: fc.constantFrom('GET', 'POST'),
   host: fc.constantFrom('', 'example.com', 'a.example.com:8080'),
   path: fc.constantFrom('/', '/api/x?user=1', '/other'),
-  // As the pins of the small world are keyed.
+  // These match the pin keys that the generated commands use.
   clientIp: fc.nat(30).map((n) => `client-${n}`),
   headers: fc.array(
     fc.record({ name: fc.constantFrom('x-user', 'cookie'), value: fc.nat(30).map((n) => `client-${n}`) }),
@@ -24,13 +24,13 @@ const request = fc.record({
   ),
 });
 
-/** As the API does it. */
-function answer(state: ReadonlyState, asked: Parameters<typeof explain>[1]): string {
+/** Explains a request as the API does. */
+function explanationOf(state: ReadonlyState, query: Parameters<typeof explain>[1]): string {
   const pinOf = (pool: string, key: string) => readSession(state, pool, key)?.backend ?? null;
-  return JSON.stringify(explain(compileRouting(state), { ...asked, pinOf }));
+  return JSON.stringify(explain(compileRouting(state), { ...query, pinOf }));
 }
 
-function played(log: TestLog, sizes: readonly number[]): ClusterStateMachine {
+function replayed(log: TestLog, sizes: readonly number[]): ClusterStateMachine {
   const machine = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
   for (let at = 0, turn = 0; at < log.entries.length; turn++) {
     const count = sizes[turn % sizes.length] ?? 1;
@@ -40,7 +40,7 @@ function played(log: TestLog, sizes: readonly number[]): ClusterStateMachine {
   return machine;
 }
 
-/** By way of another node's snapshot, taken somewhere in the middle. */
+/** Builds a replica from a snapshot at position `at` and the rest of the log. */
 async function joined(log: TestLog, at: number): Promise<ClusterStateMachine> {
   const half = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
   half.apply(log.entries.slice(0, at));
@@ -51,7 +51,7 @@ async function joined(log: TestLog, at: number): Promise<ClusterStateMachine> {
   return machine;
 }
 
-it('any request is explained alike on every replica at the same index', async () => {
+it('explains any request identically on all replicas at the same index', async () => {
   let decided = 0;
   let pinned = 0;
   await fc.assert(
@@ -68,19 +68,19 @@ it('any request is explained alike on every replica at the same index', async ()
           log.pass(waitMs);
           log.run(command);
         }
-        const replicas = [played(log, [1]), played(log, sizes), await joined(log, 1 + (at % log.entries.length))];
-        for (const one of requests) {
-          const answers = replicas.map((machine) => answer(machine.state, one));
-          expect(new Set(answers).size, answers.join('\n')).toBe(1);
-          if (/"choice":"/.test(answers[0] ?? '')) decided++;
-          if (/"pin":"/.test(answers[0] ?? '')) pinned++;
+        const replicas = [replayed(log, [1]), replayed(log, sizes), await joined(log, 1 + (at % log.entries.length))];
+        for (const query of requests) {
+          const explanations = replicas.map((machine) => explanationOf(machine.state, query));
+          expect(new Set(explanations).size, explanations.join('\n')).toBe(1);
+          if (/"choice":"/.test(explanations[0] ?? '')) decided++;
+          if (/"pin":"/.test(explanations[0] ?? '')) pinned++;
         }
       },
     ),
-    // A fixed seed: what it reaches, and the counts below, are the same each time.
+    // The fixed seed makes the coverage counts below reproducible.
     { numRuns: 120, seed: 42 },
   );
-  // Otherwise it would have compared nothing but refusals.
+  // Make sure that the test compared real routing decisions, not only rejections.
   expect(decided).toBeGreaterThan(100);
   expect(pinned).toBeGreaterThan(0);
 }, 60_000);

@@ -1,4 +1,4 @@
-/** The node process: settings, supervisor, signals. `flotilla node` is this and nothing else. */
+/** The node process that `flotilla node` runs: settings, supervisor and signal handling. */
 export { runNode } from './run-node.ts';
 export { checkDocument, type DocumentCheck } from './check-document.ts';
 export { readPidFile, removePidFile, writePidFile } from './pid-file.ts';

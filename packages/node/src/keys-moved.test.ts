@@ -1,4 +1,4 @@
-/** What a dry run says of keys that move, against what the data plane really does with thousands of keys. */
+/** Compares a dry run's prediction of remapped keys with what the data plane does for many sample keys. */
 import { type ConfigCommand, compileRouting, previewConfigCommand } from '@flotilla/controlplane/state';
 import { TestLog } from '@flotilla/controlplane/testing';
 import { explain } from '@flotilla/dataplane/table';
@@ -7,7 +7,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 
 const KEYS_COUNT = 1_500;
-/** Five standard deviations of a share among so many keys. */
+/** Five standard deviations of a proportion with this sample size. */
 const TOLERANCE = 5 * Math.sqrt(0.25 / KEYS_COUNT);
 
 interface Backend {
@@ -24,7 +24,11 @@ function document(backends: Readonly<Record<string, Backend>>, pool: object): ob
         name: 'api',
         ...pool,
         health: { protocol: 'none' },
-        backends: Object.entries(backends).map(([id, one], at) => ({ id, address: `10.0.0.${at + 1}:80`, ...one })),
+        backends: Object.entries(backends).map(([id, backend], at) => ({
+          id,
+          address: `10.0.0.${at + 1}:80`,
+          ...backend,
+        })),
       },
     ],
   };
@@ -38,8 +42,8 @@ function choices(snapshot: RoutingSnapshot): (string | null)[] {
   });
 }
 
-/** What was said, and what happened. */
-function moved(before: object, after: object): { readonly said: number; readonly found: number } {
+/** Returns the predicted and the measured fraction of remapped keys. */
+function moved(before: object, after: object): { readonly predicted: number; readonly measured: number } {
   const log = new TestLog();
   log.run({ type: 'config.replace', document: before });
   const from = choices(compileRouting(log.state));
@@ -47,36 +51,51 @@ function moved(before: object, after: object): { readonly said: number; readonly
   const preview = previewConfigCommand(log.state, { v: 1, ...change } as ConfigCommand);
   log.run(change);
   const to = choices(compileRouting(log.state));
-  const found = from.filter((backend, at) => backend !== to[at]).length / KEYS_COUNT;
-  return { said: preview.ok ? (preview.diff.impact.keysMoved[0]?.ratio ?? 0) : -1, found };
+  const measured = from.filter((backend, at) => backend !== to[at]).length / KEYS_COUNT;
+  return { predicted: preview.ok ? (preview.diff.impact.keysMoved[0]?.ratio ?? 0) : -1, measured };
 }
 
 const SESSIONS = { affinity: { type: 'header', name: 'x-user', ttlMs: 60_000 } };
 const HASHED = { algorithm: 'rendezvous', hash: { on: 'header:x-user' } };
 const three = { b1: { weight: 100 }, b2: { weight: 100 }, b3: { weight: 100 } };
 
-describe('the share of keys that move', () => {
+describe('the predicted fraction of remapped keys', () => {
   it.each([
-    ['a fourth backend takes a quarter', three, { ...three, b4: { weight: 100 } }, 0.25],
-    ['one of three that leaves gives its third', three, { b1: { weight: 100 }, b2: { weight: 100 } }, 0.3333],
-    ['so does one that is drained', three, { ...three, b3: { weight: 100, state: 'draining' } }, 0.3333],
-    ['all weights doubled move nothing', three, { b1: { weight: 200 }, b2: { weight: 200 }, b3: { weight: 200 } }, 0],
-    ['a backup tier moves nothing', three, { ...three, b4: { weight: 100, priority: 1 } }, 0],
-    ['other backends have all of them', three, { c1: { weight: 1 }, c2: { weight: 1 } }, 1],
+    ['remaps a quarter of the keys when a fourth backend is added', three, { ...three, b4: { weight: 100 } }, 0.25],
+    [
+      'remaps a third of the keys when one of three backends is removed',
+      three,
+      { b1: { weight: 100 }, b2: { weight: 100 } },
+      0.3333,
+    ],
+    [
+      'remaps a third of the keys when one of three backends is drained',
+      three,
+      { ...three, b3: { weight: 100, state: 'draining' } },
+      0.3333,
+    ],
+    [
+      'remaps no keys when all weights are doubled',
+      three,
+      { b1: { weight: 200 }, b2: { weight: 200 }, b3: { weight: 200 } },
+      0,
+    ],
+    ['remaps no keys when a backup backend is added', three, { ...three, b4: { weight: 100, priority: 1 } }, 0],
+    ['remaps all keys when all backends are replaced', three, { c1: { weight: 1 }, c2: { weight: 1 } }, 1],
   ] as const)('%s', (_what, before, after, ratio) => {
-    const { said, found } = moved(document(before, HASHED), document(after, HASHED));
-    expect(said).toBe(ratio);
-    expect(Math.abs(found - said)).toBeLessThan(TOLERANCE);
+    const { predicted, measured } = moved(document(before, HASHED), document(after, HASHED));
+    expect(predicted).toBe(ratio);
+    expect(Math.abs(measured - predicted)).toBeLessThan(TOLERANCE);
   });
 
-  it('is that of independent choices where the key is another one', () => {
-    const { said, found } = moved(document(three, SESSIONS), document(three, HASHED));
-    expect(said).toBe(0.6667);
-    // Both are rendezvous over the same key here, which is the one case where it is less.
-    expect(found).toBeLessThanOrEqual(said + TOLERANCE);
+  it('assumes independent choices when the source of the hash key changes', () => {
+    const { predicted, measured } = moved(document(three, SESSIONS), document(three, HASHED));
+    expect(predicted).toBe(0.6667);
+    // Both pools use rendezvous hashing on the same header here, so fewer keys move than predicted.
+    expect(measured).toBeLessThanOrEqual(predicted + TOLERANCE);
   });
 
-  it('holds for any weights before and after', () => {
+  it('predicts the remapped fraction for arbitrary weight changes', () => {
     const weights = fc.dictionary(fc.constantFrom('b1', 'b2', 'b3', 'b4', 'b5'), fc.integer({ min: 0, max: 1_000 }), {
       minKeys: 1,
     });
@@ -86,14 +105,14 @@ describe('the share of keys that move', () => {
     const usable = (all: Readonly<Record<string, Backend>>) => Object.values(all).some(({ weight }) => weight > 0);
     fc.assert(
       fc.property(backends.filter(usable), backends.filter(usable), fc.constantFrom(SESSIONS, HASHED), (a, b, pool) => {
-        const { said, found } = moved(document(a, pool), document(b, pool));
-        expect(Math.abs(found - said)).toBeLessThan(TOLERANCE);
+        const { predicted, measured } = moved(document(a, pool), document(b, pool));
+        expect(Math.abs(measured - predicted)).toBeLessThan(TOLERANCE);
       }),
       { numRuns: 25 },
     );
   }, 60_000);
 
-  it('is not told of pools where load or chance decides', () => {
-    expect(moved(document(three, {}), document({ b1: { weight: 1 } }, {})).said).toBe(0);
+  it('predicts no remapped keys for pools that do not hash', () => {
+    expect(moved(document(three, {}), document({ b1: { weight: 1 } }, {})).predicted).toBe(0);
   });
 });

@@ -1,74 +1,80 @@
-/**
- * Every bound of the node process, with its unit in its name.
- */
+/** Limits of the node process. Each name ends with its unit. */
 
-/** Proxy threads that one node can run: a slot of shared memory each. */
+/** The maximum number of proxy threads per node. Each needs a slot in shared memory. */
 export const PROXY_THREADS_MAX = 64;
 
-/** First pause before a crashed thread is started again; doubles up to the longest one. */
+/** The range of the exponential backoff for restarting a crashed thread. */
 export const RESTART_BACKOFF_MIN_MS = 100;
 export const RESTART_BACKOFF_MAX_MS = 5_000;
-/** A thread that lived this long is taken for healthy: its next crash starts from the shortest pause again. */
+/** The backoff is reset once a thread has run for this long. */
 export const RESTART_HEALTHY_AFTER_MS = 30_000;
 
-/** Time that established work gets when the process is asked to stop, where `drainMs` says nothing else. */
+/** The default time that open requests get to finish when the node stops. */
 export const DRAIN_DEFAULT_MS = 4_000;
 export const DRAIN_MAX_MS = 3_600_000;
-/** So long a machine may be away without being taken for one that is gone for good. */
+/** The default time after which an unreachable member of a cluster with an external store is removed. */
 export const FORGET_AFTER_DEFAULT_MS = 3_600_000;
 export const FORGET_AFTER_MAX_MS = 90 * 86_400_000;
-/** For tests: below this a node would write little but snapshots; above, its log on disk and in memory would grow without need. */
+/**
+ * The range of `snapshotEvery`. Below it, snapshots dominate the writes; above it, the log uses too much disk and
+ * memory.
+ */
 export const SNAPSHOT_EVERY_MIN_COUNT = 50;
 export const SNAPSHOT_EVERY_MAX_COUNT = 20_000;
 
-/** For a control thread that is started again by itself: nobody's requests wait for it. */
+/** The shutdown deadline when only the control thread restarts. Traffic does not wait for it. */
 export const CONTROL_CLOSE_MS = 2_000;
-/** On top of the drain: threads that have not ended by then are ended. */
+/** Threads that are still running this long after the drain deadline are terminated. */
 export const STOP_GRACE_MS = 600;
 
-/** Heap of the control thread: replicated state, pins, the log that is not yet compacted. */
+/** The control thread's heap, which holds the replicated state, pins and the uncompacted log. */
 export const CONTROL_HEAP_MAX_MB = 2_048;
-/** Young generation of the control thread: rows of the history and the audit trail die here without being copied. */
+/**
+ * The control thread's young generation, sized so that history and audit rows are collected before they are promoted.
+ */
 export const CONTROL_YOUNG_MAX_MB = 96;
-/** A witness often runs on a small machine: there, memory matters more than the rate of writes. */
+/** A witness often runs on a small machine, on which memory matters more than write throughput. */
 export const WITNESS_YOUNG_MAX_MB = 6;
-/** Heap of one proxy thread. Bodies are Buffers outside of it; tables and connections are inside. */
+/** A proxy thread's heap, which holds routing tables and connections. Bodies are in Buffers outside the heap. */
 export const PROXY_HEAP_MAX_MB = 768;
 /**
- * Young generation of a proxy thread: most of what a request allocates dies here without being copied. Its size bounds the pause of
- * a collection in which much survives, as during a large change of the configuration.
+ * A proxy thread's young generation, in which most per-request garbage is collected. Its size bounds the GC pause when
+ * many objects survive, as during a large configuration change.
  */
 export const PROXY_YOUNG_MAX_MB = 12;
-/** Most of what warming up gains is gained by then, also on a slow machine. */
+/** This is enough for most of the benefit of warming up, even on a slow machine. */
 export const WARM_UP_DEFAULT_MS = 1_500;
 export const WARM_UP_MAX_MS = 60_000;
-/** Lost lines of the access log are told of this often at most. */
-export const ACCESS_DROPS_TOLD_MS = 10_000;
+/** The minimum interval between warnings about dropped access log lines. */
+export const ACCESS_DROPS_WARN_MS = 10_000;
 
-/** Spans that wait for their receiver; the oldest give way. */
+/** The size of the span export queue. When it is full, the oldest spans are dropped. */
 export const SPANS_WAITING_MAX_CHARS = 8_388_608;
-/** In one request. Receivers take 20 MiB by default. */
+/** The maximum size of one export request. Collectors accept 20 MiB by default. */
 export const SPANS_REQUEST_MAX_CHARS = 1_048_576;
 export const SPANS_REQUEST_MAX_MS = 10_000;
-/** Between requests: a second's spans go together. */
+/** The interval between export requests, during which spans are batched. */
 export const SPANS_EVERY_MS = 1_000;
-/** After a failure; doubles up to the longest one. */
+/** The range of the exponential backoff after a failed export. */
 export const SPANS_RETRY_MIN_MS = 1_000;
 export const SPANS_RETRY_MAX_MS = 30_000;
-/** For the last spans of a node that stops. */
+/** How long a stopping node waits to export its remaining spans. */
 export const SPANS_LAST_MS = 1_000;
 
-/** Virtual addresses move to other nodes within this time when a node stops, or by themselves afterwards. */
+/** How long a stopping node waits for its virtual addresses to move. After that, they move when their leases expire. */
 export const WITHDRAW_MAX_MS = 3_000;
 
-/** The threads are asked for signs of life this often: first so that a start is not longer than need be, then in service. */
-export const STARTING_LOOK_MS = 200;
-export const RUNNING_LOOK_MS = 1_000;
-/** A node that cannot find the others counts as started after this time: it serves what it has, and its status says what it waits for. */
+/** The intervals of liveness probes: short during startup, to report readiness quickly, and longer afterwards. */
+export const STARTING_PROBE_MS = 200;
+export const RUNNING_PROBE_MS = 1_000;
+/**
+ * A node that cannot reach its peers reports readiness after this time. It serves its last state, and its status says
+ * why.
+ */
 export const START_WAITS_MAX_MS = 60_000;
-/** The service manager is asked to wait this much longer each time, while the start makes progress. */
+/** Each request to extend the service manager's start timeout asks for this much time. */
 export const START_EXTENSION_MS = 30_000;
-/** A service manager ignores whole messages that are too long. */
+/** Status texts are truncated, because service managers ignore messages that are too long. */
 export const STATUS_MAX_CHARS = 600;
-/** Given to the service manager on top of what a stop takes at most. */
+/** The margin added to the longest expected shutdown time that is reported to the service manager. */
 export const STOP_MARGIN_MS = 10_000;

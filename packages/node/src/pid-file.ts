@@ -1,6 +1,4 @@
-/**
- * The process id in a file while the node runs. After SIGKILL the file stays: readers must check the process.
- */
+/** Manages the node's PID file. It remains after SIGKILL, so readers must check that the process exists. */
 import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 
@@ -8,7 +6,7 @@ export function writePidFile(path: string): void {
   mkdirSync(dirname(path), { recursive: true });
   const fresh = `${path}.new-${process.pid}`;
   writeFileSync(fresh, `${process.pid}\n`);
-  // For whoever watches the process, under any user; everything else that a node writes is its own.
+  // Override the node's private umask, so that monitoring tools of any user can read the file.
   chmodSync(fresh, 0o644);
   renameSync(fresh, path);
 }
@@ -18,7 +16,7 @@ export function removePidFile(path: string): void {
   if (readPidFile(path) === process.pid) rmSync(path, { force: true });
 }
 
-/** Null where there is none. */
+/** Returns the PID, or null if the file is missing or invalid. */
 export function readPidFile(path: string): number | null {
   try {
     const pid = Number(readFileSync(path, 'utf8').trim());

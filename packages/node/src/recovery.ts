@@ -1,6 +1,6 @@
 /**
- * Work on the data directory of a stopped node. The control plane is loaded when it is asked for: neither the main thread of a
- * node nor any other command needs it, and each would start half a second later.
+ * Operations on the data directory of a stopped node. The control plane is loaded lazily, because it would add half a
+ * second to the startup of the main thread and of every other command.
  */
 import type {
   readStoredLog as ReadLog,
@@ -25,7 +25,7 @@ export const restoreInto = async (dataDir: string, backup: Parameters<typeof Res
 
 /** See `readStoredLog` of the control plane. */
 export const readStoredLog: typeof ReadLog = async (dataDir, range) => {
-  // Loaded by the user who may read the program.
+  // Import before switching users, because the directory's owner may be unable to read the program.
   const { readStoredLog: read } = await import('@flotilla/controlplane');
   return asOwnerOf(dataDir, () => read(dataDir, range));
 };

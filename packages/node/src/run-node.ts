@@ -1,12 +1,12 @@
 /**
- * One node from its settings to its exit code: the supervisor plus what belongs to a process, signals, the pid file and
- * standard input. The caller ends the process with the code that this resolves to.
+ * Runs a node until it stops: the supervisor, signal handling, the PID file and standard input. The caller exits the
+ * process with the returned code.
  */
 import { escapedInQuotes, EXIT, errorText } from '@flotilla/shared';
 import { createLogger, disabledFeatures, type Logger } from '@flotilla/shared/runtime';
-import { dataDirFault, tightenDataDir } from './data-dir.ts';
+import { dataDirError, tightenDataDir } from './data-dir.ts';
 import { removePidFile, writePidFile } from './pid-file.ts';
-import { renewalFault } from './settings/certificates.ts';
+import { renewalError } from './settings/certificates.ts';
 import { STOP_GRACE_MS, WITHDRAW_MAX_MS } from './limits.ts';
 import { serviceManagerOf } from './service-manager/service-manager.ts';
 import type { ResolvedSettings } from './settings/resolve.ts';
@@ -16,22 +16,22 @@ import { VERSION } from './version.ts';
 
 const OWNER_ONLY_MASK = 0o077;
 
-/** `reload` reads the settings again, on SIGHUP. */
+/** Resolves with the exit code. `reload` is called on SIGHUP to read the settings again. */
 export async function runNode(settings: NodeSettings, reload?: () => ResolvedSettings): Promise<number> {
-  const fault = dataDirFault(settings.dataDir);
-  if (fault === null) return superviseUntilStopped(settings, reload);
-  process.stderr.write(`flotilla: ${fault}\n`);
+  const error = dataDirError(settings.dataDir);
+  if (error === null) return superviseUntilStopped(settings, reload);
+  process.stderr.write(`flotilla: ${error}\n`);
   return EXIT.disk;
 }
 
 function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSettings): Promise<number> {
   const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'main' });
   logStart(settings, log);
-  closeToOthers(settings, log);
+  restrictPermissions(settings, log);
   const manager = serviceManagerOf(process.env, log);
   const stopMaxMs = settings.drainMs + WITHDRAW_MAX_MS + STOP_GRACE_MS;
   return new Promise((settle) => {
-    /** Of the stop that is under way; null where none is. */
+    /** The exit code of the shutdown in progress, or null if the node is not stopping. */
     let stopCode: number | null = null;
     const stop = (exitCode: number, reason: string): void => {
       stopCode = exitCode;
@@ -44,25 +44,25 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
     };
     const supervisor = new Supervisor(settings, log, {
       onStarted(apiUrl) {
-        // Not before: a second process for the same node must fail without touching the first one's file.
-        if (settings.pidFile !== null) keepPid(settings.pidFile);
+        // Write it only now, so that a duplicate process fails without overwriting the file of the running one.
+        if (settings.pidFile !== null) writePid(settings.pidFile);
         log.info({ apiUrl }, 'node started');
       },
       onStop: () => onSignal('API request'),
       onWithdrawing(waitMs) {
-        const text = `stopping; routers and resolvers get ${Math.ceil(waitMs / 1_000)} s to forget the node`;
+        const text = `stopping; waiting ${Math.ceil(waitMs / 1_000)} s for routers and resolvers to stop using the node`;
         if (stopCode !== null) manager?.stopping(text, waitMs + stopMaxMs);
       },
       onCondition: (condition) => manager?.condition(condition),
       onFatal(exitCode, message) {
         if (stopCode !== null) return;
         log.fatal({ exitCode }, message);
-        // Part of it may be what another node has answered.
+        // The message may contain untrusted text from another node.
         process.stderr.write(`flotilla: ${escapedInQuotes(message)}\n`);
         stop(exitCode, message);
       },
     });
-    const keepPid = (path: string): void => {
+    const writePid = (path: string): void => {
       try {
         writePidFile(path);
       } catch (error) {
@@ -70,7 +70,7 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
       }
     };
     const onSignal = (reason: string): void => {
-      // The second one ends it at once, with the code that it would have ended with.
+      // A second signal exits immediately, with the same exit code.
       if (stopCode !== null) return settle(stopCode);
       log.info({ reason, drainMs: settings.drainMs }, 'stopping node');
       return stop(EXIT.clean, `stopping; open requests may finish, for at most ${settings.drainMs / 1_000} s`);
@@ -78,7 +78,7 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
     process.on('SIGTERM', onSignal);
     process.on('SIGINT', onSignal);
     process.on('SIGHUP', () => {
-      // A closed terminal must not end a node that serves traffic for others without its drain.
+      // On a terminal, SIGHUP means that it was closed, so stop the node gracefully.
       if (reload === undefined || process.stdout.isTTY) return onSignal('SIGHUP');
       const renewed = (): string | null => renew(settings, reload(), { supervisor, log });
       return manager === null ? void renewed() : manager.reload(renewed);
@@ -87,7 +87,7 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
     if (process.env.FLOTILLA_DEBUG === 'diverge') process.on('SIGUSR2', () => supervisor.divergeControl());
     if (settings.stopOnStdinClose) watchStdin(() => stopCode === null && onSignal('stdin closed'));
     supervisor.start();
-    manager?.start(() => supervisor.ask());
+    manager?.start(() => supervisor.probe());
   });
 }
 
@@ -98,8 +98,8 @@ function logStart({ proxyThreads }: NodeSettings, log: Logger): void {
     log.warn({ nodejs, path: process.execPath }, `${feature} is disabled: ${reason}`);
 }
 
-/** LevelDB and whatever else writes here gives its files what the process allows. */
-function closeToOthers({ dataDir, exposedFiles }: NodeSettings, log: Logger): void {
+/** Restricts existing files, and sets the umask so that files created by LevelDB and others are private too. */
+function restrictPermissions({ dataDir, exposedFiles }: NodeSettings, log: Logger): void {
   process.umask(OWNER_ONLY_MASK);
   const { closed, open } = tightenDataDir(dataDir);
   if (closed.length > 0) log.warn({ closed }, 'files of this node were readable by other users; permissions corrected');
@@ -108,7 +108,7 @@ function closeToOthers({ dataDir, exposedFiles }: NodeSettings, log: Logger): vo
   if (exposedFiles.length > 0) log.warn({ files: exposedFiles }, 'all users can read these secrets; run chmod 600');
 }
 
-/** Tokens and certificates are all that changes without a restart: what else is different waits for the next one. Null, or what is wrong. */
+/** Reloads tokens and certificates; other settings need a restart. Returns an error message, or null on success. */
 function renew(
   before: NodeSettings,
   resolved: ResolvedSettings,
@@ -118,14 +118,14 @@ function renew(
     log.error({ faults: resolved.faults }, 'invalid settings; tokens and certificates were not reloaded');
     return `invalid settings: ${resolved.faults.map(({ path, message }) => `${path}: ${message}`).join('; ')}`;
   }
-  const fault = changeFault(before, resolved.settings) ?? renewalFault(resolved.settings);
-  if (fault === null) supervisor.renew(resolved.settings);
-  else log.error(`tokens and certificates were not reloaded: ${fault}`);
-  return fault;
+  const error = transitionError(before, resolved.settings) ?? renewalError(resolved.settings);
+  if (error === null) supervisor.renew(resolved.settings);
+  else log.error(`tokens and certificates were not reloaded: ${error}`);
+  return error;
 }
 
-/** Null, or why a running node cannot go from these settings to those. */
-function changeFault(before: NodeSettings, after: NodeSettings): string | null {
+/** Returns why a running node cannot switch to the new settings, or null if it can. */
+function transitionError(before: NodeSettings, after: NodeSettings): string | null {
   if (before.apiTokens.length > 0 && after.apiTokens.length === 0)
     return 'the new settings have no API token; to allow access without a token, restart the node';
   for (const [key, what] of [

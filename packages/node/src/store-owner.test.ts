@@ -1,4 +1,4 @@
-/** Files that root makes beside those of another user belong to that user. Others make them as themselves. */
+/** Tests that files which root creates in another user's directory belong to that user. */
 import { chownSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-it('gives new files to the owner of the directory, and is itself again afterwards', async () => {
+it('creates files as the owner of the directory, then restores the original user', async () => {
   const before = [process.geteuid?.(), process.getegid?.()];
   const file = join(directory, 'new');
   await asOwnerOf(directory, () => writeFile(file, ''));
@@ -25,6 +25,6 @@ it('gives new files to the owner of the directory, and is itself again afterward
   expect([process.geteuid?.(), process.getegid?.()]).toEqual(before);
 });
 
-it('leaves it to the work to say that there is no such directory', async () => {
+it('runs the callback even if the directory does not exist', async () => {
   expect(await asOwnerOf(join(directory, 'none'), () => Promise.resolve('done'))).toBe('done');
 });

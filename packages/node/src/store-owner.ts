@@ -1,6 +1,6 @@
 /**
- * Work on the files of a stopped node, done by whoever is root: whatever it makes belongs to the owner of the others. LevelDB writes new
- * ones whenever it is opened, also to read, and the node could not open them any more.
+ * Lets root work on a stopped node's files as their owner. LevelDB creates new files whenever it is opened, even for
+ * reading, and the node could not open files that belong to root.
  */
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -8,7 +8,10 @@ import { errorText } from '@flotilla/shared';
 
 const ROOT = 0;
 
-/** Runs as the owner of the directory, where this process may; of one that is yet to be made, as that of the one above. */
+/**
+ * If this process is root, runs `run` as the directory's owner. The switch affects the whole process, so nothing else
+ * may run.
+ */
 export async function asOwnerOf<T>(directory: string, run: () => Promise<T>): Promise<T> {
   const owner = process.geteuid?.() === ROOT ? await ownerOf(directory) : null;
   if (owner === null || owner.uid === ROOT) return run();
@@ -29,7 +32,7 @@ export async function asOwnerOf<T>(directory: string, run: () => Promise<T>): Pr
   }
 }
 
-/** Nothing else must go on in this process while it is another user. */
+/** Returns the owner of the directory, or of its nearest existing ancestor. */
 async function ownerOf(directory: string): Promise<{ readonly uid: number; readonly gid: number } | null> {
   const found = await stat(directory).catch(() => null);
   const above = dirname(directory);

@@ -1,6 +1,6 @@
 /**
- * Which build this is: the version of the package's own manifest and, where it is known, the commit, as in `0.2.0+48d41af`.
- * Members announce it, so that an upgrade can be followed.
+ * The version of this build: the package version plus the commit if it is known, as in `0.2.0+48d41af`. Members report
+ * it, so that operators can track an upgrade.
  */
 import { fileURLToPath } from 'node:url';
 import manifest from '../package.json' with { type: 'json' };

@@ -25,7 +25,7 @@ export class NotifySocket {
     }
   }
 
-  /** Returns false if the message was lost: the node does not wait for a service manager that does not read. */
+  /** Returns false if the message was dropped. It never blocks, even if the service manager is not reading. */
   send(lines: readonly string[]): boolean {
     try {
       this.#socket.send(Buffer.from(lines.join('\n')), this.#address);
@@ -40,7 +40,10 @@ export class NotifySocket {
   }
 }
 
-/** `struct sockaddr_un`, or null for an invalid path. `@name` is an abstract socket, which starts with a zero instead of ending with one. */
+/**
+ * `struct sockaddr_un`, or null for an invalid path. `@name` is an abstract socket, which starts with a zero instead of
+ * ending with one.
+ */
 function addressOf(path: string): Buffer | null {
   const isAbstract = path.startsWith('@');
   if (!isAbstract && !path.startsWith('/')) return null;

@@ -1,4 +1,4 @@
-/** What a service manager hears of a node, through a real socket: when it is ready, how long to wait, whether it lives. */
+/** Tests readiness, timeout and watchdog notifications to a service manager over a real socket. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ const READING = { phase: 'starting', text: 'starting: reading the state' } as co
 const IN_SERVICE = { phase: 'settled', text: 'in service' } as const;
 const isReady = 'READY=1';
 
-it('is silent where nobody asks', () => {
+it('sends no notifications without a usable NOTIFY_SOCKET', () => {
   expect(serviceManagerOf({ WATCHDOG_USEC: '1000' }, log)).toBeNull();
   expect(serviceManagerOf({ NOTIFY_SOCKET: '' }, log)).toBeNull();
   expect(serviceManagerOf({ NOTIFY_SOCKET: 'vsock:2:1' }, log)).toBeNull();
@@ -40,7 +40,7 @@ describe.skipIf(!canReceive)('a service manager', () => {
   });
 
   it.each(['path', 'abstract name'])(
-    'is told through a socket with a %s; children are not to speak to it',
+    'notifies through a socket %s and removes the variables from the environment',
     async (kind) => {
       const name = join(directory, 'notify');
       const environment = await start(kind === 'path' ? name : `@${name}`, { WATCHDOG_USEC: '1', WATCHDOG_PID: '1' });
@@ -51,7 +51,7 @@ describe.skipIf(!canReceive)('a service manager', () => {
     },
   );
 
-  it('waits while the node reads its disk, and hears once that it is ready', async () => {
+  it('extends the start timeout while loading state, and reports readiness once', async () => {
     await start(join(directory, 'notify'));
     for (const condition of [READING, READING, IN_SERVICE, IN_SERVICE, READING]) manager.condition(condition);
     await waitFor('all messages', () => receiver.lines.length >= 5);
@@ -64,7 +64,7 @@ describe.skipIf(!canReceive)('a service manager', () => {
     ]);
   });
 
-  it('gets one line, whatever others have put into the reason', async () => {
+  it('sanitizes the status text to a single bounded line', async () => {
     await start(join(directory, 'notify'));
     manager.condition({ phase: 'waiting', text: `n2:\nMAINPID=1\r\u0000${'x'.repeat(5_000)}` });
     const line = await receiver.waitForLine(/^STATUS=/);
@@ -72,34 +72,34 @@ describe.skipIf(!canReceive)('a service manager', () => {
     expect(line.length).toBeLessThan(1_000);
   });
 
-  it('hears that the node lives only while all threads answer', async () => {
+  it('sends watchdog keep-alives only while all threads respond', async () => {
     await start(join(directory, 'notify'), { WATCHDOG_USEC: '80000', WATCHDOG_PID: String(process.pid) });
     let isAlive = true;
-    let asked = 0;
+    let probeCount = 0;
     manager.start(() => {
-      asked += 1;
+      probeCount += 1;
       return isAlive;
     });
-    await waitFor('signs of life', () => receiver.count('WATCHDOG=1') >= 3);
+    await waitFor('watchdog keep-alives', () => receiver.count('WATCHDOG=1') >= 3);
     isAlive = false;
-    /** What was sent before it has arrived, too. */
-    const heardUntil = async (marker: string): Promise<number> => {
+    /** Sends a marker and waits for it, so that all earlier messages have arrived. */
+    const keepAlivesUntil = async (marker: string): Promise<number> => {
       manager.condition({ ...IN_SERVICE, text: marker });
       await receiver.waitForLine(`STATUS=${marker}`);
       return receiver.count('WATCHDOG=1');
     };
-    const heard = await heardUntil('silent');
-    const before = asked;
-    await waitFor('more questions', () => asked > before + 5);
-    expect(await heardUntil('still silent')).toBe(heard);
+    const keepAlives = await keepAlivesUntil('silent');
+    const before = probeCount;
+    await waitFor('more probes', () => probeCount > before + 5);
+    expect(await keepAlivesUntil('still silent')).toBe(keepAlives);
     isAlive = true;
-    await waitFor('another sign of life', () => receiver.count('WATCHDOG=1') > heard);
+    await waitFor('another keep-alive', () => receiver.count('WATCHDOG=1') > keepAlives);
   });
 
-  it('hears of a reload, of its end once the threads know, and of its fault until the next one', async () => {
+  it('reports the start and end of a reload, and its error until a reload succeeds', async () => {
     await start(join(directory, 'notify'));
-    const faults = ['tokens: no such file', null];
-    const reload = (): void => manager.reload(() => faults.shift() ?? null);
+    const errors = ['tokens: no such file', null];
+    const reload = (): void => manager.reload(() => errors.shift() ?? null);
     manager.condition(IN_SERVICE);
     const before = Number(process.hrtime.bigint() / 1_000n);
     reload();
@@ -117,7 +117,7 @@ describe.skipIf(!canReceive)('a service manager', () => {
     expect(receiver.lines.findLast((line) => line.startsWith('STATUS='))).toBe('STATUS=in service');
   });
 
-  it('gives the node the time that it needs to stop', async () => {
+  it('extends the stop timeout when the node stops', async () => {
     await start(join(directory, 'notify'));
     manager.stopping('stopping', 20_000);
     await receiver.waitForLine(/^STOPPING/);

@@ -1,38 +1,42 @@
 /**
- * Tells the service manager that started this node (systemd, with Type=notify) how it is: when it serves, what it waits for, that it is
- * alive, and that it stops. Nothing happens here where no service manager asks for it.
+ * Reports readiness, status, liveness and shutdown to a service manager (systemd with Type=notify).
  *
- * A start may take as long as the disk or the other nodes need: the service manager is asked for more time while there is progress. The
- * watchdog hears of the node only while all its threads answer.
+ * Startup may take as long as the disk or the peers need, so the start timeout is extended while the control thread
+ * responds. Watchdog keep-alives are sent only while all threads respond.
  */
 import { HIDDEN_CHARACTERS, type NodeCondition } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import {
-  RUNNING_LOOK_MS,
+  RUNNING_PROBE_MS,
   START_EXTENSION_MS,
   START_WAITS_MAX_MS,
-  STARTING_LOOK_MS,
+  STARTING_PROBE_MS,
   STATUS_MAX_CHARS,
   STOP_MARGIN_MS,
 } from '../limits.ts';
 import { NotifySocket } from './notify-socket.ts';
 
-/** Of the watchdog's time: one message may get lost, one answer may be late. */
+/**
+ * The keep-alive interval as a fraction of the watchdog timeout. It tolerates one lost message and one late response.
+ */
 const WATCHDOG_SHARE = 1 / 4;
 
-/** Others have put names and answers into the text. After a line break they would speak for this node. */
-const BREAKING = new RegExp(`[\\n${HIDDEN_CHARACTERS}]+`, 'g');
+/** Status texts include untrusted input, in which a line break could inject another sd_notify assignment. */
+const UNSAFE_CHARACTERS = new RegExp(`[\\n${HIDDEN_CHARACTERS}]+`, 'g');
 
 type Environment = Record<string, string | undefined>;
 
-/** Null: nobody wants to know. The variables are for this process alone, so they are taken out of `environment`. */
+/**
+ * Returns null without a usable service manager. Removes its variables from `environment`, so that children do not
+ * inherit them.
+ */
 export function serviceManagerOf(environment: Environment, log: Logger): ServiceManager | null {
   const { NOTIFY_SOCKET: path, WATCHDOG_USEC: watchdog, WATCHDOG_PID: watched } = environment;
   for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID']) delete environment[name];
   if (path === undefined || path === '') return null;
   const socket = NotifySocket.open(path);
   if (typeof socket === 'string') {
-    log.error({ reason: socket }, 'cannot tell the service manager that this node runs; its unit needs Type=exec');
+    log.error({ reason: socket }, 'cannot notify the service manager; set Type=exec in the unit');
     return null;
   }
   const isWatched = watched === undefined || Number(watched) === process.pid;
@@ -41,19 +45,19 @@ export function serviceManagerOf(environment: Environment, log: Logger): Service
 
 export class ServiceManager {
   readonly #socket: NotifySocket;
-  /** 0: nobody watches. */
+  /** The watchdog timeout, or 0 if the watchdog is disabled. */
   readonly #watchdogMs: number;
   readonly #startedMs = performance.now();
-  #ask: () => boolean = () => true;
+  #probe: () => boolean = () => true;
   #timer: NodeJS.Timeout | undefined;
   #isReady = false;
   #isStopping = false;
-  /** The last one that was taken. */
+  /** The last status line that was sent successfully. */
   #status = '';
   /** Stays in the status until a reload succeeds. */
-  #reloadFault = '';
-  /** Signs of life of the control thread until it has surely heard of the reload. */
-  #reloadAnswers = 0;
+  #reloadError = '';
+  /** The number of probe responses still needed to be sure that the control thread has processed the reload. */
+  #reloadResponses = 0;
   #extendedMs = -Infinity;
   #aliveMs = -Infinity;
 
@@ -62,51 +66,51 @@ export class ServiceManager {
     this.#watchdogMs = watchdogMs;
   }
 
-  /** `ask`: asks all threads for a sign of life; false where one still owes the last one. */
-  start(ask: () => boolean): void {
-    this.#ask = ask;
-    this.#look();
+  /** Starts probing. `probe` probes all threads, and returns false if one has not responded to the previous probe. */
+  start(probe: () => boolean): void {
+    this.#probe = probe;
+    this.#tick();
   }
 
-  /** A sign of life of the control thread. */
+  /** Handles the control thread's response to a liveness probe. */
   condition({ phase, text }: NodeCondition): void {
     if (this.#isStopping) return;
     const waitedLong = phase === 'waiting' && performance.now() - this.#startedMs > START_WAITS_MAX_MS;
-    if (this.#reloadAnswers > 0 && --this.#reloadAnswers === 0) this.#socket.send(['READY=1']);
+    if (this.#reloadResponses > 0 && --this.#reloadResponses === 0) this.#socket.send(['READY=1']);
     else if (!this.#isReady && (phase === 'settled' || waitedLong)) this.#isReady = this.#socket.send(['READY=1']);
     else if (!this.#isReady) this.#extendStart();
-    this.#say(text);
+    this.#sendStatus(text);
   }
 
-  /** `renew` answers null, or why nothing was renewed. */
+  /** Runs a reload and reports it. `renew` returns an error message, or null on success. */
   reload(renew: () => string | null): void {
-    // Before the start is over, READY=1 would announce its end.
-    const isTold = this.#isReady && !this.#isStopping;
-    if (isTold) this.#socket.send(['RELOADING=1', `MONOTONIC_USEC=${process.hrtime.bigint() / 1_000n}`]);
-    const fault = renew();
-    this.#reloadFault = fault === null ? '' : `; the last reload failed: ${fault}`;
-    if (!isTold) return;
-    // One answer may be under way that was given before.
-    this.#reloadAnswers = 2;
-    this.#look();
+    // Do not announce a reload during startup: its closing READY=1 would also mark the startup as complete.
+    const shouldNotify = this.#isReady && !this.#isStopping;
+    if (shouldNotify) this.#socket.send(['RELOADING=1', `MONOTONIC_USEC=${process.hrtime.bigint() / 1_000n}`]);
+    const error = renew();
+    this.#reloadError = error === null ? '' : `; the last reload failed: ${error}`;
+    if (!shouldNotify) return;
+    // A response from before the reload may still be in flight, so wait for two.
+    this.#reloadResponses = 2;
+    this.#tick();
   }
 
-  /** `withinMs`: the longest that it takes by itself. */
+  /** Announces a shutdown that takes at most `withinMs`. */
   stopping(text: string, withinMs: number): void {
     this.#isStopping = true;
     clearTimeout(this.#timer);
     this.#socket.send(['STOPPING=1', this.#line(text), extension(withinMs + STOP_MARGIN_MS)]);
   }
 
-  #look(): void {
+  #tick(): void {
     clearTimeout(this.#timer);
-    if (this.#ask()) this.#alive();
-    const everyMs = this.#isReady && this.#reloadAnswers === 0 ? RUNNING_LOOK_MS : STARTING_LOOK_MS;
+    if (this.#probe()) this.#sendKeepAlive();
+    const everyMs = this.#isReady && this.#reloadResponses === 0 ? RUNNING_PROBE_MS : STARTING_PROBE_MS;
     const watchedMs = this.#watchdogMs === 0 ? Infinity : this.#watchdogMs * WATCHDOG_SHARE;
-    this.#timer = setTimeout(() => this.#look(), Math.min(everyMs, watchedMs)).unref();
+    this.#timer = setTimeout(() => this.#tick(), Math.min(everyMs, watchedMs)).unref();
   }
 
-  #alive(): void {
+  #sendKeepAlive(): void {
     const nowMs = performance.now();
     if (this.#watchdogMs === 0 || nowMs - this.#aliveMs < this.#watchdogMs * WATCHDOG_SHARE) return;
     if (this.#socket.send(['WATCHDOG=1'])) this.#aliveMs = nowMs;
@@ -118,13 +122,13 @@ export class ServiceManager {
     if (this.#socket.send([extension(START_EXTENSION_MS)])) this.#extendedMs = nowMs;
   }
 
-  #say(text: string): void {
+  #sendStatus(text: string): void {
     const line = this.#line(text);
     if (line !== this.#status && this.#socket.send([line])) this.#status = line;
   }
 
   #line(text: string): string {
-    return `STATUS=${`${text}${this.#reloadFault}`.replace(BREAKING, ' ').slice(0, STATUS_MAX_CHARS)}`;
+    return `STATUS=${`${text}${this.#reloadError}`.replace(UNSAFE_CHARACTERS, ' ').slice(0, STATUS_MAX_CHARS)}`;
   }
 }
 

@@ -1,13 +1,14 @@
-/**
- * Addresses as text: `host:port`, `[v6]:port`, and what counts as loopback.
- */
+/** Parses and formats `host:port` and `[v6]:port` addresses, and classifies hosts. */
 import { isIP } from 'node:net';
 import type { HostPort } from './types.ts';
 
 const PORT_MAX = 65_535;
 const HOST_NAME = /^[a-zA-Z0-9]([a-zA-Z0-9._-]{0,252})$/;
 
-/** Null where the text is not an address. A port is required; 0 asks the system for one and is for listening only. */
+/**
+ * Returns null for an invalid address. The port is required; port 0 selects a free port and is only useful for
+ * listening.
+ */
 export function parseHostPort(text: string): HostPort | null {
   const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):(\d{1,5})$/.exec(text.trim());
   if (match === null) return null;
@@ -22,12 +23,12 @@ export function formatHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
-/** Whether something that listens on `host` can be reached from this machine only. */
+/** Whether a listener on `host` is reachable only from this machine. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIP(host) === 4 && host.startsWith('127.'));
 }
 
-/** Whether `host` stands for all addresses and so cannot be told to others. */
+/** Whether `host` is a wildcard address, which cannot be advertised to peers. */
 export function isWildcard(host: string): boolean {
   return host === '0.0.0.0' || host === '::';
 }

@@ -1,6 +1,6 @@
 /**
- * Certificates of this node and of its API, as far as they can be judged before they are used: they can be read, each key is
- * its own, and OpenSSL takes them. Whom they name and who signed them is judged where connections are made.
+ * Validates the node's and the API's certificates before use: they must parse, match their keys and be accepted by
+ * OpenSSL. Names and issuers are verified when connections are made.
  */
 import { createSecureContext } from 'node:tls';
 import { X509Certificate } from 'node:crypto';
@@ -26,11 +26,11 @@ interface Pair {
 }
 
 function checkPair(keys: Record<keyof Pair, SettingKey>, { cert, key }: Pair, report: Report): void {
-  // An empty text was reported by whoever could not read the file.
+  // An empty string means that the file could not be read, which has already been reported.
   if (cert === '' || key === '') return;
-  const { faults } = checkCertificates([{ name: '', certPem: cert, keyPem: key }], Date.now());
-  for (const { path, message } of faults) report(path.endsWith('keyPem') ? keys.key : keys.cert, message);
-  if (faults.length > 0) return;
+  const { faults: errors } = checkCertificates([{ name: '', certPem: cert, keyPem: key }], Date.now());
+  for (const { path, message } of errors) report(path.endsWith('keyPem') ? keys.key : keys.cert, message);
+  if (errors.length > 0) return;
   try {
     createSecureContext({ cert, key });
   } catch (error) {
@@ -40,16 +40,16 @@ function checkPair(keys: Record<keyof Pair, SettingKey>, { cert, key }: Pair, re
 
 function checkAuthority(key: SettingKey, ca: string, report: Report): void {
   if (ca === '') return;
-  const { faults } = checkCertificates([{ name: '', certPem: ca, keyPem: '' }], Date.now());
-  for (const { message } of faults) report(key, message);
+  const { faults: errors } = checkCertificates([{ name: '', certPem: ca, keyPem: '' }], Date.now());
+  for (const { message } of errors) report(key, message);
 }
 
-/** Null, or why other nodes would not take the new certificate for this node: asked before a running node changes to it. */
-export function renewalFault({ nodeId, tls, store }: NodeSettings): string | null {
+/** Checks reloaded certificates before the node switches to them. Returns why peers would reject them, or null. */
+export function renewalError({ nodeId, tls, store }: NodeSettings): string | null {
   const { certPem = null, keyPem = null } = (store?.kind === 'etcd' && store.tls) || {};
-  const [storeFault] =
+  const [storeError] =
     certPem === null ? [] : checkCertificates([{ name: '', certPem, keyPem: keyPem ?? '' }], 0).faults;
-  if (storeFault !== undefined) return `storeTlsCert or storeTlsKey ${storeFault.message}`;
+  if (storeError !== undefined) return `storeTlsCert or storeTlsKey ${storeError.message}`;
   if (tls === null) return null;
   const certificate = new X509Certificate(tls.cert);
   const names = (certificate.subjectAltName ?? '').split(', ');

@@ -8,16 +8,16 @@ const SYSTEM_FILE = '/etc/flotilla/flotilla.yaml';
 
 export interface ConfiguredDataDir {
   readonly path: string;
-  /** The setting that names it, for messages. */
+  /** The setting that specifies the path, for messages. */
   readonly origin: string;
 }
 
-/** Null if the settings name neither a directory nor a node. Throws if `file` cannot be read. */
+/** Returns null if the settings have neither a data directory nor a node ID. Throws if `file` cannot be read. */
 export function configuredDataDir(file: string | undefined, environment = process.env): ConfiguredDataDir | null {
   const chosen = file ?? ['flotilla.yaml', SYSTEM_FILE].find((path) => existsSync(path));
-  const faults: { path: string; message: string }[] = [];
-  const { dataDir, nodeId } = collectSettings({ file: chosen, environment, flags: {} }, faults);
-  if (file !== undefined && faults[0] !== undefined) throw new Error(`${faults[0].path}: ${faults[0].message}`);
+  const errors: { path: string; message: string }[] = [];
+  const { dataDir, nodeId } = collectSettings({ file: chosen, environment, flags: {} }, errors);
+  if (file !== undefined && errors[0] !== undefined) throw new Error(`${errors[0].path}: ${errors[0].message}`);
   if (dataDir !== undefined) return { path: resolve(dataDir.text), origin: dataDir.origin };
   return nodeId === undefined ? null : { path: resolve(join('.flotilla', nodeId.text)), origin: nodeId.origin };
 }

@@ -1,115 +1,150 @@
 /**
- * The settings of one node: the single table from which the keys of `flotilla.yaml`, the environment variables, the flags
- * and the help are derived. What a value must look like is in `resolve.ts`.
+ * The table of node settings, from which the keys of `flotilla.yaml`, environment variables, flags and help texts are
+ * derived. Values are validated in `resolve.ts`.
  */
 
 interface SettingDefinition {
-  /** Shown in help in place of the value; absent for switches. */
+  /** The placeholder for the value in help texts. Absent for boolean flags. */
   readonly value?: string;
   readonly help: string;
 }
 
-/** Key in `flotilla.yaml` → what it is. `nodeId` is also FLOTILLA_NODE_ID and --node-id. */
+/** The settings by their key in `flotilla.yaml`. For example, `nodeId` is also FLOTILLA_NODE_ID and --node-id. */
 export const SETTINGS = {
-  nodeId: { value: 'ID', help: 'name of this node, unique in the cluster (required)' },
+  nodeId: { value: 'ID', help: 'The name of this node. It is required and must be unique in the cluster.' },
   clusterName: {
     value: 'NAME',
-    help: 'name of the cluster; nodes with another cluster name are rejected (default flotilla)',
+    help: 'The name of the cluster. Nodes with a different cluster name are rejected. The default is flotilla.',
   },
-  dataDir: { value: 'DIR', help: 'data directory (default .flotilla/ID)' },
-  apiListen: { value: 'HOST:PORT', help: 'address of the API (default 127.0.0.1:7400)' },
-  apiAdvertise: { value: 'HOST:PORT', help: 'API address that other nodes use (default: apiListen)' },
-  raftListen: { value: 'HOST:PORT', help: 'address for Raft traffic between nodes (default 127.0.0.1:7500)' },
+  dataDir: { value: 'DIR', help: 'The directory in which the node stores its state. The default is .flotilla/ID.' },
+  apiListen: { value: 'HOST:PORT', help: 'The address on which the API listens. The default is 127.0.0.1:7400.' },
+  apiAdvertise: { value: 'HOST:PORT', help: 'The API address that other nodes use. The default is apiListen.' },
+  raftListen: {
+    value: 'HOST:PORT',
+    help: 'The address on which the node listens for Raft traffic. The default is 127.0.0.1:7500.',
+  },
   raftAdvertise: {
     value: 'HOST:PORT',
-    help: 'Raft address that other nodes use (default: from peers, otherwise raftListen)',
+    help: "The Raft address that other nodes use. The default is this node's entry in peers, or else raftListen.",
   },
-  peers: { value: 'LIST', help: 'initial members of a new cluster, including this node: n1=host:7500,n2=host:7500' },
-  join: { value: 'HOST:PORT', help: 'API address of any member of an existing cluster; use it instead of peers' },
+  peers: {
+    value: 'LIST',
+    help: 'The initial members of a new cluster, including this node, as in n1=host:7500,n2=host:7500.',
+  },
+  join: {
+    value: 'HOST:PORT',
+    help: 'The API address of any member of an existing cluster to join. Use it instead of peers.',
+  },
   store: {
     value: 'URL',
-    help: 'keep the log in a database instead of on the nodes: etcd://HOST:2379,HOST:2379/PREFIX (etcds:// with TLS) or dynamodb://TABLE?region=REGION',
+    help: 'Stores the log in an external database: etcd://HOST:2379,HOST:2379/PREFIX (etcds:// for TLS) or dynamodb://TABLE?region=REGION.',
   },
-  storeUser: { value: 'NAME', help: 'user of etcd (default: the common name of storeTlsCert, if there is one)' },
-  storePassword: { value: 'PASSWORD', help: 'password of that user; as a flag, every local user can read it' },
-  storePasswordFile: { value: 'FILE', help: 'file with the password' },
-  storeTlsCa: { value: 'FILE', help: 'PEM file: CA of etcd (default: the authorities that Node.js trusts)' },
-  storeTlsCert: { value: 'FILE', help: 'PEM file: client certificate for etcd' },
-  storeTlsKey: { value: 'FILE', help: 'PEM file: key of that certificate' },
+  storeUser: {
+    value: 'NAME',
+    help: 'The etcd user name. The default is the common name of storeTlsCert, if that is set.',
+  },
+  storePassword: {
+    value: 'PASSWORD',
+    help: 'The password of the etcd user. Every local user can read it if it is passed as a flag.',
+  },
+  storePasswordFile: { value: 'FILE', help: 'A file that contains the password of the etcd user.' },
+  storeTlsCa: {
+    value: 'FILE',
+    help: 'A PEM file with the CA that verifies etcd. The default is the CAs that Node.js trusts.',
+  },
+  storeTlsCert: { value: 'FILE', help: 'A PEM file with the client certificate for etcd.' },
+  storeTlsKey: { value: 'FILE', help: 'A PEM file with the private key of the client certificate for etcd.' },
   forgetAfterMs: {
     value: 'MS',
-    help: 'with store: remove members that are away for longer, in ms; 0: never (default 3600000)',
+    help: 'With an external store, members are removed after being unreachable for this many milliseconds. 0 means never. The default is 3600000.',
   },
   bindAddress: {
     value: 'ADDRESS',
-    help: 'address on which listeners without addresses accept connections (default 0.0.0.0)',
+    help: 'The address on which listeners accept connections unless they have their own addresses. The default is 0.0.0.0.',
   },
   portOffset: {
     value: 'N',
-    help: 'number added to all listener ports, to run several nodes on one machine (default 0)',
+    help: 'A number that is added to all listener ports, so that several nodes can run on one machine. The default is 0.',
   },
   publicAddresses: {
     value: 'LIST',
-    help: 'IP addresses that clients use for this node, for DNS (default: bindAddress, or the address that other nodes use)',
+    help: 'The IP addresses that DNS answers contain for this node. The default is bindAddress or, if that is a wildcard, the address that other nodes use.',
   },
-  addressHook: { value: 'COMMAND', help: 'shell command that runs when this node gains or loses a virtual address' },
-  zone: { value: 'NAME', help: 'zone of this node; it prefers backends with the same zone tag' },
+  addressHook: { value: 'COMMAND', help: 'A shell command that runs when this node gains or loses a virtual address.' },
+  zone: { value: 'NAME', help: 'The zone of this node. The node prefers backends with the same zone tag.' },
   proxyThreads: {
     value: 'N',
-    help: 'number of threads that handle traffic (default: number of cores minus one, at least 1; always 1 on macOS)',
+    help: 'The number of threads that handle traffic. The default is the number of cores minus one, and at least 1. On macOS it is always 1.',
   },
   warmUpMs: {
     value: 'MS',
-    help: 'time that a new node spends at most to warm up before it serves, in ms; 0 saves the CPU (default 1500)',
+    help: 'The maximum time in milliseconds that a starting node warms up before it serves traffic. 0 disables the warm-up. The default is 1500.',
   },
   witness: {
-    help: 'only vote: carry no traffic, check no backends and hold no addresses; for a third machine beside two nodes',
+    help: 'Makes this node a witness, which votes but serves no traffic, checks no backends and holds no addresses. Use it as the third member of a two-node cluster.',
   },
   apiTokens: {
     value: 'LIST',
-    help: 'API tokens: admin:TOKEN,operator:TOKEN,viewer:TOKEN. admin@alice:TOKEN adds a name for the audit trail; admin:sha256:HEX stores only a hash',
+    help: 'The API tokens, as in admin:TOKEN,operator:TOKEN,viewer:TOKEN. Write admin@alice:TOKEN to record a name in the audit log, or admin:sha256:HEX to give only the hash.',
   },
-  apiTokensFile: { value: 'FILE', help: 'file with API tokens, one per line, # for comments; reloaded on SIGHUP' },
-  joinToken: { value: 'TOKEN', help: 'admin token used to join a cluster (default: the first of apiTokens)' },
-  tlsCa: { value: 'FILE', help: 'PEM file for mutual TLS between nodes: CA of all nodes; reloaded on SIGHUP' },
-  tlsCert: { value: 'FILE', help: 'PEM file: certificate of this node; reloaded on SIGHUP' },
-  tlsKey: { value: 'FILE', help: 'PEM file: key of this node; reloaded on SIGHUP' },
-  apiTlsCert: { value: 'FILE', help: 'PEM file: certificate of the API; reloaded on SIGHUP' },
-  apiTlsKey: { value: 'FILE', help: 'PEM file: key of the API; reloaded on SIGHUP' },
-  apiTlsCa: { value: 'FILE', help: 'PEM file: CA of the API certificates of all nodes (default: tlsCa)' },
+  apiTokensFile: {
+    value: 'FILE',
+    help: 'A file with one API token per line. Lines that start with # are comments. It is reloaded on SIGHUP.',
+  },
+  joinToken: {
+    value: 'TOKEN',
+    help: 'The admin token that is used to join a cluster. The default is the first admin token in apiTokens.',
+  },
+  tlsCa: { value: 'FILE', help: 'A PEM file with the CA for mutual TLS between nodes. It is reloaded on SIGHUP.' },
+  tlsCert: { value: 'FILE', help: "A PEM file with this node's certificate for mutual TLS. It is reloaded on SIGHUP." },
+  tlsKey: { value: 'FILE', help: "A PEM file with this node's private key for mutual TLS. It is reloaded on SIGHUP." },
+  apiTlsCert: { value: 'FILE', help: 'A PEM file with the certificate of the API. It is reloaded on SIGHUP.' },
+  apiTlsKey: { value: 'FILE', help: 'A PEM file with the private key of the API. It is reloaded on SIGHUP.' },
+  apiTlsCa: {
+    value: 'FILE',
+    help: 'A PEM file with the CA that verifies the API certificates of all nodes. The default is tlsCa.',
+  },
   key: {
     value: 'KEY',
-    help: 'key that encrypts stored private keys: 32 bytes as base64 or hex, the same on all nodes',
+    help: 'The key that encrypts stored private keys, as 32 bytes in base64 or hex. It must be the same on all nodes.',
   },
   keyFile: {
     value: 'FILE',
-    help: 'file with such keys, one per line, newest first; created by: flotilla certs key FILE',
+    help: 'A file with one encryption key per line, newest first. Create it with "flotilla certs key FILE".',
   },
   clusterSecret: {
     value: 'SECRET',
-    help: 'secret with which nodes authenticate each other without TLS; as a flag, every local user can read it',
+    help: 'The secret with which nodes authenticate each other without TLS. Every local user can read it if it is passed as a flag.',
   },
   clusterSecretFile: {
     value: 'FILE',
-    help: 'file with the cluster secret; create it with: openssl rand -base64 32 > FILE',
+    help: 'A file that contains the cluster secret. Create it with "openssl rand -base64 32 > FILE".',
   },
-  logLevel: { value: 'LEVEL', help: 'trace, debug, info, warn, error or silent (default info)' },
+  logLevel: {
+    value: 'LEVEL',
+    help: 'The log level: trace, debug, info, warn, error, fatal or silent. The default is info.',
+  },
   otlpEndpoint: {
     value: 'URL',
-    help: 'where to send spans of sampled requests with OTLP over HTTP, e.g. http://127.0.0.1:4318 (default: nowhere)',
+    help: 'The OTLP/HTTP endpoint that receives the spans of sampled requests, such as http://127.0.0.1:4318. By default, no spans are sent.',
   },
   initialConfig: {
     value: 'FILE',
-    help: 'configuration file (YAML or JSON) for a new cluster; ignored once the cluster has a configuration',
+    help: 'A YAML or JSON file with the first configuration of a new cluster. It is ignored once the cluster has a configuration.',
   },
-  drainMs: { value: 'MS', help: 'time for open requests to finish when the node stops, in ms (default 4000)' },
+  drainMs: {
+    value: 'MS',
+    help: 'The time in milliseconds that open requests get to finish when the node stops. The default is 4000.',
+  },
   snapshotEvery: {
     value: 'N',
-    help: 'for tests: number of log entries between snapshots, 50 to 20000 (default 20000)',
+    help: 'The number of log entries between snapshots, from 50 to 20000. It is meant for tests. The default is 20000.',
   },
-  pidFile: { value: 'FILE', help: 'file for the process id' },
-  insecure: { help: 'allow access from other machines without API tokens and without authentication between nodes' },
-  stopOnStdinClose: { help: 'stop when standard input closes; for programs that start nodes' },
+  pidFile: { value: 'FILE', help: 'A file to which the node writes its process ID.' },
+  insecure: { help: 'Allows access from other machines without API tokens and without authentication between nodes.' },
+  stopOnStdinClose: {
+    help: 'Stops the node when its standard input closes. It is meant for programs that start nodes.',
+  },
 } as const satisfies Record<string, SettingDefinition>;
 
 export type SettingKey = keyof typeof SETTINGS;
@@ -124,5 +159,5 @@ export const environmentName = (key: SettingKey): string => `FLOTILLA_${words(ke
 /** `apiTlsCert` → `--api-tls-cert`. */
 export const flagName = (key: SettingKey): string => `--${words(key).join('-')}`;
 
-/** Whether it is given without a value. */
+/** Whether the setting is a boolean flag that takes no value. */
 export const isSwitch = (key: SettingKey): boolean => !('value' in SETTINGS[key]);

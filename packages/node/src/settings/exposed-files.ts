@@ -1,6 +1,6 @@
 /**
- * Which files with secrets of a node every user of the machine can read. They are the user's own, so nobody changes them; the node
- * names them when it starts, since a file that a shell has made is open to all.
+ * Finds secret files that are world-readable, as files created in a shell often are. They belong to the operator, so
+ * the node warns about them at startup instead of changing their mode.
  */
 import { realpathSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -22,11 +22,11 @@ const SECRET_FILES: readonly SettingKey[] = [
 
 export function exposedFiles(given: GivenSettings): string[] {
   const paths = [...SECRETS.map((key) => given[key]?.file), ...SECRET_FILES.map((key) => given[key]?.text)];
-  return [...new Set(paths.filter((path) => path !== undefined))].filter(isOpenToAll);
+  return [...new Set(paths.filter((path) => path !== undefined))].filter(isWorldReadable);
 }
 
-/** False also where it cannot be looked at: whoever reads it says so. */
-function isOpenToAll(path: string): boolean {
+/** Returns false if the file is inaccessible. That error is reported when the file is read. */
+function isWorldReadable(path: string): boolean {
   try {
     let at = realpathSync(path);
     if ((statSync(at).mode & OTHERS_READ) === 0) return false;

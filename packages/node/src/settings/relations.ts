@@ -1,6 +1,4 @@
-/**
- * Rules between settings: what is right by itself but wrong together, or open to the world without protection.
- */
+/** Cross-checks between settings: conflicting values, and network exposure without authentication. */
 import { formatHostPort, isLoopback, isWildcard } from './addresses.ts';
 import type { SettingKey } from './definitions.ts';
 import type { NodeSettings } from './types.ts';
@@ -15,7 +13,7 @@ export function checkRelations(settings: NodeSettings, report: Report): void {
 
 function checkMembership(settings: NodeSettings, report: Report): void {
   const { peers, join, nodeId, store } = settings;
-  // The database knows who is there.
+  // With an external store, the membership comes from the database.
   if (store !== null) return;
   if (join !== null && peers.length > 0) {
     report('join', 'cannot be combined with peers: use join for an existing cluster, peers for a new one');

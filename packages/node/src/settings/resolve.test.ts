@@ -1,4 +1,4 @@
-/** Settings: the three sources and their order, every rule, and that all faults arrive together. */
+/** Tests the precedence of setting sources, the validation rules, and that all errors are reported together. */
 import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -21,15 +21,15 @@ const file = (text: string): string => {
   return path;
 };
 
-function good(environment: Record<string, string>, path = file('{}')): NodeSettings {
+function resolveValid(environment: Record<string, string>, path = file('{}')): NodeSettings {
   const resolved = resolveSettings({ file: path, environment, flags: {} });
   if (!resolved.ok) throw new Error(JSON.stringify(resolved.faults));
   return resolved.settings;
 }
 
-function faultsOf(environment: Record<string, string>, path = file('{}')): string[] {
+function errorsOf(environment: Record<string, string>, path = file('{}')): string[] {
   const resolved = resolveSettings({ file: path, environment: { FLOTILLA_NODE_ID: 'n1', ...environment }, flags: {} });
-  return resolved.ok ? [] : resolved.faults.map((fault) => `${fault.path}: ${fault.message}`);
+  return resolved.ok ? [] : resolved.faults.map((error) => `${error.path}: ${error.message}`);
 }
 
 describe('the cluster secret', () => {
@@ -40,32 +40,32 @@ describe('the cluster secret', () => {
   };
   const from = (text: string) => ({ FLOTILLA_CLUSTER_SECRET_FILE: secretFile(text) });
 
-  it('comes from a file as from the environment', () => {
-    expect(good({ FLOTILLA_NODE_ID: 'n1', ...from('s e=cret\n') }).clusterSecret).toBe('s e=cret');
-    expect(good({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_CLUSTER_SECRET: 'old way' }).clusterSecret).toBe('old way');
+  it('reads the cluster secret from a file or from the environment', () => {
+    expect(resolveValid({ FLOTILLA_NODE_ID: 'n1', ...from('s e=cret\n') }).clusterSecret).toBe('s e=cret');
+    expect(resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_CLUSTER_SECRET: 'old way' }).clusterSecret).toBe('old way');
   });
 
-  it('is refused where it is empty, missing, or another one than is given beside it, and never repeated', () => {
-    expect(faultsOf(from('\n'))).toEqual(['FLOTILLA_CLUSTER_SECRET_FILE: is empty']);
-    expect(faultsOf({ FLOTILLA_CLUSTER_SECRET_FILE: join(directory, 'none') }).join()).toContain('cannot be read');
-    const both = faultsOf({ ...from('one'), FLOTILLA_CLUSTER_SECRET: 'two' });
+  it('rejects an empty, missing or conflicting secret file without revealing the secret', () => {
+    expect(errorsOf(from('\n'))).toEqual(['FLOTILLA_CLUSTER_SECRET_FILE: is empty']);
+    expect(errorsOf({ FLOTILLA_CLUSTER_SECRET_FILE: join(directory, 'none') }).join()).toContain('cannot be read');
+    const both = errorsOf({ ...from('one'), FLOTILLA_CLUSTER_SECRET: 'two' });
     expect(both).toEqual(['FLOTILLA_CLUSTER_SECRET_FILE: differs from clusterSecret; set only one of them']);
-    expect(faultsOf({ ...from('same'), FLOTILLA_CLUSTER_SECRET: 'same' })).toEqual([]);
+    expect(errorsOf({ ...from('same'), FLOTILLA_CLUSTER_SECRET: 'same' })).toEqual([]);
   });
 });
 
 describe('files with secrets', () => {
-  // The usual place for temporary files may be closed to others, as on macOS.
+  // The default temporary directory may be private, as on macOS.
   beforeEach(() => {
     rmSync(directory, { recursive: true });
     directory = mkdtempSync('/tmp/flotilla-settings-');
   });
 
-  it('are named where every user of the machine can read them', () => {
+  it('lists the secret files that are world-readable', () => {
     const [tokens, yaml] = [join(directory, 'tokens'), file('clusterSecret: between us')];
     writeFileSync(tokens, 'admin:alpha');
     for (const path of [tokens, yaml]) chmodSync(path, 0o644);
-    const exposed = () => good({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_API_TOKENS_FILE: tokens }, yaml).exposedFiles;
+    const exposed = () => resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_API_TOKENS_FILE: tokens }, yaml).exposedFiles;
     expect(exposed()).toEqual([]);
     chmodSync(directory, 0o711);
     expect(exposed()).toEqual([yaml, tokens]);
@@ -77,7 +77,7 @@ describe('files with secrets', () => {
 });
 
 describe('sources', () => {
-  it('reads the file, lets the environment win over it and flags over both', () => {
+  it('gives flags precedence over the environment, and the environment over the file', () => {
     const path = file('nodeId: n1\nclusterName: from-file\nlogLevel: debug\nportOffset: 3\n');
     const resolved = resolveSettings({
       file: path,
@@ -94,28 +94,28 @@ describe('sources', () => {
     });
   });
 
-  it('reads files as Windows saves them', () => {
+  it('reads a UTF-16 settings file with CRLF line endings', () => {
     const path = join(directory, 'windows.yaml');
     writeFileSync(path, Buffer.from('\uFEFFnodeId: n7\r\nzone: Zürich\r\n', 'utf16le'));
-    expect(good({}, path)).toMatchObject({ nodeId: 'n7', zone: 'Zürich' });
+    expect(resolveValid({}, path)).toMatchObject({ nodeId: 'n7', zone: 'Zürich' });
   });
 
-  it('refuses a first configuration that would be stored garbled, and starts with one that is stored', () => {
+  it('rejects an initial configuration with invalid UTF-8, but only on the first start', () => {
     const path = join(directory, 'first.yaml');
     writeFileSync(path, Buffer.from('pools: []\n# Zürich\n', 'latin1'));
     const initial = { FLOTILLA_NODE_ID: 'n1', FLOTILLA_INITIAL_CONFIG: path };
-    expect(faultsOf({ ...initial, FLOTILLA_DATA_DIR: directory })).toEqual([
+    expect(errorsOf({ ...initial, FLOTILLA_DATA_DIR: directory })).toEqual([
       'FLOTILLA_INITIAL_CONFIG: line 2 is not valid UTF-8; save the file as UTF-8',
     ]);
     mkdirSync(join(directory, 'raft'));
-    expect(good({ ...initial, FLOTILLA_DATA_DIR: directory }).initialConfig).toEqual({ pools: [] });
+    expect(resolveValid({ ...initial, FLOTILLA_DATA_DIR: directory }).initialConfig).toEqual({ pools: [] });
   });
 
-  it('takes lists and mappings in the file', () => {
+  it('accepts lists and mappings in the settings file', () => {
     const path = file(
       'nodeId: n2\npeers: { n1: "10.0.0.1:7500", n2: "10.0.0.2:7500" }\napiTokens: ["admin:a", "viewer:b"]\n',
     );
-    const settings = good({}, path);
+    const settings = resolveValid({}, path);
     expect(settings.peers).toEqual([
       { id: 'n1', host: '10.0.0.1', port: 7500 },
       { id: 'n2', host: '10.0.0.2', port: 7500 },
@@ -127,10 +127,10 @@ describe('sources', () => {
     expect(settings.raftAdvertise).toEqual({ host: '10.0.0.2', port: 7500 });
   });
 
-  it('reads tokens from a file too, with owners and hashes, and keeps none of them in the clear', () => {
+  it('reads tokens with owners and hashes from a file, and retains only their hashes', () => {
     const tokens = join(directory, 'tokens');
     writeFileSync(tokens, `# who may\nadmin@alice:alpha\n\n  viewer:sha256:${sha256('vega')}\n`);
-    const settings = good({
+    const settings = resolveValid({
       FLOTILLA_NODE_ID: 'n1',
       FLOTILLA_API_TOKENS: 'operator:orion',
       FLOTILLA_API_TOKENS_FILE: tokens,
@@ -142,45 +142,50 @@ describe('sources', () => {
     ]);
     expect(JSON.stringify(settings)).not.toMatch(/alpha|orion|vega/);
     writeFileSync(tokens, 'admin:a\nroot:hunter2\n');
-    expect(faultsOf({ FLOTILLA_API_TOKENS_FILE: tokens }).join()).toMatch(/^FLOTILLA_API_TOKENS_FILE: line 2 is not/);
+    expect(errorsOf({ FLOTILLA_API_TOKENS_FILE: tokens }).join()).toMatch(/^FLOTILLA_API_TOKENS_FILE: line 2 is not/);
     expect(
-      good({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_API_TOKENS: 'admin:alpha', FLOTILLA_JOIN: '10.0.0.1:7400' }).joinToken,
+      resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_API_TOKENS: 'admin:alpha', FLOTILLA_JOIN: '10.0.0.1:7400' })
+        .joinToken,
     ).toBe('alpha');
   });
 
-  it('reads keys in both spellings, the newest first, and never repeats one that is wrong', () => {
+  it('reads base64 and hex keys in order, and never reveals an invalid key', () => {
     const keys = join(directory, 'keys');
     writeFileSync(keys, `# ours\n${Buffer.alloc(32, 1).toString('base64')}\n${'02'.repeat(32)}\n`);
-    expect(good({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_KEY_FILE: keys }).keys).toEqual(['01'.repeat(32), '02'.repeat(32)]);
-    expect(good({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_KEY: '03'.repeat(32) }).keys).toEqual(['03'.repeat(32)]);
-    expect(faultsOf({ FLOTILLA_KEY: 'hunter2' })).toEqual([
+    expect(resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_KEY_FILE: keys }).keys).toEqual([
+      '01'.repeat(32),
+      '02'.repeat(32),
+    ]);
+    expect(resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_KEY: '03'.repeat(32) }).keys).toEqual(['03'.repeat(32)]);
+    expect(errorsOf({ FLOTILLA_KEY: 'hunter2' })).toEqual([
       expect.stringMatching(/^FLOTILLA_KEY: key 1 is not 32 bytes/),
     ]);
-    expect(faultsOf({ FLOTILLA_KEY: 'hunter2' }).join()).not.toContain('hunter2');
+    expect(errorsOf({ FLOTILLA_KEY: 'hunter2' }).join()).not.toContain('hunter2');
   });
 
-  it('takes snapshots as often as a test wants them, within bounds', () => {
-    expect(good({ FLOTILLA_NODE_ID: 'n1' }).snapshotEvery).toBeNull();
-    expect(good({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_SNAPSHOT_EVERY: '300' }).snapshotEvery).toBe(300);
+  it('accepts a snapshot interval only within its range', () => {
+    expect(resolveValid({ FLOTILLA_NODE_ID: 'n1' }).snapshotEvery).toBeNull();
+    expect(resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_SNAPSHOT_EVERY: '300' }).snapshotEvery).toBe(300);
     for (const wrong of ['49', '20001', 'often']) {
-      expect(faultsOf({ FLOTILLA_SNAPSHOT_EVERY: wrong })).toEqual([
+      expect(errorsOf({ FLOTILLA_SNAPSHOT_EVERY: wrong })).toEqual([
         `FLOTILLA_SNAPSHOT_EVERY: "${wrong}" is not an integer from 50 to 20000`,
       ]);
     }
   });
 
-  it('takes the address of a collector with or without the path', () => {
-    const endpoint = (text: string) => good({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_OTLP_ENDPOINT: text }).otlpEndpoint;
+  it('accepts an OTLP endpoint with or without a path', () => {
+    const endpoint = (text: string) =>
+      resolveValid({ FLOTILLA_NODE_ID: 'n1', FLOTILLA_OTLP_ENDPOINT: text }).otlpEndpoint;
     expect(endpoint('http://127.0.0.1:4318')).toBe('http://127.0.0.1:4318/v1/traces');
     expect(endpoint('https://otel.example.com/shop/traces?key=1')).toBe('https://otel.example.com/shop/traces?key=1');
     for (const wrong of ['127.0.0.1:4318', 'grpc://127.0.0.1:4317', 'http://me:secret@127.0.0.1:4318'])
-      expect(faultsOf({ FLOTILLA_OTLP_ENDPOINT: wrong }).join()).toMatch(
+      expect(errorsOf({ FLOTILLA_OTLP_ENDPOINT: wrong }).join()).toMatch(
         /^FLOTILLA_OTLP_ENDPOINT: .* is not a URL such as/,
       );
   });
 
-  it('has defaults for a node alone', () => {
-    const settings = good({ FLOTILLA_NODE_ID: 'solo' });
+  it('defaults to a single-node cluster on loopback', () => {
+    const settings = resolveValid({ FLOTILLA_NODE_ID: 'solo' });
     expect(settings.apiListen).toEqual({ host: '127.0.0.1', port: 7400 });
     expect(settings.peers).toEqual([{ id: 'solo', host: '127.0.0.1', port: 7500 }]);
     expect(settings.proxyThreads).toBeGreaterThanOrEqual(1);
@@ -188,16 +193,16 @@ describe('sources', () => {
   });
 });
 
-describe('faults', () => {
-  it('reports all of them together, each where it was given', () => {
+describe('invalid settings', () => {
+  it('reports all errors together, each with the source of the setting', () => {
     const path = file('raftlisten: 127.0.0.1:1\nproxyThreads: many\n');
     const resolved = resolveSettings({
       file: path,
       environment: { FLOTILLA_NODE_ID: 'N 1', FLOTILLA_API_LISTEN: 'nowhere', FLOTILLA_API_TOKENS: 'root:hunter2' },
       flags: { portOffset: '99999999' },
     });
-    const faults = resolved.ok ? [] : resolved.faults;
-    expect(faults.map((fault) => fault.path)).toEqual([
+    const errors = resolved.ok ? [] : resolved.faults;
+    expect(errors.map((error) => error.path)).toEqual([
       `raftlisten in ${path}`,
       'FLOTILLA_NODE_ID',
       'FLOTILLA_API_LISTEN',
@@ -205,31 +210,35 @@ describe('faults', () => {
       '--port-offset',
       `proxyThreads in ${path}`,
     ]);
-    expect(faults[0]?.message).toContain('did you mean raftListen?');
-    expect(JSON.stringify(faults)).not.toContain('hunter2');
+    expect(errors[0]?.message).toContain('did you mean raftListen?');
+    expect(JSON.stringify(errors)).not.toContain('hunter2');
   });
 
   it.each([
-    ['an API for everybody without tokens', { FLOTILLA_API_LISTEN: '0.0.0.0:7400' }, 'no API tokens'],
-    ['Raft for everybody without authentication', { FLOTILLA_RAFT_LISTEN: '0.0.0.0:7500' }, 'do not authenticate'],
+    ['a public API address without tokens', { FLOTILLA_API_LISTEN: '0.0.0.0:7400' }, 'no API tokens'],
+    ['a public Raft address without authentication', { FLOTILLA_RAFT_LISTEN: '0.0.0.0:7500' }, 'do not authenticate'],
     ['peers without this node', { FLOTILLA_PEERS: 'n2=127.0.0.1:1,n3=127.0.0.1:2' }, 'set FLOTILLA_JOIN'],
-    ['peers and join', { FLOTILLA_PEERS: 'n1=127.0.0.1:1', FLOTILLA_JOIN: '127.0.0.1:7400' }, 'cannot be combined'],
-    ['half of a certificate', { FLOTILLA_API_TLS_CERT: '/nowhere.pem' }, 'set all of'],
+    [
+      'peers together with join',
+      { FLOTILLA_PEERS: 'n1=127.0.0.1:1', FLOTILLA_JOIN: '127.0.0.1:7400' },
+      'cannot be combined',
+    ],
+    ['a certificate without its key', { FLOTILLA_API_TLS_CERT: '/nowhere.pem' }, 'set all of'],
     ['one address for API and Raft', { FLOTILLA_RAFT_LISTEN: '127.0.0.1:7400' }, 'different ports'],
     ['an advertised wildcard', { FLOTILLA_RAFT_ADVERTISE: '0.0.0.0:7500' }, 'other nodes cannot connect'],
-    ['a configuration that is not there', { FLOTILLA_INITIAL_CONFIG: '/nowhere.yaml' }, 'cannot be read'],
-  ])('refuses %s', (_name, environment, expected) => {
-    expect(faultsOf(environment as Record<string, string>).join('\n')).toContain(expected);
+    ['a missing initial configuration file', { FLOTILLA_INITIAL_CONFIG: '/nowhere.yaml' }, 'cannot be read'],
+  ])('rejects %s', (_name, environment, expected) => {
+    expect(errorsOf(environment as Record<string, string>).join('\n')).toContain(expected);
   });
 
-  it('accepts an open address with protection, or when told to', () => {
+  it('accepts public addresses with authentication or with --insecure', () => {
     const open = { FLOTILLA_API_LISTEN: '0.0.0.0:7400', FLOTILLA_RAFT_LISTEN: '0.0.0.0:7500' };
-    expect(faultsOf({ ...open, FLOTILLA_API_TOKENS: 'admin:t', FLOTILLA_CLUSTER_SECRET: 's' })).toEqual([]);
-    expect(faultsOf({ ...open, FLOTILLA_INSECURE: '1' })).toEqual([]);
+    expect(errorsOf({ ...open, FLOTILLA_API_TOKENS: 'admin:t', FLOTILLA_CLUSTER_SECRET: 's' })).toEqual([]);
+    expect(errorsOf({ ...open, FLOTILLA_INSECURE: '1' })).toEqual([]);
   });
 
-  it('says so when the named file does not exist, and needs none otherwise', () => {
-    expect(faultsOf({}, join(directory, 'missing.yaml')).join()).toContain('cannot be read');
+  it('reports a missing settings file only if it was specified explicitly', () => {
+    expect(errorsOf({}, join(directory, 'missing.yaml')).join()).toContain('cannot be read');
     expect(resolveSettings({ file: undefined, environment: { FLOTILLA_NODE_ID: 'n1' }, flags: {} }).ok).toBe(true);
   });
 });

@@ -1,6 +1,6 @@
 /**
- * From the texts that the user gave to {@link NodeSettings}. All faults are found in one pass and reported together; no
- * fault hides another, and each names the place where it can be corrected.
+ * Parses and validates the user's input into {@link NodeSettings}. All errors are reported together, each with the
+ * flag, variable or file that caused it.
  */
 import { existsSync } from 'node:fs';
 import { availableParallelism, hostname } from 'node:os';
@@ -36,7 +36,7 @@ import type { HostPort, NodeSettings, PeerSetting } from './types.ts';
 
 const ID = /^[a-z0-9]([a-z0-9-]{0,62})$/;
 const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
-/** In the data directory of a node that has started before. */
+/** This directory exists in the data directory of a node that has started before. */
 const STORE = 'raft';
 const PORT_OFFSET_MAX = 65_534;
 const PUBLIC_ADDRESSES_MAX = 16;
@@ -45,16 +45,16 @@ export type ResolvedSettings =
   | { readonly ok: true; readonly settings: NodeSettings }
   | { readonly ok: false; readonly faults: readonly FaultDetail[] };
 
-/** Reads every source and checks everything. Reads files, changes nothing. */
+/** Reads and validates all sources of settings. It reads files but changes nothing. */
 export function resolveSettings(sources: SettingSources): ResolvedSettings {
-  const faults: FaultDetail[] = [];
-  const given = collectSettings(sources, faults);
-  const reader = new Reader(given, faults);
+  const errors: FaultDetail[] = [];
+  const given = collectSettings(sources, errors);
+  const reader = new Reader(given, errors);
   const settings = { ...assemble(reader), exposedFiles: exposedFiles(given) };
-  const report = (key: SettingKey, message: string): void => reader.fault(key, message);
+  const report = (key: SettingKey, message: string): void => reader.report(key, message);
   checkRelations(settings, report);
   checkTlsFiles(settings, report);
-  return faults.length === 0 ? { ok: true, settings } : { ok: false, faults };
+  return errors.length === 0 ? { ok: true, settings } : { ok: false, faults: errors };
 }
 
 function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {
@@ -70,7 +70,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {
   const alone = peers.length === 0 && joining === null;
   const apiAdvertise = reader.address('apiAdvertise') ?? reachable(apiListen);
   const bindAddress = reader.ip('bindAddress', '0.0.0.0');
-  const places = [raftAdvertise ?? raftListen, apiAdvertise ?? apiListen].map(({ host }) => host);
+  const advertisedHosts = [raftAdvertise ?? raftListen, apiAdvertise ?? apiListen].map(({ host }) => host);
   const witness = reader.flag('witness');
   const dataDir = resolve(reader.text('dataDir') ?? join('.flotilla', nodeId));
   return {
@@ -87,13 +87,13 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {
     forgetAfterMs: reader.integer('forgetAfterMs', FORGET_AFTER_DEFAULT_MS, { min: 0, max: FORGET_AFTER_MAX_MS }),
     bindAddress,
     portOffset: reader.integer('portOffset', 0, { min: -PORT_OFFSET_MAX, max: PORT_OFFSET_MAX }),
-    publicAddresses: reader.ips('publicAddresses') ?? publicDefault(bindAddress, places),
+    publicAddresses: reader.ips('publicAddresses') ?? publicDefault(bindAddress, advertisedHosts),
     addressHook: reader.text('addressHook'),
     zone: reader.text('zone'),
     proxyThreads: witness ? 0 : proxyThreads(reader),
     warmUpMs: reader.integer('warmUpMs', WARM_UP_DEFAULT_MS, { min: 0, max: WARM_UP_MAX_MS }),
     witness,
-    apiTokens: tokens.kept,
+    apiTokens: tokens.hashed,
     joinToken: joining === null ? null : (reader.text('joinToken') ?? tokens.firstAdmin),
     tls: reader.pemSet({ ca: 'tlsCa', cert: 'tlsCert', key: 'tlsKey' }),
     apiTls: reader.pemSet({ cert: 'apiTlsCert', key: 'apiTlsKey' }),
@@ -113,7 +113,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {
 
 function proxyThreads(reader: Reader): number {
   const wanted = reader.integer('proxyThreads', defaultProxyThreads(), { min: 1, max: PROXY_THREADS_MAX });
-  // Each has a socket of its own on every port.
+  // Several threads need SO_REUSEPORT, because each has its own socket on every port.
   return Math.min(wanted, reusePort ? PROXY_THREADS_MAX : 1);
 }
 
@@ -125,44 +125,44 @@ function snapshotEvery(reader: Reader): number | null {
 
 const defaultProxyThreads = (): number => Math.min(PROXY_THREADS_MAX, Math.max(1, availableParallelism() - 1));
 
-/** What others are told where it is not what is listened on: all addresses of a machine are known by its name. */
+/** Returns the address to advertise for a wildcard listener, which is the host name, or null for any other listener. */
 const reachable = (listen: HostPort): HostPort | null =>
   isWildcard(listen.host) ? { host: hostname(), port: listen.port } : null;
 
-/** Where clients are accepted, or else where other nodes reach this one. */
-const publicDefault = (bindAddress: string, places: readonly string[]): string[] =>
+/** Defaults to the bind address or, if that is a wildcard, to the first non-loopback IP address advertised to peers. */
+const publicDefault = (bindAddress: string, advertisedHosts: readonly string[]): string[] =>
   isWildcard(bindAddress)
-    ? places.filter((host) => isIP(host) !== 0 && !isWildcard(host) && !isLoopback(host)).slice(0, 1)
+    ? advertisedHosts.filter((host) => isIP(host) !== 0 && !isWildcard(host) && !isLoopback(host)).slice(0, 1)
     : [bindAddress];
 
 const addressOf = (peer: PeerSetting | undefined): HostPort | null =>
   peer === undefined ? null : { host: peer.host, port: peer.port };
 
-/** Reads one value after the other; a wrong one leaves a fault and a harmless stand-in. */
+/** Parses individual settings. For an invalid value, it records an error and returns a placeholder. */
 class Reader {
   readonly #given: GivenSettings;
-  readonly #faults: FaultDetail[];
+  readonly #errors: FaultDetail[];
 
-  constructor(given: GivenSettings, faults: FaultDetail[]) {
+  constructor(given: GivenSettings, errors: FaultDetail[]) {
     this.#given = given;
-    this.#faults = faults;
+    this.#errors = errors;
   }
 
-  fault(key: SettingKey, message: string): void {
-    this.#faults.push({ path: this.#given[key]?.origin ?? environmentName(key), message });
+  report(key: SettingKey, message: string): void {
+    this.#errors.push({ path: this.#given[key]?.origin ?? environmentName(key), message });
   }
 
   text(key: SettingKey): string | null {
     return this.#given[key]?.text ?? null;
   }
 
-  id(key: SettingKey, standard: string | null): string {
+  id(key: SettingKey, defaultValue: string | null): string {
     const text = this.text(key);
     if (text === null) {
-      if (standard === null) this.fault(key, 'is required, e.g. n1');
-      return standard ?? 'unnamed';
+      if (defaultValue === null) this.report(key, 'is required, e.g. n1');
+      return defaultValue ?? 'unnamed';
     }
-    if (!ID.test(text)) this.fault(key, `"${text}" must match [a-z0-9]([a-z0-9-]{0,62})`);
+    if (!ID.test(text)) this.report(key, `"${text}" must match [a-z0-9]([a-z0-9-]{0,62})`);
     return text;
   }
 
@@ -170,26 +170,26 @@ class Reader {
     const text = this.text(key);
     if (text === null) return null;
     const address = parseHostPort(text.replace(/^https?:\/\//, '').replace(/\/$/, ''));
-    if (address === null) this.fault(key, `"${text}" is not HOST:PORT (for IPv6: [::1]:7400)`);
+    if (address === null) this.report(key, `"${text}" is not HOST:PORT (for IPv6: [::1]:7400)`);
     return address;
   }
 
-  /** As OpenTelemetry has it: whoever names no path means the usual one. */
+  /** Follows the OpenTelemetry convention that a URL without a path means /v1/traces. */
   otlpEndpoint(): string | null {
     const text = this.text('otlpEndpoint');
     if (text === null) return null;
     const url = URL.parse(text);
     if (url === null || !/^https?:$/.test(url.protocol) || url.username !== '' || url.password !== '') {
-      this.fault('otlpEndpoint', `"${text}" is not a URL such as http://127.0.0.1:4318, without a user name`);
+      this.report('otlpEndpoint', `"${text}" is not a URL such as http://127.0.0.1:4318, without a user name`);
       return null;
     }
     if (url.pathname === '/') url.pathname = '/v1/traces';
     return url.href;
   }
 
-  ip(key: SettingKey, standard: string): string {
-    const text = this.text(key) ?? standard;
-    if (isIP(text) === 0) this.fault(key, `"${text}" is not an IP address`);
+  ip(key: SettingKey, defaultValue: string): string {
+    const text = this.text(key) ?? defaultValue;
+    if (isIP(text) === 0) this.report(key, `"${text}" is not an IP address`);
     return text;
   }
 
@@ -197,34 +197,34 @@ class Reader {
     if (this.text(key) === null) return null;
     const list = splitList(this.text(key));
     for (const text of list)
-      if (isIP(text) === 0 || isWildcard(text)) this.fault(key, `"${text}" is not the IP address of a machine`);
-    if (list.length > PUBLIC_ADDRESSES_MAX) this.fault(key, `has more than ${PUBLIC_ADDRESSES_MAX} addresses`);
+      if (isIP(text) === 0 || isWildcard(text)) this.report(key, `"${text}" is not the IP address of a machine`);
+    if (list.length > PUBLIC_ADDRESSES_MAX) this.report(key, `has more than ${PUBLIC_ADDRESSES_MAX} addresses`);
     return list;
   }
 
-  integer(key: SettingKey, standard: number, range: { readonly min: number; readonly max: number }): number {
+  integer(key: SettingKey, defaultValue: number, range: { readonly min: number; readonly max: number }): number {
     const text = this.text(key);
-    if (text === null) return standard;
+    if (text === null) return defaultValue;
     const value = /^-?\d+$/.test(text) ? Number(text) : key.endsWith('Ms') ? parseDurationMs(text) : null;
     if (value !== null && value >= range.min && value <= range.max) return value;
-    this.fault(key, `"${text}" is not an integer from ${range.min} to ${range.max}`);
-    return standard;
+    this.report(key, `"${text}" is not an integer from ${range.min} to ${range.max}`);
+    return defaultValue;
   }
 
-  choice(key: SettingKey, standard: string, choices: readonly string[]): string {
-    const text = this.text(key) ?? standard;
-    if (!choices.includes(text)) this.fault(key, `"${text}" is not one of ${choices.join(', ')}`);
+  choice(key: SettingKey, defaultValue: string, choices: readonly string[]): string {
+    const text = this.text(key) ?? defaultValue;
+    if (!choices.includes(text)) this.report(key, `"${text}" is not one of ${choices.join(', ')}`);
     return text;
   }
 
   flag(key: SettingKey): boolean {
     const text = this.text(key) ?? 'false';
     if (['true', '1', 'yes', 'on'].includes(text)) return true;
-    if (!['false', '0', 'no', 'off'].includes(text)) this.fault(key, `"${text}" is not true or false`);
+    if (!['false', '0', 'no', 'off'].includes(text)) this.report(key, `"${text}" is not true or false`);
     return false;
   }
 
-  /** Beside what is read of it, such as PEM or tokens, a file may have remarks in any code page. */
+  /** Reads a file and tolerates invalid UTF-8, because comments next to PEM blocks or tokens may use any code page. */
   file(key: SettingKey): string | null {
     return this.#read(key)?.text ?? null;
   }
@@ -235,44 +235,47 @@ class Reader {
     try {
       return readTextFile(path);
     } catch (error) {
-      this.fault(key, `cannot be read: ${errorText(error)}`);
+      this.report(key, `cannot be read: ${errorText(error)}`);
       return null;
     }
   }
 
-  /** Given as it is, or in a file, where the end of the line is no part of it. */
+  /** Reads a secret that is given directly or in a file. A trailing newline in the file is removed. */
   secret(key: SettingKey, fileKey: SettingKey): string | null {
     const given = this.text(key);
     const file = this.#read(fileKey);
     if (file === null) return given;
     const secret = file.text.replace(/\r?\n$/, '');
-    if (file.fault !== null) this.fault(fileKey, file.fault);
-    else if (secret.trim() === '') this.fault(fileKey, 'is empty');
-    else if (given !== null && given !== secret) this.fault(fileKey, `differs from ${key}; set only one of them`);
+    if (file.fault !== null) this.report(fileKey, file.fault);
+    else if (secret.trim() === '') this.report(fileKey, 'is empty');
+    else if (given !== null && given !== secret) this.report(fileKey, `differs from ${key}; set only one of them`);
     return secret;
   }
 
-  /** A YAML or JSON file. Where it is not needed any more, a node that has always started with it still does. */
+  /**
+   * Reads a YAML or JSON file. Encoding errors are ignored if it is no longer needed, so that an existing node still
+   * starts.
+   */
   document(key: SettingKey, { isNeeded }: { readonly isNeeded: boolean }): unknown {
     const file = this.#read(key);
     if (file === null) return null;
     try {
       const document = parseYaml(file.text);
-      if (file.fault !== null && isNeeded) this.fault(key, file.fault);
+      if (file.fault !== null && isNeeded) this.report(key, file.fault);
       return document;
     } catch (error) {
-      this.fault(key, file.fault ?? errorText(error));
+      this.report(key, file.fault ?? errorText(error));
       return null;
     }
   }
 
-  /** Files that are only of use together: one without the others is a fault. */
+  /** Reads a set of PEM files, of which either all or none must be given. */
   pemSet<T extends Readonly<Record<string, SettingKey>>>(keys: T): { [K in keyof T]: string } | null {
     const entries = Object.entries(keys);
     if (entries.every(([, key]) => this.text(key) === null)) return null;
     for (const [, key] of entries) {
       if (this.text(key) === null)
-        this.fault(key, `is missing; set all of ${entries.map((entry) => entry[1]).join(', ')}`);
+        this.report(key, `is missing; set all of ${entries.map((entry) => entry[1]).join(', ')}`);
     }
     return Object.fromEntries(entries.map(([name, key]) => [name, this.file(key) ?? ''])) as { [K in keyof T]: string };
   }
@@ -282,8 +285,8 @@ class Reader {
     for (const item of splitList(this.text('peers'))) {
       const [id = '', rest = ''] = item.split('=', 2);
       const address = parseHostPort(rest);
-      if (!ID.test(id) || address === null) this.fault('peers', `"${item}" is not ID=HOST:PORT`);
-      else if (peers.some((peer) => peer.id === id)) this.fault('peers', `${id} is listed twice`);
+      if (!ID.test(id) || address === null) this.report('peers', `"${item}" is not ID=HOST:PORT`);
+      else if (peers.some((peer) => peer.id === id)) this.report('peers', `${id} is listed twice`);
       else peers.push({ id, ...address });
     }
     return peers;

@@ -1,4 +1,4 @@
-/** The address of the database that keeps the log: what it becomes, and which faults are found before anybody connects. */
+/** Tests parsing and validation of the external store's URL. */
 import { expect, it } from 'vitest';
 import { resolveSettings } from './resolve.ts';
 
@@ -15,12 +15,12 @@ function storeOf(store: string, more: Record<string, string> = {}): unknown {
   return resolved.settings.store;
 }
 
-function faultsOf(store: string, more: Record<string, string> = {}): string {
+function errorsOf(store: string, more: Record<string, string> = {}): string {
   const resolved = resolve(store, more);
   return resolved.ok ? '' : resolved.faults.map(({ path, message }) => `${path}: ${message}`).join('\n');
 }
 
-it('reads the members, the place and the login of etcd', () => {
+it('parses the endpoints, prefix and credentials of an etcd URL', () => {
   expect(storeOf('etcd://a:2379,b,[::1]:1234/some/place/')).toEqual({
     kind: 'etcd',
     endpoints: [
@@ -41,7 +41,7 @@ it('reads the members, the place and the login of etcd', () => {
   });
 });
 
-it('reads the table and the place of DynamoDB', () => {
+it('parses the table and region of a DynamoDB URL', () => {
   expect(storeOf('dynamodb://balancers?region=eu-central-1')).toEqual({
     kind: 'dynamodb',
     table: 'balancers',
@@ -62,8 +62,8 @@ it.each([
   ['dynamodb://a b', {}, 'is not the name of a DynamoDB table'],
   ['dynamodb://table?zone=1', {}, 'has no parameter zone'],
   ['dynamodb://table?endpoint=here', {}, 'the endpoint "here" is not a URL'],
-])('refuses %s %o', (store, more, message) => {
-  const faults = faultsOf(store, more);
-  expect(faults).toContain(message);
-  expect(faults).not.toContain('secret');
+])('rejects the store URL %s with %o', (store, more, message) => {
+  const errors = errorsOf(store, more);
+  expect(errors).toContain(message);
+  expect(errors).not.toContain('secret');
 });

@@ -1,4 +1,4 @@
-/** The database that keeps the log, as the settings name it. */
+/** Parses the settings of the external store. */
 import { isLoopback, parseHostPort } from './addresses.ts';
 import type { SettingKey } from './definitions.ts';
 import type { HostPort, StoreSettings } from './types.ts';
@@ -11,7 +11,7 @@ interface Reader {
   text(key: SettingKey): string | null;
   file(key: SettingKey): string | null;
   secret(key: SettingKey, fileKey: SettingKey): string | null;
-  fault(key: SettingKey, message: string): void;
+  report(key: SettingKey, message: string): void;
 }
 
 export function readStore(reader: Reader, clusterName: string): StoreSettings | null {
@@ -19,15 +19,15 @@ export function readStore(reader: Reader, clusterName: string): StoreSettings | 
   const password = reader.secret('storePassword', 'storePasswordFile');
   if (text === null) return null;
   const [, scheme = '', rest = ''] = /^(\w+):\/\/(.+)$/s.exec(text) ?? [];
-  // Its own text may hold a password: it is not repeated.
+  // The URL may contain a password, so do not include it in the error.
   if (rest.includes('@')) {
-    reader.fault('store', 'must not contain a user name or password; use storeUser and storePasswordFile');
+    reader.report('store', 'must not contain a user name or password; use storeUser and storePasswordFile');
     return null;
   }
   if (scheme === 'dynamodb') return readDynamo(reader, rest, clusterName);
   if (scheme === 'etcd' || scheme === 'etcds')
     return readEtcd(reader, { rest, clusterName, password, isSecure: scheme === 'etcds' });
-  reader.fault('store', `"${text}" is not the address of a database, such as ${EXAMPLES}`);
+  reader.report('store', `"${text}" is not the address of a database, such as ${EXAMPLES}`);
   return null;
 }
 
@@ -44,24 +44,23 @@ function readEtcd(
   const [rest = '', query = ''] = given.rest.split('?', 2);
   const { compact, ...others } = Object.fromEntries(new URLSearchParams(query)) as Record<string, string>;
   if (compact !== undefined && !['on', 'off'].includes(compact))
-    reader.fault('store', `compact=${compact} must be compact=on or compact=off`);
-  for (const name of Object.keys(others)) reader.fault('store', `has no parameter ${name}, only compact`);
+    reader.report('store', `compact=${compact} must be compact=on or compact=off`);
+  for (const name of Object.keys(others)) reader.report('store', `has no parameter ${name}, only compact`);
   const slash = rest.indexOf('/');
   const hosts = (slash < 0 ? rest : rest.slice(0, slash)).split(',');
   const path = slash < 0 ? '' : rest.slice(slash).replace(/\/+$/, '');
   const endpoints = hosts.flatMap((host): HostPort[] => {
     const address = parseHostPort(host) ?? parseHostPort(`${host}:${ETCD_PORT}`);
-    if (address === null) reader.fault('store', `"${host}" is not HOST or HOST:PORT`);
+    if (address === null) reader.report('store', `"${host}" is not HOST or HOST:PORT`);
     return address === null ? [] : [address];
   });
   const [caPem, certPem, keyPem] = [reader.file('storeTlsCa'), reader.file('storeTlsCert'), reader.file('storeTlsKey')];
-  if ((certPem === null) !== (keyPem === null))
-    reader.fault('storeTlsCert', 'needs storeTlsKey, and the other way round');
+  if ((certPem === null) !== (keyPem === null)) reader.report('storeTlsCert', 'must be set together with storeTlsKey');
   const hasTls = isSecure || caPem !== null || certPem !== null;
   const name = reader.text('storeUser');
-  if (name !== null && password === null) reader.fault('storeUser', 'needs storePasswordFile');
+  if (name !== null && password === null) reader.report('storeUser', 'needs storePasswordFile');
   if (name !== null && !hasTls && !endpoints.every(({ host }) => isLoopback(host)))
-    reader.fault('store', 'would send the password without encryption; use etcds://');
+    reader.report('store', 'would send the password without encryption; use etcds://');
   return {
     kind: 'etcd',
     endpoints,
@@ -81,10 +80,11 @@ function readDynamo(reader: Reader, rest: string, clusterName: string): StoreSet
     prefix = clusterName,
     ...others
   } = Object.fromEntries(given) as Record<string, string | undefined>;
-  if (!TABLE.test(table.replace(/\/$/, ''))) reader.fault('store', `"${table}" is not the name of a DynamoDB table`);
-  for (const name of Object.keys(others)) reader.fault('store', `has no parameter ${name}: region, endpoint or prefix`);
+  if (!TABLE.test(table.replace(/\/$/, ''))) reader.report('store', `"${table}" is not the name of a DynamoDB table`);
+  for (const name of Object.keys(others))
+    reader.report('store', `has no parameter ${name}: region, endpoint or prefix`);
   if (endpoint !== null && !/^https?:$/.test(URL.parse(endpoint)?.protocol ?? ''))
-    reader.fault(
+    reader.report(
       'store',
       `the endpoint "${endpoint}" is not a URL such as https://dynamodb.eu-central-1.amazonaws.com`,
     );

@@ -1,7 +1,4 @@
-/**
- * The settings of one node after all sources were read and every rule was checked. Nothing here is optional: absent
- * means null.
- */
+/** The validated settings of a node. Unset values are null. */
 
 export interface HostPort {
   readonly host: string;
@@ -14,12 +11,12 @@ export interface PeerSetting extends HostPort {
 
 export type Role = 'admin' | 'operator' | 'viewer';
 
-/** Only the hash is kept: a token is a secret of whoever uses it. */
+/** An API token. Only its hash is retained. */
 export interface ApiToken {
   readonly role: Role;
   /** Hex SHA-256. */
   readonly hash: string;
-  /** Whose it is; '' where nobody said. */
+  /** The token's owner, or '' if none was given. */
   readonly label: string;
 }
 
@@ -28,7 +25,7 @@ export type StoreSettings =
       readonly kind: 'etcd';
       readonly endpoints: readonly HostPort[];
       readonly prefix: string;
-      /** Null: without encryption. Each part may be missing. */
+      /** If null, connections are not encrypted. */
       readonly tls: {
         readonly caPem: string | null;
         readonly certPem: string | null;
@@ -41,27 +38,27 @@ export type StoreSettings =
       readonly kind: 'dynamodb';
       readonly table: string;
       readonly prefix: string;
-      /** Null: what the AWS environment says. */
+      /** If null, the region comes from the AWS configuration. */
       readonly region: string | null;
       readonly endpoint: string | null;
     };
 
-/** Plain data: it is cloned into the control thread. */
+/** Must be plain data, because it is cloned into the control thread. */
 export interface NodeSettings {
   readonly nodeId: string;
   readonly clusterName: string;
   readonly dataDir: string;
   readonly apiListen: HostPort;
-  /** What others are told; null: where it listens. */
+  /** The API address advertised to peers. If null, the listen address is used. */
   readonly apiAdvertise: HostPort | null;
   readonly raftListen: HostPort;
   readonly raftAdvertise: HostPort | null;
-  /** First members of a new cluster, this node included. Alone: a cluster of one. Empty when joining. */
+  /** The initial members of a new cluster, including this node. Empty when joining an existing cluster. */
   readonly peers: readonly PeerSetting[];
   readonly join: HostPort | null;
-  /** The database that keeps the log; null where the nodes do. */
+  /** The external database for the log, or null if the nodes store it themselves. */
   readonly store: StoreSettings | null;
-  /** Members that are away for longer leave a log that is in a database; 0: never. */
+  /** With an external store, members that are unreachable for longer are removed. 0 means never. */
   readonly forgetAfterMs: number;
   readonly bindAddress: string;
   readonly portOffset: number;
@@ -70,29 +67,29 @@ export interface NodeSettings {
   /** A shell command that runs when this node gains or loses a virtual address. */
   readonly addressHook: string | null;
   readonly zone: string | null;
-  /** None on a witness. */
+  /** 0 on a witness. */
   readonly proxyThreads: number;
-  /** A fresh proxy thread exercises its engines before it serves, for this long at most. */
+  /** The maximum time that a new proxy thread warms up before it serves traffic. */
   readonly warmUpMs: number;
-  /** Votes and carries no traffic. */
+  /** Whether the node only votes and serves no traffic. */
   readonly witness: boolean;
   readonly apiTokens: readonly ApiToken[];
-  /** Kept only while joining needs it. */
+  /** Set only if the node is configured to join a cluster. */
   readonly joinToken: string | null;
-  /** PEM texts. */
+  /** The contents of the PEM files. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;
   readonly apiTls: { readonly cert: string; readonly key: string } | null;
   readonly apiTlsCa: string | null;
-  /** Hex, the newest first. */
+  /** Encryption keys in hex, newest first. */
   readonly keys: readonly string[];
   readonly clusterSecret: string | null;
   readonly logLevel: string;
-  /** The whole URL; null: no spans. */
+  /** The full URL for span export, or null to disable it. */
   readonly otlpEndpoint: string | null;
-  /** The configuration document that a new cluster starts with, parsed but not checked; null for none. */
+  /** The parsed but unvalidated first configuration of a new cluster, or null. */
   readonly initialConfig: unknown;
   readonly drainMs: number;
-  /** Entries from one snapshot to the next; null: as raft does by itself. */
+  /** The number of log entries between snapshots, or null for the Raft default. */
   readonly snapshotEvery: number | null;
   readonly pidFile: string | null;
   readonly insecure: boolean;
@@ -101,5 +98,5 @@ export interface NodeSettings {
   readonly exposedFiles: readonly string[];
 }
 
-/** What a running node takes anew on SIGHUP; the rest of its settings waits for its next start. */
+/** The settings that a running node reloads on SIGHUP. All others need a restart. */
 export type RenewableSettings = Pick<NodeSettings, 'apiTokens' | 'tls' | 'apiTls' | 'apiTlsCa' | 'store'>;

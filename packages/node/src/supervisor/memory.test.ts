@@ -1,9 +1,9 @@
-/** A dead thread takes its counts with it and leaves those of the others alone. */
+/** Tests that a dead thread's share of the shared counters is removed. */
 import { expect, it } from 'vitest';
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
 import { allocateMemory, forgetThread } from './memory.ts';
 
-it('takes out what one thread had counted', () => {
+it('subtracts the counts of a dead thread and keeps those of other threads', () => {
   const memory = allocateMemory(2);
   const inFlight = new Int32Array(memory.inFlight);
   const byThread = new Int32Array(memory.inFlightByThread ?? new SharedArrayBuffer(0));

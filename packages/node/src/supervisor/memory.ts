@@ -12,7 +12,7 @@ export function allocateMemory(proxyThreads: number): SharedMemory {
   };
 }
 
-/** Forgets what a dead proxy thread had counted; what the others count goes on. */
+/** Removes a dead proxy thread's share from the shared counters. */
 export function forgetThread(memory: SharedMemory, threadId: number): void {
   Atomics.store(new Int32Array(memory.connections), threadId, 0);
   if (memory.inFlightByThread === undefined) return;

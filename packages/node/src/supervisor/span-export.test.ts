@@ -1,4 +1,4 @@
-/** Spans reach a receiver that is away, busy or choosy, and cost a node that has none little. */
+/** Tests span export to a collector that is unavailable, overloaded or rejects requests. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
@@ -9,8 +9,8 @@ import { SpanExport } from './span-export.ts';
 
 const log = createLogger({ level: 'silent', nodeId: 'n1', thread: 'main' });
 
-/** Answers in turn; the last one stays. */
-let answers: { readonly status: number; readonly retryAfter?: string }[];
+/** The collector's responses, in order. The last one repeats. */
+let responses: { readonly status: number; readonly retryAfter?: string }[];
 let received: { readonly names: string[]; readonly atMs: number }[];
 let server: Server;
 let spans: SpanExport;
@@ -23,9 +23,9 @@ async function receive(request: IncomingMessage, response: ServerResponse): Prom
   const { resourceSpans } = (await json(request)) as {
     resourceSpans: { scopeSpans: { spans: { name: string }[] }[] }[];
   };
-  const all = resourceSpans.flatMap((one) => one.scopeSpans).flatMap((one) => one.spans);
+  const all = resourceSpans.flatMap((item) => item.scopeSpans).flatMap((item) => item.spans);
   received.push({ names: all.map(({ name }) => name), atMs: performance.now() });
-  const [{ status, retryAfter } = { status: 200 }] = answers.length > 1 ? answers.splice(0, 1) : answers;
+  const [{ status, retryAfter } = { status: 200 }] = responses.length > 1 ? responses.splice(0, 1) : responses;
   response.writeHead(status, retryAfter === undefined ? {} : { 'retry-after': retryAfter }).end('{}');
 }
 
@@ -33,7 +33,7 @@ const exporter = (everyMs: number): SpanExport =>
   new SpanExport({ url: `http://127.0.0.1:${portOf()}/v1/traces`, clusterName: 'test', nodeId: 'n1', log, everyMs });
 
 beforeEach(async () => {
-  answers = [{ status: 200 }];
+  responses = [{ status: 200 }];
   received = [];
   server = createServer((request, response) => void receive(request, response));
   await listen(0);
@@ -45,23 +45,23 @@ afterEach(async () => {
   await new Promise((settle) => server.close(settle));
 });
 
-it('sends what has gathered in one request', async () => {
+it('batches queued spans into one request', async () => {
   spans.add(span('a') + span('b'));
   spans.add(span('c'));
   await waitFor('the spans', () => received.length > 0);
   expect(received.map(({ names }) => names)).toEqual([['a', 'b', 'c']]);
 });
 
-it('sends again what a busy receiver refused, when it wants it', async () => {
-  answers = [{ status: 503, retryAfter: '2' }, { status: 200 }];
+it('retries spans after the delay in Retry-After', async () => {
+  responses = [{ status: 503, retryAfter: '2' }, { status: 200 }];
   spans.add(span('a'));
   await waitFor('the second try', () => received.length === 2);
   expect(received.map(({ names }) => names)).toEqual([['a'], ['a']]);
   expect((received[1]?.atMs ?? 0) - (received[0]?.atMs ?? 0)).toBeGreaterThan(1_900);
 });
 
-it('does not repeat what a receiver cannot read', async () => {
-  answers = [{ status: 400 }, { status: 200 }];
+it('does not retry spans that the collector rejects with 400', async () => {
+  responses = [{ status: 400 }, { status: 200 }];
   spans.add(span('a'));
   await waitFor('the refusal', () => received.length === 1);
   spans.add(span('b'));
@@ -69,7 +69,7 @@ it('does not repeat what a receiver cannot read', async () => {
   expect(received[1]?.names).toEqual(['b']);
 });
 
-it('keeps the newest while the receiver is away, and delivers them when it is back', async () => {
+it('keeps the newest spans while the collector is down, and delivers them afterwards', async () => {
   const port = portOf();
   await new Promise((settle) => server.close(settle));
   const large = 'x'.repeat(500_000);
@@ -81,7 +81,7 @@ it('keeps the newest while the receiver is away, and delivers them when it is ba
   expect(received.every(({ names }) => names.length <= 2)).toBe(true);
 });
 
-it('sends the last ones when the node stops', async () => {
+it('flushes the remaining spans when the node stops', async () => {
   spans = exporter(600_000);
   spans.add(span('a'));
   await spans.close();

@@ -1,7 +1,7 @@
 /**
- * Sends the spans of the proxy threads to whoever collects them, by OTLP over HTTP with JSON
- * (https://opentelemetry.io/docs/specs/otlp/#otlphttp). Written for this one message: OpenTelemetry's own libraries are fifteen packages
- * for it. Nothing waits for it; what nobody takes is kept for a while, then lost.
+ * Exports the proxy threads' spans as OTLP/HTTP JSON (https://opentelemetry.io/docs/specs/otlp/#otlphttp). It is
+ * handwritten because OpenTelemetry's libraries would add fifteen packages for one message. Requests never wait for it:
+ * undelivered spans are queued up to a limit and then dropped.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { errorText } from '@flotilla/shared';
@@ -17,10 +17,10 @@ import {
 } from '../limits.ts';
 import { VERSION } from '../version.ts';
 
-/** After any other one, the same spans must not be sent again. */
+/** OTLP forbids retries after any other status. */
 const RETRIED_STATUSES = [429, 502, 503, 504];
 const SECOND_MS = 1_000;
-/** What stands after the spans in each request. */
+/** The JSON that follows the spans in each request. */
 const CLOSING = ']}]}]}';
 
 export interface SpanExportOptions {
@@ -33,22 +33,22 @@ export interface SpanExportOptions {
 }
 
 interface Outcome {
-  /** '' where all were taken. */
-  readonly fault: string;
+  /** Empty if all spans were accepted. */
+  readonly error: string;
   readonly mayRetry: boolean;
-  /** As long as the receiver wants to be left alone. */
+  /** The delay that the collector requested in Retry-After. */
   readonly afterMs: number;
 }
 
 export class SpanExport {
   readonly #options: SpanExportOptions;
-  /** What stands before the spans in each request. */
+  /** The JSON that precedes the spans in each request. */
   readonly #opening: string;
   readonly #waiting: string[] = [];
   #waitingChars = 0;
   #sending: Promise<void> | null = null;
   readonly #closing = new AbortController();
-  /** Told of, and not over yet. */
+  /** Whether an ongoing failure has already been logged. */
   #isFailing = false;
 
   constructor(options: SpanExportOptions) {
@@ -65,18 +65,18 @@ export class SpanExport {
     this.#opening = JSON.stringify({ resourceSpans: [empty] }).slice(0, -CLOSING.length);
   }
 
-  /** In JSON, each with a comma behind it. */
+  /** Queues JSON spans, each followed by a comma. */
   add(spans: string): void {
     this.#waiting.push(spans);
     this.#waitingChars += spans.length;
     while (this.#waitingChars > SPANS_WAITING_MAX_CHARS) {
       this.#waitingChars -= this.#waiting.shift()?.length ?? 0;
-      this.#complain('more than can be sent');
+      this.#logFailure('the export queue is full');
     }
     this.#sending ??= this.#sendAll().finally(() => (this.#sending = null));
   }
 
-  /** The last ones get a moment. */
+  /** Waits briefly for the remaining spans to be sent. */
   async close(): Promise<void> {
     this.#closing.abort();
     if (this.#sending !== null) await Promise.race([this.#sending, pause(SPANS_LAST_MS)]);
@@ -88,13 +88,13 @@ export class SpanExport {
     await this.#pause(everyMs);
     while (this.#waiting.length > 0) {
       const spans = this.#take();
-      const { fault, mayRetry, afterMs } = await this.#send(spans);
-      if (fault === '') this.#succeed();
-      else this.#complain(fault);
+      const { error, mayRetry, afterMs } = await this.#send(spans);
+      if (error === '') this.#succeed();
+      else this.#logFailure(error);
       if (mayRetry && !this.#closing.signal.aborted) {
         this.#waiting.unshift(spans);
         this.#waitingChars += spans.length;
-        // Not all nodes at the same moment.
+        // Add jitter, so that nodes do not all retry at the same time.
         await this.#pause(Math.max(afterMs, retryMs * (0.5 + Math.random() / 2)));
         retryMs = Math.min(SPANS_RETRY_MAX_MS, 2 * retryMs);
       } else {
@@ -120,26 +120,26 @@ export class SpanExport {
         body: this.#opening + spans.slice(0, -1) + CLOSING,
         signal: AbortSignal.timeout(SPANS_REQUEST_MAX_MS),
       });
-      const answer = await response.text();
-      if (response.ok) return { fault: partialFault(answer), mayRetry: false, afterMs: 0 };
+      const body = await response.text();
+      if (response.ok) return { error: partialFailure(body), mayRetry: false, afterMs: 0 };
       const afterMs = SECOND_MS * (Number(response.headers.get('retry-after')) || 0);
       const mayRetry = RETRIED_STATUSES.includes(response.status);
-      return { fault: `status ${response.status}`, mayRetry, afterMs: Math.min(SPANS_RETRY_MAX_MS, afterMs) };
+      return { error: `status ${response.status}`, mayRetry, afterMs: Math.min(SPANS_RETRY_MAX_MS, afterMs) };
     } catch (error) {
-      // `fetch failed` alone would help nobody; where several addresses were tried, only the code says more.
+      // Report the cause instead of "fetch failed". If several addresses were tried, it has a code but no message.
       const { cause = error } = error as Error;
       const { code = '' } = cause as NodeJS.ErrnoException;
-      return { fault: errorText(cause) || code, mayRetry: true, afterMs: 0 };
+      return { error: errorText(cause) || code, mayRetry: true, afterMs: 0 };
     }
   }
 
-  /** Once, not for each second of an outage. */
-  #complain(fault: string): void {
+  /** Logs only the first failure of an outage. */
+  #logFailure(error: string): void {
     if (this.#isFailing) return;
     this.#isFailing = true;
-    // Its query may hold a key.
+    // Log only the host, because the query string may contain an API key.
     const { host } = new URL(this.#options.url);
-    this.#options.log.warn({ receiver: host }, `spans cannot be delivered, and some will be lost: ${fault}`);
+    this.#options.log.warn({ receiver: host }, `spans cannot be delivered, and some will be lost: ${error}`);
   }
 
   #succeed(): void {
@@ -149,21 +149,21 @@ export class SpanExport {
 
   async #pause(ms: number): Promise<void> {
     const { signal } = this.#closing;
-    // A node that stops goes on at once.
+    // Closing ends the pause early.
     await pause(ms, undefined, { signal }).catch(() => undefined);
   }
 }
 
-/** A receiver may take some spans and refuse others. */
-function partialFault(answer: string): string {
+/** Returns an error message if the collector rejected some of the spans, otherwise ''. */
+function partialFailure(body: string): string {
   try {
-    const { partialSuccess } = JSON.parse(answer) as {
+    const { partialSuccess } = JSON.parse(body) as {
       partialSuccess?: { rejectedSpans?: unknown; errorMessage?: string };
     };
     const count = Number(partialSuccess?.rejectedSpans ?? 0);
-    return count > 0 ? `${count} were refused: ${partialSuccess?.errorMessage ?? 'no reason given'}` : '';
+    return count > 0 ? `${count} were rejected: ${partialSuccess?.errorMessage ?? 'no reason given'}` : '';
   } catch {
-    // Some answer with nothing, or in another format.
+    // Some collectors respond with an empty body or another format.
     return '';
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The main thread's work: start the threads, connect them, start crashed ones again, stop them in order. It knows nothing
- * of requests or of Raft; while the control thread is down, proxy threads go on with the last snapshot they were given.
+ * Runs in the main thread: starts and connects the other threads, restarts crashed ones, and stops them in order. While
+ * the control thread is down, the proxy threads keep serving from their last snapshot.
  */
 import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort } from 'node:worker_threads';
@@ -15,7 +15,7 @@ import type {
 import { writeLogLines } from '@flotilla/shared/runtime';
 import type { Logger } from '@flotilla/shared/runtime';
 import {
-  ACCESS_DROPS_TOLD_MS,
+  ACCESS_DROPS_WARN_MS,
   CONTROL_CLOSE_MS,
   CONTROL_HEAP_MAX_MB,
   CONTROL_YOUNG_MAX_MB,
@@ -26,21 +26,21 @@ import {
 } from '../limits.ts';
 import type { NodeSettings, RenewableSettings } from '../settings/types.ts';
 import type { ControlThreadData, ToControlThread } from '../threads/control-thread-data.ts';
-import { Code } from './code.ts';
-import { KeptThread } from './kept-thread.ts';
+import { CodeLocation } from './code-location.ts';
+import { SupervisedThread } from './supervised-thread.ts';
 import { allocateMemory, forgetThread } from './memory.ts';
 import { SpanExport } from './span-export.ts';
 
 export interface SupervisorEvents {
-  /** The control thread answers; called again after each of its restarts. */
+  /** Called when the control thread has started, and again after each restart. */
   readonly onStarted: (apiUrl: string) => void;
-  /** Somebody asked through the API that the node stop. */
+  /** Called when a shutdown is requested through the API. */
   readonly onStop: () => void;
-  /** Routers or resolvers need so much time before the node's connections can be closed. */
+  /** Called with the time that routers or resolvers need before the node's connections can be closed. */
   readonly onWithdrawing: (waitMs: number) => void;
-  /** What the control thread says when it is asked for a sign of life. */
+  /** Called with the control thread's response to a liveness probe. */
   readonly onCondition: (condition: NodeCondition) => void;
-  /** The node cannot go on: stop it and end the process with this code. */
+  /** Called when the node must stop and exit with this code. */
   readonly onFatal: (exitCode: number, message: string) => void;
 }
 
@@ -49,16 +49,16 @@ export class Supervisor {
   readonly #log: Logger;
   readonly #events: SupervisorEvents;
   readonly #memory: SharedMemory;
-  readonly #code = new Code();
-  readonly #proxies: KeptThread[];
-  readonly #control: KeptThread;
+  readonly #code = new CodeLocation();
+  readonly #proxies: SupervisedThread[];
+  readonly #control: SupervisedThread;
   readonly #spans: SpanExport | null;
-  /** Texts of the access log that standard output did not take, since they were last told of. */
+  /** The number of access log batches dropped since the last warning. */
   #droppedAccess = 0;
-  /** Whether the control thread ever came up: before, a crash is the end; after, it is started again. */
+  /** Whether the control thread has ever started. A crash before that is fatal; a later one causes a restart. */
   #wasUp = false;
   #withdrawn: () => void = () => undefined;
-  /** Ends the wait for a control thread that hangs. */
+  /** Limits the wait for the withdrawal, in case the control thread hangs. */
   #withdrawLimit: NodeJS.Timeout | undefined;
   #ending = false;
   #stopped = false;
@@ -71,7 +71,7 @@ export class Supervisor {
     const { otlpEndpoint, clusterName, nodeId } = settings;
     this.#spans = otlpEndpoint === null ? null : new SpanExport({ url: otlpEndpoint, clusterName, nodeId, log });
     this.#proxies = Array.from({ length: settings.proxyThreads }, (_, threadId) => this.#proxyThread(threadId));
-    this.#control = new KeptThread({
+    this.#control = new SupervisedThread({
       name: 'control',
       log,
       spawn: () => this.#spawnControl(),
@@ -87,22 +87,22 @@ export class Supervisor {
     this.#control.start();
   }
 
-  /** Ends all threads as `stop` does and starts them again, with the code that is on the disk by then. */
+  /** Stops all threads gracefully and restarts them with the code that is then on disk. */
   async restart(deadlineMs: number): Promise<void> {
     if (this.#ending) return;
     this.#ending = true;
     this.#log.info('restarting in place');
     await this.#end(deadlineMs);
     if (this.#stopped) return;
-    const fault = this.#code.renew();
-    if (fault === null) this.#log.info({ code: this.#code.root }, 'starting the threads again');
-    else this.#log.error({ code: this.#code.root }, `starting the former code again: ${fault}`);
+    const error = this.#code.renew();
+    if (error === null) this.#log.info({ code: this.#code.root }, 'starting the threads again');
+    else this.#log.error({ code: this.#code.root }, `restarting with the previous code: ${error}`);
     this.#ending = false;
     for (const threadId of this.#proxies.keys()) forgetThread(this.#memory, threadId);
     this.start();
   }
 
-  /** Lets work under way finish until `deadlineMs` from now, hands leadership over, ends all threads. */
+  /** Gives open requests `deadlineMs` to finish, transfers leadership, and stops all threads. */
   async stop(deadlineMs: number): Promise<void> {
     this.#stopped = true;
     this.#ending = true;
@@ -110,16 +110,16 @@ export class Supervisor {
     await this.#spans?.close();
   }
 
-  /** Asks all threads for a sign of life; false: one of them still owes the last one. */
-  ask(): boolean {
-    return [...this.#proxies, this.#control].map((thread) => thread.ask()).every(Boolean);
+  /** Probes all threads. Returns false if any has not responded to the previous probe. */
+  probe(): boolean {
+    return [...this.#proxies, this.#control].map((thread) => thread.probe()).every(Boolean);
   }
 
-  /** Also for control threads that are started later. */
+  /** Applies reloaded credentials to the running control thread and to any that start later. */
   renew(settings: RenewableSettings): void {
     const { apiTokens, tls, apiTls, apiTlsCa, store: next } = settings;
     const { store: current } = this.#settings;
-    // Only the credentials: another address needs a restart.
+    // Reload only the store's credentials. A new address needs a restart.
     const store =
       current?.kind === 'etcd' && next?.kind === 'etcd' ? { ...current, tls: next.tls, user: next.user } : current;
     this.#settings = { ...this.#settings, apiTokens, tls, apiTls, apiTlsCa, store };
@@ -127,23 +127,23 @@ export class Supervisor {
     this.#control.worker?.postMessage(message);
   }
 
-  /** Debug only: the control thread throws out of its event loop, as a bug would. */
+  /** For debugging: makes the control thread throw an uncaught exception. */
   crashControl(): void {
     this.#control.worker?.postMessage({ type: 'debug-crash' });
   }
 
-  /** Debug only: this node's state becomes another one than that of the other nodes. */
+  /** For debugging: makes this node's state diverge from its peers. */
   divergeControl(): void {
     this.#control.worker?.postMessage({ type: 'debug-diverge' });
   }
 
-  /** Told once in a while, not once each: what cannot keep up with requests cannot keep up with complaints. */
+  /** Counts a dropped batch. Warnings are rate-limited, because standard output is already overloaded. */
   #accessDropped(): void {
     if (this.#droppedAccess++ > 0) return;
     setTimeout(() => {
       this.#log.warn({ batches: this.#droppedAccess }, 'standard output is too slow; access log lines were dropped');
       this.#droppedAccess = 0;
-    }, ACCESS_DROPS_TOLD_MS).unref();
+    }, ACCESS_DROPS_WARN_MS).unref();
   }
 
   async #end(deadlineMs: number): Promise<void> {
@@ -151,7 +151,7 @@ export class Supervisor {
     await Promise.all([...this.#proxies, this.#control].map((thread) => thread.stop(deadlineMs)));
   }
 
-  /** New clients go to other nodes before connections are touched. */
+  /** Steers new clients to other nodes before any connection is closed. */
   async #withdraw(): Promise<void> {
     const control = this.#control.worker;
     if (control === null || !this.#wasUp) return;
@@ -169,8 +169,8 @@ export class Supervisor {
     this.#withdrawLimit = setTimeout(this.#withdrawn, WITHDRAW_MAX_MS + waitMs).unref();
   }
 
-  #proxyThread(threadId: number): KeptThread {
-    const thread: KeptThread = new KeptThread({
+  #proxyThread(threadId: number): SupervisedThread {
+    const thread: SupervisedThread = new SupervisedThread({
       name: `proxy-${threadId}`,
       log: this.#log,
       spawn: () => this.#spawnProxy(threadId),
@@ -184,9 +184,9 @@ export class Supervisor {
 
   #spawnProxy(threadId: number): Worker {
     const { nodeId, bindAddress, portOffset, logLevel, zone, warmUpMs } = this.#settings;
-    const place = { bindAddress, portOffset, ...(zone === null ? {} : { zone }) };
-    const own = { nodeId, threadId, logLevel, spans: this.#spans !== null, ...place };
-    // One that replaces a crashed thread is wanted at once.
+    const location = { bindAddress, portOffset, ...(zone === null ? {} : { zone }) };
+    const own = { nodeId, threadId, logLevel, spans: this.#spans !== null, ...location };
+    // Skip the warm-up on restarts, because the thread is needed immediately.
     const data: ProxyThreadData = { ...own, memory: this.#memory, warmUpMaxMs: this.#wasUp ? 0 : warmUpMs };
     const worker = new Worker(this.#code.thread('proxy-thread'), {
       name: `proxy-${threadId}`,
@@ -194,7 +194,7 @@ export class Supervisor {
       resourceLimits: { maxOldGenerationSizeMb: PROXY_HEAP_MAX_MB, maxYoungGenerationSizeMb: PROXY_YOUNG_MAX_MB },
     });
     worker.on('message', (message: ProxyToSupervisor) => {
-      if (message.type === 'alive') this.#proxies[threadId]?.answered();
+      if (message.type === 'alive') this.#proxies[threadId]?.onProbeResponse();
       else if (message.type === 'spans') this.#spans?.add(message.text);
       else if (!writeLogLines(message.text)) this.#accessDropped();
     });
@@ -230,7 +230,7 @@ export class Supervisor {
         this.#wasUp = true;
         return this.#events.onStarted(message.apiUrl);
       case 'alive':
-        this.#control.answered();
+        this.#control.onProbeResponse();
         return this.#events.onCondition(message.condition);
       case 'fatal':
         return this.#events.onFatal(message.exitCode, message.message);
@@ -246,19 +246,19 @@ export class Supervisor {
       case 'restart':
         return void this.restart(this.#settings.drainMs);
       case 'again':
-        return void this.#startControlAgain();
+        return void this.#restartControl();
     }
   }
 
-  /** The proxy threads go on with what they have. */
-  async #startControlAgain(): Promise<void> {
+  /** Restarts only the control thread. The proxy threads keep serving from their last snapshot. */
+  async #restartControl(): Promise<void> {
     if (this.#ending) return;
     await this.#control.stop(CONTROL_CLOSE_MS);
     if (!this.#ending) this.#control.start();
   }
 }
 
-/** Gives a proxy thread one end of a new channel; answers the other end. */
+/** Sends one port of a new channel to a proxy thread, and returns the other. */
 function connect(proxy: Worker): MessagePort {
   const { port1, port2 } = new MessageChannel();
   proxy.postMessage({ type: 'control-port', port: port1 }, [port1]);

@@ -1,2 +1,2 @@
-/** Helpers that start real nodes for tests. */
+/** Test helpers for the node process. */
 export * from './notify-receiver.ts';

@@ -1,5 +1,6 @@
 /**
- * The other end of NOTIFY_SOCKET, as systemd has it: a socket for datagrams, which Node cannot open itself. Python can.
+ * Stands in for systemd at the receiving end of NOTIFY_SOCKET. It uses Python, because Node.js has no Unix datagram
+ * sockets.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +19,7 @@ while True: print(json.dumps(receiver.recv(65536).decode()), flush=True)
 export const canReceive = process.platform === 'linux' && spawnSync('python3', ['--version']).status === 0;
 
 export class NotifyReceiver {
-  /** Each with its lines. */
+  /** The received messages, each split into lines. */
   readonly messages: string[][] = [];
   readonly #child: ChildProcess;
 
@@ -26,7 +27,7 @@ export class NotifyReceiver {
     this.#child = child;
   }
 
-  /** `address`: a path, or `@name`. */
+  /** `address` is a path, or `@name` for an abstract socket. */
   static async start(address: string): Promise<NotifyReceiver> {
     const child = spawn('python3', ['-c', RECEIVE, address], { stdio: ['ignore', 'pipe', 'inherit'] });
     const lines = createInterface({ input: child.stdout });
@@ -36,18 +37,18 @@ export class NotifyReceiver {
     return receiver;
   }
 
-  /** All lines so far. */
+  /** All lines received so far. */
   get lines(): string[] {
     return this.messages.flat();
   }
 
   count(line: string): number {
-    return this.lines.filter((one) => one === line).length;
+    return this.lines.filter((received) => received === line).length;
   }
 
   waitForLine(line: string | RegExp, timeoutMs = 30_000): Promise<string> {
-    const fits = (one: string): boolean => (typeof line === 'string' ? one === line : line.test(one));
-    return waitFor(`${line} among ${JSON.stringify(this.lines)}`, () => this.lines.find(fits), { timeoutMs });
+    const matches = (received: string): boolean => (typeof line === 'string' ? received === line : line.test(received));
+    return waitFor(`${line} among ${JSON.stringify(this.lines)}`, () => this.lines.find(matches), { timeoutMs });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

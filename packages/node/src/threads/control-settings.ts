@@ -1,6 +1,4 @@
-/**
- * From the node's settings to what the control plane takes: same facts, its names.
- */
+/** Converts the node's settings to the control plane's settings. */
 import type { ControlSettings } from '@flotilla/controlplane';
 import { VERSION } from '../version.ts';
 import type { ThreadSettings } from './control-thread-data.ts';
@@ -15,7 +13,7 @@ export function toControlSettings(settings: ThreadSettings): ControlSettings {
     apiAdvertise: settings.apiAdvertise,
     bindAddress: settings.bindAddress,
     portOffset: settings.portOffset,
-    // Nobody is to be sent to a witness.
+    // DNS must never send clients to a witness.
     publicAddresses: witness ? [] : publicAddresses,
     raftListen: settings.raftListen,
     raftAdvertise: settings.raftAdvertise,

@@ -1,11 +1,9 @@
-/**
- * What the supervisor gives a control thread when it starts.
- */
+/** The startup data and messages that the supervisor sends to the control thread. */
 import type { MessagePort } from 'node:worker_threads';
 import type { SharedMemory, SupervisorToControl } from '@flotilla/shared';
 import type { NodeSettings } from '../settings/types.ts';
 
-/** Settings that the first release had. Never add one. */
+/** The settings of the first release. Never add to this list. */
 type ReleasedKey =
   | 'nodeId'
   | 'clusterName'
@@ -28,7 +26,9 @@ type ReleasedKey =
   | 'logLevel'
   | 'initialConfig';
 
-/** After an upgrade in place the supervisor still runs its old code, and passes on only the settings that it knows. */
+/**
+ * Later settings are optional: after an in-place upgrade, the supervisor still runs old code that does not know them.
+ */
 export type ThreadSettings = Pick<NodeSettings, ReleasedKey> & Partial<NodeSettings>;
 
 export interface ControlThreadData {
@@ -37,8 +37,8 @@ export interface ControlThreadData {
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
 }
 
-/** What a control thread is told later. */
+/** Messages to a running control thread. */
 export type ToControlThread =
   | SupervisorToControl
-  /** They were read again: tokens and certificates of these are used from now on. */
+  /** The settings were reloaded. Use their tokens and certificates from now on. */
   | { readonly type: 'renew'; readonly settings: ThreadSettings };

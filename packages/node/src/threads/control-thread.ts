@@ -1,8 +1,8 @@
 /**
- * Entry of the control thread: starts @flotilla/controlplane and translates between it and the supervisor.
+ * Entry point of the control thread: starts @flotilla/controlplane and connects it to the supervisor.
  *
- * A failure that a new thread would meet again ends the process with an exit code that says why; anything else is thrown,
- * and the supervisor starts a new thread.
+ * An error that would recur after a restart exits the process with a specific code. Any other error is thrown, and the
+ * supervisor handles the crash.
  */
 import { parentPort, workerData } from 'node:worker_threads';
 import { startControl } from '@flotilla/controlplane';
@@ -16,17 +16,17 @@ import { kernelChoice, startSteering } from '@flotilla/steering';
 import type { ControlThreadData, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
 import { exitCodeOf } from './exit-code.ts';
-import { OutsideLog } from './outside-log.ts';
+import { ExternalLog } from './external-log.ts';
 
 if (parentPort === null) throw new Error('control-thread.ts is started by the supervisor, as a worker thread');
 const supervisor = parentPort;
 const { settings, memory, proxyPorts } = workerData as ControlThreadData;
-const outsideLog = settings.store ? new OutsideLog(settings.store) : null;
+const externalLog = settings.store ? new ExternalLog(settings.store) : null;
 const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'control' });
-const tell = (message: ControlToSupervisor): void => supervisor.postMessage(message);
-const onEnd = (how: 'restart' | 'stop'): void => tell({ type: how });
-const onStartAgain = (): void => tell({ type: 'again' });
-const onFatal = (exitCode: number, message: string): void => tell({ type: 'fatal', exitCode, message });
+const send = (message: ControlToSupervisor): void => supervisor.postMessage(message);
+const onEnd = (how: 'restart' | 'stop'): void => send({ type: how });
+const onStartAgain = (): void => send({ type: 'again' });
+const onFatal = (exitCode: number, message: string): void => send({ type: 'fatal', exitCode, message });
 
 const mayRaisePriority = setThreadNiceness(NICENESS.control);
 function onLongWork(isActive: boolean): void {
@@ -47,37 +47,37 @@ try {
       kernelChoice,
       pages: dashboardFiles(),
       steering: (onMessage) => startSteering({ hook: settings.addressHook ?? null, log }, onMessage),
-      ...(outsideLog === null ? {} : { openLog: outsideLog.open }),
+      ...(externalLog === null ? {} : { openLog: externalLog.open }),
     },
     log,
   );
-  // Listening starts here, so that what was sent meanwhile has waited in the port.
+  // Messages sent during startup are queued in the port until this listener is added.
   supervisor.on('message', (message: ToControlThread) => {
     switch (message.type) {
       case 'proxy-port':
         return control.addProxyPort(message.threadId, message.port);
       case 'renew':
-        if (message.settings.store) outsideLog?.renew(message.settings.store);
+        if (message.settings.store) externalLog?.renew(message.settings.store);
         return control.renew(toControlSettings(message.settings));
       case 'ping':
-        return tell({ type: 'alive', condition: control.condition });
+        return send({ type: 'alive', condition: control.condition });
       case 'debug-diverge':
         return control.diverge();
       case 'debug-crash':
         throw new Error('crashed on request (SIGUSR2 with FLOTILLA_DEBUG=1)');
       case 'withdraw':
         return void control
-          .withdraw((waitMs) => tell({ type: 'withdrawing', waitMs }))
-          .finally(() => tell({ type: 'withdrawn' }));
+          .withdraw((waitMs) => send({ type: 'withdrawing', waitMs }))
+          .finally(() => send({ type: 'withdrawn' }));
       case 'stop':
         return void control.close({ deadlineMs: message.deadlineMs }).finally(() => {
-          tell({ type: 'stopped' });
-          // Ends this thread, not the process: nothing that is still open may hold the stop up.
+          send({ type: 'stopped' });
+          // In a worker this exits only the thread, so that open handles cannot delay the shutdown.
           process.exit();
         });
     }
   });
-  tell({ type: 'started', apiUrl: control.apiUrl });
+  send({ type: 'started', apiUrl: control.apiUrl });
 } catch (error) {
   const exitCode = exitCodeOf(error);
   if (exitCode === null) throw error;

@@ -1,6 +1,4 @@
-/**
- * Which failures of a start end the process, and with which exit code.
- */
+/** Maps fatal startup errors to process exit codes. */
 import { EXIT } from '@flotilla/shared';
 
 const EXIT_BY_CODE: Readonly<Record<string, number>> = {
@@ -16,7 +14,7 @@ const EXIT_BY_CODE: Readonly<Record<string, number>> = {
   INVALID_CONFIG: EXIT.configuration,
 };
 
-/** Null: unforeseen; a new thread may do better. */
+/** Returns null for an unexpected error, which a restart of the thread might fix. */
 export function exitCodeOf(error: unknown): number | null {
   for (let current = error; current instanceof Error; current = current.cause) {
     const code: unknown = (current as Error & { readonly code?: unknown }).code;

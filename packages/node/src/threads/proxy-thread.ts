@@ -1,6 +1,4 @@
-/**
- * Entry of a proxy thread. Everything that it does is in @flotilla/dataplane.
- */
+/** Entry point of a proxy thread, which runs @flotilla/dataplane. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { runProxyThread } from '@flotilla/dataplane';
 import type { ProxyThreadData } from '@flotilla/shared';

@@ -1,19 +1,19 @@
-/** A kept thread comes back after a crash, stays away after a stop, and is ended where it does not end by itself. */
+/** Tests that a supervised thread restarts after a crash, stays stopped after a stop, and is terminated if it hangs. */
 import { Worker } from 'node:worker_threads';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
-import { KeptThread } from './kept-thread.ts';
+import { SupervisedThread } from './supervised-thread.ts';
 
 const log = createLogger({ level: 'silent', nodeId: 'n1', thread: 'main' });
 
 const CRASHES = "throw new Error('crashed')";
-const ENDS_WHEN_TOLD = "const { parentPort } = require('node:worker_threads'); parentPort.once('message', () => {});";
+const EXITS_ON_MESSAGE = "const { parentPort } = require('node:worker_threads'); parentPort.once('message', () => {});";
 const NEVER_ENDS = 'setInterval(() => {}, 1000)';
 
-function keep(codes: readonly string[], onCrash: (error: unknown) => boolean = () => true) {
+function supervise(codes: readonly string[], onCrash: (error: unknown) => boolean = () => true) {
   const started: string[] = [];
-  const thread = new KeptThread({
+  const thread = new SupervisedThread({
     name: 'test',
     log,
     spawn: () => {
@@ -27,24 +27,24 @@ function keep(codes: readonly string[], onCrash: (error: unknown) => boolean = (
 }
 
 /** Starts the thread and waits for its exit, with fake timers so that a test can trigger a pending restart. */
-async function startUntilExit(thread: KeptThread): Promise<void> {
+async function startUntilExit(thread: SupervisedThread): Promise<void> {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   thread.start();
   await new Promise((resolve) => thread.worker?.once('exit', resolve));
 }
 
-it('starts a crashed thread again', async () => {
-  const { thread, started } = keep([CRASHES, CRASHES, ENDS_WHEN_TOLD]);
+it('restarts a crashed thread', async () => {
+  const { thread, started } = supervise([CRASHES, CRASHES, EXITS_ON_MESSAGE]);
   thread.start();
   await waitFor('the third start', () => started.length === 3);
   await thread.stop(1_000);
   expect(thread.worker).toBeNull();
 });
 
-it('hands the failure over and does not start again where it is told not to', async () => {
+it('passes the error to onCrash, and does not restart if that returns false', async () => {
   const failures: unknown[] = [];
-  const { thread, started } = keep([CRASHES], (error) => {
+  const { thread, started } = supervise([CRASHES], (error) => {
     failures.push(error);
     return false;
   });
@@ -56,15 +56,15 @@ it('hands the failure over and does not start again where it is told not to', as
   expect(started).toHaveLength(1);
 });
 
-it('ends a thread that does not end by itself', async () => {
-  const { thread } = keep([NEVER_ENDS]);
+it('terminates a thread that does not exit by the deadline', async () => {
+  const { thread } = supervise([NEVER_ENDS]);
   thread.start();
   await thread.stop(0);
   expect(thread.worker).toBeNull();
 });
 
-it('does not start again what was stopped between crash and restart', async () => {
-  const { thread, started } = keep([CRASHES]);
+it('cancels a pending restart when the thread is stopped', async () => {
+  const { thread, started } = supervise([CRASHES]);
   await startUntilExit(thread);
   expect([thread.worker, vi.getTimerCount()]).toEqual([null, 1]);
   await thread.stop(1_000);
@@ -72,14 +72,14 @@ it('does not start again what was stopped between crash and restart', async () =
   expect(started).toHaveLength(1);
 });
 
-it('knows when a thread owes a sign of life, except one that never gave any', async () => {
-  const { thread } = keep([NEVER_ENDS]);
+it('reports an unanswered liveness probe, unless the thread has never responded', async () => {
+  const { thread } = supervise([NEVER_ENDS]);
   thread.start();
-  expect([thread.ask(), thread.ask()]).toEqual([true, true]);
-  thread.answered();
-  expect([thread.ask(), thread.ask()]).toEqual([true, false]);
-  thread.answered();
-  expect(thread.ask()).toBe(true);
+  expect([thread.probe(), thread.probe()]).toEqual([true, true]);
+  thread.onProbeResponse();
+  expect([thread.probe(), thread.probe()]).toEqual([true, false]);
+  thread.onProbeResponse();
+  expect(thread.probe()).toBe(true);
   await thread.stop(0);
-  expect(thread.ask()).toBe(true);
+  expect(thread.probe()).toBe(true);
 });

@@ -1,10 +1,10 @@
-/** A node finds the version that the links lead to now, whichever of them was switched, and stays where that one cannot run. */
+/** Tests that a restart follows switched symbolic links to a new version, unless that version cannot run. */
 import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Code } from './code.ts';
+import { CodeLocation } from './code-location.ts';
 
 const REPOSITORY = fileURLToPath(new URL('../../../../', import.meta.url)).replace(/\/$/, '');
 const ENTRY = 'packages/cli/src/main.ts';
@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
 
-/** As `ln -sfn` does: never without a link. */
+/** Creates or replaces a symbolic link atomically. */
 function link(name: string, target: string): string {
   const path = join(directory, name);
   symlinkSync(target, `${path}.new`);
@@ -33,10 +33,10 @@ function version(name: string, parts: readonly string[] = [ENTRY, THREAD, 'node_
   return root;
 }
 
-it.each(['launcher', 'entry'] as const)('follows a switched link: %s', (how) => {
+it.each(['launcher', 'entry'] as const)('follows a switched directory link in the %s path', (how) => {
   const current = link('flotilla', REPOSITORY);
   const launcher = join(current, 'flotilla');
-  const code = new Code(
+  const code = new CodeLocation(
     how === 'launcher'
       ? { launcher, entry: join(REPOSITORY, ENTRY) }
       : { launcher: undefined, entry: join(current, ENTRY) },
@@ -49,26 +49,26 @@ it.each(['launcher', 'entry'] as const)('follows a switched link: %s', (how) => 
   expect(code.thread('control-thread').href).toBe(pathToFileURL(join(next, THREAD)).href);
 });
 
-it('follows a link to the launcher alone', () => {
+it('follows a symbolic link that points directly to the launcher', () => {
   const launcher = link('command', join(REPOSITORY, 'flotilla'));
-  const code = new Code({ launcher, entry: join(REPOSITORY, ENTRY) });
+  const code = new CodeLocation({ launcher, entry: join(REPOSITORY, ENTRY) });
   const next = version('next');
   link('command', join(next, 'flotilla'));
   expect([code.renew(), code.root]).toEqual([null, next]);
 });
 
-it('stays, and says why, where the new version is not there or not set up', () => {
+it('keeps the current version and reports why if the new one is missing or not installed', () => {
   const current = link('flotilla', REPOSITORY);
-  const code = new Code({ launcher: join(current, 'flotilla'), entry: undefined });
+  const code = new CodeLocation({ launcher: join(current, 'flotilla'), entry: undefined });
   link('flotilla', version('bare', [ENTRY, THREAD, 'flotilla']));
   expect(code.renew()).toContain('bare/flotilla --version');
   link('flotilla', join(directory, 'missing'));
-  expect(code.renew()).toContain('leads nowhere');
+  expect(code.renew()).toContain('no longer exists');
   expect(code.root).toBe(REPOSITORY);
 });
 
 it('ignores the launcher of another clone', () => {
   const other = version('other');
-  const code = new Code({ launcher: join(other, 'flotilla'), entry: join(REPOSITORY, ENTRY) });
+  const code = new CodeLocation({ launcher: join(other, 'flotilla'), entry: join(REPOSITORY, ENTRY) });
   expect([code.renew(), code.root]).toEqual([null, REPOSITORY]);
 });

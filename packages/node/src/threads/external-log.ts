@@ -1,9 +1,9 @@
-/** From the settings to the log in a database outside. */
+/** Opens the replicated log in the external database that the settings specify. */
 import type { OpenOutsideLog } from '@flotilla/controlplane';
 import { openDynamo, openEtcd, openStoreLog, type Store } from '@flotilla/store';
 import type { StoreSettings } from '../settings/types.ts';
 
-export class OutsideLog {
+export class ExternalLog {
   #settings: StoreSettings;
   #etcd: Awaited<ReturnType<typeof openEtcd>> | null = null;
 

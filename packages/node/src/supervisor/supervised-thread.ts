@@ -1,33 +1,33 @@
-/**
- * One worker thread that is kept alive: started again with a growing pause whenever it ends without being asked to.
- */
+/** Supervises one worker thread, and restarts it with exponential backoff if it exits unexpectedly. */
 import type { Worker } from 'node:worker_threads';
 import { errorText, type LivenessProbe } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { STOP_GRACE_MS } from '../limits.ts';
 import { Backoff } from './backoff.ts';
 
-export interface KeptThreadOptions {
+export interface SupervisedThreadOptions {
   readonly name: string;
   readonly log: Logger;
-  /** Makes the worker and connects it; called for the first start and every restart. */
+  /** Creates and connects the worker, for the first start and every restart. */
   readonly spawn: () => Worker;
-  /** The thread ended by itself; false: it must not be started again. */
+  /** Called when the thread exits unexpectedly. Returns whether to restart it. */
   readonly onCrash: (error: unknown) => boolean;
 }
 
-export class KeptThread {
-  readonly #options: KeptThreadOptions;
+export class SupervisedThread {
+  readonly #options: SupervisedThreadOptions;
   readonly #backoff = new Backoff();
   #worker: Worker | null = null;
   #timer: NodeJS.Timeout | null = null;
   #stopping = false;
-  /** It has been asked for a sign of life and has given none yet. */
-  #isAsked = false;
-  /** It has ever given one: older code, which a restart in place may bring back, does not know the question. */
-  #canAnswer = false;
+  /** Whether a liveness probe is waiting for its response. */
+  #isProbePending = false;
+  /**
+   * Whether the thread has ever responded to a probe. Older code, which an in-place restart can load, ignores probes.
+   */
+  #supportsProbes = false;
 
-  constructor(options: KeptThreadOptions) {
+  constructor(options: SupervisedThreadOptions) {
     this.#options = options;
   }
 
@@ -40,42 +40,47 @@ export class KeptThread {
     this.#stopping = false;
     const startedMs = performance.now();
     const worker = this.#options.spawn();
-    let fault: unknown = null;
+    let failure: unknown = null;
     this.#worker = worker;
-    this.#isAsked = this.#canAnswer = false;
+    this.#isProbePending = this.#supportsProbes = false;
     worker.once('error', (error: unknown) => {
-      fault = error;
+      failure = error;
     });
     worker.once('exit', (exitCode: number) => {
       this.#worker = null;
       if (this.#stopping) return;
-      this.#crashed(fault ?? new Error(`exited with code ${exitCode}`), performance.now() - startedMs);
+      this.#crashed(failure ?? new Error(`exited with code ${exitCode}`), performance.now() - startedMs);
     });
   }
 
-  /** Asks for a sign of life; false: the last question is still without an answer. A crashed thread is being replaced and owes none. */
-  ask(): boolean {
+  /**
+   * Sends a liveness probe. Returns false if the previous one is unanswered. A thread that is being restarted counts as
+   * alive.
+   */
+  probe(): boolean {
     if (this.#worker === null) return true;
-    if (this.#isAsked) return !this.#canAnswer;
-    this.#isAsked = true;
+    if (this.#isProbePending) return !this.#supportsProbes;
+    this.#isProbePending = true;
     this.#worker.postMessage({ type: 'ping' } satisfies LivenessProbe);
     return true;
   }
 
-  answered(): void {
-    this.#isAsked = false;
-    this.#canAnswer = true;
+  onProbeResponse(): void {
+    this.#isProbePending = false;
+    this.#supportsProbes = true;
   }
 
-  #crashed(fault: unknown, livedMs: number): void {
+  #crashed(failure: unknown, livedMs: number): void {
     const { name, log, onCrash } = this.#options;
-    if (!onCrash(fault)) return;
+    if (!onCrash(failure)) return;
     const pauseMs = this.#backoff.next(livedMs);
-    log.error({ name, err: fault, pauseMs, livedMs: Math.round(livedMs) }, `thread crashed: ${errorText(fault)}`);
+    log.error({ name, err: failure, pauseMs, livedMs: Math.round(livedMs) }, `thread crashed: ${errorText(failure)}`);
     this.#timer = setTimeout(() => this.start(), pauseMs);
   }
 
-  /** Asks the thread to end by `deadlineMs` from now; ends it then. Resolves when it is gone. */
+  /**
+   * Asks the thread to exit within `deadlineMs`, and terminates it after a grace period. Resolves when it has exited.
+   */
   async stop(deadlineMs: number): Promise<void> {
     this.#stopping = true;
     if (this.#timer !== null) clearTimeout(this.#timer);
