@@ -107,7 +107,7 @@ it('keeps a discovered backend drained across an apply and a full restart withou
   const listed = JSON.parse((await run('get', 'backends', 'api', '--output', 'json')).stdout) as { items: object[] };
   expect(listed.items).toContainEqual(expect.objectContaining({ id: idOf(0), state: 'draining' }));
   expect((await run('audit')).stdout).toContain(`backend ${drained}: state enabled → draining`);
-  server.mood = 'silent';
+  server.mode = 'silent';
   await Promise.all(cluster.nodes.map((node) => node.process.end('SIGKILL')));
   for (const node of cluster.nodes) node.process.start();
   await Promise.all(cluster.nodes.map((node) => node.waitReady()));

@@ -66,5 +66,5 @@ it('falls back to the previous version and reports it if the new one cannot star
   expect(version).toBe('1.1.2');
   expect(stderr).toContain('n2 runs 1.1.2');
   expect(stderr).toContain('--then-stop');
-  expect(node.process.output).toContain('starting the former code again');
+  expect(node.process.output).toContain('restarting with the previous code');
 });

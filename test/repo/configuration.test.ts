@@ -11,7 +11,7 @@ const [least, whole, others] = [...read('docs/configuration.md').matchAll(/^```y
 
 function validated(document: unknown): Config {
   const result = validateConfig(document);
-  if (!result.ok) throw new Error(JSON.stringify(result.faults, null, 2));
+  if (!result.ok) throw new Error(JSON.stringify(result.errors, null, 2));
   expect(result.warnings).toEqual([]);
   return result.config;
 }

@@ -2,7 +2,7 @@
  * Runs a node until it stops: the supervisor, signal handling, the PID file and standard input. The caller exits the
  * process with the returned code.
  */
-import { escapedInQuotes, EXIT, errorText } from '@flotilla/shared';
+import { escapeControlCharacters, EXIT, errorText } from '@flotilla/shared';
 import { createLogger, disabledFeatures, type Logger } from '@flotilla/shared/runtime';
 import { dataDirError, tightenDataDir } from './data-dir.ts';
 import { removePidFile, writePidFile } from './pid-file.ts';
@@ -58,7 +58,7 @@ function superviseUntilStopped(settings: NodeSettings, reload?: () => ResolvedSe
         if (stopCode !== null) return;
         log.fatal({ exitCode }, message);
         // The message may contain untrusted text from another node.
-        process.stderr.write(`flotilla: ${escapedInQuotes(message)}\n`);
+        process.stderr.write(`flotilla: ${escapeControlCharacters(message)}\n`);
         stop(exitCode, message);
       },
     });

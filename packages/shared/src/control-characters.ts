@@ -7,15 +7,15 @@
  * The body of a regex character class: C0 controls except line feed, DEL, C1, line separators and bidirectional
  * controls.
  */
-export const HIDDEN_CHARACTERS =
+export const CONTROL_CHARACTERS =
   '\\u0000-\\u0009\\u000b-\\u001f\\u007f-\\u009f\\u061c\\u200e\\u200f\\u2028-\\u202e\\u2066-\\u2069';
-const controlPattern = new RegExp(`[${HIDDEN_CHARACTERS}]`, 'g');
+const controlPattern = new RegExp(`[${CONTROL_CHARACTERS}]`, 'g');
 
-export function hasHidden(text: string): boolean {
+export function hasControlCharacters(text: string): boolean {
   return text.search(controlPattern) !== -1;
 }
 
 /** Escapes terminal control characters in JSON or double-quoted YAML, without changing the encoded value. */
-export function escapedInQuotes(text: string): string {
+export function escapeControlCharacters(text: string): string {
   return text.replace(controlPattern, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }

@@ -7,7 +7,7 @@
 
 export type Retry = 'no' | 'yes' | 'after' | 'other-node';
 
-export interface FaultDetail {
+export interface ErrorDetail {
   /** The location of the error, such as `pools[0].backends[2].address`. */
   readonly path: string;
   readonly message: string;
@@ -103,7 +103,7 @@ export type ErrorCode = keyof typeof ERROR_CODES;
 export class FlotillaError extends Error {
   readonly code: ErrorCode;
   readonly hint: string;
-  readonly details: readonly FaultDetail[];
+  readonly details: readonly ErrorDetail[];
   readonly retryAfterSeconds: number;
 
   constructor(
@@ -111,7 +111,7 @@ export class FlotillaError extends Error {
     message: string,
     options: {
       readonly hint?: string;
-      readonly details?: readonly FaultDetail[];
+      readonly details?: readonly ErrorDetail[];
       readonly retryAfterSeconds?: number;
       readonly cause?: unknown;
     } = {},

@@ -5,7 +5,7 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { DnsView, FromSteering, KernelRecall, SteeringView, ToSteering } from '@flotilla/shared';
+import type { DnsView, FromSteering, FlowSyncResult, SteeringView, ToSteering } from '@flotilla/shared';
 import { AddressLayer } from './addresses/address-layer.ts';
 import { Anycast } from './bgp/anycast.ts';
 import { DnsServer } from './dns/server.ts';
@@ -49,7 +49,7 @@ export class SteeringAgent {
   #dnsListening: Promise<void> | undefined;
   #reported = '';
   #isStopping = false;
-  readonly #pendingRequests = new Map<number, (response: KernelRecall) => void>();
+  readonly #pendingRequests = new Map<number, (response: FlowSyncResult) => void>();
   #requestsCount = 0;
 
   constructor(options: AgentOptions) {
@@ -194,9 +194,9 @@ export class SteeringAgent {
   }
 
   /** Requests the flow table of a listener from another node, through the control thread. */
-  #request(node: string, service: string): Promise<KernelRecall> {
+  #request(node: string, service: string): Promise<FlowSyncResult> {
     const id = ++this.#requestsCount;
-    return new Promise<KernelRecall>((resolve) => {
+    return new Promise<FlowSyncResult>((resolve) => {
       this.#pendingRequests.set(id, resolve);
       setTimeout(resolve, SYNC_TIMEOUT_MS, 'silent').unref();
       this.#options.send({ type: 'ask', id, node, service });

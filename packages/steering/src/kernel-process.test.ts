@@ -1,5 +1,5 @@
 /** Tests the kernel engine in the steering agent: its rules must be in place whenever packets can arrive. */
-import type { KernelRecall, KernelService } from '@flotilla/shared';
+import type { FlowSyncResult, KernelService } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { describe, expect, it } from 'vitest';
 import { bucketsOf } from './kernel/buckets.ts';
@@ -80,7 +80,7 @@ describe.skipIf(!isPossible)('the kernel engine of the steering process', () => 
       [40_000, 65_535].map((port) => [flowKey(0xfeff_0001, port), { slot: 7, life: 30_000 }] as const),
     );
     const flowTable = encodeFlowTable({ fresh, previous: fresh, unchangedMs: 5_000, followedMs: 5_000 }, flows);
-    const responses: Readonly<Record<string, KernelRecall>> = {
+    const responses: Readonly<Record<string, FlowSyncResult>> = {
       n2: { ...flowTable, flows: flowTable.flows.slice(0, 9) },
       n3: flowTable,
       n4: 'silent',

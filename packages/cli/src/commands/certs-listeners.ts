@@ -62,7 +62,7 @@ function assemble(name: string, files: readonly string[], isAuthority: boolean):
   if (keyPem === null)
     throw new CliError(EXIT.usage, 'no PEM private key found; add its file, or use --authority for a CA certificate');
   const certPem = sortChain(certificates).map(String).join('');
-  const { faults, warnings } = checkCertificates([{ name, certPem, keyPem }], Date.now());
+  const { errors: faults, warnings } = checkCertificates([{ name, certPem, keyPem }], Date.now());
   if (faults.length > 0)
     throw new CliError(
       EXIT.configuration,

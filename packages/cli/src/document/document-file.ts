@@ -8,7 +8,7 @@ import { CliError } from '../cli-error.ts';
 
 /** Reads a file, or standard input if `file` is `-`. */
 export function readDocument(file: string): string {
-  const { text, fault } = read(file);
+  const { text, error: fault } = read(file);
   if (fault === null) return text;
   throw new CliError(EXIT.configuration, `cannot read ${file === '-' ? 'standard input' : file}: ${fault}`);
 }

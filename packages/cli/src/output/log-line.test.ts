@@ -1,6 +1,6 @@
 /** Tests the line format of `flotilla log`, including the escaping of untrusted text. */
 import type { StoredEntry } from '@flotilla/node';
-import { hasHidden } from '@flotilla/shared';
+import { hasControlCharacters } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { entryLine, snapshotLine } from './log-line.ts';
 
@@ -31,7 +31,7 @@ describe('entryLine', () => {
   it('escapes control characters and truncates long entries', () => {
     const hostile = 'a\nb\u001b[2Jc\u009bd\u202ee\u2028f';
     const line = entryLine(entry('drain.set', { id: hostile, [hostile]: 1, author: hostile, source: hostile }));
-    expect([hasHidden(line), line.includes('\n')]).toEqual([false, false]);
+    expect([hasControlCharacters(line), line.includes('\n')]).toEqual([false, false]);
     expect(line).toContain('\\u001b[2J');
     expect(entryLine(entry('config.replace', { document: 'a'.repeat(9_999) })).length).toBeLessThan(600);
   });

@@ -11,7 +11,7 @@ const plain = (text: string): string => stripVTControlCharacters(text).replaceAl
 
 function configOf(document: object): Config {
   const validated = validateConfig(document);
-  if (!validated.ok) throw new Error(JSON.stringify(validated.faults));
+  if (!validated.ok) throw new Error(JSON.stringify(validated.errors));
   return validated.config;
 }
 

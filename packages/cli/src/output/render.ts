@@ -1,6 +1,6 @@
 /** Renders results as a table, JSON or YAML. */
 import Table from 'cli-table3';
-import { escapedInQuotes } from '@flotilla/shared';
+import { escapeControlCharacters } from '@flotilla/shared';
 import { yamlText } from '@flotilla/shared/yaml';
 import { colors, oneLine } from './terminal.ts';
 
@@ -47,7 +47,7 @@ export function renderValue(format: OutputFormat, value: unknown): string {
 }
 
 export function jsonText(value: unknown, indent = 0): string {
-  return escapedInQuotes(JSON.stringify(value, null, indent));
+  return escapeControlCharacters(JSON.stringify(value, null, indent));
 }
 
 /**

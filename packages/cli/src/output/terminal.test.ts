@@ -2,7 +2,7 @@
 import { stripVTControlCharacters } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { hasHidden } from '@flotilla/shared';
+import { hasControlCharacters } from '@flotilla/shared';
 import { renderDiff } from './diff.ts';
 import { eventText } from './events.ts';
 import { renderList, renderRecord, renderValue } from './render.ts';
@@ -25,7 +25,7 @@ describe('human-readable output', () => {
     const text = sanitize(outputs[name] ?? '');
     expect(text).toContain(SHOWN);
     // Only our own color sequences may remain.
-    expect(hasHidden(stripVTControlCharacters(text))).toBe(false);
+    expect(hasControlCharacters(stripVTControlCharacters(text))).toBe(false);
   });
 
   it('escapes foreign color sequences and keeps its own', () => {
@@ -44,7 +44,7 @@ describe('machine-readable output', () => {
     ] as const) {
       const text = renderValue(format, value);
       expect(read(text) as unknown).toEqual(value);
-      expect(hasHidden(text)).toBe(false);
+      expect(hasControlCharacters(text)).toBe(false);
     }
   });
 });

@@ -4,13 +4,13 @@
  * own color sequences are recognized by a random per-process marker.
  */
 import { randomInt } from 'node:crypto';
-import { HIDDEN_CHARACTERS } from '@flotilla/shared';
+import { CONTROL_CHARACTERS } from '@flotilla/shared';
 
-const hiddenOrBreak = new RegExp(`[\\n${HIDDEN_CHARACTERS}]`, 'g');
+const hiddenOrBreak = new RegExp(`[\\n${CONTROL_CHARACTERS}]`, 'g');
 
 /** The marker consists of extra SGR parameters, so the table library treats it as part of the color sequence. */
 const MARK = Array.from({ length: 3 }, () => `;${randomInt(1_000, 10_000)}`).join('');
-const colorOrHidden = new RegExp(`\\u001b\\[(\\d+)${MARK}m|[${HIDDEN_CHARACTERS}]`, 'g');
+const colorOrHidden = new RegExp(`\\u001b\\[(\\d+)${MARK}m|[${CONTROL_CHARACTERS}]`, 'g');
 
 /** Unlike most color libraries, this ignores `CI`, because scripts parse our output there. */
 function wantsColors({ NO_COLOR, FORCE_COLOR, TERM }: NodeJS.ProcessEnv): boolean {

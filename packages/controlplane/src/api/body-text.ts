@@ -18,7 +18,7 @@ export function bodyText(body: Buffer, contentType = ''): string | FlotillaError
     const message = `the charset ${JSON.stringify(charset)} of Content-Type is not known`;
     return new FlotillaError('UNSUPPORTED_MEDIA_TYPE', message, { hint: 'send UTF-8' });
   }
-  const { text, fault } = decodeText(body, encoding);
+  const { text, error: fault } = decodeText(body, encoding);
   return fault === null ? text : new FlotillaError('BAD_REQUEST', `${fault} in the body`, { hint: HINT });
 }
 

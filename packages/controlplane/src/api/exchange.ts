@@ -2,7 +2,7 @@
  * What every read and every write of the API has in common: query parameters, conditions, freshness, waiting, headers.
  */
 import { createHash } from 'node:crypto';
-import { type FaultDetail, FlotillaError } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { closed, ID_PATTERN, oneOf } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type TSchema } from 'typebox';
@@ -165,7 +165,7 @@ export async function commit(
 }
 
 /** Ports of this change that a living node cannot open now, by their paths. */
-export async function takenPorts(context: ApiContext, request: FastifyRequest, draft: Draft): Promise<FaultDetail[]> {
+export async function takenPorts(context: ApiContext, request: FastifyRequest, draft: Draft): Promise<ErrorDetail[]> {
   const opened = openedPorts(context.host().state, draft).slice(0, portsCheckedMax);
   if (opened.length === 0) return [];
   const faults = await context.serving.portFaultsOfAll(opened, callerOf(request));

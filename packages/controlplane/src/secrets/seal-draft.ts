@@ -2,7 +2,7 @@
  * The private keys of a change before it is proposed: encrypted here, once, by whoever proposes. The replicated state knows
  * nothing of it and stays a pure function of the log.
  */
-import { type FaultDetail, FlotillaError } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { KEPT_KEY } from '@flotilla/shared/schema';
 import type { Draft } from '../host/cluster-host.ts';
 import type { ControlSettings } from '../ports.ts';
@@ -24,7 +24,7 @@ export function sealingOf(settings: ControlSettings): Sealing {
 
 /** Throws INVALID_CONFIG where a key cannot be encrypted, or was encrypted with one that is not here. */
 export function sealDraft(sealing: Sealing, draft: Draft): Draft {
-  const faults: FaultDetail[] = [];
+  const faults: ErrorDetail[] = [];
   const sealed = sealAny(sealing, draft, faults);
   if (faults.length === 0 && sealing.keyring.currentId !== null) findStrayKeys(contentOf(sealed), '', faults);
   if (faults.length > 0)
@@ -42,7 +42,7 @@ const contentOf = (draft: Draft): unknown => {
  * Private keys where none belongs, e.g. a key and its certificate mixed up. Refused before they are proposed: the log would keep
  * them in the clear even where the change is refused later.
  */
-export function findStrayKeys(value: unknown, path: string, faults: FaultDetail[]): void {
+export function findStrayKeys(value: unknown, path: string, faults: ErrorDetail[]): void {
   if (typeof value === 'string') {
     if (PRIVATE_KEY.test(value) && !isSealed(value))
       faults.push({ path, message: 'contains a private key; put it in keyPem' });
@@ -57,7 +57,7 @@ export function findStrayKeys(value: unknown, path: string, faults: FaultDetail[
   }
 }
 
-function sealAny(sealing: Sealing, draft: Draft, faults: FaultDetail[]): Draft {
+function sealAny(sealing: Sealing, draft: Draft, faults: ErrorDetail[]): Draft {
   if (draft.type === 'config.replace') {
     const { document } = draft;
     const list: unknown = isObject(document) ? document['certificates'] : undefined;
@@ -77,7 +77,7 @@ function sealAny(sealing: Sealing, draft: Draft, faults: FaultDetail[]): Draft {
 interface Place {
   readonly name: unknown;
   readonly path: string;
-  readonly faults: FaultDetail[];
+  readonly faults: ErrorDetail[];
 }
 
 /** What is no certificate with a key is left as it is: its faults are found by the rules of the configuration. */

@@ -4,7 +4,7 @@
  * nothing and cannot be guessed at, but leads a node back to the pin, so that it can be asked for and taken away by it.
  */
 import { createCipheriv, createDecipheriv, createHash } from 'node:crypto';
-import { encodeShownKey, keyText, LITERAL_KEY_MAX_BYTES, newPinKey } from '@flotilla/shared';
+import { encodeDisplayKey, keyText, LITERAL_KEY_MAX_BYTES, newPinKey } from '@flotilla/shared';
 import { isSessionCursor, type ReadonlyState } from '../state-machine/index.ts';
 
 /** A pin's key is one block: equal keys are to have equal names, so there is nothing to chain. */
@@ -24,7 +24,7 @@ export function sessionName(state: Known, pool: string, key: string): string {
   const type = state.pools.get(pool)?.affinity?.type;
   if (key === '' || type === 'source-ip' || type === 'header') return key;
   if (SHOWN.test(key)) return key;
-  encodeShownKey(pool, key, scratch);
+  encodeDisplayKey(pool, key, scratch);
   // Long ones are kept as their hash only.
   if ((scratch.bytes[BLOCK_BYTES - 1] ?? 0) > LITERAL_KEY_MAX_BYTES) return keyText(scratch.words);
   return `#${encrypted(state, scratch.bytes).toString('hex')}`;

@@ -20,7 +20,7 @@ export function checkState(readonly: ReadonlyState): string[] {
   const { lo, hi } = state.pins.recomputed();
   if (lo !== state.pins.lo || hi !== state.pins.hi) faults.push('the digest of the pins is not theirs');
   const validated = validateConfig(readConfig(state));
-  if (!validated.ok) faults.push(`the configuration is not valid: ${JSON.stringify(validated.faults)}`);
+  if (!validated.ok) faults.push(`the configuration is not valid: ${JSON.stringify(validated.errors)}`);
   else if (JSON.stringify(validated.config) !== JSON.stringify(readConfig(state))) faults.push('it is not normalised');
   checkBackends(state, faults);
   checkNodes(state, faults);

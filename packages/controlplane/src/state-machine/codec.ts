@@ -4,9 +4,9 @@
  * The first byte tells which: a packed map begins with no character that JSON text could begin with. So one log holds both, and
  * `flotilla log` shows both. What MessagePack cannot hold exactly stays JSON text for good; pins have a form of their own.
  */
-import type { FaultDetail } from '@flotilla/shared';
+import type { ErrorDetail } from '@flotilla/shared';
 import { isPacked, pack, unpack } from '@flotilla/shared/packed';
-import { checkShape, Faults, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
+import { checkShape, ErrorCollector, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
 import { decodeBackendSet, unpackBackendSet } from '../features/configuration/state/backend-set/codec.ts';
 import { decodePinsPut, encodePinsPut, PINS_PUT_BYTE } from '../features/sessions/state/pin-codec.ts';
 import type { Command, CommandType } from '../state/commands.ts';
@@ -18,7 +18,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true });
 
 export type Decoded =
   | { readonly ok: true; readonly command: Command }
-  | { readonly ok: false; readonly message: string; readonly details: readonly FaultDetail[] };
+  | { readonly ok: false; readonly message: string; readonly details: readonly ErrorDetail[] };
 
 /** `level`: that of the cluster. Members that do not know a form must never get it. */
 export function encodeCommand(command: Command, level = 0): Uint8Array {
@@ -36,7 +36,7 @@ export function decodeCommand(bytes: Uint8Array, level = NEWEST_LEVEL): Decoded 
     const frequent = unpackBackendSet(bytes);
     if (frequent !== null) return { ok: true, command: frequent };
     const unpacked = unpack(bytes, COMMAND_DEPTH_MAX_COUNT);
-    return unpacked.ok ? checked(unpacked.value, level) : refused(`the command ${unpacked.fault}`);
+    return unpacked.ok ? checked(unpacked.value, level) : refused(`the command ${unpacked.error}`);
   }
   const frequent = decodeBackendSet(bytes);
   if (frequent !== null) return { ok: true, command: frequent };
@@ -61,7 +61,7 @@ function checked(value: unknown, level: number): Decoded {
   if (!within(value, COMMAND_DEPTH_MAX_COUNT)) {
     return refused(`the command is nested deeper than ${COMMAND_DEPTH_MAX_COUNT} levels`);
   }
-  const faults = new Faults();
+  const faults = new ErrorCollector();
   const command = checkShape(schemaAt(schema, level), value, faults);
   if (faults.any)
     return { ok: false, message: `the command "${String(type)}" has wrong fields`, details: faults.all() };

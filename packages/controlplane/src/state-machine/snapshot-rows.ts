@@ -72,7 +72,7 @@ export class RowReader {
 function parse(bytes: Uint8Array): unknown {
   if (!isPacked(bytes)) return parseLine(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   const unpacked = unpack(bytes, SNAPSHOT_ROW_DEPTH_MAX_COUNT);
-  if (!unpacked.ok) throw new Error(`snapshot: a row ${unpacked.fault}`);
+  if (!unpacked.ok) throw new Error(`snapshot: a row ${unpacked.error}`);
   return unpacked.value;
 }
 

@@ -1,5 +1,5 @@
 /** What a command's handler works with: the state, the log's index and time, who asked, and where changes are noted. */
-import type { ErrorCode, FaultDetail } from '@flotilla/shared';
+import type { ErrorCode, ErrorDetail } from '@flotilla/shared';
 import type { ChangeSet } from './change-set.ts';
 import type { CommandOk, CommandRefused } from './result.ts';
 import type { State } from './state.ts';
@@ -25,7 +25,7 @@ export function refuse(
   context: Pick<Context, 'index' | 'state'>,
   code: ErrorCode,
   message: string,
-  details: readonly FaultDetail[] = [],
+  details: readonly ErrorDetail[] = [],
 ): CommandRefused {
   return { ok: false, index: context.index, revision: context.state.meta.revision, code, message, details };
 }

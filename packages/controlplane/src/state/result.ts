@@ -1,5 +1,5 @@
 /** What applying a command gives: the answer for its proposer, and what readers of the state must look at again. */
-import type { BgpSession, ErrorCode, FaultDetail, Verdict } from '@flotilla/shared';
+import type { BgpSession, ErrorCode, ErrorDetail, Verdict } from '@flotilla/shared';
 
 export interface CommandOk {
   readonly ok: true;
@@ -21,7 +21,7 @@ export interface CommandRefused {
   readonly revision: number;
   readonly code: ErrorCode;
   readonly message: string;
-  readonly details: readonly FaultDetail[];
+  readonly details: readonly ErrorDetail[];
   readonly replayed?: boolean;
 }
 

@@ -4,7 +4,7 @@
  * Startup may take as long as the disk or the peers need, so the start timeout is extended while the control thread
  * responds. Watchdog keep-alives are sent only while all threads respond.
  */
-import { HIDDEN_CHARACTERS, type NodeCondition } from '@flotilla/shared';
+import { CONTROL_CHARACTERS, type NodeCondition } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import {
   RUNNING_PROBE_MS,
@@ -22,7 +22,7 @@ import { NotifySocket } from './notify-socket.ts';
 const WATCHDOG_SHARE = 1 / 4;
 
 /** Status texts include untrusted input, in which a line break could inject another sd_notify assignment. */
-const UNSAFE_CHARACTERS = new RegExp(`[\\n${HIDDEN_CHARACTERS}]+`, 'g');
+const UNSAFE_CHARACTERS = new RegExp(`[\\n${CONTROL_CHARACTERS}]+`, 'g');
 
 type Environment = Record<string, string | undefined>;
 

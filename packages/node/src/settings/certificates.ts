@@ -28,7 +28,7 @@ interface Pair {
 function checkPair(keys: Record<keyof Pair, SettingKey>, { cert, key }: Pair, report: Report): void {
   // An empty string means that the file could not be read, which has already been reported.
   if (cert === '' || key === '') return;
-  const { faults: errors } = checkCertificates([{ name: '', certPem: cert, keyPem: key }], Date.now());
+  const { errors } = checkCertificates([{ name: '', certPem: cert, keyPem: key }], Date.now());
   for (const { path, message } of errors) report(path.endsWith('keyPem') ? keys.key : keys.cert, message);
   if (errors.length > 0) return;
   try {
@@ -40,7 +40,7 @@ function checkPair(keys: Record<keyof Pair, SettingKey>, { cert, key }: Pair, re
 
 function checkAuthority(key: SettingKey, ca: string, report: Report): void {
   if (ca === '') return;
-  const { faults: errors } = checkCertificates([{ name: '', certPem: ca, keyPem: '' }], Date.now());
+  const { errors } = checkCertificates([{ name: '', certPem: ca, keyPem: '' }], Date.now());
   for (const { message } of errors) report(key, message);
 }
 
@@ -48,7 +48,7 @@ function checkAuthority(key: SettingKey, ca: string, report: Report): void {
 export function renewalError({ nodeId, tls, store }: NodeSettings): string | null {
   const { certPem = null, keyPem = null } = (store?.kind === 'etcd' && store.tls) || {};
   const [storeError] =
-    certPem === null ? [] : checkCertificates([{ name: '', certPem, keyPem: keyPem ?? '' }], 0).faults;
+    certPem === null ? [] : checkCertificates([{ name: '', certPem, keyPem: keyPem ?? '' }], 0).errors;
   if (storeError !== undefined) return `storeTlsCert or storeTlsKey ${storeError.message}`;
   if (tls === null) return null;
   const certificate = new X509Certificate(tls.cert);

@@ -8,7 +8,7 @@ import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { parseYaml } from '@flotilla/shared/yaml';
 import { errorText, parseDurationMs } from '@flotilla/shared';
-import type { FaultDetail } from '@flotilla/shared';
+import type { ErrorDetail } from '@flotilla/shared';
 import { readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
 import {
   DRAIN_DEFAULT_MS,
@@ -43,11 +43,11 @@ const PUBLIC_ADDRESSES_MAX = 16;
 
 export type ResolvedSettings =
   | { readonly ok: true; readonly settings: NodeSettings }
-  | { readonly ok: false; readonly faults: readonly FaultDetail[] };
+  | { readonly ok: false; readonly faults: readonly ErrorDetail[] };
 
 /** Reads and validates all sources of settings. It reads files but changes nothing. */
 export function resolveSettings(sources: SettingSources): ResolvedSettings {
-  const errors: FaultDetail[] = [];
+  const errors: ErrorDetail[] = [];
   const given = collectSettings(sources, errors);
   const reader = new Reader(given, errors);
   const settings = { ...assemble(reader), exposedFiles: exposedFiles(given) };
@@ -141,9 +141,9 @@ const addressOf = (peer: PeerSetting | undefined): HostPort | null =>
 /** Parses individual settings. For an invalid value, it records an error and returns a placeholder. */
 class Reader {
   readonly #given: GivenSettings;
-  readonly #errors: FaultDetail[];
+  readonly #errors: ErrorDetail[];
 
-  constructor(given: GivenSettings, errors: FaultDetail[]) {
+  constructor(given: GivenSettings, errors: ErrorDetail[]) {
     this.#given = given;
     this.#errors = errors;
   }
@@ -246,7 +246,7 @@ class Reader {
     const file = this.#read(fileKey);
     if (file === null) return given;
     const secret = file.text.replace(/\r?\n$/, '');
-    if (file.fault !== null) this.report(fileKey, file.fault);
+    if (file.error !== null) this.report(fileKey, file.error);
     else if (secret.trim() === '') this.report(fileKey, 'is empty');
     else if (given !== null && given !== secret) this.report(fileKey, `differs from ${key}; set only one of them`);
     return secret;
@@ -261,10 +261,10 @@ class Reader {
     if (file === null) return null;
     try {
       const document = parseYaml(file.text);
-      if (file.fault !== null && isNeeded) this.report(key, file.fault);
+      if (file.error !== null && isNeeded) this.report(key, file.error);
       return document;
     } catch (error) {
-      this.report(key, file.fault ?? errorText(error));
+      this.report(key, file.error ?? errorText(error));
       return null;
     }
   }

@@ -4,7 +4,7 @@
  */
 import { parseDocument } from 'yaml';
 import { errorText } from '@flotilla/shared';
-import type { FaultDetail } from '@flotilla/shared';
+import type { ErrorDetail } from '@flotilla/shared';
 import { readTextFile, type TextFile } from '@flotilla/shared/runtime';
 import { environmentName, flagName, SETTING_KEYS } from './definitions.ts';
 import type { SettingKey } from './definitions.ts';
@@ -29,7 +29,7 @@ export interface SettingSources {
 }
 
 /** Merges the three sources. Problems with the settings file are appended to `errors`. */
-export function collectSettings(sources: SettingSources, errors: FaultDetail[]): GivenSettings {
+export function collectSettings(sources: SettingSources, errors: ErrorDetail[]): GivenSettings {
   const given: GivenSettings = readFile(sources.file, errors);
   for (const key of SETTING_KEYS) {
     const name = environmentName(key);
@@ -43,7 +43,7 @@ export function collectSettings(sources: SettingSources, errors: FaultDetail[]):
   return given;
 }
 
-function readFile(path: string | undefined, errors: FaultDetail[]): GivenSettings {
+function readFile(path: string | undefined, errors: ErrorDetail[]): GivenSettings {
   const file = path ?? DEFAULT_FILE;
   let read: TextFile;
   try {
@@ -54,7 +54,7 @@ function readFile(path: string | undefined, errors: FaultDetail[]): GivenSetting
   }
   const document = parseDocument(read.text);
   if (document.errors.length > 0) {
-    if (read.fault !== null) errors.push({ path: file, message: read.fault });
+    if (read.error !== null) errors.push({ path: file, message: read.error });
     else for (const error of document.errors) errors.push({ path: file, message: error.message });
     return {};
   }

@@ -24,7 +24,7 @@ export function writePacked(writer: ByteWriter, value: object): void {
 export function readPacked(payload: Buffer): PackedFields | null {
   if (!isPacked(payload)) return null;
   const unpacked = unpack(payload, DEPTH_MAX_COUNT);
-  if (!unpacked.ok) throw new FormatError(`the frame ${unpacked.fault}`);
+  if (!unpacked.ok) throw new FormatError(`the frame ${unpacked.error}`);
   return new PackedFields(unpacked.value);
 }
 

@@ -65,7 +65,7 @@ export interface KernelCount {
  * A node's flow state for one service, sent to a node that did not see the connections start. Numbers are packed as
  * base64.
  */
-export interface KernelMemory {
+export interface FlowTable {
   /** Lookup tables by hash bucket: the backend for new connections, and the backend before the most recent changes. */
   readonly fresh: string;
   readonly former: string;
@@ -81,4 +81,4 @@ export interface KernelMemory {
  * Result of a flow table sync. `none`: the peer does not serve the listener, or its version cannot sync. `silent`: the
  * peer did not respond, and may do so later.
  */
-export type KernelRecall = KernelMemory | 'none' | 'silent';
+export type FlowSyncResult = FlowTable | 'none' | 'silent';

@@ -7,7 +7,7 @@
 import type { BgpConfig } from '../schema/steering-bgp.ts';
 import type { BgpNeighborStatus } from './bgp.ts';
 import type { DnsView } from './dns.ts';
-import type { KernelCount, KernelRecall, KernelService, KernelStatus } from './kernel.ts';
+import type { KernelCount, FlowSyncResult, KernelService, KernelStatus } from './kernel.ts';
 
 /** The token for addresses that are held without a lease, because there is no quorum to grant one. */
 export const ORPHAN_TOKEN = -1;
@@ -87,7 +87,7 @@ export type ToSteering =
   /** A peer requests the flow table of a listener. The response is `recalled`. */
   | { readonly type: 'recall'; readonly id: number; readonly service: string }
   /** The response to `ask`. */
-  | { readonly type: 'answer'; readonly id: number; readonly memory: KernelRecall }
+  | { readonly type: 'answer'; readonly id: number; readonly memory: FlowSyncResult }
   /** Listeners are closing. New connections to a released address must retry, so that they reach its new holder. */
   | { readonly type: 'closing' }
   /** The node is stopping: remove all addresses and rules, then exit. */
@@ -129,7 +129,7 @@ export type FromSteering =
   | SteeringReport
   /** Requests a listener's flow table from another node. */
   | { readonly type: 'ask'; readonly id: number; readonly node: string; readonly service: string }
-  | { readonly type: 'recalled'; readonly id: number; readonly memory: KernelRecall }
+  | { readonly type: 'recalled'; readonly id: number; readonly memory: FlowSyncResult }
   /** The response to `closing`: this machine no longer accepts new connections. */
   | { readonly type: 'closed' }
   /** The address of this lease has been removed from the interface. */

@@ -28,7 +28,7 @@ export type Unpacked =
    * `fault` completes a sentence about the data, such as "is cut short". The state machine stores it, so do not reword
    * it.
    */
-  | { readonly ok: false; readonly fault: string };
+  | { readonly ok: false; readonly error: string };
 
 /** Whether the bytes start with a MessagePack map or array. JSON never starts with these bytes. */
 export function isPacked(bytes: Uint8Array): boolean {
@@ -56,13 +56,13 @@ export function pack(value: object): Uint8Array | null {
  * nesting.
  */
 export function unpack(bytes: Uint8Array, depthMaxCount: number): Unpacked {
-  if (!isPacked(bytes)) return { ok: false, fault: 'is neither a packed map nor a packed array' };
+  if (!isPacked(bytes)) return { ok: false, error: 'is neither a packed map nor a packed array' };
   const scan = new Scan(bytes);
   const error = scan.run(depthMaxCount);
-  if (error !== null) return { ok: false, fault: error };
+  if (error !== null) return { ok: false, error };
   const value = read(bytes);
   // Duplicate keys collapse during decoding, so the field counts would differ.
-  return countFields(value) === scan.fields ? { ok: true, value } : { ok: false, fault: 'has a key twice' };
+  return countFields(value) === scan.fields ? { ok: true, value } : { ok: false, error: 'has a key twice' };
 }
 
 /** Decodes bytes that have passed the scan. */

@@ -99,7 +99,7 @@ describe('pack', () => {
 const bytes = (hex: string): Uint8Array => Buffer.from(hex.replaceAll(' ', ''), 'hex');
 const errorOf = (hex: string): string => {
   const unpacked = unpack(bytes(hex), DEPTH);
-  return unpacked.ok ? `value ${JSON.stringify(unpacked.value)}` : unpacked.fault;
+  return unpacked.ok ? `value ${JSON.stringify(unpacked.value)}` : unpacked.error;
 };
 
 describe('unpack', () => {
@@ -136,7 +136,7 @@ describe('unpack', () => {
     const nested = (levels: number): Uint8Array => Buffer.concat([Buffer.alloc(levels - 1, 0x91), Buffer.from([0x90])]);
     expect(unpack(nested(DEPTH), DEPTH).ok).toBe(true);
     for (const levels of [DEPTH + 1, 1_000_000]) {
-      expect(unpack(nested(levels), DEPTH)).toEqual({ ok: false, fault: 'is nested too deep' });
+      expect(unpack(nested(levels), DEPTH)).toEqual({ ok: false, error: 'is nested too deep' });
     }
   });
 

@@ -142,7 +142,7 @@ export function keyText(words: Int32Array): string {
 }
 
 /** Like {@link encodeKey}, but also accepts the `#` form that {@link keyText} returns for hashed keys. */
-export function encodeShownKey(pool: string, displayKey: string, out: PinKey): void {
+export function encodeDisplayKey(pool: string, displayKey: string, out: PinKey): void {
   encodeKey(pool, displayKey, out);
   if (!/^#[0-9a-f]{30}$/.test(displayKey)) return;
   for (let at = 0; at < 15; at += 1) out.bytes[at] = Number.parseInt(displayKey.slice(1 + at * 2, 3 + at * 2), 16);

@@ -9,7 +9,7 @@ import {
   cellsFor,
   cellState,
   encodeKey,
-  encodeShownKey,
+  encodeDisplayKey,
   hashWords,
   HEADER,
   homeCell,
@@ -53,7 +53,7 @@ describe('keys', () => {
   it('displays a long key as a hash that can be used to look it up', () => {
     const key = keyOf('p', 'a key of more than fifteen bytes');
     const again = newPinKey();
-    encodeShownKey('p', keyText(key.words), again);
+    encodeDisplayKey('p', keyText(key.words), again);
     expect([...again.words]).toEqual([...key.words]);
     expect(again.hash).toBe(key.hash);
   });

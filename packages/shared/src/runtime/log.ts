@@ -2,7 +2,7 @@
 import { fstatSync } from 'node:fs';
 import { pino } from 'pino';
 import type { Logger, LoggerOptions } from 'pino';
-import { escapedInQuotes } from '../control-characters.ts';
+import { escapeControlCharacters } from '../control-characters.ts';
 import { writeLogLines } from './log-output.ts';
 
 export type { Logger };
@@ -46,7 +46,7 @@ export function createLineLogger(
   const options = { base, formatters: { level: (label: string) => ({ level: label }) } };
   return pino(
     { ...options, timestamp: pino.stdTimeFunctions.isoTime },
-    { write: (line: string) => write(escapedInQuotes(line)) },
+    { write: (line: string) => write(escapeControlCharacters(line)) },
   );
 }
 
@@ -63,7 +63,9 @@ export function createLogger(options: {
     formatters: { level: (label) => ({ level: label }) },
     timestamp: pino.stdTimeFunctions.isoTime,
     // Log lines contain untrusted text and are read on terminals.
-    hooks: { streamWrite: (line) => (isJournal ? withPriority(escapedInQuotes(line)) : escapedInQuotes(line)) },
+    hooks: {
+      streamWrite: (line) => (isJournal ? withPriority(escapeControlCharacters(line)) : escapeControlCharacters(line)),
+    },
   };
   return pino(settings, { write: writeLogLines });
 }

@@ -14,7 +14,7 @@ it.each([
   ['UTF-16, little-endian', Buffer.from(`\uFEFF${TEXT}`, 'utf16le')],
   ['UTF-16, big-endian', swapped(`\uFEFF${TEXT}`)],
 ])('decodes %s', (_name, bytes) => {
-  expect(decodeText(bytes)).toEqual({ text: TEXT, fault: null });
+  expect(decodeText(bytes)).toEqual({ text: TEXT, error: null });
 });
 
 it.each([
@@ -23,25 +23,25 @@ it.each([
   ['UTF-16 without a byte order mark', Buffer.from('a: 1\n', 'utf16le'), 'line 1 has NUL characters'],
   ['truncated UTF-16', Buffer.from('\uFEFFa: 1\nb: 2', 'utf16le').subarray(0, -1), 'line 2 is not valid UTF-16'],
 ])('reports the invalid line in %s', (_name, bytes, error) => {
-  expect(decodeText(bytes).fault).toMatch(new RegExp(`^${error}`));
+  expect(decodeText(bytes).error).toMatch(new RegExp(`^${error}`));
 });
 
 it('uses the given encoding unless a byte order mark overrides it', () => {
-  expect(decodeText(Buffer.from('Zürich', 'latin1'), 'windows-1252')).toEqual({ text: 'Zürich', fault: null });
-  expect(decodeText(swapped('東京'), 'utf-16be')).toEqual({ text: '東京', fault: null });
-  expect(decodeText(Buffer.from('\uFEFF東京'), 'windows-1252')).toEqual({ text: '東京', fault: null });
-  expect(decodeText(Buffer.from([0x61, 0x0a, 0x81]), 'shift_jis').fault).toBe('line 2 is not valid SHIFT_JIS');
+  expect(decodeText(Buffer.from('Zürich', 'latin1'), 'windows-1252')).toEqual({ text: 'Zürich', error: null });
+  expect(decodeText(swapped('東京'), 'utf-16be')).toEqual({ text: '東京', error: null });
+  expect(decodeText(Buffer.from('\uFEFF東京'), 'windows-1252')).toEqual({ text: '東京', error: null });
+  expect(decodeText(Buffer.from([0x61, 0x0a, 0x81]), 'shift_jis').error).toBe('line 2 is not valid SHIFT_JIS');
 });
 
 it('advises saving an undecodable file as UTF-8', () => {
   const directory = mkdtempSync(join(tmpdir(), 'flotilla-text-'));
   const file = join(directory, 'a.yaml');
   writeFileSync(file, 'a: é', 'latin1');
-  const { fault: error } = readTextFile(file);
+  const { error } = readTextFile(file);
   rmSync(directory, { recursive: true });
   expect(error).toBe('line 1 is not valid UTF-8; save the file as UTF-8');
 });
 
 it('decodes empty input as an empty string', () => {
-  expect(decodeText(Buffer.alloc(0))).toEqual({ text: '', fault: null });
+  expect(decodeText(Buffer.alloc(0))).toEqual({ text: '', error: null });
 });

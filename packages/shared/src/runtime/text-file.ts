@@ -9,7 +9,7 @@ export interface TextFile {
   /** The decoded text, with replacement characters for invalid input. */
   readonly text: string;
   /** Identifies the first invalid line, or is null if the text is valid. {@link readTextFile} appends advice. */
-  readonly fault: string | null;
+  readonly error: string | null;
 }
 
 const ADVICE = 'save the file as UTF-8';
@@ -18,8 +18,8 @@ const REPLACEMENT = '\uFFFD';
 
 /** Reads a file by path or descriptor. File system errors are thrown. */
 export function readTextFile(file: string | number): TextFile {
-  const { text, fault: error } = decodeText(readFileSync(file));
-  return { text, fault: error === null ? null : `${error}; ${ADVICE}` };
+  const { text, error } = decodeText(readFileSync(file));
+  return { text, error: error === null ? null : `${error}; ${ADVICE}` };
 }
 
 /** `encoding` is the declared encoding, as a `TextDecoder` label. A byte order mark overrides it. */
@@ -27,7 +27,7 @@ export function decodeText(bytes: Buffer, encoding = 'utf-8'): TextFile {
   const marked = markedEncoding(bytes) ?? encoding;
   // TextDecoder strips the byte order mark.
   const text = new TextDecoder(marked).decode(bytes);
-  return { text, fault: findError(bytes, text, marked) };
+  return { text, error: findError(bytes, text, marked) };
 }
 
 function markedEncoding(bytes: Buffer): string | null {

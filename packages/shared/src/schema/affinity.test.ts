@@ -7,7 +7,7 @@ import { validateConfig, validatePool } from './validate.ts';
 
 function errorsOf(affinity: object): string[] {
   const result = validateConfig({ pools: [{ name: 'api', affinity: { type: 'cookie', ...affinity } }] });
-  return result.ok ? [] : result.faults.map(({ path, message }) => `${path.replace(/^.*\./, '')} ${message}`);
+  return result.ok ? [] : result.errors.map(({ path, message }) => `${path.replace(/^.*\./, '')} ${message}`);
 }
 
 it('fills in the default cookie attributes', () => {

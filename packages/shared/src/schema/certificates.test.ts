@@ -8,13 +8,13 @@ const NOW_MS = CERTIFICATES_END_MS - 100 * DAY_MS;
 
 it('accepts a certificate with its key, and a CA bundle without a key', () => {
   const bundle = { name: 'ca', certPem: ONE.certPem + TWO.certPem, keyPem: '' };
-  expect(checkCertificates([{ name: 'site', ...ONE }, bundle], NOW_MS)).toEqual({ faults: [], warnings: [] });
+  expect(checkCertificates([{ name: 'site', ...ONE }, bundle], NOW_MS)).toEqual({ errors: [], warnings: [] });
 });
 
 it('rejects mismatched keys, malformed PEM and invalid keys', () => {
   const broken = '-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----';
   const noKey = '-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----';
-  const { faults } = checkCertificates(
+  const { errors: faults } = checkCertificates(
     [
       { name: 'a', certPem: ONE.certPem, keyPem: TWO.keyPem },
       { name: 'b', certPem: broken, keyPem: '' },
@@ -37,7 +37,7 @@ it.each([
   [CERTIFICATES_END_MS - 3 * DAY_MS, 'expires on'],
   [0, 'is not valid before'],
 ])('warns at time %d that the certificate "%s" a date', (nowMs, expected) => {
-  const { faults, warnings } = checkCertificates([{ name: 'a', ...ONE }], nowMs);
+  const { errors: faults, warnings } = checkCertificates([{ name: 'a', ...ONE }], nowMs);
   expect(faults).toEqual([]);
   expect(warnings).toHaveLength(1);
   expect(warnings[0]?.message).toContain(`"CN=one.example" ${expected}`);

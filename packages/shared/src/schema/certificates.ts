@@ -4,7 +4,7 @@
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { createSecureContext } from 'node:tls';
-import { errorText, type FaultDetail } from '../errors.ts';
+import { errorText, type ErrorDetail } from '../errors.ts';
 import { chainAdvice, missingIssuer } from './certificate-chain.ts';
 import type { CertificateConfig } from './config.ts';
 
@@ -14,9 +14,9 @@ export const CERTIFICATE_WARN_MS = 14 * DAY_MS;
 const PEM_BLOCK = /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g;
 
 export interface CertificateFindings {
-  readonly faults: readonly FaultDetail[];
+  readonly errors: readonly ErrorDetail[];
   /** Problems that do not block a change: expired or expiring certificates, and missing intermediates. */
-  readonly warnings: readonly FaultDetail[];
+  readonly warnings: readonly ErrorDetail[];
 }
 
 /** Reports paths relative to the whole document, such as `certificates[2].keyPem`. */
@@ -25,7 +25,7 @@ export function checkCertificates(certificates: readonly CertificateConfig[], no
     .filter(({ keyPem }) => keyPem === '')
     .flatMap(({ certPem }) => certificatesOf(certPem));
   const all = certificates.map((entry, at) => checkCertificate(entry, `certificates[${at}]`, { authorities, nowMs }));
-  return { faults: all.flatMap(({ faults: errors }) => errors), warnings: all.flatMap(({ warnings }) => warnings) };
+  return { errors: all.flatMap(({ errors }) => errors), warnings: all.flatMap(({ warnings }) => warnings) };
 }
 
 /** `authorities`: private CAs that clients are assumed to know. Takes about a millisecond. */
@@ -34,20 +34,20 @@ export function checkCertificate(
   path: string,
   { authorities, nowMs }: { readonly authorities: readonly X509Certificate[]; readonly nowMs: number },
 ): CertificateFindings {
-  const errors: FaultDetail[] = [];
-  const warnings: FaultDetail[] = [];
+  const errors: ErrorDetail[] = [];
+  const warnings: ErrorDetail[] = [];
   const chain = parseChain(certificate.certPem, `${path}.certPem`, errors);
   // OpenSSL silently stops reading at a missing line break.
   if (/CERTIFICATE-----[ \t]*-----BEGIN/.test(certificate.certPem))
     errors.push({ path: `${path}.certPem`, message: 'needs a line break between two certificates' });
   for (const entry of chain) checkValidityPeriod(entry, `${path}.certPem`, nowMs, warnings);
-  if (certificate.keyPem === '') return { faults: errors, warnings };
+  if (certificate.keyPem === '') return { errors, warnings };
   checkKey(certificate.keyPem, chain[0], `${path}.keyPem`, errors);
   if (errors.length === 0 && mayBeRejected(chain)) checkUsable(certificate, path, errors);
   const missing = missingIssuer(chain, authorities);
   if (missing !== null)
     warnings.push({ path: `${path}.certPem`, message: `"${nameOf(chain[0])}" ${chainAdvice(missing)}` });
-  return { faults: errors, warnings };
+  return { errors, warnings };
 }
 
 /**
@@ -61,7 +61,7 @@ function mayBeRejected(chain: readonly X509Certificate[]): boolean {
   });
 }
 
-function checkUsable({ certPem, keyPem }: CertificateConfig, path: string, errors: FaultDetail[]): void {
+function checkUsable({ certPem, keyPem }: CertificateConfig, path: string, errors: ErrorDetail[]): void {
   try {
     createSecureContext({ cert: certPem, key: keyPem });
   } catch (error) {
@@ -74,7 +74,7 @@ export function certificatesOf(pem: string): X509Certificate[] {
   return parseChain(pem, '', []);
 }
 
-function parseChain(pem: string, path: string, errors: FaultDetail[]): X509Certificate[] {
+function parseChain(pem: string, path: string, errors: ErrorDetail[]): X509Certificate[] {
   const blocks = pem.match(PEM_BLOCK) ?? [];
   if (blocks.length === 0) errors.push({ path, message: 'has no complete PEM certificate' });
   return blocks.flatMap((block, at) => {
@@ -87,7 +87,7 @@ function parseChain(pem: string, path: string, errors: FaultDetail[]): X509Certi
   });
 }
 
-function checkValidityPeriod(certificate: X509Certificate, path: string, nowMs: number, warnings: FaultDetail[]): void {
+function checkValidityPeriod(certificate: X509Certificate, path: string, nowMs: number, warnings: ErrorDetail[]): void {
   const name = nameOf(certificate);
   const endMs = Date.parse(certificate.validTo);
   if (endMs < nowMs) warnings.push({ path, message: `"${name}" expired on ${certificate.validTo}` });
@@ -100,7 +100,7 @@ function checkValidityPeriod(certificate: X509Certificate, path: string, nowMs: 
 
 const nameOf = (certificate: X509Certificate | undefined): string => certificate?.subject.replaceAll('\n', ', ') ?? '';
 
-function checkKey(pem: string, leaf: X509Certificate | undefined, path: string, errors: FaultDetail[]): void {
+function checkKey(pem: string, leaf: X509Certificate | undefined, path: string, errors: ErrorDetail[]): void {
   let key: KeyObject;
   try {
     key = createPrivateKey(pem);

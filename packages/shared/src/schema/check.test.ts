@@ -1,12 +1,12 @@
 /** Tests that the schema check returns a result for any input, and never calls methods of the input. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { checkShape, Faults } from './check.ts';
+import { checkShape, ErrorCollector } from './check.ts';
 import { ConfigSchema } from './config.ts';
 import { PoolSchema } from './pool.ts';
 
 it('does not call toString or valueOf on input objects', () => {
-  const errors = new Faults();
+  const errors = new ErrorCollector();
   checkShape(PoolSchema, { name: 'api', algorithm: { toString: 1, valueOf: 2 }, backends: [] }, errors);
   expect(errors.all()).toEqual([expect.objectContaining({ path: 'algorithm' })]);
 });
@@ -38,7 +38,7 @@ it('returns a result for arbitrary values and property names', () => {
   });
   fc.assert(
     fc.property(fc.oneof(anything, pools), (value) => {
-      const errors = new Faults();
+      const errors = new ErrorCollector();
       checkShape(ConfigSchema, value, errors);
       expect(Array.isArray(errors.all())).toBe(true);
     }),

@@ -6,15 +6,15 @@
  * Its messages are stored in the replicated state and must not change.
  */
 import type { TSchema } from 'typebox';
-import type { FaultDetail } from '../errors.ts';
+import type { ErrorDetail } from '../errors.ts';
 import { ID_PATTERN } from './build.ts';
 import type { SchemaNode } from './keywords.ts';
-import { FAULTS_MAX_COUNT, LEVEL_4_MAX_COUNT } from './limits.ts';
+import { ERRORS_MAX_COUNT, LEVEL_4_MAX_COUNT } from './limits.ts';
 import { closestName, showValue } from './message-helpers.ts';
 
 /** Collects validation errors up to a limit, and counts the rest. */
-export class Faults {
-  readonly list: FaultDetail[] = [];
+export class ErrorCollector {
+  readonly list: ErrorDetail[] = [];
   readonly #settled = new Set<string>();
   #more = 0;
 
@@ -32,13 +32,13 @@ export class Faults {
 
   add(path: string, message: string): void {
     if (this.#settled.size > 0 && this.#concernsSettled(path)) return;
-    if (this.list.length < FAULTS_MAX_COUNT) this.list.push({ path, message });
+    if (this.list.length < ERRORS_MAX_COUNT) this.list.push({ path, message });
     else this.#more++;
   }
 
   /** Whether the limit is reached, so that further errors are only counted. */
   get isFull(): boolean {
-    return this.list.length >= FAULTS_MAX_COUNT;
+    return this.list.length >= ERRORS_MAX_COUNT;
   }
 
   get any(): boolean {
@@ -56,7 +56,7 @@ export class Faults {
   }
 
   /** Returns all errors, followed by a summary entry if some exceeded the limit. */
-  all(): FaultDetail[] {
+  all(): ErrorDetail[] {
     if (this.#more === 0) return this.list;
     return [...this.list, { path: '', message: `and ${this.#more} more faults` }];
   }
@@ -69,7 +69,7 @@ export class Faults {
 export function checkShape(
   schema: TSchema,
   value: unknown,
-  errors: Faults,
+  errors: ErrorCollector,
   maxValues = LEVEL_4_MAX_COUNT.values,
 ): unknown {
   return new ShapeChecker(errors, maxValues).check(schema as SchemaNode, value, '');
@@ -96,11 +96,11 @@ function matches(pattern: string, text: string): boolean {
 }
 
 class ShapeChecker {
-  readonly #errors: Faults;
+  readonly #errors: ErrorCollector;
   readonly #maxValues: number;
   #values = 0;
 
-  constructor(errors: Faults, maxValues: number) {
+  constructor(errors: ErrorCollector, maxValues: number) {
     this.#maxValues = maxValues;
     this.#errors = errors;
   }

@@ -5,7 +5,7 @@
 import Type from 'typebox';
 import { isHostName, isIpv4, isIpv6, parseAddress } from './address.ts';
 import { closed, type CompleteStatic, oneOf, orNull, withDefault } from './build.ts';
-import type { Faults } from './check.ts';
+import type { ErrorCollector } from './check.ts';
 import { DISCOVERED_MAX_COUNT, DNS_SERVERS_MAX_COUNT, DURATION_MAX_MS } from './limits.ts';
 
 const PORT_MAX = 65_535;
@@ -83,7 +83,7 @@ export const DiscoverSchema = closed(
 export type DiscoverConfig = CompleteStatic<typeof DiscoverSchema>;
 
 /** Checks the cross-field rules of `discover`. */
-export function checkDiscover(discover: DiscoverConfig, path: string, errors: Faults): void {
+export function checkDiscover(discover: DiscoverConfig, path: string, errors: ErrorCollector): void {
   const { name, type, port, servers, refreshMinMs, refreshMaxMs } = discover;
   if (!isHostName(name)) {
     const hint = isIpv4(name) || isIpv6(name) ? 'an address belongs in backends' : 'such as "api.internal"';

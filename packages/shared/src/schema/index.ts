@@ -3,7 +3,7 @@
  */
 export * from './address.ts';
 export * from './build.ts';
-export { checkShape, Faults } from './check.ts';
+export { checkShape, ErrorCollector } from './check.ts';
 export * from './config.ts';
 export type { DiscoverConfig } from './discover.ts';
 export { compact, complete, laterProperties, NEWEST_LEVEL, schemaAt } from './levels.ts';
@@ -22,7 +22,7 @@ export {
   recordName,
 } from './dns-names.ts';
 export { findDnsErrors } from './relations-dns-names.ts';
-export { kernelAddresses, kernelObstacle, kernelPlace, kernelPool } from './relations-engine.ts';
+export { kernelAddresses, kernelObstacle, kernelEndpoint, kernelPool } from './relations-engine.ts';
 export * from './steering.ts';
 export * from './steering-bgp.ts';
 export * from './steering-dns.ts';

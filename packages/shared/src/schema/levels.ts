@@ -9,7 +9,7 @@
  */
 import type { TSchema } from 'typebox';
 import type { CompleteStatic, StoredStatic } from './build.ts';
-import { checkShape, Faults } from './check.ts';
+import { checkShape, ErrorCollector } from './check.ts';
 import { BEFORE, ENUM_SINCE, type SchemaNode, SINCE } from './keywords.ts';
 
 /** A level that enables every feature of this version. */
@@ -136,7 +136,9 @@ function defaultOf(property: SchemaNode): unknown {
   if (cached === undefined) {
     const { default: written } = property;
     const value =
-      written === undefined || written === null ? written : checkShape(property as TSchema, written, new Faults());
+      written === undefined || written === null
+        ? written
+        : checkShape(property as TSchema, written, new ErrorCollector());
     defaults.set(property, (cached = { value }));
   }
   return cached.value;

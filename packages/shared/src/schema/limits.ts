@@ -25,7 +25,7 @@ export const PRIORITY_MAX = 100;
 /** 1 TiB, the largest configurable body size limit. */
 export const BODY_MAX_BYTES = 1_099_511_627_776;
 /** The number of errors reported for one document. Further errors are only counted. */
-export const FAULTS_MAX_COUNT = 1_000;
+export const ERRORS_MAX_COUNT = 1_000;
 /** The maximum nesting depth of any input. A configuration document has eight levels. */
 export const DEPTH_MAX_COUNT = 32;
 /** The number of values visited per document, which bounds time and memory. 50,000 backends have 400,000 values. */

@@ -1,13 +1,13 @@
 /** The context shared by cross-field checks: the defined names, and the collectors for errors and warnings. */
-import type { Faults } from './check.ts';
+import type { ErrorCollector } from './check.ts';
 import type { CertificateConfig } from './config.ts';
 
 export interface RelationContext {
   /** Null if the list itself is invalid, in which case references to it are not checked. */
   readonly pools: ReadonlySet<string> | null;
   readonly certificates: ReadonlyMap<string, CertificateConfig> | null;
-  readonly errors: Faults;
-  readonly warnings: Faults;
+  readonly errors: ErrorCollector;
+  readonly warnings: ErrorCollector;
   /**
    * The feature level whose rules apply. The rules decide what is committed, so any change to a rule must check this
    * level.

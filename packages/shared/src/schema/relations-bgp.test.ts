@@ -9,7 +9,7 @@ const unnumbered = { interface: 'eth1', asn: 65_000 };
 
 function errorsOf(overrides: object): string[] {
   const result = validateConfig({ steering: { bgp: { asn: 65_010, neighbors: [router], ...overrides } } });
-  return result.ok ? [] : result.faults.map(({ path, message }) => `${path.replace('steering.bgp.', '')}: ${message}`);
+  return result.ok ? [] : result.errors.map(({ path, message }) => `${path.replace('steering.bgp.', '')}: ${message}`);
 }
 
 test('fills in the BGP defaults', () => {
@@ -132,7 +132,7 @@ test('feature level 4 still requires the address of a neighbor', () => {
   const result = validateConfig({ steering: { bgp: { asn: 65_010, neighbors: [{ asn: 65_000 }] } } }, new Map(), 4);
   expect(result).toEqual({
     ok: false,
-    faults: [{ path: 'steering.bgp.neighbors[0].address', message: 'is required' }],
+    errors: [{ path: 'steering.bgp.neighbors[0].address', message: 'is required' }],
   });
 });
 

@@ -1,6 +1,6 @@
 /** Validates `steering.bgp`: router addresses, duplicate sessions, AS numbers and communities. */
 import { canonicalIp, isIpv6, isUnicast } from './address.ts';
-import type { Faults } from './check.ts';
+import type { ErrorCollector } from './check.ts';
 import type { SteeringConfig } from './steering.ts';
 import { ASN_MAX, type BgpNeighbor } from './steering-bgp.ts';
 
@@ -17,7 +17,7 @@ const LINK_LOCAL = /^fe[89ab][0-9a-f]:/;
 const PASSWORD_FILE = /^\/(.*\/)?[^/]*bgp[^/]*$/i;
 
 /** Whether node names exist depends on the members, so the API checks that. */
-export function checkBgp({ bgp, addresses }: SteeringConfig, path: string, errors: Faults): void {
+export function checkBgp({ bgp, addresses }: SteeringConfig, path: string, errors: ErrorCollector): void {
   if (bgp === null) return;
   checkAsn(bgp.asn, `${path}.asn`, errors);
   if (bgp.holdMs % 1_000 !== 0) errors.add(`${path}.holdMs`, `must be whole seconds, is ${bgp.holdMs} ms`);
@@ -37,11 +37,11 @@ export function checkBgp({ bgp, addresses }: SteeringConfig, path: string, error
   }
 }
 
-function checkAsn(asn: number, path: string, errors: Faults): void {
+function checkAsn(asn: number, path: string, errors: ErrorCollector): void {
   if (RESERVED_ASNS.has(asn)) errors.add(path, `${asn} is reserved`);
 }
 
-function checkNeighbors(neighbors: readonly BgpNeighbor[], path: string, errors: Faults): void {
+function checkNeighbors(neighbors: readonly BgpNeighbor[], path: string, errors: ErrorCollector): void {
   for (const [at, neighbor] of neighbors.entries()) {
     const itemPath = `${path}[${at}]`;
     checkAsn(neighbor.asn, `${itemPath}.asn`, errors);
@@ -62,7 +62,7 @@ function checkNeighbors(neighbors: readonly BgpNeighbor[], path: string, errors:
   }
 }
 
-function checkNumbered({ address, localAddress, nodes }: BgpNeighbor, path: string, errors: Faults): void {
+function checkNumbered({ address, localAddress, nodes }: BgpNeighbor, path: string, errors: ErrorCollector): void {
   if (address === null) {
     errors.add(`${path}.address`, 'is required unless "interface" is set');
     return;
@@ -80,7 +80,7 @@ function checkNumbered({ address, localAddress, nodes }: BgpNeighbor, path: stri
     errors.add(`${path}.localAddress`, 'belongs to one node: name that node alone in "nodes"');
 }
 
-function checkUnnumbered({ address, localAddress }: BgpNeighbor, path: string, errors: Faults): void {
+function checkUnnumbered({ address, localAddress }: BgpNeighbor, path: string, errors: ErrorCollector): void {
   if (address !== null && !LINK_LOCAL.test(canonicalIp(address) ?? ''))
     errors.add(
       `${path}.address`,

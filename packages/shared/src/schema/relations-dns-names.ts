@@ -3,7 +3,7 @@
  * is not part of the validation in the state machine: the API applies it to changes.
  */
 import { allowsCname, hasHostName } from '../dns-selection.ts';
-import type { FaultDetail } from '../errors.ts';
+import type { ErrorDetail } from '../errors.ts';
 import { parseAddress } from './address.ts';
 import type { Config } from './config.ts';
 import {
@@ -34,7 +34,7 @@ interface NamedRecord {
  * `config` must be valid otherwise. Messages contain no positions, so an error keeps its message when records are
  * reordered.
  */
-export function findDnsErrors(config: Pick<Config, 'pools' | 'steering'>, nodeIds: readonly string[]): FaultDetail[] {
+export function findDnsErrors(config: Pick<Config, 'pools' | 'steering'>, nodeIds: readonly string[]): ErrorDetail[] {
   const zones = config.steering.dns?.zones ?? [];
   const zoneNames = new Set(zones.map(({ name }) => absolute(name)));
   const pools = new Map(config.pools.map((pool) => [pool.name, pool]));
@@ -57,9 +57,9 @@ export function findDnsErrors(config: Pick<Config, 'pools' | 'steering'>, nodeId
   ];
 }
 
-function zoneErrors(zone: DnsZoneConfig, path: string, nodeIds: readonly string[]): FaultDetail[] {
+function zoneErrors(zone: DnsZoneConfig, path: string, nodeIds: readonly string[]): ErrorDetail[] {
   const name = absolute(zone.name);
-  const errors: FaultDetail[] = [];
+  const errors: ErrorDetail[] = [];
   const contact = zone.contact ?? `hostmaster@${name}`;
   if (!isEncodableContact(contact)) {
     const limits = `at most 63 bytes before the @ and in each label, and ${NAME_MAX_CHARS} in total`;
@@ -70,7 +70,7 @@ function zoneErrors(zone: DnsZoneConfig, path: string, nodeIds: readonly string[
   return [...errors, ...tooLong(servers, `${path}.name`, 'shorten the zone name or set nameServers')];
 }
 
-function serviceErrors({ name, path, record, pool }: NamedRecord, nodeIds: readonly string[]): FaultDetail[] {
+function serviceErrors({ name, path, record, pool }: NamedRecord, nodeIds: readonly string[]): ErrorDetail[] {
   if (record.service === null || name.length + 1 + LABEL_MAX_BYTES <= NAME_MAX_CHARS) return [];
   const prefixes = [
     record.service,
@@ -85,7 +85,7 @@ function serviceErrors({ name, path, record, pool }: NamedRecord, nodeIds: reado
   );
 }
 
-function tooLong(names: readonly string[], path: string, advice: string): FaultDetail[] {
+function tooLong(names: readonly string[], path: string, advice: string): ErrorDetail[] {
   return names
     .filter((name) => name.length > NAME_MAX_CHARS)
     .map((name) => ({
@@ -109,12 +109,12 @@ function cnameTargets({ name, zone, record, pool }: NamedRecord): readonly strin
   return pool.backends.flatMap(({ address }) => hostNameOf(address) ?? []);
 }
 
-function loopErrors(records: readonly NamedRecord[], zones: ReadonlySet<string>): FaultDetail[] {
+function loopErrors(records: readonly NamedRecord[], zones: ReadonlySet<string>): ErrorDetail[] {
   const ownerOf = ownerFinder(records, zones);
   const next = new Map(records.map((entry) => [entry.name, cnameTargets(entry).map(ownerOf)]));
   removeResolvable(next);
   const paths = new Map(records.map(({ name, path }) => [name, path]));
-  const errors: FaultDetail[] = [];
+  const errors: ErrorDetail[] = [];
   const visited = new Set<string>();
   for (const start of [...next.keys()].sort()) {
     const chain: string[] = [];
@@ -129,7 +129,7 @@ function loopErrors(records: readonly NamedRecord[], zones: ReadonlySet<string>)
   return errors;
 }
 
-function loopError(loop: readonly string[], paths: ReadonlyMap<string, string>): FaultDetail {
+function loopError(loop: readonly string[], paths: ReadonlyMap<string, string>): ErrorDetail {
   const first = loop.reduce((least, name) => (name < least ? name : least));
   const names = [...loop.slice(loop.indexOf(first)), ...loop.slice(0, loop.indexOf(first))];
   const shown = names.length > LOOP_NAMES_SHOWN_COUNT ? [...names.slice(0, LOOP_NAMES_SHOWN_COUNT), '…'] : names;

@@ -1,7 +1,7 @@
 /** Rules for TXT and CAA records. Records without them satisfy all of these, so they need no feature level. */
 import { hasHostName } from '../dns-selection.ts';
 import { parseAddress } from './address.ts';
-import type { Faults } from './check.ts';
+import type { ErrorCollector } from './check.ts';
 import { ancestry, isAlias, isTextOnly, recordName, utf8Bytes } from './dns-names.ts';
 import type { PoolConfig } from './pool.ts';
 import type { RelationContext } from './relation-context.ts';
@@ -65,7 +65,7 @@ function checkTxt(texts: readonly string[], path: string, { errors, warnings }: 
       warnings.add(`${path}[${at}]`, 'is sent with its quotes; write the text as one string without them');
 }
 
-function checkCaa(properties: DnsRecordConfig['caa'], path: string, errors: Faults): void {
+function checkCaa(properties: DnsRecordConfig['caa'], path: string, errors: ErrorCollector): void {
   checkUnique(
     properties.map(({ flags, tag, value }) => `${flags} ${tag} ${value}`),
     path,
@@ -97,7 +97,7 @@ function expectedCaaValue(tag: string, value: string): string | null {
 }
 
 /** RFC 2181 section 5: a name must not have the same record twice. */
-function checkUnique(items: readonly string[], path: string, errors: Faults): void {
+function checkUnique(items: readonly string[], path: string, errors: ErrorCollector): void {
   for (const [at, item] of items.entries()) {
     const first = items.indexOf(item);
     if (first < at) errors.add(`${path}[${at}]`, `is the same as ${path}[${first}]`);

@@ -1,6 +1,6 @@
 /** Validates `steering.dns`: names must be valid and unique, and records must refer to existing pools and addresses. */
 import { isHostName, isIpv4, isIpv6 } from './address.ts';
-import type { Faults } from './check.ts';
+import type { ErrorCollector } from './check.ts';
 import type { Config } from './config.ts';
 import { absolute, isAlias, isTextOnly, NAME_MAX_CHARS, NAME_SERVERS_LABEL, recordName } from './dns-names.ts';
 import { checkPoolName, type RelationContext } from './relation-context.ts';
@@ -39,7 +39,7 @@ function checkUnique(seen: Map<string, number>, key: string, at: number, onDupli
   else onDuplicate(first);
 }
 
-function checkNameServers({ name, nameServers, records }: DnsZoneConfig, path: string, errors: Faults): void {
+function checkNameServers({ name, nameServers, records }: DnsZoneConfig, path: string, errors: ErrorCollector): void {
   const zone = absolute(name);
   for (const [at, server] of nameServers.entries()) {
     const itemPath = `${path}.nameServers[${at}]`;
@@ -93,7 +93,7 @@ function checkSource(record: DnsRecordConfig, path: string, context: RelationCon
   }
 }
 
-function checkService(record: DnsRecordConfig, path: string, errors: Faults): void {
+function checkService(record: DnsRecordConfig, path: string, errors: ErrorCollector): void {
   const { service, port, pool } = record;
   if (service === null && port !== null) errors.add(`${path}.port`, 'is for SRV records: set service, too');
   if (service === null) return;

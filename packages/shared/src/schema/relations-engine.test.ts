@@ -18,7 +18,7 @@ function check({
     pools: [{ name: 'db', backends: [{ id: 'b1', address: '10.0.0.1:5432' }], ...pool }],
     steering,
   });
-  const findings = result.ok ? result.warnings : result.faults;
+  const findings = result.ok ? result.warnings : result.errors;
   return [result.ok, ...findings.map(({ path, message }) => `${path} ${message}`)];
 }
 
@@ -90,7 +90,7 @@ it('rejects two gateway listeners whose responses come from the same backend por
   const addresses = ['a', 'b', 'inner'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
   const pools = [{ name: 'db', backends: [{ id: 'b1', address: '10.0.0.1:5432' }] }];
   expect(validateConfig({ listeners, pools, steering: { addresses } })).toMatchObject({
-    faults: [{ path: 'listeners[1].gateway', message: expect.stringContaining('responses of backend 10.0.0.1:5432') }],
+    errors: [{ path: 'listeners[1].gateway', message: expect.stringContaining('responses of backend 10.0.0.1:5432') }],
   });
 });
 

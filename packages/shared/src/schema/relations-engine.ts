@@ -51,7 +51,7 @@ export function kernelObstacle(
 }
 
 /** Returns the backend's endpoint, or null if the kernel cannot forward to it. A different port requires a gateway. */
-export function kernelPlace(
+export function kernelEndpoint(
   address: string,
   { port, gateway = null }: Pick<StoredListener, 'port' | 'gateway'>,
 ): HostPort | null {
@@ -112,7 +112,7 @@ function checkEngine(config: Config, { listener, path }: Located, context: Relat
     return;
   }
   const backends = pools[at]?.backends ?? [];
-  const unsupported = [...backends.entries()].filter(([, { address }]) => kernelPlace(address, listener) === null);
+  const unsupported = [...backends.entries()].filter(([, { address }]) => kernelEndpoint(address, listener) === null);
   const needed = listener.gateway === null ? `an IP address with port ${port}` : 'an IP address';
   for (const [backendIndex] of unsupported) {
     const field = `pools[${at}].backends[${backendIndex}].address`;

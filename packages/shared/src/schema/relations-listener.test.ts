@@ -20,7 +20,7 @@ function messages(listeners: readonly object[], level?: number): string[] {
     steering: { addresses: ADDRESSES },
   };
   const result = validateConfig(document, undefined, level);
-  return (result.ok ? result.warnings : result.faults).map(({ path, message }) => `${path} ${message}`);
+  return (result.ok ? result.warnings : result.errors).map(({ path, message }) => `${path} ${message}`);
 }
 
 it('accepts listeners on one port with different addresses, and one without', () => {

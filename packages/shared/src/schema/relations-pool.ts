@@ -1,7 +1,7 @@
 /** Cross-field validation of a pool: backends, affinity, health checks and upstream settings. */
 import type { BackendTls } from '../contract/snapshot.ts';
 import { parseAddress } from './address.ts';
-import { type Faults, fieldPath } from './check.ts';
+import { type ErrorCollector, fieldPath } from './check.ts';
 import { checkDiscover } from './discover.ts';
 import type { BackendConfig, PoolConfig } from './pool.ts';
 import { checkCertificateName, type RelationContext } from './relation-context.ts';
@@ -26,7 +26,7 @@ export function checkPool(pool: PoolConfig, path: string, context: RelationConte
 }
 
 /** Checks the rules that concern a single backend. */
-export function checkBackend(backend: BackendConfig, path: string, errors: Faults): void {
+export function checkBackend(backend: BackendConfig, path: string, errors: ErrorCollector): void {
   if (parseAddress(backend.address) === null) {
     const example = '"10.0.0.1:3000", "app.internal:3000" or "[fd00::1]:3000"';
     errors.add(fieldPath(path, 'address'), `must be HOST:PORT such as ${example}, is "${backend.address}"`);
@@ -55,7 +55,7 @@ function checkBackends(pool: PoolConfig, path: string, { errors, warnings }: Rel
   else if (weights === 0) warnings.add(path, 'none is enabled with a weight above 0: this pool takes no new work');
 }
 
-function checkAffinity({ affinity }: PoolConfig, path: string, errors: Faults): void {
+function checkAffinity({ affinity }: PoolConfig, path: string, errors: ErrorCollector): void {
   if (affinity === null) return;
   const at = `${path}.affinity.name`;
   if (affinity.name === '' && (affinity.type === 'header' || affinity.type === 'cookie-learn')) {
@@ -70,7 +70,11 @@ function checkAffinity({ affinity }: PoolConfig, path: string, errors: Faults): 
  * Browsers drop a cookie whose attributes contradict each other or its name, and every request would begin a new
  * session.
  */
-function checkCookie({ name, cookie }: NonNullable<PoolConfig['affinity']>, path: string, errors: Faults): void {
+function checkCookie(
+  { name, cookie }: NonNullable<PoolConfig['affinity']>,
+  path: string,
+  errors: ErrorCollector,
+): void {
   const [prefix] = /^__(?:host|secure)-/i.exec(name) ?? [];
   if (cookie.secure === 'never' && cookie.sameSite === 'none') {
     errors.add(`${path}.secure`, 'must not be never if sameSite is none: browsers would refuse the cookie');

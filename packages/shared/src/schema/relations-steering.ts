@@ -1,10 +1,10 @@
 /** Validates virtual addresses, which must be unique unicast addresses with a prefix length. */
 import { canonicalIp, isIpv6, isUnicast } from './address.ts';
-import type { Faults } from './check.ts';
+import type { ErrorCollector } from './check.ts';
 import { checkBgp } from './relations-bgp.ts';
 import type { SteeringConfig, VirtualAddress } from './steering.ts';
 
-export function checkSteering(steering: SteeringConfig, path: string, errors: Faults): void {
+export function checkSteering(steering: SteeringConfig, path: string, errors: ErrorCollector): void {
   checkBgp(steering, `${path}.bgp`, errors);
   const { addresses } = steering;
   const names = new Map<string, number>();
@@ -29,7 +29,7 @@ function checkUnique(seen: Map<string, number>, key: string, at: number, onDupli
 }
 
 /** Returns the canonical IP address without its prefix length, or null if it is invalid. */
-function checkAddress({ address, mode, interface: device }: VirtualAddress, path: string, errors: Faults) {
+function checkAddress({ address, mode, interface: device }: VirtualAddress, path: string, errors: ErrorCollector) {
   const slash = address.indexOf('/');
   const ip = slash === -1 ? null : canonicalIp(address.slice(0, slash));
   const bits = address.slice(slash + 1);

@@ -6,7 +6,7 @@
  */
 import { LIST_NAMES } from '../kinds.ts';
 import { isCidr } from './address.ts';
-import type { Faults } from './check.ts';
+import type { ErrorCollector } from './check.ts';
 import type { CertificateConfig, Config } from './config.ts';
 import {
   BACKENDS_MAX_COUNT,
@@ -66,7 +66,7 @@ function checkTotals(config: Config, { errors, level }: RelationContext): void {
   }
 }
 
-function unique(items: readonly { readonly name: string }[], path: string, errors: Faults): void {
+function unique(items: readonly { readonly name: string }[], path: string, errors: ErrorCollector): void {
   const seen = new Map<string, number>();
   for (const [at, { name }] of items.entries()) {
     const first = seen.get(name);
@@ -112,7 +112,7 @@ function checkTls(listener: ListenerConfig, path: string, context: RelationConte
   }
 }
 
-function checkCidrs(cidrs: readonly string[], path: string, errors: Faults): void {
+function checkCidrs(cidrs: readonly string[], path: string, errors: ErrorCollector): void {
   for (const [at, cidr] of cidrs.entries()) {
     if (!isCidr(cidr)) errors.add(`${path}[${at}]`, `must be an address or a network such as 10.0.0.0/8, is "${cidr}"`);
   }

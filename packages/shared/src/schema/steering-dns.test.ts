@@ -9,7 +9,7 @@ function errorsOf(zone: object, more: object = {}): string[] {
   const dns = { zones: [{ name: 'lb.example.com', ...zone }], ...more };
   const document = { pools: [{ name: 'api' }], steering: { addresses: [address], dns } };
   const result = validateConfig(document);
-  return result.ok ? [] : result.faults.map(({ path, message }) => `${path.replace('steering.dns.', '')} ${message}`);
+  return result.ok ? [] : result.errors.map(({ path, message }) => `${path.replace('steering.dns.', '')} ${message}`);
 }
 
 const record = (input: object): string[] => errorsOf({ records: [input] });
@@ -90,7 +90,7 @@ const POOLS = [
 function validated(...zones: object[]) {
   const dns = { zones: zones.map((zone) => ({ name: 'lb.test', ...zone })) };
   const result = validateConfig({ pools: POOLS, steering: { dns } });
-  if (!result.ok) throw new Error(JSON.stringify(result.faults));
+  if (!result.ok) throw new Error(JSON.stringify(result.errors));
   return result;
 }
 

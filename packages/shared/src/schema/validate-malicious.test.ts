@@ -5,7 +5,7 @@ import { validateConfig } from './validate.ts';
 
 function errorsOf(document: unknown): string[] {
   const result = validateConfig(document);
-  return result.ok ? [] : result.faults.map(({ path, message }) => `${path}: ${message}`).sort();
+  return result.ok ? [] : result.errors.map(({ path, message }) => `${path}: ${message}`).sort();
 }
 
 describe('malicious documents', () => {
@@ -19,7 +19,7 @@ describe('malicious documents', () => {
         ];
         for (const document of around) {
           const result = validateConfig(document);
-          expect(result.ok ? 1 : result.faults.length).toBeGreaterThan(0);
+          expect(result.ok ? 1 : result.errors.length).toBeGreaterThan(0);
         }
       }),
     );

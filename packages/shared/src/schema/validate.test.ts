@@ -1,7 +1,7 @@
 /** Tests validation and normalization of configuration documents. */
 import { describe, expect, it } from 'vitest';
 import { KEPT_KEY } from './config.ts';
-import { FAULTS_MAX_COUNT } from './limits.ts';
+import { ERRORS_MAX_COUNT } from './limits.ts';
 import { validateBackend, validateConfig, validatePool } from './validate.ts';
 
 const CERT = '-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----';
@@ -9,7 +9,7 @@ const KEY = '-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----';
 
 function errorsOf(document: unknown): string[] {
   const result = validateConfig(document);
-  return result.ok ? [] : result.faults.map(({ path, message }) => `${path}: ${message}`).sort();
+  return result.ok ? [] : result.errors.map(({ path, message }) => `${path}: ${message}`).sort();
 }
 
 const web = (overrides: object = {}) => ({
@@ -268,16 +268,16 @@ describe('invalid documents', () => {
   });
 
   it('counts the errors that exceed the reporting limit', () => {
-    const backends = Array.from({ length: FAULTS_MAX_COUNT + 5 }, (_, at) => ({ id: `b${at}`, address: 'bad' }));
+    const backends = Array.from({ length: ERRORS_MAX_COUNT + 5 }, (_, at) => ({ id: `b${at}`, address: 'bad' }));
     const errors = errorsOf({ pools: [api({ backends })] });
-    expect(errors).toHaveLength(FAULTS_MAX_COUNT + 1);
+    expect(errors).toHaveLength(ERRORS_MAX_COUNT + 1);
     expect(errors).toContain(': and 5 more faults');
   });
 
   it('reports the errors of a single backend with relative paths', () => {
     const bad = validateBackend({ id: 'b1', address: 'x', weight: 2_000 });
-    expect(bad).toMatchObject({ ok: false, faults: [{ path: 'weight' }, { path: 'address' }] });
-    expect(validateBackend({ id: 'b1', address: 'x' })).toMatchObject({ ok: false, faults: [{ path: 'address' }] });
+    expect(bad).toMatchObject({ ok: false, errors: [{ path: 'weight' }, { path: 'address' }] });
+    expect(validateBackend({ id: 'b1', address: 'x' })).toMatchObject({ ok: false, errors: [{ path: 'address' }] });
   });
 });
 

@@ -4,8 +4,8 @@
  * The functions are pure and never throw. Schema errors and cross-field errors are reported together whenever possible.
  */
 import type { TSchema } from 'typebox';
-import type { FaultDetail } from '../errors.ts';
-import { checkShape, Faults, fieldPath } from './check.ts';
+import type { ErrorDetail } from '../errors.ts';
+import { checkShape, ErrorCollector, fieldPath } from './check.ts';
 import {
   type CertificateConfig,
   CertificateSchema,
@@ -22,12 +22,12 @@ import { checkRelations } from './relations.ts';
 import { checkBackend } from './relations-pool.ts';
 
 export type Validated<T> =
-  | { readonly ok: true; readonly value: T; readonly warnings: readonly FaultDetail[] }
-  | { readonly ok: false; readonly faults: readonly FaultDetail[] };
+  | { readonly ok: true; readonly value: T; readonly warnings: readonly ErrorDetail[] }
+  | { readonly ok: false; readonly errors: readonly ErrorDetail[] };
 
 export type ValidatedConfig =
-  | { readonly ok: true; readonly config: Config; readonly warnings: readonly FaultDetail[] }
-  | { readonly ok: false; readonly faults: readonly FaultDetail[] };
+  | { readonly ok: true; readonly config: Config; readonly warnings: readonly ErrorDetail[] }
+  | { readonly ok: false; readonly errors: readonly ErrorDetail[] };
 
 /** Private keys by certificate name, used to resolve the `(kept)` placeholder. */
 type Keys = Pick<ReadonlyMap<string, string>, 'get'>;
@@ -40,18 +40,18 @@ export function validateConfig(
   level = NEWEST_LEVEL,
   { checksRelations = true } = {},
 ): ValidatedConfig {
-  const errors = new Faults();
+  const errors = new ErrorCollector();
   const shaped = shapeAt(level, ConfigSchema, document ?? {}, errors);
   const wellShaped = !errors.any;
   errors.settle();
   const config = keepKeys(fitTimeouts(shaped as Config, document), keys, errors);
-  const warnings = new Faults();
+  const warnings = new ErrorCollector();
   if (checksRelations && (wellShaped || !errors.has(''))) checkRelations(config, { errors, warnings, level });
-  return errors.any ? { ok: false, faults: errors.all() } : { ok: true, config, warnings: warnings.all() };
+  return errors.any ? { ok: false, errors: errors.all() } : { ok: true, config, warnings: warnings.all() };
 }
 
 /** Validates against the schema of `level`, then fills in the defaults of later properties. */
-function shapeAt(level: number, schema: TSchema, value: unknown, errors: Faults): unknown {
+function shapeAt(level: number, schema: TSchema, value: unknown, errors: ErrorCollector): unknown {
   const levelSchema = schemaAt(schema, level);
   const shaped = checkShape(levelSchema, value, errors, level >= 5 ? VALUES_MAX_COUNT : LEVEL_4_MAX_COUNT.values);
   return levelSchema === schema ? shaped : complete<TSchema>(schema, shaped);
@@ -59,10 +59,10 @@ function shapeAt(level: number, schema: TSchema, value: unknown, errors: Faults)
 
 /** Runs only the cross-field checks, on a document assembled from normalized parts. */
 export function validateRelations(config: Config, level = NEWEST_LEVEL): ValidatedConfig {
-  const errors = new Faults();
-  const warnings = new Faults();
+  const errors = new ErrorCollector();
+  const warnings = new ErrorCollector();
   checkRelations(config, { errors, warnings, level });
-  return errors.any ? { ok: false, faults: errors.all() } : { ok: true, config, warnings: warnings.all() };
+  return errors.any ? { ok: false, errors: errors.all() } : { ok: true, config, warnings: warnings.all() };
 }
 
 /**
@@ -82,7 +82,7 @@ function fitTimeout(pool: PoolConfig, given: unknown): PoolConfig {
   return written === undefined ? { ...pool, health: { ...health, timeoutMs: health.intervalMs } } : pool;
 }
 
-function keepKeys(config: Config, keys: Keys, errors: Faults): Config {
+function keepKeys(config: Config, keys: Keys, errors: ErrorCollector): Config {
   if (!config.certificates.some(({ keyPem }) => keyPem === KEPT_KEY)) return config;
   const certificates = config.certificates.map((certificate, at) =>
     keepKey(certificate, `certificates[${at}]`, keys, errors),
@@ -90,7 +90,7 @@ function keepKeys(config: Config, keys: Keys, errors: Faults): Config {
   return { ...config, certificates };
 }
 
-function keepKey(certificate: CertificateConfig, path: string, keys: Keys, errors: Faults): CertificateConfig {
+function keepKey(certificate: CertificateConfig, path: string, keys: Keys, errors: ErrorCollector): CertificateConfig {
   if (certificate.keyPem !== KEPT_KEY) return certificate;
   const keyPem = keys.get(certificate.name);
   if (keyPem !== undefined && keyPem !== '') return { ...certificate, keyPem };
@@ -132,11 +132,11 @@ export function validateItem<T>(
   schema: TSchema,
   level: number,
   value: unknown,
-  refine: (value: T, errors: Faults) => T = (same) => same,
+  refine: (value: T, errors: ErrorCollector) => T = (same) => same,
 ): Validated<T> {
-  const errors = new Faults();
+  const errors = new ErrorCollector();
   const shaped = shapeAt(level, schema, value ?? {}, errors) as T;
   errors.settle();
   const result = refine(shaped, errors);
-  return errors.any ? { ok: false, faults: errors.all() } : { ok: true, value: result, warnings: [] };
+  return errors.any ? { ok: false, errors: errors.all() } : { ok: true, value: result, warnings: [] };
 }

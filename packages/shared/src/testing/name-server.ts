@@ -34,7 +34,7 @@ export interface NameRecords {
 export class NameServer {
   readonly port: number;
   /** `silent` ignores queries, and `fails` responds with SERVFAIL. */
-  mood: 'answers' | 'silent' | 'fails' = 'answers';
+  mode: 'answers' | 'silent' | 'fails' = 'answers';
   /** The maximum number of records per answer. Successive answers rotate through all records. */
   partCount = Infinity;
   /** Query counts by name and type. */
@@ -107,7 +107,7 @@ export class NameServer {
   }
 
   #answer(query: Buffer): Buffer | null {
-    if (this.mood === 'silent') return null;
+    if (this.mode === 'silent') return null;
     const labels: string[] = [];
     let at = HEADER_BYTES;
     for (let length = query[at] ?? 0; length > 0; length = query[at] ?? 0) {
@@ -120,7 +120,7 @@ export class NameServer {
     const count = this.queryCounts.get(key) ?? 0;
     this.queryCounts.set(key, count + 1);
     const records = this.#names.get(name);
-    const fails = this.mood === 'fails' || records?.fails === true;
+    const fails = this.mode === 'fails' || records?.fails === true;
     const all = fails ? [] : recordsOf(records, type);
     const part = Math.min(this.partCount, all.length);
     const first = (count * part) % Math.max(1, all.length);

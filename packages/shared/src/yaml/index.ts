@@ -10,7 +10,7 @@ import type * as JsYaml from 'js-yaml';
 import type * as Yaml from 'yaml';
 import { resolveDurations } from '../durations.ts';
 import { errorText, FlotillaError } from '../errors.ts';
-import { escapedInQuotes, hasHidden } from '../control-characters.ts';
+import { escapeControlCharacters, hasControlCharacters } from '../control-characters.ts';
 import { DEPTH_MAX_COUNT, DOCUMENT_MAX_BYTES, VALUES_MAX_COUNT } from '../schema/limits.ts';
 
 const LARGE_CHARS = 1_048_576;
@@ -92,18 +92,18 @@ function checkExpandedSize(root: unknown): void {
 export function yamlText(value: unknown): string {
   if (JSON.stringify(value ?? null).length > LARGE_CHARS) {
     const text = jsYaml().dump(value, { lineWidth: -1, noRefs: true });
-    if (!hasHidden(text)) return text;
+    if (!hasControlCharacters(text)) return text;
   }
   const { Document, stringify, visit } = yaml();
   const options = { lineWidth: 0, aliasDuplicateObjects: false };
   const text = stringify(value, options);
-  if (!hasHidden(text)) return text;
+  if (!hasControlCharacters(text)) return text;
   const document = new Document(value, options);
   // Only double-quoted scalars support escapes.
   visit(document, {
     Scalar: (_key, node) => {
-      if (typeof node.value === 'string' && hasHidden(node.value)) node.type = 'QUOTE_DOUBLE';
+      if (typeof node.value === 'string' && hasControlCharacters(node.value)) node.type = 'QUOTE_DOUBLE';
     },
   });
-  return escapedInQuotes(document.toString(options));
+  return escapeControlCharacters(document.toString(options));
 }

@@ -2,7 +2,7 @@
  * The kernel engine: keeps the nftables rules for its listeners in sync with the node's view. The rules are loaded
  * before an address is added and removed after it is gone. Otherwise the machine would reset established connections.
  */
-import type { KernelCount, KernelRecall, KernelService, KernelStatus } from '@flotilla/shared';
+import type { KernelCount, FlowSyncResult, KernelService, KernelStatus } from '@flotilla/shared';
 import type { Blackhole, Machine } from '../system/machine.ts';
 import { runNftScript } from '../system/nft.ts';
 import { type NftFamily, NftMarker } from '../system/nft-marker.ts';
@@ -131,7 +131,7 @@ export class KernelEngine {
   }
 
   /** Returns the flow table of a listener for a peer. */
-  async exportFlows(key: string): Promise<KernelRecall> {
+  async exportFlows(key: string): Promise<FlowSyncResult> {
     const known = this.#synchronized().find(({ service }) => keyOf(service) === key);
     return known === undefined ? 'none' : this.#flowSync.exportFlows(known);
   }

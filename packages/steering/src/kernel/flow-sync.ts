@@ -2,7 +2,7 @@
  * Syncs the flow tables from peers: at startup, after the rules were lost, after a partition, and periodically. Between
  * syncs, packet copies report connections that open and close.
  */
-import type { KernelRecall, KernelService } from '@flotilla/shared';
+import type { FlowSyncResult, KernelService } from '@flotilla/shared';
 import { type FlowMap, listFlows, putFlows } from './flow-store.ts';
 import { SYNC_INTERVAL_MIN_MS, SYNC_INTERVAL_RATIO, SYNCS_PER_IDLE_COUNT, CLOSING_S } from './limits.ts';
 import { type Flow, type Flows, isNewer, LIFE_PARTS, encodeFlowTable, decodeFlowTable } from './flow-table.ts';
@@ -13,7 +13,7 @@ export interface FlowSyncOptions {
   readonly table: string;
   readonly nowMs: () => number;
   /** Requests the flow table of a service from a peer. It never rejects. */
-  readonly request: (node: string, service: string) => Promise<KernelRecall>;
+  readonly request: (node: string, service: string) => Promise<FlowSyncResult>;
   /** Called when the rules must be reloaded because a peer's history was adopted. */
   readonly onLearned: () => Promise<void>;
 }
@@ -45,7 +45,7 @@ export class FlowSync {
   }
 
   /** Returns the flow table of a listener for a peer. */
-  async exportFlows({ service, transition }: SyncedService): Promise<KernelRecall> {
+  async exportFlows({ service, transition }: SyncedService): Promise<FlowSyncResult> {
     const flows = transition.isLearning ? await this.#list(service) : new Map<number, Flow>();
     if (flows === null) return 'silent';
     return encodeFlowTable(transition.history(this.#options.nowMs()), withoutEnded(flows, service));

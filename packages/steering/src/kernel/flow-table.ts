@@ -2,7 +2,7 @@
  * Encodes and decodes the flow table of a listener for transfer between nodes. Input from peers may be corrupt, so it
  * is either accepted or rejected as a whole.
  */
-import type { KernelMemory } from '@flotilla/shared';
+import type { FlowTable } from '@flotilla/shared';
 import { SYNCS_PER_IDLE_COUNT, BUCKETS_COUNT, FLOWS_MAX_COUNT } from './limits.ts';
 
 /**
@@ -51,7 +51,7 @@ export function isNewer({ slot, life }: Flow, known: Flow | undefined): boolean 
   return life - known.life > LIFE_PARTS / SYNCS_PER_IDLE_COUNT / 2;
 }
 
-export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Flows): KernelMemory {
+export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Flows): FlowTable {
   const bytes = Buffer.alloc(flows.size * FLOW_BYTES);
   let at = 0;
   for (const [key, { slot, life }] of flows) {
@@ -66,7 +66,7 @@ export function encodeFlowTable({ fresh, previous, ...ages }: History, flows: Fl
 
 /** Decodes a flow table from a peer. Returns null if the value is not a valid one. */
 export function decodeFlowTable(value: unknown): { readonly history: History; readonly flows: Flows } | null {
-  const fields = (value ?? {}) as Partial<Record<keyof KernelMemory, unknown>>;
+  const fields = (value ?? {}) as Partial<Record<keyof FlowTable, unknown>>;
   const { unchangedMs, followedMs } = fields;
   const fresh = readTable(fields.fresh);
   const previous = readTable(fields.former);

@@ -2,7 +2,7 @@
  * Checks of `steering.bgp` before a configuration is proposed. They are not rules of the state machine: a stored configuration must
  * stay valid when a node is removed, and the log keeps even a document that is rejected when it is applied.
  */
-import { type FaultDetail, FlotillaError } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { BGP_NODES_MAX_COUNT, ID_PATTERN } from '@flotilla/shared/schema';
 import { type ClusterHost, type Draft, nameOf } from '../../host/cluster-host.ts';
 import { steeringOf } from '../../state-machine/index.ts';
@@ -18,7 +18,7 @@ interface NodeReference {
  * Throws INVALID_CONFIG for a password, and for a node name that is neither a member nor in the current configuration, unless
  * `force` is set. Returns warnings for the names of non-members that are accepted.
  */
-export function checkBgpDraft(host: ClusterHost, draft: Draft, force: boolean): FaultDetail[] {
+export function checkBgpDraft(host: ClusterHost, draft: Draft, force: boolean): ErrorDetail[] {
   if (draft.type !== 'config.replace') return [];
   const bgp = field(field(draft.document, 'steering'), 'bgp');
   refusePasswords(bgp);
@@ -29,7 +29,7 @@ export function checkBgpDraft(host: ClusterHost, draft: Draft, force: boolean): 
   const current = new Set(nodeReferences(steeringOf(host.state).bgp).map(({ name }) => name));
   const unknown = references.filter(({ name }) => !members.has(name));
   const added = unknown.filter(({ name }) => !current.has(name));
-  const describe = ({ path, name }: NodeReference): FaultDetail => ({ path, message: `"${name}" is not a member` });
+  const describe = ({ path, name }: NodeReference): ErrorDetail => ({ path, message: `"${name}" is not a member` });
   if (added.length === 0 || force) return unknown.map(describe);
   throw new FlotillaError('INVALID_CONFIG', 'steering.bgp names nodes that are not members', {
     details: added.map(describe),

@@ -1,5 +1,5 @@
 /** A document without a cluster: all that is wrong with it, and what only a cluster can know. */
-import { type FaultDetail, FlotillaError } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { CERTIFICATE_ONE as ONE, CERTIFICATE_TWO as TWO } from '@flotilla/shared/testing';
 import { stringify } from 'yaml';
 import { describe, expect, it } from 'vitest';
@@ -11,7 +11,7 @@ const LISTENER = { name: 'web', port: 8080, protocol: 'http', routes: [{ pool: '
 
 const check = (document: unknown) => checkDocument(stringify(document));
 
-function faultsOf(text: string): readonly FaultDetail[] {
+function faultsOf(text: string): readonly ErrorDetail[] {
   try {
     checkDocument(text);
   } catch (error) {

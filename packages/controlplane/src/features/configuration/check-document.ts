@@ -2,7 +2,7 @@
  * A configuration document checked without a cluster, by the rules by which a node takes it, for `flotilla validate`. What only a
  * cluster can know is not guessed but listed.
  */
-import { type CertificateConfig, type FaultDetail, FlotillaError } from '@flotilla/shared';
+import { type CertificateConfig, type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { checkCertificates } from '@flotilla/shared/runtime';
 import { findDnsErrors, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
@@ -13,9 +13,9 @@ import { RELEASED_LEVEL } from '../../state-machine/index.ts';
 
 export interface DocumentCheck {
   /** Allowed, but worth a look. */
-  readonly warnings: readonly FaultDetail[];
+  readonly warnings: readonly ErrorDetail[];
   /** What depends on the cluster: where, and the question that is open. */
-  readonly notChecked: readonly FaultDetail[];
+  readonly notChecked: readonly ErrorDetail[];
 }
 
 const KEPT_STAND_IN = '-----BEGIN KEPT PRIVATE KEY-----';
@@ -27,15 +27,15 @@ export function checkDocument(text: string): DocumentCheck {
   const document = parse(text);
   const keys = keptKeys(document);
   const validated = validateConfig(document, keys);
-  refuse([...(validated.ok ? [] : validated.faults), ...findControlCharacters(document)]);
+  refuse([...(validated.ok ? [] : validated.errors), ...findControlCharacters(document)]);
   // Never both: whoever has faults was refused.
   if (!validated.ok) return { warnings: [], notChecked: [] };
   refuse(findDnsErrors(validated.config, [TYPICAL_NODE_ID]));
   const { certificates, listeners } = validated.config;
   const readable = certificates.map((one) => (isElsewhere(one) ? { ...one, keyPem: '' } : one));
   const findings = checkCertificates(readable, Date.now());
-  refuse(findings.faults);
-  const strayKeys: FaultDetail[] = [];
+  refuse(findings.errors);
+  const strayKeys: ErrorDetail[] = [];
   const withoutKeys = certificates.map((one) => ({ ...one, keyPem: '' }));
   findStrayKeys({ ...validated.config, certificates: withoutKeys }, '', strayKeys);
   const ports = { path: 'listeners', message: 'whether every node can open the ports' };
@@ -62,7 +62,7 @@ function parse(text: string): unknown {
   return document;
 }
 
-function refuse(details: readonly FaultDetail[]): void {
+function refuse(details: readonly ErrorDetail[]): void {
   if (details.length === 0) return;
   const message = `the configuration has ${details.length} fault${details.length === 1 ? '' : 's'}`;
   throw new FlotillaError('INVALID_CONFIG', message, { details, hint: 'Correct the errors listed above.' });
@@ -82,15 +82,15 @@ function keptKeys(document: unknown): ReadonlyMap<string, string> {
 /** Its private key is in the cluster, or only the cluster can read it. */
 const isElsewhere = ({ keyPem }: CertificateConfig): boolean => keyPem === KEPT_STAND_IN || isSealed(keyPem);
 
-function openQuestion({ name, keyPem }: CertificateConfig, path: string): FaultDetail[] {
+function openQuestion({ name, keyPem }: CertificateConfig, path: string): ErrorDetail[] {
   if (keyPem === KEPT_STAND_IN) return [{ path, message: `whether the cluster has the key of certificate "${name}"` }];
   return isSealed(keyPem) ? [{ path, message: 'whether the nodes can decrypt it' }] : [];
 }
 
 /** What members of an older version refuse, in one line: a document with all defaults has every field that came later. */
-function laterFields(document: unknown, keys: ReadonlyMap<string, string>): FaultDetail[] {
+function laterFields(document: unknown, keys: ReadonlyMap<string, string>): ErrorDetail[] {
   const before = validateConfig(document, keys, RELEASED_LEVEL);
-  const [first, ...others] = before.ok ? [] : before.faults;
+  const [first, ...others] = before.ok ? [] : before.errors;
   if (first === undefined) return [];
   const fields = others.length === 0 ? 'this field' : 'this and other new fields';
   return [{ path: first.path, message: `whether all members run a version that supports ${fields}` }];

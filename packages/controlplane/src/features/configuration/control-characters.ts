@@ -6,7 +6,7 @@
  * messages makes it harmless. What was stored before may stay, so that a document that has some can still be changed.
  */
 import { FlotillaError } from '@flotilla/shared';
-import type { FaultDetail } from '@flotilla/shared';
+import type { ErrorDetail } from '@flotilla/shared';
 import { readConfig } from '../../state-machine/index.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 
@@ -29,13 +29,13 @@ export function refuseControlCharacters(host: ClusterHost, draft: Draft): void {
 }
 
 /** The same of a document that no cluster has yet. */
-export function findControlCharacters(document: unknown): FaultDetail[] {
+export function findControlCharacters(document: unknown): ErrorDetail[] {
   const found = new Map<string, string>();
   collect(document, '', found);
   return faultsOf([...found]);
 }
 
-function faultsOf(found: readonly (readonly [path: string, text: string])[]): FaultDetail[] {
+function faultsOf(found: readonly (readonly [path: string, text: string])[]): ErrorDetail[] {
   return found
     .slice(0, FAULTS_MAX_COUNT)
     .map(([path, text]) => ({ path, message: `must not contain control characters, but contains ${nameOf(text)}` }));

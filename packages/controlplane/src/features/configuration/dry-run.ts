@@ -3,8 +3,8 @@
  * than the replicated state may use, such as a crypto library and the time of day.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { type CertificateConfig, type FaultDetail, FlotillaError } from '@flotilla/shared';
-import { FAULTS_MAX_COUNT } from '@flotilla/shared/schema';
+import { type CertificateConfig, type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { type CertificateFindings, certificatesOf, checkCertificate } from '@flotilla/shared/runtime';
 import { refuseControlCharacters } from './control-characters.ts';
 import { refuseDnsErrors } from './dns-errors.ts';
@@ -27,7 +27,7 @@ import { revisionMismatch } from '../../api/revision.ts';
 export async function dryRun(
   host: ClusterHost,
   draft: Draft,
-  { keyring, warned }: { readonly keyring: Keyring; readonly warned: readonly FaultDetail[] },
+  { keyring, warned }: { readonly keyring: Keyring; readonly warned: readonly ErrorDetail[] },
 ): Promise<object> {
   const { ifMatch } = draft as { readonly ifMatch?: number };
   const { revision } = host;
@@ -131,9 +131,9 @@ async function certificateFindings(
     await nextTurn();
     sliceEndMs = performance.now() + certificateSliceMs;
   }
-  const details = found.flatMap(({ faults }) => faults).slice(0, FAULTS_MAX_COUNT);
+  const details = found.flatMap(({ errors: faults }) => faults).slice(0, ERRORS_MAX_COUNT);
   if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'a certificate or key is invalid', { details });
-  return { faults: [], warnings: found.flatMap(({ warnings }) => warnings).slice(0, FAULTS_MAX_COUNT) };
+  return { errors: [], warnings: found.flatMap(({ warnings }) => warnings).slice(0, ERRORS_MAX_COUNT) };
 }
 
 /** They are for the log to judge: a repeated request may have met them the first time. */

@@ -3,7 +3,7 @@
  * these few handlers; what a valid resource is, is the state machine's business.
  */
 import { FlotillaError, KIND_OF, LIST_NAMES } from '@flotilla/shared';
-import { BackendPatchSchema, BackendSchema, checkShape, closed, Faults } from '@flotilla/shared/schema';
+import { BackendPatchSchema, BackendSchema, checkShape, closed, ErrorCollector } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { TSchema } from 'typebox';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
@@ -230,7 +230,7 @@ function isNumbersOnly(body: Readonly<Record<string, unknown>>): boolean {
 
 /** Same rules as in the whole document, so the same answer. */
 function checkNumbers(body: Readonly<Record<string, unknown>>): void {
-  const faults = new Faults();
+  const faults = new ErrorCollector();
   checkShape(BackendPatchSchema, body, faults);
   if (faults.any) throw new FlotillaError('INVALID_CONFIG', 'weight or state is not valid', { details: faults.all() });
 }

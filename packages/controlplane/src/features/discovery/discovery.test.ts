@@ -109,12 +109,12 @@ it('keeps the last backends while nobody answers, through a restart of all', asy
   const nodes = await cluster.start(3);
   await configure(nodes[0] as TestNode);
   await whenAllHave(1);
-  server.mood = 'silent';
+  server.mode = 'silent';
   for (const node of [...cluster.nodes]) await node.stop();
   await Promise.all([...cluster.nodes].map((node) => cluster.restart(node)));
   await whenAllHave(1);
   server.set('pods.test', null);
-  server.mood = 'answers';
+  server.mode = 'answers';
   const before = server.countOf('pods.test', 'a');
   await waitFor('more answers without the name', () => server.countOf('pods.test', 'a') > before + 2);
   await whenAllHave(1);

@@ -65,7 +65,7 @@ it('takes no answer, an empty one and one without usable addresses for a fault',
   await expect(ask({ name: 'empty.test' })).rejects.toMatchObject({ code: 'ENODATA' });
   await expect(ask({ name: 'blocked.test' })).rejects.toMatchObject({ code: 'ENODATA' });
   await expect(ask({ name: 'none.test', type: 'srv' })).rejects.toMatchObject({ code: 'ENOTFOUND' });
-  server.mood = 'fails';
+  server.mode = 'fails';
   await expect(ask({ name: 'both.test' })).rejects.toMatchObject({ code: 'ESERVFAIL' });
 });
 

@@ -8,7 +8,7 @@ import {
   isIpv6,
   kernelAddresses,
   kernelObstacle,
-  kernelPlace,
+  kernelEndpoint,
   kernelPool,
 } from '@flotilla/shared/schema';
 import { backendIds, backendKey, type PoolRow, type ReadonlyState, steeringOf } from '../../state-machine/index.ts';
@@ -73,7 +73,7 @@ interface Candidate extends KernelBackend {
 function kernelBackends(state: ReadonlyState, pool: PoolRow, listener: StoredListener): Candidate[] {
   return backendIds(state, pool).flatMap((id) => {
     const row = state.backends.get(backendKey(pool.name, id));
-    const place = row === undefined ? null : kernelPlace(row.config.address, listener);
+    const place = row === undefined ? null : kernelEndpoint(row.config.address, listener);
     if (row === undefined || place === null) return [];
     const { weight, priority, state: admin } = row.config;
     const verdict = state.verdicts.get(backendKey(pool.name, id))?.verdict ?? 'unknown';

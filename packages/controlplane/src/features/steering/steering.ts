@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import {
   errorText,
   type FromSteering,
-  type KernelRecall,
+  type FlowSyncResult,
   type KernelService,
   ORPHAN_TOKEN,
   type StartSteering,
@@ -137,7 +137,7 @@ export class Steering {
   }
 
   /** What this node remembers of the connections of a listener that the kernel serves, for another node. */
-  recall(service: string): Promise<KernelRecall> {
+  recall(service: string): Promise<FlowSyncResult> {
     return this.#flowSync.own(this.#port, service);
   }
 

@@ -53,7 +53,7 @@ export const NEXT_VERSION: readonly Edit[] = [
     more: `
 export function checkRelations(config, context) {
   checkFormerRelations(config, context);
-  if (config.settings.quiet && config.listeners.length > 1) context.faults.add('settings.quiet', 'is for one listener');
+  if (config.settings.quiet && config.listeners.length > 1) context.errors.add('settings.quiet', 'is for one listener');
 }`,
   },
   // A field of a command.

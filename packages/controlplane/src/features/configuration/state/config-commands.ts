@@ -2,7 +2,7 @@
  * Commands that change the configuration. Each is planned first (checked as a whole, against the state of its own place in
  * the log) and then committed; a dry run plans only.
  */
-import type { Config, FaultDetail } from '@flotilla/shared';
+import type { Config, ErrorDetail } from '@flotilla/shared';
 import { validateConfig, validateRelations } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -64,10 +64,10 @@ function mayTakeLong(command: ConfigCommand): boolean {
 function planReplace(state: ReadonlyState, command: ConfigReplace, level: number): Planned {
   if (command.isPartial === true) {
     const whole = validatePartial(state, command.document, level);
-    return whole.ok ? planTarget(state, whole.config, whole.warnings, whole.unchanged) : invalid(whole.faults);
+    return whole.ok ? planTarget(state, whole.config, whole.warnings, whole.unchanged) : invalid(whole.errors);
   }
   const validated = validateConfig(command.document, privateKeys(state), level);
-  return validated.ok ? planTarget(state, validated.config, validated.warnings) : invalid(validated.faults);
+  return validated.ok ? planTarget(state, validated.config, validated.warnings) : invalid(validated.errors);
 }
 
 function planRollback(state: ReadonlyState, command: ConfigRollback, level: number): Planned {
@@ -77,17 +77,17 @@ function planRollback(state: ReadonlyState, command: ConfigRollback, level: numb
     return { ok: false, code: 'NOT_FOUND', message, details: [] };
   }
   const validated = validateRelations(document, level);
-  if (!validated.ok) return invalid(validated.faults);
+  if (!validated.ok) return invalid(validated.errors);
   const planned = planTarget(state, document, validated.warnings);
   return { ...planned, summary: `back to revision ${command.revision}: ${planned.summary}` };
 }
 
-function planTarget(state: ReadonlyState, config: Config, warnings: readonly FaultDetail[], unchanged?: Unchanged) {
+function planTarget(state: ReadonlyState, config: Config, warnings: readonly ErrorDetail[], unchanged?: Unchanged) {
   const plan = planDocument(state, config, unchanged);
   return { ok: true, plan, target: 'config', summary: planSummary(state, plan), warnings } as const;
 }
 
-function invalid(faults: readonly FaultDetail[]): Planned {
+function invalid(faults: readonly ErrorDetail[]): Planned {
   const message = `the configuration has ${faults.length} fault${faults.length === 1 ? '' : 's'}`;
   return { ok: false, code: 'INVALID_CONFIG', message, details: faults };
 }

@@ -2,7 +2,7 @@
  * Checks the relations of one listener, pool or certificate without reading the rest of the configuration, so that changing one of 20,000
  * costs as little as changing one of two. It relies on the stored configuration being valid.
  */
-import type { CertificateConfig, Config, FaultDetail, ListenerConfig, ListName, PoolConfig } from '@flotilla/shared';
+import type { CertificateConfig, Config, ErrorDetail, ListenerConfig, ListName, PoolConfig } from '@flotilla/shared';
 import {
   BACKENDS_MAX_COUNT,
   CERTIFICATES_MAX_COUNT,
@@ -25,7 +25,7 @@ const EMPTY = (validateConfig({}) as Extract<ValidatedConfig, { ok: true }>).con
 export function validateAlone(
   state: ReadonlyState,
   { list, item, level }: { readonly list: ListName; readonly item: object; readonly level: number },
-): { readonly faults: readonly FaultDetail[]; readonly warnings: readonly FaultDetail[] } | null {
+): { readonly faults: readonly ErrorDetail[]; readonly warnings: readonly ErrorDetail[] } | null {
   if (level < ALONE_LEVEL) return null;
   if (list === 'listeners') {
     const listener = item as ListenerConfig;
@@ -37,11 +37,11 @@ export function validateAlone(
   if (document === null) return null;
   const validated = validateRelations(document, level);
   const here = `${list}[0].`;
-  const relative = (found: readonly FaultDetail[]): FaultDetail[] =>
+  const relative = (found: readonly ErrorDetail[]): ErrorDetail[] =>
     found.map(({ path, message }) => ({ path: path.replace(here, ''), message: message.replace(here, '') }));
   return validated.ok
     ? { faults: [], warnings: relative(validated.warnings) }
-    : { faults: relative(validated.faults), warnings: [] };
+    : { faults: relative(validated.errors), warnings: [] };
 }
 
 /** True if nothing refers to the item; false if something does, or if that is not checked here. */
@@ -64,7 +64,7 @@ function listenerWarnings(
     listener,
     level,
   }: { readonly name: string; readonly listener: ListenerConfig | null; readonly level: number },
-): FaultDetail[] | null {
+): ErrorDetail[] | null {
   const names = state.order.get('listeners') ?? [];
   const rows = names.flatMap((other) => (other === name ? [] : (state.listeners.get(other) ?? [])));
   const routesCount = rows.reduce((sum, { routes }) => sum + routes.length, listener?.routes.length ?? 0);

@@ -2,7 +2,7 @@
  * A document in which the name of a listener, pool or certificate stands for that item as it is stored. A large configuration with a
  * small change thus makes a small command.
  */
-import { type Config, eachList, type FaultDetail, KIND_OF, LIST_NAMES, type ListName } from '@flotilla/shared';
+import { type Config, eachList, type ErrorDetail, KIND_OF, LIST_NAMES, type ListName } from '@flotilla/shared';
 import { validateConfig, type ValidatedConfig, validateRelations } from '@flotilla/shared/schema';
 import { KINDS } from './kinds.ts';
 import { readItem } from './reads.ts';
@@ -17,7 +17,7 @@ export function validatePartial(
 ): ValidatedConfig & { readonly unchanged: Unchanged } {
   const given = { ...(document as Readonly<Record<string, unknown>> | null) };
   const unchanged = eachList<Record<ListName, Set<string>>>(() => new Set());
-  const faults: FaultDetail[] = [];
+  const faults: ErrorDetail[] = [];
   const resolve = (list: ListName, item: unknown, at: number): object[] => {
     if (typeof item === 'string') {
       const stored = readItem(state, list, item);
@@ -28,7 +28,7 @@ export function validatePartial(
     }
     const validated = KINDS[list].validate(item, level, state);
     if (validated.ok) return [validated.value];
-    faults.push(...validated.faults.slice(0, 1).map((one) => ({ ...one, path: `${list}[${at}].${one.path}` })));
+    faults.push(...validated.errors.slice(0, 1).map((one) => ({ ...one, path: `${list}[${at}].${one.path}` })));
     return [];
   };
   const lists = eachList<Pick<Config, ListName>>((list) => {
@@ -39,6 +39,6 @@ export function validatePartial(
   // DNS records refer to pools, so the relations of the rest are checked with the whole.
   const rest = validateConfig(given, undefined, level, { checksRelations: false });
   if (!rest.ok) return { ...rest, unchanged };
-  if (faults.length > 0) return { ok: false, faults, unchanged };
+  if (faults.length > 0) return { ok: false, errors: faults, unchanged };
   return { ...validateRelations({ ...rest.config, ...lists }, level), unchanged };
 }

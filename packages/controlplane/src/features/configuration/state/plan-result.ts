@@ -1,5 +1,5 @@
 /** What planning a change of the configuration gives. */
-import type { ErrorCode, FaultDetail } from '@flotilla/shared';
+import type { ErrorCode, ErrorDetail } from '@flotilla/shared';
 import type {
   BackendSet,
   ConfigReplace,
@@ -18,7 +18,7 @@ export interface PlannedOk {
   readonly plan: ConfigPlan;
   readonly target: string;
   readonly summary: string;
-  readonly warnings: readonly FaultDetail[];
+  readonly warnings: readonly ErrorDetail[];
   readonly created?: boolean;
 }
 
@@ -28,5 +28,5 @@ export type Planned =
       readonly ok: false;
       readonly code: ErrorCode;
       readonly message: string;
-      readonly details: readonly FaultDetail[];
+      readonly details: readonly ErrorDetail[];
     };

@@ -1,5 +1,5 @@
 /** What a configuration command would do, without doing it: dry runs, and the checks that are made before proposing. */
-import type { Config, ErrorCode, FaultDetail } from '@flotilla/shared';
+import type { Config, ErrorCode, ErrorDetail } from '@flotilla/shared';
 import { planConfigCommand } from './config-commands.ts';
 import { type ConfigPlan, isEmptyPlan } from './config-plan.ts';
 import { type ConfigDiff, diffConfig } from './diff.ts';
@@ -14,7 +14,7 @@ export type Preview =
       readonly changed: boolean;
       readonly created: boolean;
       readonly summary: string;
-      readonly warnings: readonly FaultDetail[];
+      readonly warnings: readonly ErrorDetail[];
       readonly diff: ConfigDiff;
       readonly plan: ConfigPlan;
       /** The document after it, with its private keys: to check certificates, not to show. */
@@ -24,7 +24,7 @@ export type Preview =
       readonly ok: false;
       readonly code: ErrorCode;
       readonly message: string;
-      readonly details: readonly FaultDetail[];
+      readonly details: readonly ErrorDetail[];
     };
 
 export function previewConfigCommand(state: ReadonlyState, command: ConfigCommand): Preview {

@@ -1,5 +1,5 @@
 /** Commands on one resource: put, merge-patch, delete. Planned like a whole document wherever others may refer to it. */
-import { type Config, type FaultDetail, type ListedKind, listOf } from '@flotilla/shared';
+import { type Config, type ErrorDetail, type ListedKind, listOf } from '@flotilla/shared';
 import {
   BACKENDS_MAX_COUNT,
   ID_PATTERN,
@@ -35,7 +35,7 @@ function refused(code: 'BAD_REQUEST' | 'NOT_FOUND' | 'CONFLICT' | 'ALREADY_EXIST
   return { ok: false, code, message, details: [] };
 }
 
-function invalid(what: string, faults: readonly FaultDetail[]): Planned {
+function invalid(what: string, faults: readonly ErrorDetail[]): Planned {
   const message = `${what} has ${faults.length} fault${faults.length === 1 ? '' : 's'}`;
   return { ok: false, code: 'INVALID_CONFIG', message, details: faults };
 }
@@ -66,7 +66,7 @@ function planNamed(
   if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
   if (isTaken(command, present)) return refused('ALREADY_EXISTS', `${what} already exists`);
   const validated = KINDS[list].validate(wanted(command, present, 'name'), level, state);
-  if (!validated.ok) return invalid(what, validated.faults);
+  if (!validated.ok) return invalid(what, validated.errors);
   if (validated.value.name !== name) return invalid(what, [renamed('name', name)]);
   const item = validated.value;
   const created = present === undefined;
@@ -83,15 +83,15 @@ function planNamed(
   const next: Config = { ...config, [list]: [...items.slice(0, at), validated.value, ...items.slice(at + 1)] };
   const related = validateRelations(next, level);
   const here = `${list}[${at}].`;
-  const local = (faults: readonly FaultDetail[]) =>
+  const local = (faults: readonly ErrorDetail[]) =>
     faults.map((one) => (one.path.startsWith(here) ? { ...one, path: one.path.slice(here.length) } : one));
-  if (!related.ok) return invalid(what, local(related.faults));
+  if (!related.ok) return invalid(what, local(related.errors));
   const plan = level >= 5 ? planItem(state, list, { name, item }) : planDocument(state, next);
   const warnings = local(related.warnings.filter((one) => one.path.startsWith(here)));
   return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings, created };
 }
 
-function renamed(field: string, name: string): FaultDetail {
+function renamed(field: string, name: string): ErrorDetail {
   return { path: field, message: `must be "${name}", the name that it is addressed by, or be left out` };
 }
 
@@ -112,7 +112,7 @@ function planDelete(
   const next: Config = { ...config, [list]: items.filter((item) => item.name !== name) };
   const related = validateRelations(next, level);
   if (!related.ok) {
-    return { ok: false, code: 'CONFLICT', message: `${what} is in use`, details: related.faults };
+    return { ok: false, code: 'CONFLICT', message: `${what} is in use`, details: related.errors };
   }
   const plan = planDocument(state, next);
   return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: related.warnings };
@@ -138,7 +138,7 @@ function planBackend(state: ReadonlyState, command: ResourceCommand & ResourceRe
   if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
   if (isTaken(command, present)) return refused('ALREADY_EXISTS', `${what} already exists`);
   const validated = validateBackend(wanted(command, present, 'id'), level);
-  if (!validated.ok) return invalid(what, validated.faults);
+  if (!validated.ok) return invalid(what, validated.errors);
   if (validated.value.id !== name) return invalid(what, [renamed('id', name)]);
   if (present === undefined && configuredCount(state) >= BACKENDS_MAX_COUNT) {
     return refused('CONFLICT', `there are ${BACKENDS_MAX_COUNT} backends, which is the most`);
@@ -158,7 +158,7 @@ function configuredCount({ backends, discoveries }: ReadonlyState): number {
 function planSettings(state: ReadonlyState, command: ResourceCommand, level: number): Planned {
   if (command.type === 'resource.delete') return refused('BAD_REQUEST', 'settings cannot be deleted');
   const validated = validateSettings(wanted(command, readSettings(state, level), null), level);
-  if (!validated.ok) return invalid('settings', validated.faults);
+  if (!validated.ok) return invalid('settings', validated.errors);
   const plan = emptyPlan();
   const row = settingsRow(validated.value);
   if (JSON.stringify(row) !== JSON.stringify(state.settings.get('settings') ?? DEFAULT_SETTINGS)) plan.settings = row;

@@ -2,7 +2,7 @@
  * A configuration that is right, but ahead of the cluster: it uses what members of an older version do not know yet. When it
  * is applied all versions refuse it alike, in the words of the oldest; whoever proposes it is told here what it waits for.
  */
-import type { FaultDetail } from '@flotilla/shared';
+import type { ErrorDetail } from '@flotilla/shared';
 import { featureLevel } from '../../../limits.ts';
 import { planConfigCommand } from './config-commands.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
@@ -16,7 +16,7 @@ export interface Ahead {
   readonly isSoon: boolean;
   readonly message: string;
   /** What waits, with its level, and whatever else is wrong. */
-  readonly details: readonly FaultDetail[];
+  readonly details: readonly ErrorDetail[];
   /** Nothing else is wrong. */
   readonly isAll: boolean;
 }
@@ -52,10 +52,10 @@ export function findAhead(state: ReadonlyState, command: ConfigCommand): Ahead |
   };
 }
 
-function faultsOf(planned: Planned): readonly FaultDetail[] {
+function faultsOf(planned: Planned): readonly ErrorDetail[] {
   return planned.ok ? [] : planned.details;
 }
 
-function keyOf({ path, message }: FaultDetail): string {
+function keyOf({ path, message }: ErrorDetail): string {
   return `${path}: ${message}`;
 }

@@ -1,5 +1,5 @@
 /** The pin table as people see it: one session, or pages of them in an order that every node has and that changes do not disturb. */
-import { encodeShownKey, keyText, newPinKey, type StoredPin } from '@flotilla/shared';
+import { encodeDisplayKey, keyText, newPinKey, type StoredPin } from '@flotilla/shared';
 import { ownerOf, pinSeconds } from './pinning.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 
@@ -27,7 +27,7 @@ export interface SessionItem {
 /** `session`: the key as given, or as shown. */
 export function readSession(state: ReadonlyState, pool: string, session: string): SessionItem | null {
   const key = newPinKey();
-  encodeShownKey(pool, session, key);
+  encodeDisplayKey(pool, session, key);
   const pin = state.pins.get(key);
   return pin === null ? null : itemOf(state, pin);
 }

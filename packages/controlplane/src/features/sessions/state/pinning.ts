@@ -5,7 +5,7 @@
  * pool is not strict. Expiry is in log time: an expired pin is dead for every reader at once, and is removed when a tick sweeps
  * its partition of the key space, so that no entry ever costs a walk through the whole table.
  */
-import { encodeShownKey, hashWords, newPinKey, type StoredPin } from '@flotilla/shared';
+import { encodeDisplayKey, hashWords, newPinKey, type StoredPin } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import type { SlotOwner } from '../../../state/derived.ts';
 import { recordAudit } from '../../../state/journal.ts';
@@ -60,7 +60,7 @@ function pin({ state, timeMs, index }: Context, slot: number): boolean {
 
 /** One session, by the key as given or as shown. */
 export function applyPinsDelete(context: Context, command: PinsDelete): CommandResult {
-  encodeShownKey(command.pool, command.session, key);
+  encodeDisplayKey(command.pool, command.session, key);
   if (!context.state.pins.delete(key)) {
     return refuse(context, 'NOT_FOUND', `${command.session} is not pinned in pool ${command.pool}`);
   }
@@ -74,7 +74,7 @@ export function applyPinsClear(context: Context, command: PinsClear): CommandRes
   const { state } = context;
   const pool = state.pools.get(command.pool);
   if (pool === undefined) return refuse(context, 'NOT_FOUND', `there is no pool ${command.pool}`);
-  encodeShownKey(command.pool, '', key);
+  encodeDisplayKey(command.pool, '', key);
   const { pool: hash } = key;
   const { backend } = command;
   const slot = backend === undefined ? null : state.backends.get(`${command.pool}/${backend}`)?.slot;

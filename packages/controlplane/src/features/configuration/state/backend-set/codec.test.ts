@@ -1,6 +1,6 @@
 /** What is read without a parser is what the parser and the schema make of the same bytes. */
 import { unpack } from '@flotilla/shared/packed';
-import { checkShape, Faults } from '@flotilla/shared/schema';
+import { checkShape, ErrorCollector } from '@flotilla/shared/schema';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeCommand } from '../../../../state-machine/codec.ts';
@@ -56,14 +56,14 @@ const FORMS = [
     frequent: unpackBackendSet,
     parse: (data: Uint8Array): unknown => {
       const unpacked = unpack(data, 32);
-      if (!unpacked.ok) throw new Error(unpacked.fault);
+      if (!unpacked.ok) throw new Error(unpacked.error);
       return unpacked.value;
     },
   },
 ];
 
 function checked(parsed: unknown): unknown {
-  const faults = new Faults();
+  const faults = new ErrorCollector();
   const value = checkShape(COMMAND_SCHEMAS.get('backend.set')!, parsed, faults);
   return { value, faults: faults.all() };
 }

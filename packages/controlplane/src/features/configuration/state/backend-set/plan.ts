@@ -2,7 +2,7 @@
  * The frequent change of the configuration: weight or state of one backend that exists. Planned and committed like any other one,
  * without the parts that it cannot touch; its texts and what undoes it are made when somebody reads them.
  */
-import type { FaultDetail, StoredBackend } from '@flotilla/shared';
+import type { ErrorDetail, StoredBackend } from '@flotilla/shared';
 import { CHAR_MAX_BYTES, type Story } from '../../../../state/change.ts';
 import type { Context } from '../../../../state/context.ts';
 import { recordAudit, recordRevision } from '../../../../state/journal.ts';
@@ -12,7 +12,7 @@ import { type ConfigPlan, emptyPlan } from '../config-plan.ts';
 import type { PlannedOk } from '../plan-result.ts';
 import type { BackendRow } from '../tables.ts';
 
-const NOTHING: readonly FaultDetail[] = [];
+const NOTHING: readonly ErrorDetail[] = [];
 /** Names and numbers of the undo record and the summary. */
 const ENVELOPE_MAX_BYTES = 300;
 /** Fields whose length is counted below or is in the envelope; later ones are written to be measured. */
@@ -34,7 +34,7 @@ export class NumbersPlan implements PlannedOk, Story {
     return true;
   }
 
-  get warnings(): readonly FaultDetail[] {
+  get warnings(): readonly ErrorDetail[] {
     return NOTHING;
   }
 
