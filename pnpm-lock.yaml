@@ -24,6 +24,9 @@ catalogs:
     '@grpc/grpc-js':
       specifier: 1.14.7
       version: 1.14.7
+    '@grpc/proto-loader':
+      specifier: 0.8.1
+      version: 0.8.1
     '@peculiar/x509':
       specifier: 2.2.0
       version: 2.2.0
@@ -128,6 +131,9 @@ importers:
       '@grpc/grpc-js':
         specifier: 1.14.7
         version: 1.14.7
+      '@grpc/proto-loader':
+        specifier: 0.8.1
+        version: 0.8.1
       '@peculiar/x509':
         specifier: 2.2.0
         version: 2.2.0
@@ -245,6 +251,10 @@ importers:
       uplot:
         specifier: 'catalog:'
         version: 1.6.32
+    devDependencies:
+      '@flotilla/shared':
+        specifier: workspace:*
+        version: link:../shared
 
   packages/dataplane:
     dependencies:
@@ -362,6 +372,9 @@ importers:
       '@grpc/grpc-js':
         specifier: 'catalog:'
         version: 1.14.7
+      '@grpc/proto-loader':
+        specifier: 'catalog:'
+        version: 0.8.1
     devDependencies:
       dynalite:
         specifier: 'catalog:'

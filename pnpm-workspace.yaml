@@ -11,6 +11,7 @@ catalog:
   '@fastify/swagger': 9.9.3
   '@fastify/swagger-ui': 6.1.3
   '@grpc/grpc-js': 1.14.7
+  '@grpc/proto-loader': 0.8.1
   '@peculiar/x509': 2.2.0
   '@types/dns-packet': 5.6.5
   '@types/node': 26.6.6

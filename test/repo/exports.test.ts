@@ -11,6 +11,7 @@ const run = promisify(execFile);
 /** Every package has `.` and may have `./testing`; any other entry stands here with its reason. */
 const EXTRA_ENTRIES: Readonly<Record<string, string>> = {
   '@flotilla/shared/schema': 'brings TypeBox and ajv along, which the proxy threads and the pure folders must not load',
+  '@flotilla/shared/api': 'loads TypeBox; the types of the responses are also exported from "."',
   '@flotilla/shared/packed': 'brings msgpackr along, which the proxy threads need not load',
   '@flotilla/shared/runtime': 'brings pino along: I/O that the pure folders must not load',
   '@flotilla/shared/yaml': 'loads the YAML parsers, which only the CLI and the API need',

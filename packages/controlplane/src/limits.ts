@@ -152,7 +152,6 @@ export const shareFirstSampleMs = 250;
 /** For requests under way when the node stops. */
 export const apiCloseMs = 1_000;
 export const joinRetryMs = 1_000;
-export const portMax = 65_535;
 /** How often a node that finds none of its cluster looks anew, and from when on and how often it says so. */
 export const searchEveryMs = 1_000;
 export const searchPatienceMs = 2_000;
@@ -167,7 +166,7 @@ export const nodeCallTimeoutMs = 6_000;
 export const nodeCallAgeMaxMs = 60_000;
 /** Another node removes this one: two proposals, one after the other. */
 export const removalTimeoutMs = 2 * proposalTimeoutMs + 2_000;
-export const nodeAnswerMaxChars = 4 * 1024 * 1024;
+export const nodeResponseMaxBytes = 4 * 1024 * 1024;
 export const transferTimeoutMs = 3_000;
 /** What one command carries of a document that needs several. */
 export const documentStepBytes = 6 * 1024 * 1024;

@@ -5,18 +5,13 @@ import type { MessagePort } from 'node:worker_threads';
 import type { RaftLogger, RaftNodeOptions, Recovered, ReplicatedLog } from '@flotilla/raft';
 import type {
   ExplainRequest,
+  HostPort,
   KernelService,
   NodeCondition,
   RoutingSnapshot,
   SharedMemory,
   StartSteering,
 } from '@flotilla/shared';
-
-export interface HostPort {
-  readonly host: string;
-  /** 0: any free port (tests). */
-  readonly port: number;
-}
 
 export type ApiRole = 'viewer' | 'operator' | 'admin';
 

@@ -3,6 +3,7 @@
  * `./runtime`.
  */
 export * from './errors.ts';
+export type * from './api/index.ts';
 export * from './balancing/hash.ts';
 export * from './balancing/maglev-table.ts';
 export * from './bind-address.ts';
@@ -27,7 +28,10 @@ export * from './dns-selection.ts';
 export * from './durations.ts';
 export * from './control-characters.ts';
 export * from './kinds.ts';
+export * from './net/address-bytes.ts';
+export * from './net/host-port.ts';
 export * from './pins/layout.ts';
 export { PIN_RECORD_BYTES } from './pins/pin-capture.ts';
 export * from './pins/pin-reader.ts';
 export * from './pins/pin-writer.ts';
+export * from './stored-texts.ts';

@@ -2,10 +2,8 @@
  * Notifies the peers that this node is dead, so that they can take over its addresses without waiting
  * for the leases to expire.
  */
-import { request as httpRequest } from 'node:http';
-import { request as httpsRequest } from 'node:https';
-import { checkServerIdentity } from 'node:tls';
 import type { SteeringView } from '@flotilla/shared';
+import { openRequest, peerTlsOptions } from '@flotilla/shared/runtime';
 
 /** Timeout of the notification. It is long enough for a leader election. */
 const NOTIFY_TIMEOUT_MS = 4_000;
@@ -21,27 +19,13 @@ export async function notifyLeave(view: SteeringView, secret: string): Promise<b
   );
 }
 
-function post(url: string, body: string, { id, ca }: { readonly id: string; readonly ca: readonly string[] }) {
-  const headers = { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
-  const options = { method: 'POST', headers, signal: AbortSignal.timeout(NOTIFY_TIMEOUT_MS) };
-  const checks = {
-    ca: [...ca],
-    checkServerIdentity: (host: string, certificate: Parameters<typeof checkServerIdentity>[1]) =>
-      namesOf(certificate).includes(id) ? undefined : checkServerIdentity(host, certificate),
-  };
-  return new Promise<void>((resolve, reject) => {
-    const request = url.startsWith('https:') ? httpsRequest(url, { ...options, ...checks }) : httpRequest(url, options);
-    request.on('error', reject);
-    request.on('response', (response) => {
-      response.resume();
-      if (response.statusCode === 200) resolve();
-      else reject(new Error(`status ${response.statusCode}`));
-    });
-    request.end(body);
+async function post(url: string, body: string, { id, ca }: { readonly id: string; readonly ca: readonly string[] }) {
+  const response = await openRequest(url, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body,
+    tls: peerTlsOptions(ca, id),
+    signal: AbortSignal.timeout(NOTIFY_TIMEOUT_MS),
   });
-}
-
-function namesOf({ subject, subjectaltname = '' }: Parameters<typeof checkServerIdentity>[1]): string[] {
-  const names = subjectaltname.split(', ').flatMap((name) => (name.startsWith('DNS:') ? [name.slice(4)] : []));
-  return [...names, ...[subject?.CN ?? []].flat()];
+  if (response.resume().statusCode !== 200) throw new Error(`status ${response.statusCode}`);
 }

@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { HttpResponse } from '@flotilla/shared/runtime';
 import {
   RESPONSE_TIMEOUT_MS,
   DOCUMENT_CHARS_PER_MS,
@@ -12,7 +13,7 @@ import {
   RETRY_PAUSE_MS,
 } from '../limits.ts';
 import { exchange, ExchangeError, open } from './exchange.ts';
-import type { ExchangeResponse, ExchangeRequest } from './exchange.ts';
+import type { ExchangeRequest } from './exchange.ts';
 
 export interface ApiClientOptions {
   readonly servers: readonly URL[];
@@ -165,7 +166,7 @@ export class ApiClient {
   }
 
   /** Tries the servers in order until one returns a definite response. */
-  async #tryServers(call: ApiCall): Promise<{ response: ExchangeResponse; server: URL } | { failure: Error }> {
+  async #tryServers(call: ApiCall): Promise<{ response: HttpResponse; server: URL } | { failure: Error }> {
     const errors: string[] = [];
     const isRepeatable = call.repeatAfterMs !== undefined;
     let apiError: ApiError | null = null;
@@ -219,10 +220,10 @@ export class ApiClient {
 const timeoutMs = ({ yaml = '' }: ApiCall): number => RESPONSE_TIMEOUT_MS + yaml.length / DOCUMENT_CHARS_PER_MS;
 
 /** A 503 from the API guarantees that nothing changed, so the request can be retried on any server. */
-const isRetryable = (response: ExchangeResponse): boolean =>
+const isRetryable = (response: HttpResponse): boolean =>
   response.status === 503 && parseError(response.text).code !== undefined;
 
-function toResponse<T>(response: ExchangeResponse, server: URL): ApiResponse<T> {
+function toResponse<T>(response: HttpResponse, server: URL): ApiResponse<T> {
   if (response.status < 200 || response.status > 299) throw new ApiError(response.status, response.text);
   const { etag, 'x-flotilla-stale-ms': stale } = response.headers;
   return {

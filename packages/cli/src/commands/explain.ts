@@ -39,7 +39,7 @@ async function listenerFor(client: ApiClient, url: string): Promise<string> {
   const names = all.map(({ name }) => name).join(', ');
   throw new CliError(
     EXIT.usage,
-    all.length === 0 ? 'there is no http or https listener' : `add --listener with one get: ${names}`,
+    all.length === 0 ? 'there is no http or https listener' : `add --listener with one of: ${names}`,
   );
 }
 
@@ -52,7 +52,7 @@ async function listenerByAddress(client: ApiClient, url: string, onPort: readonl
     if (onPort.length === 1) return names;
     throw new CliError(
       EXIT.usage,
-      `the listener depends on the address of ${host}: add --listener with one get: ${names}`,
+      `the listener depends on the address of ${host}: add --listener with one of: ${names}`,
     );
   }
   const steering = await client.get<{ addresses: { name: string; address: string }[] }>(

@@ -4,9 +4,8 @@
  * out; it will announce itself when it reaches us.
  */
 import type { ConfState, PeerAddress, Place } from '@flotilla/raft';
+import { formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import { nameOf, replicasOf } from '../host/cluster-host.ts';
-import type { HostPort } from '../ports.ts';
-import { formatHostPort, parseHostPort } from '../rpc/host-port.ts';
 import { readFence, type ReadonlyState } from '../state-machine/index.ts';
 
 export interface AddressSources {

@@ -20,15 +20,14 @@ import {
   TcpTransport,
   type TransportTls,
 } from '@flotilla/raft';
-import { errorText, FlotillaError } from '@flotilla/shared';
+import { errorText, FlotillaError, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { replicasOf } from '../host/cluster-host.ts';
 import { digestEveryCount, featureLevel, joinRetryMs } from '../limits.ts';
-import type { ControlSettings, Credentials, HostPort, OpenOutsideLog } from '../ports.ts';
+import type { ControlSettings, Credentials, OpenOutsideLog } from '../ports.ts';
 import { finishRecovery } from '../recovery/recover.ts';
 import { foundFromRestored } from '../recovery/restore.ts';
 import { becomeSuccessor, type Successor } from '../recovery/successor.ts';
-import { formatHostPort, parseHostPort } from '../rpc/host-port.ts';
 import { askToJoin } from '../rpc/node-call.ts';
 import { nodeTlsOf } from '../rpc/node-tls.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';

@@ -3,11 +3,11 @@
  * state to the proxy threads, to watchers and to the hooks of the features.
  */
 import type { Index } from '@flotilla/raft';
-import type { ProxyStats, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
+import type { HostPort, ProxyStats, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { ClusterHost, nameOf } from '../host/cluster-host.ts';
 import type { WatchHub } from '../host/watch-hub.ts';
-import type { ControlSettings, HostPort } from '../ports.ts';
+import type { ControlSettings } from '../ports.ts';
 import { Feed } from '../publish/feed.ts';
 import { LocalDrain } from '../publish/local-drain.ts';
 import type { Publisher } from '../publish/publisher.ts';

@@ -2,13 +2,11 @@
  * Asks another node's API for something on behalf of this node or of its caller: to join its cluster, or what only the
  * leader can do. One request, one answer, bounded time.
  */
-import { request as httpRequest } from 'node:http';
-import { request as httpsRequest } from 'node:https';
-import { type ErrorCode, ERROR_CODES, FlotillaError } from '@flotilla/shared';
-import { nodeAnswerMaxChars, nodeCallTimeoutMs } from '../limits.ts';
-import type { HostPort } from '../ports.ts';
+import { ERROR_CODES, type ErrorCode, FlotillaError, formatHostPort, type HostPort } from '@flotilla/shared';
+import { peerTlsOptions, sendRequest } from '@flotilla/shared/runtime';
+import { nodeResponseMaxBytes, nodeCallTimeoutMs } from '../limits.ts';
 import { CALL_FIELD } from './node-identity.ts';
-import { checkedBy, type NodeTls } from './node-tls.ts';
+import { type NodeTls } from './node-tls.ts';
 
 export interface NodeCall {
   readonly api: HostPort;
@@ -68,39 +66,29 @@ export function askToJoin(options: {
 }
 
 /** The answer's body; its error, where it is one. */
-export function callNode(call: NodeCall): Promise<unknown> {
+export async function callNode(call: NodeCall): Promise<unknown> {
   const { api, id, method, path, authorization, signature, tls, body } = call;
-  const payload = body === null ? '' : JSON.stringify(body);
-  const headers = {
-    ...(authorization === null ? {} : { authorization }),
-    ...(signature === undefined ? {} : { [CALL_FIELD]: signature }),
-    ...(body === null ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(payload) }),
-  };
-  const signal = AbortSignal.timeout(call.timeoutMs ?? nodeCallTimeoutMs);
-  const options = { host: api.host, port: api.port, method, path, headers, signal };
-  return new Promise((resolve, reject) => {
-    const request = tls === null ? httpRequest(options) : httpsRequest({ ...options, ...checkedBy(tls, id) });
-    request.on('error', reject);
-    request.on('response', (response) => {
-      let text = '';
-      response.setEncoding('utf8');
-      response.on('data', (chunk: string) => {
-        text += chunk;
-        if (text.length > nodeAnswerMaxChars) request.destroy(new Error('the response is too large'));
-      });
-      response.on('error', reject);
-      response.on('end', () => {
-        try {
-          const answer: unknown = JSON.parse(text);
-          if (response.statusCode === 200) resolve(answer);
-          else reject(errorOf(answer, response.statusCode ?? 0));
-        } catch (error) {
-          reject(new Error(`the response is not JSON (status ${response.statusCode})`, { cause: error }));
-        }
-      });
-    });
-    request.end(payload);
+  const { status, text } = await sendRequest(`${tls === null ? 'http' : 'https'}://${formatHostPort(api)}`, {
+    method,
+    path,
+    headers: {
+      ...(authorization === null ? {} : { authorization }),
+      ...(signature === undefined ? {} : { [CALL_FIELD]: signature }),
+      ...(body === null ? {} : { 'content-type': 'application/json' }),
+    },
+    body: body && JSON.stringify(body),
+    tls: tls && peerTlsOptions(tls.ca, id),
+    signal: AbortSignal.timeout(call.timeoutMs ?? nodeCallTimeoutMs),
+    responseMaxBytes: nodeResponseMaxBytes,
   });
+  let response: unknown;
+  try {
+    response = JSON.parse(text);
+  } catch (error) {
+    throw new Error(`the response is not JSON (status ${status})`, { cause: error });
+  }
+  if (status !== 200) throw errorOf(response, status);
+  return response;
 }
 
 function errorOf(answer: unknown, status: number): Error {

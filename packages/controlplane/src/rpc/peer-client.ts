@@ -1,11 +1,10 @@
 /**
  * Questions to the other nodes' APIs on behalf of a caller: one node, or all living ones at once.
  */
-import { errorText, FlotillaError } from '@flotilla/shared';
+import { errorText, FlotillaError, parseHostPort } from '@flotilla/shared';
 import { nodeCallTimeoutMs, portCheckTimeoutMs, servedListenersMax, servedSlackMs } from '../limits.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import type { CallAs, Caller } from './delegated-call.ts';
-import { parseHostPort } from './host-port.ts';
 import type { NodeTls } from './node-tls.ts';
 import { type ListenerPort, type PortFault, portParameter } from './port-check.ts';
 import { type ServedAnswer, servedByOthers, type ServedQuestion } from './served.ts';

@@ -4,11 +4,12 @@
  *
  * The simplest thing that is robust: an answer is at most a second old, and one that cannot be had counts as not ready.
  */
-import { Agent as HttpAgent, get as httpGet, type IncomingMessage } from 'node:http';
-import { Agent as HttpsAgent, get as httpsGet } from 'node:https';
+import { Agent as HttpAgent } from 'node:http';
+import { Agent as HttpsAgent } from 'node:https';
+import { HttpClientError, peerTlsOptions, sendRequest } from '@flotilla/shared/runtime';
 import { isPacked } from '../metrics/load.ts';
 import { networkFault } from './network-error.ts';
-import { checkedBy, type NodeTls } from './node-tls.ts';
+import { type NodeTls } from './node-tls.ts';
 import { peerPollMs, peerPollTimeoutMs, reasonsMaxCount } from '../limits.ts';
 
 export interface PeerView {
@@ -62,7 +63,6 @@ export class Peers {
   readonly #views = new Map<string, PeerView>();
   readonly #tls: () => NodeTls | null;
   readonly #agent: HttpAgent | HttpsAgent;
-  readonly #get: typeof httpGet;
   readonly #timer: NodeJS.Timeout;
   #closed = false;
   /** One question at a time per peer; who comes meanwhile shares its answer. */
@@ -75,10 +75,8 @@ export class Peers {
     const shared = { keepAlive: true, maxSockets: 4 };
     if (tls() === null) {
       this.#agent = new HttpAgent(shared);
-      this.#get = httpGet;
     } else {
       this.#agent = new HttpsAgent(shared);
-      this.#get = httpsGet as typeof httpGet;
     }
     this.#timer = setInterval(() => void this.refresh(), peerPollMs);
     this.#timer.unref();
@@ -129,40 +127,34 @@ export class Peers {
     return answer;
   }
 
-  #fetch({ id, api }: { readonly id: string; readonly api: string }): Promise<PeerView> {
+  async #fetch({ id, api }: { readonly id: string; readonly api: string }): Promise<PeerView> {
     // One wrong address in the log must not end the control threads of all nodes.
     if (!URL.canParse(`http://${api}/`)) {
-      return Promise.resolve({ ...UNREACHABLE, reasons: [`its API address "${api}" is invalid`] });
+      return { ...UNREACHABLE, reasons: [`its API address "${api}" is invalid`] };
     }
-    return new Promise((resolve) => {
-      const scheme = this.#agent instanceof HttpsAgent ? 'https' : 'http';
-      const tls = this.#tls();
-      const request = this.#get(
-        `${scheme}://${api}/ready?load=true`,
-        {
-          agent: this.#agent,
-          signal: AbortSignal.timeout(peerPollTimeoutMs),
-          ...(tls === null ? {} : checkedBy(tls, id)),
-        },
-        (response) => void readView(response).then(resolve, () => resolve(UNREACHABLE)),
-      );
-      request.on('error', (error: NodeJS.ErrnoException) =>
-        resolve({ ...UNREACHABLE, reasons: [`does not respond: ${whySilent(error)}`] }),
-      );
-    });
+    const scheme = this.#agent instanceof HttpsAgent ? 'https' : 'http';
+    const tls = this.#tls();
+    try {
+      const { text } = await sendRequest(`${scheme}://${api}/ready?load=true`, {
+        method: 'GET',
+        agent: this.#agent,
+        tls: tls && peerTlsOptions(tls.ca, id),
+        signal: AbortSignal.timeout(peerPollTimeoutMs),
+        responseMaxBytes: ANSWER_MAX_BYTES,
+      });
+      return parseView(text);
+    } catch (error) {
+      if (!(error instanceof HttpClientError)) return UNREACHABLE;
+      return { ...UNREACHABLE, reasons: [`does not respond: ${whySilent(error)}`] };
+    }
   }
 }
 
-function whySilent(error: NodeJS.ErrnoException): string {
+function whySilent(error: HttpClientError): string {
   return error.code === 'ABORT_ERR' ? `no answer within ${peerPollTimeoutMs} ms` : networkFault(error);
 }
 
-async function readView(response: IncomingMessage): Promise<PeerView> {
-  let text = '';
-  for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
-    text += chunk;
-    if (text.length > ANSWER_MAX_BYTES) throw new Error('response too large');
-  }
+function parseView(text: string): PeerView {
   const body = JSON.parse(text) as Partial<Record<keyof PeerView | 'operational' | 'stale', unknown>>;
   return {
     reachable: true,

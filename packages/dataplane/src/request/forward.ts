@@ -1,4 +1,5 @@
 /** Phase 4, forward: builds the request for the backend from the client's header lines and our own. */
+import { formatHost } from '@flotilla/shared';
 import { copyFields, droppedNames, fieldMask, HOP_BY_HOP } from '../http1/copy-fields.ts';
 import { foldName } from '../http1/field-names.ts';
 import type { RequestHead } from '../http1/head.ts';
@@ -90,7 +91,7 @@ function rewritten(exchange: Exchange, mask: Uint8Array, names: readonly string[
   const { head, route, backend } = exchange;
   if (route === null || backend === null) return '';
   const host =
-    routeEdits(route.spec).host ?? (head.host === '' ? `${bracketed(backend.host)}:${backend.port}` : head.host);
+    routeEdits(route.spec).host ?? (head.host === '' ? `${formatHost(backend.host)}:${backend.port}` : head.host);
   const target = rewriteTarget(route.spec, head.target);
   const own = mask.slice();
   own[FIELD.host] = 1;
@@ -102,10 +103,6 @@ function rewritten(exchange: Exchange, mask: Uint8Array, names: readonly string[
     text += `Max-Forwards: ${head.maxForwards - 1}\r\n`;
   }
   return text + copyFields(head, head.fieldsStart, own, names);
-}
-
-function bracketed(host: string): string {
-  return host.includes(':') ? `[${host}]` : host;
 }
 
 /** Builds the forwarding headers that depend only on the connection and the host, and can therefore be cached. */

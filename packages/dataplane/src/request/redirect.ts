@@ -1,6 +1,5 @@
 /** Builds the response of a redirect route. */
-import { hostText, targetText } from '@flotilla/shared';
-import type { RouteSpec } from '@flotilla/shared';
+import { formatHostPort, hostText, type RouteSpec, targetText } from '@flotilla/shared';
 import { withoutPort } from '../http1/host.ts';
 import type { Exchange } from './exchange.ts';
 import { fieldLine } from './field-line.ts';
@@ -26,5 +25,5 @@ function authority({ head, client }: Exchange, { host }: Redirect, scheme: strin
 }
 
 function ownAddress({ destinationAddress: ip, destinationPort: port }: ReturnType<Exchange['client']['addresses']>) {
-  return `${ip.includes(':') ? `[${ip}]` : ip}:${port}`;
+  return formatHostPort({ host: ip, port });
 }

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { addressText, canonicalAddress, clientNetwork } from './address.ts';
-import { addressBytes } from './cidr.ts';
+import { unmappedBytes } from './cidr.ts';
 
 test.each([
   ['192.0.2.1', '192.0.2.1'],
@@ -24,8 +24,8 @@ test('normalizes all notations of an IPv6 address to the same string', () => {
     fc.property(fc.ipV6(), (ip) => {
       const text = canonicalAddress(ip);
       expect(canonicalAddress(text)).toBe(text);
-      expect(addressBytes(text)).toEqual(addressBytes(ip));
-      expect(text).toBe(addressText(addressBytes(ip) ?? new Uint8Array()));
+      expect(unmappedBytes(text)).toEqual(unmappedBytes(ip));
+      expect(text).toBe(addressText(unmappedBytes(ip) ?? new Uint8Array()));
     }),
   );
 });

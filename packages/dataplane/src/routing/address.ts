@@ -2,7 +2,7 @@
  * Normalizes client addresses, so that hashing, pinning and per-client limits do not depend on the socket type or proxy
  * that reported an address.
  */
-import { addressBytes } from './cidr.ts';
+import { unmappedBytes } from './cidr.ts';
 
 const GROUP_COUNT = 8;
 /** An IPv6 client typically controls a whole /64, which is four groups. */
@@ -11,7 +11,7 @@ const CLIENT_GROUP_COUNT = 4;
 /** Converts an IPv4-mapped address to IPv4, and other IPv6 to RFC 5952 form. Returns invalid input unchanged. */
 export function canonicalAddress(ip: string): string {
   if (!ip.includes(':')) return ip;
-  const bytes = addressBytes(ip);
+  const bytes = unmappedBytes(ip);
   return bytes === null ? ip : addressText(bytes);
 }
 
@@ -25,7 +25,7 @@ export function addressText(bytes: Uint8Array): string {
 /** Returns the key for per-client limits: an IPv4 address, or the /64 of an IPv6 address. */
 export function clientNetwork(ip: string): string {
   if (!ip.includes(':')) return ip;
-  const bytes = addressBytes(ip);
+  const bytes = unmappedBytes(ip);
   if (bytes === null) return ip;
   return bytes.length === 4 ? bytes.join('.') : `${groups(bytes, CLIENT_GROUP_COUNT)}::/64`;
 }

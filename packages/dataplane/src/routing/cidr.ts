@@ -4,7 +4,8 @@
  * An IPv4-mapped address (`::ffff:10.0.0.1`) is treated as IPv4, because dual-stack sockets report IPv4 peers that way.
  * Input is not validated: invalid networks are ignored, and invalid addresses do not match.
  */
-import { isIPv4, isIPv6 } from 'node:net';
+import { isIP } from 'node:net';
+import { addressBytes } from '@flotilla/shared';
 
 interface Network {
   /** Four or sixteen bytes. */
@@ -24,14 +25,14 @@ export class CidrSet {
   has(ip: string): boolean {
     if (this.#matchesAll) return true;
     if (this.#networks.length === 0) return false;
-    const bytes = addressBytes(ip);
+    const bytes = unmappedBytes(ip);
     return bytes !== null && this.#networks.some((network) => contains(network, bytes));
   }
 }
 
 function parseCidr(cidr: string): Network | null {
   const slash = cidr.indexOf('/');
-  const bytes = addressBytes(slash < 0 ? cidr : cidr.slice(0, slash));
+  const bytes = unmappedBytes(slash < 0 ? cidr : cidr.slice(0, slash));
   if (bytes === null) return null;
   if (slash < 0) return { bytes, prefixBits: bytes.length * 8 };
   const prefix = Number(cidr.slice(slash + 1));
@@ -52,31 +53,9 @@ function contains(network: Network, bytes: Uint8Array): boolean {
 }
 
 /** Returns 4 bytes for IPv4 (including IPv4-mapped), 16 bytes for IPv6, or null for an invalid address. */
-export function addressBytes(ip: string): Uint8Array | null {
-  if (isIPv4(ip)) return Uint8Array.from(ip.split('.'), Number);
-  const zone = ip.indexOf('%');
-  const plain = zone < 0 ? ip : ip.slice(0, zone);
-  if (!isIPv6(plain)) return null;
-  const bytes = ipv6Bytes(plain);
+export function unmappedBytes(ip: string): Uint8Array | null {
+  if (isIP(ip) === 0) return null;
+  const bytes = addressBytes(ip);
   const mapped = bytes.subarray(0, 10).every((byte) => byte === 0) && bytes[10] === 0xff && bytes[11] === 0xff;
-  return mapped ? bytes.slice(12) : bytes;
-}
-
-function ipv6Bytes(ip: string): Uint8Array {
-  const [head = '', tail] = ip.split('::');
-  const front = ipv6Groups(head);
-  const back = tail === undefined ? [] : ipv6Groups(tail);
-  const bytes = new Uint8Array(16);
-  bytes.set(front, 0);
-  bytes.set(back, 16 - back.length);
-  return bytes;
-}
-
-function ipv6Groups(text: string): number[] {
-  if (text === '') return [];
-  return text.split(':').flatMap((group) => {
-    if (group.includes('.')) return group.split('.').map(Number);
-    const value = Number.parseInt(group, 16);
-    return [value >> 8, value & 0xff];
-  });
+  return mapped ? bytes.subarray(12) : bytes;
 }

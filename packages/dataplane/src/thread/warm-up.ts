@@ -111,7 +111,7 @@ function sendHttp2Requests(socket: Socket): void {
     if (left-- > 0) session.open(NOOP_USER).headers(HTTP2_FIELDS, true);
     else session.goaway();
   };
-  const owner = { ...NOOP_OWNER, settled: sendNext, released: sendNext };
+  const owner = { ...NOOP_OWNER, settingsReceived: sendNext, released: sendNext };
   const session = new Http2Session(socket, 'client', { owner, nowMs: () => performance.now() });
   socket.on('data', (chunk: Buffer) => session.receive(chunk));
   session.start();

@@ -4,6 +4,7 @@
  * The header identifies one client, so a connection that has sent it is never pooled.
  */
 import { isIP, isIPv4 } from 'node:net';
+import { addressBytes } from '@flotilla/shared';
 import type { ProxiedAddresses } from '../base/connection.ts';
 
 const SIGNATURE_V2 = '\r\n\r\n\0\r\nQUIT\n';
@@ -29,7 +30,7 @@ export function proxyHeader(version: 'v1' | 'v2', addresses: ProxiedAddresses): 
     return `PROXY ${v4 ? 'TCP4' : 'TCP6'} ${source} ${destination} ${sourcePort} ${destinationPort}\r\n`;
   }
   if (!v4 && !v6) return SIGNATURE_V2 + bytes([VERSION_AND_LOCAL, 0, 0, 0]);
-  const pack = v4 ? packV4 : packV6;
+  const pack = (address: string): string => addressBytes(address).toString('latin1');
   const addressBlock = pack(source) + pack(destination) + word(sourcePort) + word(destinationPort);
   const body = addressBlock + forwardedExtensions(addresses.extensions);
   return SIGNATURE_V2 + bytes([VERSION_AND_PROXY, v4 ? TCP4 : TCP6]) + word(body.length) + body;
@@ -58,27 +59,4 @@ function bytes(values: readonly number[]): string {
 
 function word(value: number): string {
   return bytes([value >> 8, value & 0xff]);
-}
-
-function packV4(address: string): string {
-  return bytes(address.split('.').map(Number));
-}
-
-function packV6(address: string): string {
-  const [plain = ''] = address.split('%');
-  const [left = '', right] = plain.split('::');
-  const head = words(left);
-  const tail = right === undefined ? [] : words(right);
-  const gap = right === undefined ? 0 : 8 - head.length - tail.length;
-  return [...head, ...new Array<number>(gap).fill(0), ...tail].map(word).join('');
-}
-
-/** Parses IPv6 groups into 16-bit words. The last two may be in dotted IPv4 notation. */
-function words(text: string): number[] {
-  if (text === '') return [];
-  return text.split(':').flatMap((group) => {
-    if (!group.includes('.')) return [Number.parseInt(group, 16)];
-    const [a = 0, b = 0, c = 0, d = 0] = group.split('.').map(Number);
-    return [a * 256 + b, c * 256 + d];
-  });
 }

@@ -7,8 +7,7 @@ import { availableParallelism, hostname } from 'node:os';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { parseYaml } from '@flotilla/shared/yaml';
-import { errorText, parseDurationMs } from '@flotilla/shared';
-import type { ErrorDetail } from '@flotilla/shared';
+import { type ErrorDetail, errorText, type HostPort, parseDurationMs } from '@flotilla/shared';
 import { readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
 import {
   DRAIN_DEFAULT_MS,
@@ -21,7 +20,7 @@ import {
   SNAPSHOT_EVERY_MAX_COUNT,
   SNAPSHOT_EVERY_MIN_COUNT,
 } from '../limits.ts';
-import { isLoopback, isWildcard, parseHostPort } from './addresses.ts';
+import { isLoopback, isWildcard, parseEndpoint } from './addresses.ts';
 import { checkTlsFiles } from './certificates.ts';
 import { environmentName } from './definitions.ts';
 import type { SettingKey } from './definitions.ts';
@@ -32,7 +31,7 @@ import type { GivenSettings, SettingSources } from './sources.ts';
 import { readKeys } from './keys.ts';
 import { readStore } from './store.ts';
 import { readTokens } from './tokens.ts';
-import type { HostPort, NodeSettings, PeerSetting } from './types.ts';
+import type { NodeSettings, PeerSetting } from './types.ts';
 
 const ID = /^[a-z0-9]([a-z0-9-]{0,62})$/;
 const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'];
@@ -169,7 +168,7 @@ class Reader {
   address(key: SettingKey): HostPort | null {
     const text = this.text(key);
     if (text === null) return null;
-    const address = parseHostPort(text.replace(/^https?:\/\//, '').replace(/\/$/, ''));
+    const address = parseEndpoint(text.replace(/^https?:\/\//, '').replace(/\/$/, ''));
     if (address === null) this.report(key, `"${text}" is not HOST:PORT (for IPv6: [::1]:7400)`);
     return address;
   }
@@ -284,7 +283,7 @@ class Reader {
     const peers: PeerSetting[] = [];
     for (const item of splitList(this.text('peers'))) {
       const [id = '', rest = ''] = item.split('=', 2);
-      const address = parseHostPort(rest);
+      const address = parseEndpoint(rest);
       if (!ID.test(id) || address === null) this.report('peers', `"${item}" is not ID=HOST:PORT`);
       else if (peers.some((peer) => peer.id === id)) this.report('peers', `${id} is listed twice`);
       else peers.push({ id, ...address });

@@ -1,7 +1,8 @@
 /** Parses the settings of the external store. */
-import { isLoopback, parseHostPort } from './addresses.ts';
+import type { HostPort } from '@flotilla/shared';
+import { isLoopback, parseEndpoint } from './addresses.ts';
 import type { SettingKey } from './definitions.ts';
-import type { HostPort, StoreSettings } from './types.ts';
+import type { StoreSettings } from './types.ts';
 
 const ETCD_PORT = 2379;
 const TABLE = /^[A-Za-z0-9_.-]{3,255}$/;
@@ -50,7 +51,7 @@ function readEtcd(
   const hosts = (slash < 0 ? rest : rest.slice(0, slash)).split(',');
   const path = slash < 0 ? '' : rest.slice(slash).replace(/\/+$/, '');
   const endpoints = hosts.flatMap((host): HostPort[] => {
-    const address = parseHostPort(host) ?? parseHostPort(`${host}:${ETCD_PORT}`);
+    const address = parseEndpoint(host) ?? parseEndpoint(`${host}:${ETCD_PORT}`);
     if (address === null) reader.report('store', `"${host}" is not HOST or HOST:PORT`);
     return address === null ? [] : [address];
   });

@@ -1,9 +1,5 @@
 /** The validated settings of a node. Unset values are null. */
-
-export interface HostPort {
-  readonly host: string;
-  readonly port: number;
-}
+import type { HostPort } from '@flotilla/shared';
 
 export interface PeerSetting extends HostPort {
   readonly id: string;

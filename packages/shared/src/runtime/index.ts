@@ -1,7 +1,7 @@
 /** Shared code that needs libraries, I/O or the clock, such as logging, sockets and certificate parsing. */
-export * from './address-bytes.ts';
 export * from './backend-tls.ts';
 export * from './certificate-facts.ts';
+export * from './http-client.ts';
 export * from './libc.ts';
 export * from './listening-socket.ts';
 export * from './log.ts';

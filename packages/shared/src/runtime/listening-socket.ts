@@ -3,6 +3,7 @@
  * yet.
  */
 import { isIPv6 } from 'node:net';
+import { formatHostPort } from '../net/host-port.ts';
 import { libcFunctions } from './libc.ts';
 import { ipSocketAddress, isSystemError, NativeSocket } from './native-socket.ts';
 
@@ -59,5 +60,5 @@ export function bindListeningSocket(transport: 'tcp' | 'udp', address: Listening
 }
 
 export function cannotListenText(transport: 'tcp' | 'udp', { host, port }: ListeningAddress, reason: string): string {
-  return `cannot listen on ${isIPv6(host) ? `[${host}]` : host}:${port}${transport === 'udp' ? '/udp' : ''}: ${reason}`;
+  return `cannot listen on ${formatHostPort({ host, port })}${transport === 'udp' ? '/udp' : ''}: ${reason}`;
 }

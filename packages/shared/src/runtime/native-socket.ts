@@ -7,7 +7,7 @@
 import { isIPv4 } from 'node:net';
 import { constants } from 'node:os';
 import { getSystemErrorMessage, getSystemErrorName } from 'node:util';
-import { addressBytes } from './address-bytes.ts';
+import { addressBytes } from '../net/address-bytes.ts';
 import { libcFunctions } from './libc.ts';
 
 /** These numbers, and the little-endian layouts below, are the same on x86-64 and ARM64. */

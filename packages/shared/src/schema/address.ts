@@ -1,10 +1,5 @@
 /** Parses host and port pairs, IP addresses and CIDR blocks. It performs no DNS lookups. */
-
-export interface HostPort {
-  /** Host name, IPv4 address, or IPv6 address without brackets. */
-  readonly host: string;
-  readonly port: number;
-}
+import { type HostPort, parseHostPort } from '../net/host-port.ts';
 
 const HOST_MAX_CHARS = 253;
 const LABEL = /^[a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?$/i;
@@ -66,14 +61,10 @@ export function isHostName(text: string): boolean {
 
 /** Parses `host:port`, `1.2.3.4:port` or `[v6]:port`. Returns null for anything else. */
 export function parseAddress(text: string): HostPort | null {
-  const match = /^(?:\[([^\]]+)\]|([^:[\]]+)):([0-9]{1,5})$/.exec(text);
-  if (match === null) return null;
-  const [, v6, name, digits] = match;
-  const port = Number(digits);
-  if (port < 1 || port > 65_535) return null;
-  if (v6 !== undefined) return isIpv6(v6) ? { host: v6, port } : null;
-  const host = name ?? '';
-  return isIpv4(host) || isHostName(host) ? { host, port } : null;
+  const address = parseHostPort(text);
+  if (address === null || address.port === 0) return null;
+  const { host } = address;
+  return (text.startsWith('[') ? isIpv6(host) : isIpv4(host) || isHostName(host)) ? address : null;
 }
 
 /** Accepts a CIDR such as `10.0.0.0/8` or `fd00::/8`, or a single address. */

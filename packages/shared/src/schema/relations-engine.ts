@@ -1,5 +1,6 @@
 /** Validates listeners for the kernel engine, which cannot change the payload and needs backends with IP addresses. */
-import { type HostPort, isIpv4, isIpv6, parseAddress } from './address.ts';
+import type { HostPort } from '../net/host-port.ts';
+import { isIpv4, isIpv6, parseAddress } from './address.ts';
 import type { Config } from './config.ts';
 import type { ListenerConfig, StoredListener } from './listener.ts';
 import {

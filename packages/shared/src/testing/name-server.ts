@@ -1,8 +1,9 @@
 /** A loopback DNS server for tests, over UDP and TCP. Its records and failure mode can change while a test runs. */
 import { createSocket, type Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { createServer, isIPv4, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import type { AddressInfo } from 'node:net';
+import { addressBytes } from '../net/address-bytes.ts';
 import { freePorts } from './ports.ts';
 
 const HEADER_BYTES = 12;
@@ -153,14 +154,6 @@ function recordsOf(records: NameRecords | undefined, type: number): Buffer[] {
     default:
       return [];
   }
-}
-
-function addressBytes(text: string): Buffer {
-  if (isIPv4(text)) return Buffer.from(text.split('.').map(Number));
-  const [head = '', tail = ''] = text.split('::');
-  const groups = (part: string) => (part === '' ? [] : part.split(':').map((group) => Number.parseInt(group, 16)));
-  const [before, after] = [groups(head), groups(tail)];
-  return words(...before, ...Array.from({ length: 8 - before.length - after.length }, () => 0), ...after);
 }
 
 /** Reduces a response to its question section and sets the TC bit. */

@@ -1,5 +1,5 @@
 /** Builds and parses the Ethernet frames that announce, probe and monitor virtual addresses. */
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes } from '@flotilla/shared';
 import { internetChecksum } from '../system/checksum.ts';
 import { ipFromBytes, macBytes, macFromBytes } from '../system/ip.ts';
 

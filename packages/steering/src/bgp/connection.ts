@@ -5,8 +5,7 @@
 import { createHash } from 'node:crypto';
 import { isIPv6, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
-import { errorText } from '@flotilla/shared';
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes, errorText } from '@flotilla/shared';
 import { isLinkLocal } from '../system/ip.ts';
 import { CEASE_CONFIGURATION } from './errors.ts';
 import { CONNECT_MAX_MS, CLOSE_TIMEOUT_MS, UNSENT_MAX_BYTES } from './limits.ts';

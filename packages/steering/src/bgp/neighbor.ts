@@ -1,5 +1,5 @@
 /** One configured router: finds it, reconnects to it for as long as it is configured, and watches it with BFD. */
-import { type BfdConfig, type BgpNeighbor, type BgpNeighborStatus, errorText } from '@flotilla/shared';
+import { type BfdConfig, type BgpNeighbor, type BgpNeighborStatus, errorText, formatHostPort } from '@flotilla/shared';
 import { BfdMonitor } from '../bfd/monitor.ts';
 import type { Path } from '../bfd/transport.ts';
 import { connectToRouter, readPassword } from './connect.ts';
@@ -60,7 +60,7 @@ export class Neighbor {
     const { address, interface: device, port } = this.#options.config;
     const host = [address, device].filter((part) => part !== null).join('%');
     if (port === 179) return host;
-    return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+    return formatHostPort({ host, port });
   }
 
   get isEstablished(): boolean {

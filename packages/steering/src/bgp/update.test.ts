@@ -1,5 +1,5 @@
 /** Compares UPDATE messages byte for byte with the RFC formats. The long tests send them to real routers. */
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes } from '@flotilla/shared';
 import { expect, test } from 'vitest';
 import { MESSAGE_MAX_BYTES } from './limits.ts';
 import { readMessages } from './messages.ts';

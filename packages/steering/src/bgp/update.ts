@@ -1,6 +1,6 @@
 /** Encodes BGP UPDATE messages for host routes (RFC 4271, 4760, 1997, 8092, 6793). */
 import { isIPv6 } from 'node:net';
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes } from '@flotilla/shared';
 import { isLinkLocal } from '../system/ip.ts';
 import { PREFIXES_MAX_COUNT } from './limits.ts';
 import { message } from './messages.ts';

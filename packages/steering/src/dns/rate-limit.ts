@@ -3,7 +3,7 @@
  * attacks with spoofed source addresses: a network above its limit is redirected to TCP, which cannot be spoofed.
  */
 import { randomInt } from 'node:crypto';
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes } from '@flotilla/shared';
 import { NETWORKS_COUNT } from './limits.ts';
 
 const SEED_MAX = 2 ** 31;

@@ -1,6 +1,5 @@
 /** Creates resource records in wire format. Which name has which records is decided in `zones.ts`. */
-import type { DnsCaa, DnsEndpoint, DnsZone } from '@flotilla/shared';
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes, type DnsCaa, type DnsEndpoint, type DnsZone } from '@flotilla/shared';
 import { SOA_EXPIRE_S, SOA_REFRESH_S, SOA_RETRY_S, ZONE_TTL_S } from './limits.ts';
 import { wireMailbox, wireName } from './names.ts';
 import type { DnsRecord } from './writer.ts';

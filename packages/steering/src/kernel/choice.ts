@@ -1,7 +1,6 @@
 /** Predicts for `explain` which backend the kernel rules choose for a client. It is not part of the packet path. */
 import { isIPv6 } from 'node:net';
-import type { KernelService } from '@flotilla/shared';
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes, type KernelService } from '@flotilla/shared';
 import { bucketsOf } from './buckets.ts';
 import { BUCKETS_COUNT, HASH_SEED } from './limits.ts';
 

@@ -1,5 +1,5 @@
 /** Finds the local addresses that still have TCP connections: see sock_diag(7). */
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes } from '@flotilla/shared';
 import { hostCidr, ipFromBytes, isV6 } from './ip.ts';
 import { attribute, NLM_F, query, u32 } from './netlink.ts';
 

@@ -1,6 +1,5 @@
 /** Parses and compares IP addresses and networks. */
-import { canonicalIp } from '@flotilla/shared';
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes, canonicalIp } from '@flotilla/shared';
 
 export interface Cidr {
   /** The IP address in canonical form. */

@@ -7,7 +7,7 @@
  * affect the network's route.
  */
 import { crc32 } from 'node:zlib';
-import { addressBytes } from '@flotilla/shared/runtime';
+import { addressBytes } from '@flotilla/shared';
 import { type Cidr, hostCidr, ipFromBytes, isV6, macBytes, macFromBytes } from './ip.ts';
 import type { Address, Blackhole, Link, Neighbor, Route, Routing } from './machine.ts';
 import { attribute, dump, type Message, NLM_F, parseAttributes, request, stringOf, u32 } from './netlink.ts';

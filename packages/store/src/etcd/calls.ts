@@ -2,14 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Metadata } from '@grpc/grpc-js';
 import { REQUEST_TIMEOUT_MS, StoreError } from '../port.ts';
+import { AUTHENTICATE, type Method } from './api.ts';
 import { failureOf, TIMEOUT } from './errors.ts';
 import { HEDGE_DELAY_MS, RETRY_PAUSE_MS } from './limits.ts';
 import { Login } from './login.ts';
 import { Members } from './members.ts';
 import type { Member, UnaryCall } from './members.ts';
-import { METHODS, nameAndPassword, tokenOf } from './messages.ts';
 import type { EtcdOptions } from './options.ts';
-import type { Message } from './protobuf.ts';
 
 export interface CallLimits {
   /** The deadline, on the `performance.now()` clock. */
@@ -20,12 +19,12 @@ export interface CallLimits {
 export interface MemberStream {
   readonly member: Member;
   readonly metadata: Metadata;
-  readonly stream: ReturnType<Member['openStream']>;
+  readonly stream: ReturnType<Member['openWatch']>;
 }
 
-interface Response {
+interface MemberResponse<Response> {
   readonly member: Member;
-  readonly message: Message;
+  readonly message: Response;
 }
 
 export const newDeadline = (): number => performance.now() + REQUEST_TIMEOUT_MS;
@@ -49,10 +48,14 @@ export class Calls {
     setTimeout(() => before.close(), REQUEST_TIMEOUT_MS).unref();
   }
 
-  async call(method: string, request: Buffer, { until = newDeadline(), signal }: CallLimits = {}): Promise<Message> {
+  async call<Request, Response>(
+    method: Method<Request, Response>,
+    request: Request,
+    { until = newDeadline(), signal }: CallLimits = {},
+  ): Promise<Response> {
     const errorsByMember = new Map<string, string>();
     /** Earlier attempts stay open: their members may be slow rather than dead, so the first response wins. */
-    const late: Promise<Response>[] = [];
+    const late: Promise<MemberResponse<Response>>[] = [];
     let isIndeterminate = false;
     for (let tries = 1; ; tries++) {
       const member = this.members.current;
@@ -94,17 +97,20 @@ export class Calls {
   }
 
   /** Opens a bidirectional stream to the current member. Throws a `ServiceError`. */
-  async openStream(method: string): Promise<MemberStream> {
+  async openWatch(): Promise<MemberStream> {
     const member = this.members.current;
     const metadata = metadataWith(await this.#token(member, HEDGE_DELAY_MS));
-    return { member, metadata, stream: member.openStream(method, metadata) };
+    return { member, metadata, stream: member.openWatch(metadata) };
   }
 
   close(): void {
     this.members.close();
   }
 
-  async #request(member: Member, call: Omit<UnaryCall, 'metadata'>): Promise<Message> {
+  async #request<Request, Response>(
+    member: Member,
+    call: Omit<UnaryCall<Request, Response>, 'metadata'>,
+  ): Promise<Response> {
     const token = await this.#token(member, call.timeoutMs);
     try {
       return await member.request({ ...call, metadata: metadataWith(token) });
@@ -116,10 +122,8 @@ export class Calls {
 
   #token(member: Member, timeoutMs: number): Promise<string | null> {
     return this.#login.token(async (name, password) => {
-      const request = nameAndPassword(name, password);
-      return tokenOf(
-        await member.request({ method: METHODS.authenticate, request, metadata: metadataWith(null), timeoutMs }),
-      );
+      const call = { method: AUTHENTICATE, request: { name, password }, metadata: metadataWith(null), timeoutMs };
+      return (await member.request(call)).token;
     });
   }
 }

@@ -4,11 +4,10 @@
  */
 import type { ServiceError } from '@grpc/grpc-js';
 import { StoreError, type TidyRequest } from '../port.ts';
+import { COMPACT, RANGE } from './api.ts';
 import type { Calls } from './calls.ts';
 import { OUT_OF_RANGE } from './errors.ts';
 import { HISTORY_MS, HISTORY_WARN_MS } from './limits.ts';
-import * as messages from './messages.ts';
-import { METHODS } from './messages.ts';
 import type { EtcdOptions } from './options.ts';
 
 const ADVICE =
@@ -30,8 +29,8 @@ export class History {
     const olderThan = (ms: number) => this.#revisions.findLast(({ atMs }) => nowMs - atMs >= ms);
     const [old, veryOld] = [olderThan(HISTORY_MS), olderThan(HISTORY_WARN_MS)];
     this.#revisions = this.#revisions.filter(({ atMs }) => atMs >= (veryOld?.atMs ?? -Infinity));
-    const response = await this.#calls.call(METHODS.range, messages.oneKey(this.#key));
-    this.#revisions.push({ revision: messages.revisionOf(response), atMs: nowMs });
+    const response = await this.#calls.call(RANGE, { key: this.#key });
+    this.#revisions.push({ revision: response.header.revision, atMs: nowMs });
     if (old === undefined) return null;
     const { keepsHistory = !compactsByDefault } = this.#options;
     if (isLeader && !keepsHistory) await this.#compact(old.revision);
@@ -47,7 +46,7 @@ export class History {
   }
 
   async #compact(revision: number): Promise<void> {
-    await this.#calls.call(METHODS.compact, messages.upTo(revision)).catch((error: unknown) => {
+    await this.#calls.call(COMPACT, { revision }).catch((error: unknown) => {
       // Ignore a revision that is already compacted, and a missing permission, which leads to a warning later.
       if (!isCompacted(error) && !(error instanceof StoreError && error.kind === 'refused')) throw error;
     });
@@ -55,7 +54,7 @@ export class History {
 
   async #has(revision: number): Promise<boolean> {
     try {
-      await this.#calls.call(METHODS.range, messages.oneKeyAt(this.#key, revision));
+      await this.#calls.call(RANGE, { key: this.#key, revision });
       return true;
     } catch (error) {
       if (isCompacted(error)) return false;

@@ -3,15 +3,15 @@ import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import { Client, credentials } from '@grpc/grpc-js';
 import type { ChannelCredentials, Metadata } from '@grpc/grpc-js';
-import { errorText } from '@flotilla/shared';
+import { errorText, formatHostPort } from '@flotilla/shared';
 import { StoreError } from '../port.ts';
+import { type Method, WATCH } from './api.ts';
 import { RESPONSE_MAX_BYTES, PING_EVERY_MS, PING_TIMEOUT_MS, RECONNECT_MS, RESOLVE_EVERY_MS } from './limits.ts';
 import type { EtcdOptions, EtcdTls } from './options.ts';
-import { Message } from './protobuf.ts';
 
-export interface UnaryCall {
-  readonly method: string;
-  readonly request: Buffer;
+export interface UnaryCall<Request, Response> {
+  readonly method: Method<Request, Response>;
+  readonly request: Request;
   readonly metadata: Metadata;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
@@ -23,16 +23,13 @@ export interface UnaryCall {
  */
 const PLACEHOLDER_SERVER_NAME = 'etcd';
 
-const asIs = (bytes: Buffer): Buffer => bytes;
-const received = (bytes: Buffer): Message => new Message(bytes);
-
 export class Member {
   /** The member's address, for error messages. */
   readonly address: string;
   readonly #client: Client;
 
   constructor(host: string, port: number, tls: EtcdTls | null) {
-    this.address = isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
+    this.address = formatHostPort({ host, port });
     this.#client = new Client(`dns:${this.address}`, tls === null ? credentials.createInsecure() : secure(host, tls), {
       'grpc.max_receive_message_length': RESPONSE_MAX_BYTES,
       'grpc.initial_reconnect_backoff_ms': RECONNECT_MS.min,
@@ -48,20 +45,26 @@ export class Member {
   }
 
   /** Makes a unary call. Throws a `ServiceError`. */
-  request({ method, request, metadata, timeoutMs, signal }: UnaryCall): Promise<Message> {
+  request<Request, Response>({
+    method,
+    request,
+    metadata,
+    timeoutMs,
+    signal,
+  }: UnaryCall<Request, Response>): Promise<Response> {
     return new Promise((resolve, reject) => {
       const options = { deadline: Date.now() + timeoutMs };
       const call = this.#client.makeUnaryRequest(
-        method,
-        asIs,
-        received,
+        method.path,
+        method.requestSerialize,
+        method.responseDeserialize,
         request,
         metadata,
         options,
         (error, response) => {
           signal?.removeEventListener('abort', cancel);
           if (error !== null) reject(error);
-          else resolve(response as Message);
+          else resolve(response as Response);
         },
       );
       const cancel = (): void => call.cancel();
@@ -71,8 +74,8 @@ export class Member {
   }
 
   /** Opens a bidirectional stream. */
-  openStream(method: string, metadata: Metadata) {
-    return this.#client.makeBidiStreamRequest(method, asIs, received, metadata);
+  openWatch(metadata: Metadata) {
+    return this.#client.makeBidiStreamRequest(WATCH.path, WATCH.requestSerialize, WATCH.responseDeserialize, metadata);
   }
 
   close(): void {

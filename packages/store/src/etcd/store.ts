@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ServiceError } from '@grpc/grpc-js';
 import type { KeySpan, Pair, Replacement, Store, StoreError, Stored, TidyRequest } from '../port.ts';
+import { DELETE_RANGE, type KeyRange, PUT, RANGE, toStored, TXN } from './api.ts';
 import { Calls, newDeadline } from './calls.ts';
 import type { CallLimits } from './calls.ts';
 import { RESOURCE_EXHAUSTED } from './errors.ts';
@@ -14,8 +15,6 @@ import {
   TRANSACTION_MAX_BYTES,
   VALUE_MAX_BYTES,
 } from './limits.ts';
-import * as messages from './messages.ts';
-import { METHODS } from './messages.ts';
 import type { EtcdOptions } from './options.ts';
 import { watch } from './watch.ts';
 
@@ -53,13 +52,16 @@ export class EtcdStore implements Store {
     for (const pair of [...together]) {
       if (bytes <= TRANSACTION_MAX_BYTES) break;
       together.shift();
-      await this.#calls.call(METHODS.put, messages.onePut(pair), limits);
+      await this.#calls.call(PUT, pair, limits);
       bytes -= pair.value.length;
     }
-    const request = messages.replacement({ ...this.#prefixed({ key, value }), version, first: together });
+    const request = {
+      compare: [{ target: 'MOD', key: this.#prefix + key, modRevision: version ?? 0 }] as const,
+      success: [...together, this.#prefixed({ key, value })].map((requestPut) => ({ requestPut })),
+    };
     try {
-      const response = await this.#calls.call(METHODS.transaction, request, limits);
-      return messages.hasSucceeded(response) ? messages.revisionOf(response) : null;
+      const response = await this.#calls.call(TXN, request, limits);
+      return response.succeeded ? response.header.revision : null;
     } catch (error) {
       // The write that exceeds the quota takes effect even though it returns this error.
       if ((error as StoreError).kind !== 'full') throw error;
@@ -71,7 +73,7 @@ export class EtcdStore implements Store {
 
   /** A put that fails as `full` may still take effect, which callers tolerate. */
   async put(pair: Pair): Promise<void> {
-    await this.#calls.call(METHODS.put, messages.onePut(this.#prefixed(pair)));
+    await this.#calls.call(PUT, this.#prefixed(pair));
   }
 
   async list(span: KeySpan): Promise<readonly Pair[]> {
@@ -91,7 +93,7 @@ export class EtcdStore implements Store {
   }
 
   async remove(span: KeySpan): Promise<void> {
-    await this.#calls.call(METHODS.deleteRange, messages.allKeys(this.#prefixedSpan(span)));
+    await this.#calls.call(DELETE_RANGE, this.#range(span));
   }
 
   async *watch(key: string, version: number | null, signal: AbortSignal): AsyncIterable<Stored> {
@@ -125,20 +127,20 @@ export class EtcdStore implements Store {
   }
 
   async #read(key: string, limits?: CallLimits): Promise<{ readonly revision: number; readonly found: Stored | null }> {
-    const response = await this.#calls.call(METHODS.range, messages.oneKey(this.#prefix + key), limits);
-    return { revision: messages.revisionOf(response), found: messages.pairsOf(response)[0] ?? null };
+    const { header, kvs } = await this.#calls.call(RANGE, { key: this.#prefix + key }, limits);
+    return { revision: header.revision, found: kvs[0] === undefined ? null : toStored(kvs[0]) };
   }
 
   async #first(span: KeySpan, count: number, limits: CallLimits): Promise<readonly Pair[]> {
-    const response = await this.#calls.call(METHODS.range, messages.firstKeys(this.#prefixedSpan(span), count), limits);
-    return messages.pairsOf(response).map(({ key, value }) => ({ key: key.slice(this.#prefix.length), value }));
+    const response = await this.#calls.call(RANGE, { ...this.#range(span), limit: count }, limits);
+    return response.kvs.map(({ key, value }) => ({ key: key.slice(this.#prefix.length), value }));
   }
 
   #prefixed({ key, value }: Pair): Pair {
     return { key: this.#prefix + key, value };
   }
 
-  #prefixedSpan({ from, to }: KeySpan): KeySpan {
-    return { from: this.#prefix + from, to: this.#prefix + to };
+  #range({ from, to }: KeySpan): KeyRange {
+    return { key: this.#prefix + from, rangeEnd: this.#prefix + to };
   }
 }

@@ -4,10 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Stored } from '../port.ts';
+import { RANGE, toStored, type WatchResponse } from './api.ts';
 import type { Calls, MemberStream } from './calls.ts';
 import { CHECK_EVERY_MS, CHECK_TIMEOUT_MS } from './limits.ts';
-import { changesOf, isCanceled, METHODS, oneKeyWithoutValue, pairsOf, watchFrom } from './messages.ts';
-import type { Message } from './protobuf.ts';
 
 /** The last known state: the key's version (0 if absent) at this revision of the database. */
 export interface WatchStart {
@@ -20,7 +19,7 @@ export interface WatchStart {
 export async function* watch(calls: Calls, start: WatchStart, signal: AbortSignal): AsyncGenerator<Stored> {
   let opened: MemberStream;
   try {
-    opened = await calls.openStream(METHODS.watch);
+    opened = await calls.openWatch();
   } catch {
     // Authentication failed. The caller's next read reports the error.
     return;
@@ -39,30 +38,31 @@ export async function* watch(calls: Calls, start: WatchStart, signal: AbortSigna
     if (!isOver) calls.members.markFailed(member);
     end();
   };
-  stream.on('data', (response: Message) => {
-    latest = changesOf(response).at(-1) ?? latest;
+  stream.on('data', (response: WatchResponse) => {
+    const put = response.events.findLast(({ type }) => type === 'PUT');
+    if (put !== undefined) latest = toStored(put.kv);
     deliveredVersion = latest?.version ?? deliveredVersion;
-    if (isCanceled(response)) end();
+    if (response.canceled) end();
     else wake();
   });
   stream.on('error', fail);
   stream.on('end', fail);
   signal.addEventListener('abort', end, { once: true });
   if (signal.aborted) end();
-  stream.write(watchFrom(start.key, start.revision + 1));
+  stream.write({ createRequest: { key: start.key, startRevision: start.revision + 1, fragment: true } });
 
   /**
    * Detects a dead or lagging watch by reading the key. etcd's progress notifications stop while other watchers are
    * slow.
    */
   const check = async (): Promise<void> => {
-    const request = oneKeyWithoutValue(start.key);
+    const request = { key: start.key, keysOnly: true };
     for (let expected = 0; !isOver; ) {
       await sleep(CHECK_EVERY_MS, undefined, { ref: false });
       if (deliveredVersion < expected) end();
       if (isOver) return;
-      const response = await member.request({ method: METHODS.range, request, metadata, timeoutMs: CHECK_TIMEOUT_MS });
-      expected = pairsOf(response)[0]?.version ?? 0;
+      const response = await member.request({ method: RANGE, request, metadata, timeoutMs: CHECK_TIMEOUT_MS });
+      expected = response.kvs[0]?.modRevision ?? 0;
     }
   };
   check().catch(fail);

@@ -9,7 +9,7 @@ beforeAll(async () => {
   server = await NameServer.start();
 });
 afterAll(() => server.close());
-beforeEach(() => Object.assign(server, { mood: 'answers', partCount: Infinity }));
+beforeEach(() => Object.assign(server, { mode: 'answers', partCount: Infinity }));
 
 function ask(discover: object) {
   const pool = validatePool({ name: 'api', discover: { port: 80, servers: [server.address], ...discover } });

@@ -3,6 +3,7 @@
  * records are an error here: nobody can tell a service without backends from a server that has lost its data.
  */
 import { promises as dns, type RecordWithTtl } from 'node:dns';
+import { formatHostPort } from '@flotilla/shared';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import { lookupAttemptsCount, lookupTargetsConcurrent, lookupTargetsMax, lookupTimeoutMs } from '../../limits.ts';
 import type { DiscoveredItem } from '../../state-machine/index.ts';
@@ -40,7 +41,7 @@ export async function lookUp(discover: DiscoverConfig): Promise<Answer> {
 
 async function hosts(resolver: dns.Resolver, { name, port, family }: DiscoverConfig): Promise<Answer> {
   const { hosts: found, ttlS, isComplete } = await addressesOf(resolver, name, family);
-  const items = found.map((host) => ({ address: hostPort(host, port ?? 0), priority: 0, weight: 0 }));
+  const items = found.map((host) => ({ address: formatHostPort({ host, port: port ?? 0 }), priority: 0, weight: 0 }));
   return { items, ttlMs: ttlS * 1_000, isComplete };
 }
 
@@ -64,7 +65,7 @@ async function services(resolver: dns.Resolver, { name, port, family }: Discover
   const items = records.flatMap((record) =>
     (found.get(record.name)?.hosts ?? []).map((host) => {
       const { priority, weight } = record;
-      return { address: hostPort(host, port ?? record.port), priority, weight };
+      return { address: formatHostPort({ host, port: port ?? record.port }), priority, weight };
     }),
   );
   const all = [...found.values()];
@@ -113,8 +114,4 @@ function isUsable(address: string): boolean {
   if (address.includes(':')) return address !== '::' && !address.startsWith('ff');
   const first = Number(address.split('.', 1)[0]);
   return first > 0 && first < 224;
-}
-
-function hostPort(host: string, port: number): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }

@@ -1,6 +1,7 @@
 /**
  * What all kinds of probes share: how one ends, and which host it asks for.
  */
+import { formatHostPort } from '@flotilla/shared';
 import type { ProbeTarget } from './target.ts';
 
 export interface Attempt {
@@ -11,6 +12,5 @@ export interface Attempt {
 /** The authority that the backend sees. */
 export function hostField(target: ProbeTarget): string {
   if (target.health.host !== null) return target.health.host;
-  const host = target.host.includes(':') ? `[${target.host}]` : target.host;
-  return `${host}:${target.port}`;
+  return formatHostPort(target);
 }

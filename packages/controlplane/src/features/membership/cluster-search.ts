@@ -4,11 +4,9 @@
  * they are. Only places come of that: who answers there still has to prove in the handshake which replica it is.
  */
 import type { PeerContact } from '@flotilla/raft';
-import { errorText } from '@flotilla/shared';
+import { errorText, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { searchEveryMs, searchLogEveryMs, searchPatienceMs } from '../../limits.ts';
-import type { HostPort } from '../../ports.ts';
-import { formatHostPort, parseHostPort } from '../../rpc/host-port.ts';
 import { nameOf } from '../../host/cluster-host.ts';
 import { callNode } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';

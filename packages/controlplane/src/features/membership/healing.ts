@@ -5,13 +5,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { ConfState } from '@flotilla/raft';
-import { errorText } from '@flotilla/shared';
+import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { healingCheckMs, incarnationBytes, inspectionSentMs, inspectionsSentCount } from '../../limits.ts';
-import type { HostPort } from '../../ports.ts';
 import { forgetSuccessor, readSuccessor, type Successor, writeSuccessor } from '../../recovery/successor.ts';
-import { parseHostPort } from '../../rpc/host-port.ts';
 import {
   clusterLevel,
   commandLevel,

@@ -1,14 +1,13 @@
 /**
  * Members coming, going and leading, on behalf of a caller: what needs to be asked of the others first is asked here.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { removalTimeoutMs, transferTimeoutMs } from '../../limits.ts';
 import type { NodeStatus } from '../../node/node-status.ts';
 import type { StartupGate } from '../../node/startup-gate.ts';
-import type { ControlSettings, HostPort } from '../../ports.ts';
+import type { ControlSettings } from '../../ports.ts';
 import type { CallAs, Caller } from '../../rpc/delegated-call.ts';
-import { formatHostPort, parseHostPort } from '../../rpc/host-port.ts';
 import type { JoinAnswer, JoinRequest } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 import { successorWithSpace } from './handover.ts';

@@ -3,10 +3,10 @@
  * they refuse it, and whoever is asked has a membership without it. Should that turn out to be wrong, it serves again.
  */
 import type { PeerContact } from '@flotilla/raft';
+import type { HostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
 import { removalAskedCount, searchEveryMs } from '../../limits.ts';
-import type { HostPort } from '../../ports.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS, type DrainRow, propagationMs } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
 

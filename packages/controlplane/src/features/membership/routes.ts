@@ -1,7 +1,7 @@
 /**
  * The members: who they are, joining, leaving, leadership, planned drains.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, parseHostPort } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
@@ -19,7 +19,6 @@ import {
   WriteQuery,
 } from '../../api/exchange.ts';
 import { drainPropagationMaxMs } from '../../limits.ts';
-import { parseHostPort } from '../../rpc/host-port.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
 import { drainView } from '../../views/status.ts';

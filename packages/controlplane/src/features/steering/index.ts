@@ -1,8 +1,8 @@
 /** Steering: directs clients to healthy nodes with virtual addresses, BGP, DNS and the kernel engine. */
+import { parseHostPort } from '@flotilla/shared';
 import type { Feature, NodeServices } from '../../node/feature.ts';
 import type { Member } from '../../node/member.ts';
 import { affectsReadiness } from '../../node/member.ts';
-import { parseHostPort } from '../../rpc/host-port.ts';
 import { LocalDns } from './dns/local.ts';
 import { dnsNames } from './dns/name-status.ts';
 import { kernelStats } from './kernel-stats.ts';

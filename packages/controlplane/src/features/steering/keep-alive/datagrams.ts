@@ -6,8 +6,8 @@ import { createPublicKey, type KeyObject, sign, verify } from 'node:crypto';
 import { createSocket, type RemoteInfo, type Socket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { once } from 'node:events';
+import type { HostPort } from '@flotilla/shared';
 import { keepAliveResolveMs } from '../../../limits.ts';
-import type { HostPort } from '../../../ports.ts';
 import type { Message } from './protocol.ts';
 import { whenAddressExists } from '../../../node/when-address-exists.ts';
 

@@ -1,12 +1,10 @@
 /** The control thread's side of the keep-alive thread: starts it with the first address, feeds it the state, and proposes for it. */
 import type { KeyObject } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
-import { errorText } from '@flotilla/shared';
+import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import { parseHostPort } from '../../../rpc/host-port.ts';
 import type { ClusterHost } from '../../../host/cluster-host.ts';
 import { keepAliveWarnAfterMs, leaseProposalRetryMs, renewalsMax } from '../../../limits.ts';
-import type { HostPort } from '../../../ports.ts';
 import type { Peer } from './datagrams.ts';
 import type { LeaseView, OwnToken, Proposal } from './protocol.ts';
 import type { FromThread, ThreadData, ToThread } from './thread.ts';

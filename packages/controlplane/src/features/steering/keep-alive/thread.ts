@@ -6,7 +6,7 @@ import { type KeyObject, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
-import type { ToSteering } from '@flotilla/shared';
+import type { HostPort, ToSteering } from '@flotilla/shared';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import {
   anycastLifeMs,
@@ -15,7 +15,6 @@ import {
   renewalReadersMaxCount,
   renewEveryMs,
 } from '../../../limits.ts';
-import type { HostPort } from '../../../ports.ts';
 import { Datagrams, type Peer } from './datagrams.ts';
 import { Holder } from './holder.ts';
 import type { Ack, KeepAlive, LeaseView, Message, Proposal } from './protocol.ts';
