@@ -8,6 +8,7 @@ import type {
   HostPort,
   KernelService,
   NodeCondition,
+  RouteExplanation,
   RoutingSnapshot,
   SharedMemory,
   StartSteering,
@@ -103,7 +104,7 @@ export interface ControlLinks {
   readonly memory: SharedMemory;
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
   /** The data plane's own choice, as a pure function of the snapshot; null where there is no such listener. */
-  readonly explain?: (snapshot: RoutingSnapshot, request: ExplainRequest) => object | null;
+  readonly explain?: (snapshot: RoutingSnapshot, request: ExplainRequest) => RouteExplanation | null;
   /** The backend to which the kernel engine sends that client; null where its address does not decide. */
   readonly kernelChoice?: (service: KernelService, clientIp: string) => string | null;
   readonly pages?: readonly StaticPage[];

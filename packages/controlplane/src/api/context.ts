@@ -1,17 +1,16 @@
 /** What the core offers to all routes. `node/node-context.ts` implements it; the API itself has no state. */
+import type { BackendLoad, MemberStatus, NodeStatus, PortError, ReadyResponse, ServedResponse } from '@flotilla/shared';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import type { WatchHub } from '../host/watch-hub.ts';
-import type { BackendLoad } from '../metrics/backend-families.ts';
 import type { StaticPage } from '../ports.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { MemberCall, NodePortFault } from '../rpc/peer-client.ts';
 import type { RecentLoad } from '../rpc/peers.ts';
-import type { ListenerPort, PortFault } from '../rpc/port-check.ts';
-import type { ServedAnswer, ServedQuestion } from '../rpc/served.ts';
+import type { ListenerPort } from '../rpc/port-check.ts';
+import type { ServedQuestion } from '../rpc/served.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
 import type { EventList } from '../views/events.ts';
-import type { ReadyView, TrafficView } from '../views/readiness.ts';
-import type { MemberView, StatusView } from '../views/status.ts';
+import type { ReadyView } from '../views/readiness.ts';
 
 export type Wait = 'commit' | 'applied' | 'all';
 
@@ -20,10 +19,10 @@ export interface NodeViews {
   /** Whether this node is in order. */
   ready(): ReadyView;
   /** Whether it should get clients. */
-  traffic(): TrafficView;
+  traffic(): ReadyResponse;
   /** Throws NO_LEADER while the state on the disk is being read; answers where there is none. */
-  status(): StatusView;
-  members(): MemberView[];
+  status(): NodeStatus;
+  members(): MemberStatus[];
   /** API address of a member; '' where it is not known. */
   apiOf(replica: string | null): string;
 }
@@ -35,9 +34,9 @@ export interface ServingStatus {
   /** Resolves when it is served as far as `wait` asks; throws NOT_SERVED. */
   whenServed(question: ServedQuestion, wait: Wait, caller: Caller): Promise<void>;
   /** Whether this node serves it. */
-  served(question: ServedQuestion): Promise<ServedAnswer>;
+  served(question: ServedQuestion): Promise<ServedResponse>;
   /** Which of these ports this node could not open now. */
-  portFaults(ports: readonly ListenerPort[]): Promise<readonly PortFault[]>;
+  portFaults(ports: readonly ListenerPort[]): Promise<readonly PortError[]>;
   /** The same of all living nodes, by node; those that do not answer in time are left out. */
   portFaultsOfAll(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]>;
 }

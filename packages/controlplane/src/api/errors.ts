@@ -3,7 +3,7 @@
  * (INTERNAL, with the details in the log only).
  */
 import { RaftError, type RaftErrorCode } from '@flotilla/raft';
-import { type ErrorCode, errorText, FlotillaError } from '@flotilla/shared';
+import { type ErrorCode, type ErrorResponse, errorText, FlotillaError, reword, rewordMessage } from '@flotilla/shared';
 import type { FastifyError, FastifyReply } from 'fastify';
 
 const FROM_RAFT: Readonly<Record<RaftErrorCode, ErrorCode>> = {
@@ -65,9 +65,9 @@ function fromValidation(error: FastifyError): FlotillaError {
   return new FlotillaError('BAD_REQUEST', text, { details });
 }
 
-export function errorBody(error: FlotillaError): object {
+export function errorBody(error: FlotillaError): ErrorResponse {
   const { code, message, hint, retry, details } = error;
-  return { error: { code, message, hint, retry, details } };
+  return { error: { code, message: reword(message), hint, retry, details: details.map(rewordMessage) } };
 }
 
 export function sendError(reply: FastifyReply, error: FlotillaError): void {

@@ -2,7 +2,7 @@
  * What every read and every write of the API has in common: query parameters, conditions, freshness, waiting, headers.
  */
 import { createHash } from 'node:crypto';
-import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import { type ErrorDetail, FlotillaError, type WriteResponse } from '@flotilla/shared';
 import { closed, ID_PATTERN, oneOf } from '@flotilla/shared/schema';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import Type, { type TSchema } from 'typebox';
@@ -13,6 +13,7 @@ import { changedListeners, listenersBefore, openedPorts, portKey } from './liste
 import type { CommandOk } from '../state-machine/index.ts';
 import type { ApiContext, Wait } from './context.ts';
 import { etag, parseIfMatch, revisionMismatch } from './revision.ts';
+import type { Serialized } from './route.ts';
 
 export const NoQuery = closed({});
 export const ReadQuery = closed({
@@ -49,6 +50,12 @@ export function judgedLater(schema: TSchema): TSchema {
   return { ...schema, [JUDGED_LATER]: 'the rules of the configuration (422)' };
 }
 
+interface List<T> {
+  readonly items: readonly T[];
+  readonly revision: number;
+  readonly staleMs?: number | null;
+}
+
 export interface ReadParameters {
   readonly consistency?: Consistency;
 }
@@ -71,7 +78,7 @@ export async function fresh(context: ApiContext, request: FastifyRequest, reply:
 }
 
 /** `{items, revision}`, with `staleMs` where the read was local. */
-export function list(host: ClusterHost, request: FastifyRequest, items: readonly unknown[]): object {
+export function list<T>(host: ClusterHost, request: FastifyRequest, items: readonly T[]): List<T> {
   const local = (request.query as ReadParameters).consistency === 'local';
   const { revision } = host;
   return local ? { items, revision, staleMs: host.staleMs } : { items, revision };
@@ -81,11 +88,11 @@ export function list(host: ClusterHost, request: FastifyRequest, items: readonly
  * The same for a list that people watch: who sends the ETag of what it has gets 304 while nothing is new. The health of a thousand
  * backends is a quarter of a megabyte, and every open dashboard asks for it each second.
  */
-export function watchedList(
+export function watchedList<T>(
   host: ClusterHost,
   { request, reply }: { readonly request: FastifyRequest; readonly reply: FastifyReply },
-  items: readonly unknown[],
-): object {
+  items: readonly T[],
+): List<T> | FastifyReply {
   const tag = `"${createHash('sha1').update(JSON.stringify(items)).digest('base64url')}"`;
   void reply.header('etag', tag);
   // Proxies that compress answers mark the tag as weak.
@@ -147,7 +154,7 @@ export async function commit(
   request: FastifyRequest,
   reply: FastifyReply,
   draft: Draft,
-): Promise<string> {
+): Promise<Serialized<WriteResponse>> {
   const { wait = 'applied', timeoutMs = waitDefaultMs, dryRun } = request.query as WriteParameters;
   // Routes that support a dry run have returned before.
   if (dryRun === true) throw new FlotillaError('BAD_REQUEST', 'this request has no dry run; nothing was changed');
@@ -187,7 +194,10 @@ export async function refuseTakenPorts(context: ApiContext, request: FastifyRequ
 }
 
 /** Written by hand: this is the answer of the hottest route. */
-function written(reply: FastifyReply, { revision, changed, index, created, replayed }: CommandOk): string {
+function written(
+  reply: FastifyReply,
+  { revision, changed, index, created, replayed }: CommandOk,
+): Serialized<WriteResponse> {
   void reply.header('etag', etag(revision)).type('application/json; charset=utf-8');
   return `{"revision":${revision},"changed":${changed},"created":${created === true},"replayed":${replayed === true},"index":${index}}`;
 }

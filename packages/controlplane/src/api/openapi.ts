@@ -1,6 +1,7 @@
 /** The API's description of itself, for programs at /openapi.json and for people at /docs. */
 import swagger from '@fastify/swagger';
 import swaggerUi from '@fastify/swagger-ui';
+import { type Endpoint, ErrorResponseSchema, RESPONSES, WATCH_EVENTS } from '@flotilla/shared/api';
 import type { FastifyInstance } from 'fastify';
 import type { ApiRole, StaticPage } from '../ports.ts';
 import { API_PAGE_POLICY } from './routes/dashboard.ts';
@@ -15,9 +16,15 @@ export async function addOpenApi(app: FastifyInstance, version: string, pages: r
         version,
         description: 'Every node serves this API with the same data. Errors have code, message, hint and retry.',
       },
-      components: { securitySchemes: { token: { type: 'http', scheme: 'bearer' } } },
+      components: {
+        securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
+        schemas: { Error: ErrorResponseSchema as object },
+      },
     },
-    transform: ({ schema, url, route }) => ({ url, schema: { ...schema, ...access(route.config?.role) } }),
+    transform: ({ schema, url, route }) => ({
+      url,
+      schema: { ...schema, ...access(route.config?.role), response: responses(`${route.method} ${url}`) },
+    }),
   });
   const contentOf = (path: string): string => String(pages.find((page) => page.path === path)?.body ?? '');
   const mark = { type: 'image/svg+xml', content: contentOf('/mark.svg') };
@@ -48,4 +55,24 @@ function withTabToken(request: Readonly<Record<string, unknown>>): Readonly<Reco
 /** What an operation says of tokens; `x-role` is the least role that it takes. */
 function access(role: ApiRole | undefined): object {
   return role === undefined ? { security: [] } : { security: [{ token: [] }], 'x-role': role };
+}
+
+/** The endpoints that do not respond with JSON. */
+const OTHER_CONTENT: Readonly<Record<string, object>> = {
+  'GET /metrics': { 'text/plain': { schema: { type: 'string' } } },
+  'GET /v1/watch': {
+    'text/event-stream': {
+      schema: { type: 'object', description: 'The data of each event, by event name.', properties: WATCH_EVENTS },
+    },
+  },
+};
+
+function responses(endpoint: string): object {
+  const json = (schema: object): object => ({ 'application/json': { schema } });
+  const content = OTHER_CONTENT[endpoint] ?? json(RESPONSES[endpoint as Endpoint]);
+  return {
+    200: { description: 'Success', content },
+    ...(endpoint === 'GET /ready' ? { 503: { description: 'The node is not ready', content } } : {}),
+    default: { description: 'Error', content: json({ $ref: '#/components/schemas/Error' }) },
+  };
 }

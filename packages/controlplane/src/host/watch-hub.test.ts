@@ -1,9 +1,10 @@
 /** Watching: resume without a gap or a repetition, refuse what is forgotten. */
+import type { WatchChange } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { watchBufferCount, watchClientsMax } from '../limits.ts';
-import { type WatchChange, WatchHub } from './watch-hub.ts';
+import { WatchHub } from './watch-hub.ts';
 
-const change = (name: string): WatchChange => ({ type: 'config', data: { name } });
+const change = (name: string): WatchChange => ({ type: 'steering', data: { name, address: '', holder: null } });
 
 interface Seen {
   readonly names: string[];

@@ -7,31 +7,14 @@
  * them. Of the events of one index, or of several that a node applied at once, the last one has the plain id.
  */
 import { randomBytes } from 'node:crypto';
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, type WatchChange } from '@flotilla/shared';
 import { watchBufferCount, watchClientsMax } from '../limits.ts';
 
-export type WatchType =
-  | 'config'
-  | 'discovery'
-  | 'verdict'
-  | 'member'
-  | 'leader'
-  | 'drain'
-  | 'session'
-  | 'steering'
-  | 'bgp'
-  | 'dns';
-
-export interface WatchChange {
-  readonly type: WatchType;
-  readonly data: object;
-}
-
-export interface WatchEvent extends WatchChange {
+export type WatchEvent = WatchChange & {
   readonly id: string;
   /** Whoever knows everything up to here has seen it. */
   readonly index: number;
-}
+};
 
 export type Watcher = (event: WatchEvent) => void;
 

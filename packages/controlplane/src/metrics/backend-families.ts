@@ -1,7 +1,7 @@
 /**
  * Prometheus families about backends: what the cluster decided about them and what this node has open to them.
  */
-import type { RoutingSnapshot, SharedMemory } from '@flotilla/shared';
+import type { BackendLoad, RoutingSnapshot, SharedMemory } from '@flotilla/shared';
 import { type Family, sample } from './exposition.ts';
 import type { Shares } from './shares.ts';
 
@@ -14,16 +14,6 @@ const HELP = {
 
 type Name = keyof typeof HELP;
 const UP: Readonly<Record<string, number>> = { up: 1, unknown: -1 };
-
-/** What this node sends to one backend. */
-export interface BackendLoad {
-  readonly pool: string;
-  readonly backend: string;
-  /** Of the pool's requests in the last minute, 0–1; null where there were none. */
-  readonly share: number | null;
-  /** Requests and tunnels. */
-  readonly open: number;
-}
 
 export function backendLoads(
   snapshot: RoutingSnapshot | null,

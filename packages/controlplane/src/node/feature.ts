@@ -9,7 +9,7 @@ import type { NodeIdentity } from '../rpc/node-identity.ts';
 import type { NodeTls } from '../rpc/node-tls.ts';
 import type { CredentialStore } from '../secrets/credential-store.ts';
 import type { FeatureHooks } from './feature-hooks.ts';
-import type { NodeStatus } from './node-status.ts';
+import type { NodeStatusReader } from './node-status.ts';
 import type { Scrape } from './scrape.ts';
 import type { StartupGate } from './startup-gate.ts';
 
@@ -22,7 +22,7 @@ export interface NodeServices {
   readonly api: ApiContext;
   /** Gives access to the member once its state is complete. */
   readonly gate: StartupGate;
-  readonly status: NodeStatus;
+  readonly status: NodeStatusReader;
   readonly publisher: Publisher;
   readonly metrics: ControlMetrics;
   readonly scrape: Pick<Scrape, 'sampleShares'>;

@@ -9,7 +9,7 @@ import { PeerClient } from '../rpc/peer-client.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
 import type { EventList } from '../views/events.ts';
 import type { NodeServices } from './feature.ts';
-import { NodeStatus, type NodeStatusOptions } from './node-status.ts';
+import { NodeStatusReader, type NodeStatusOptions } from './node-status.ts';
 import { Scrape } from './scrape.ts';
 import { Serving } from './serving.ts';
 import { StartupGate, type StartupGateOptions } from './startup-gate.ts';
@@ -33,7 +33,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     callAs,
     portFaults: (ports) => serving.portFaults(ports),
   });
-  const status = new NodeStatus(options, gate);
+  const status = new NodeStatusReader(options, gate);
   const serving = new Serving({ settings, publisher, gate, peerClient });
   const scrape = new Scrape(options);
   const api: ApiContext = {

@@ -1,7 +1,7 @@
 /**
  * What this node shows of itself and of the members: readiness, status, open connections. Never waits for anybody.
  */
-import type { NodeCondition } from '@flotilla/shared';
+import type { MemberStatus, NodeCondition, NodeStatus, ReadyResponse } from '@flotilla/shared';
 import type { NodeViews } from '../api/context.ts';
 import { nameOf } from '../host/cluster-host.ts';
 import type { ControlMetrics } from '../metrics/control-metrics.ts';
@@ -11,15 +11,8 @@ import { certificateWarnings, type CredentialStore, worthShowing } from '../secr
 import { isIsolated, readSettings } from '../state-machine/index.ts';
 import { conditionOf } from '../views/condition.ts';
 import { diskWarnings } from '../views/disk-warnings.ts';
-import {
-  Readiness,
-  type ReadyView,
-  servicesCount,
-  trafficView,
-  type TrafficView,
-  unknownBackends,
-} from '../views/readiness.ts';
-import { leaderView, type MemberView, memberViews, ownRole, type StatusView } from '../views/status.ts';
+import { Readiness, type ReadyView, servicesCount, trafficView, unknownBackends } from '../views/readiness.ts';
+import { leaderView, memberViews, ownRole } from '../views/status.ts';
 import { storeErrorText } from '../views/store-error.ts';
 import type { FeatureHooks } from './feature-hooks.ts';
 import type { StartupGate } from './startup-gate.ts';
@@ -33,7 +26,7 @@ export interface NodeStatusOptions {
   readonly features: () => readonly FeatureHooks[];
 }
 
-export class NodeStatus implements NodeViews {
+export class NodeStatusReader implements NodeViews {
   readonly #options: NodeStatusOptions;
   readonly #gate: StartupGate;
   readonly #readiness = new Readiness();
@@ -101,7 +94,7 @@ export class NodeStatus implements NodeViews {
     };
   }
 
-  traffic(): TrafficView {
+  traffic(): ReadyResponse {
     return trafficView(this.ready(), servicesCount(this.#gate.member?.host.state));
   }
 
@@ -120,7 +113,7 @@ export class NodeStatus implements NodeViews {
     });
   }
 
-  status(): StatusView {
+  status(): NodeStatus {
     const { settings, publisher, metrics } = this.#options;
     // Where there is none, there is nothing to hide; where there is one, zeros would be taken for it.
     if (!this.#gate.blank) this.#gate.refuseUnopened();
@@ -167,7 +160,7 @@ export class NodeStatus implements NodeViews {
     };
   }
 
-  members(): MemberView[] {
+  members(): MemberStatus[] {
     const member = this.#gate.member;
     if (member === null) return [];
     const { state } = member.host;

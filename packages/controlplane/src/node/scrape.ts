@@ -1,10 +1,10 @@
 /**
  * The text of `GET /metrics`: what the proxy threads counted, what is known of the backends, and the figures of Raft.
  */
-import type { ProxyStats } from '@flotilla/shared';
+import type { BackendLoad, ProxyStats } from '@flotilla/shared';
 import { nameOf } from '../host/cluster-host.ts';
 import { collectTimeoutMs, shareFirstSampleMs } from '../limits.ts';
-import { backendFamilies, type BackendLoad, backendLoads } from '../metrics/backend-families.ts';
+import { backendFamilies, backendLoads } from '../metrics/backend-families.ts';
 import type { ControlMetrics, RaftFigures } from '../metrics/control-metrics.ts';
 import { trafficFamilies } from '../metrics/exposition.ts';
 import { freeBytesOf } from '../metrics/free-space.ts';

@@ -1,11 +1,12 @@
 /**
  * Whether a revision is served and ports are free: on this node, and on all living ones.
  */
+import type { PortError, ServedResponse } from '@flotilla/shared';
 import type { ServingStatus, Wait } from '../api/context.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { PeerClient, NodePortFault } from '../rpc/peer-client.ts';
-import { type ListenerPort, portFaults, type PortFault } from '../rpc/port-check.ts';
-import { refuseUnserved, type ServedAnswer, servedHere, type ServedQuestion } from '../rpc/served.ts';
+import { type ListenerPort, portFaults } from '../rpc/port-check.ts';
+import { refuseUnserved, servedHere, type ServedQuestion } from '../rpc/served.ts';
 import type { ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { StartupGate } from './startup-gate.ts';
@@ -36,12 +37,12 @@ export class Serving implements ServingStatus {
     refuseUnserved(revision, [own, ...others]);
   }
 
-  served(question: ServedQuestion): Promise<ServedAnswer> {
+  served(question: ServedQuestion): Promise<ServedResponse> {
     this.#options.gate.member?.feed.flush();
     return servedHere(this.#options.publisher, this.#options.settings.nodeId, question);
   }
 
-  portFaults(ports: readonly ListenerPort[]): Promise<readonly PortFault[]> {
+  portFaults(ports: readonly ListenerPort[]): Promise<readonly PortError[]> {
     return portFaults(ports, this.#options.settings);
   }
 

@@ -7,6 +7,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
 import {
+  type AccessRecord,
   type BackendDelta,
   type ControlToProxy,
   joinStats,
@@ -37,7 +38,7 @@ export interface PublisherEvents {
   /** A proxy thread saw a backend fail again and again. */
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
   /** A request ended with a status of 500 or more. */
-  readonly onFailure?: (line: object) => void;
+  readonly onFailure?: (line: AccessRecord) => void;
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
   /** Sessions that a thread wants pinned, and how many it did not even propose. */
   readonly onPins?: (words: Int32Array, skipped: number) => void;

@@ -2,7 +2,14 @@
  * Asks another node's API for something on behalf of this node or of its caller: to join its cluster, or what only the
  * leader can do. One request, one answer, bounded time.
  */
-import { ERROR_CODES, type ErrorCode, FlotillaError, formatHostPort, type HostPort } from '@flotilla/shared';
+import {
+  ERROR_CODES,
+  type ErrorCode,
+  FlotillaError,
+  formatHostPort,
+  type HostPort,
+  type JoinResponse,
+} from '@flotilla/shared';
 import { peerTlsOptions, sendRequest } from '@flotilla/shared/runtime';
 import { nodeResponseMaxBytes, nodeCallTimeoutMs } from '../limits.ts';
 import { CALL_FIELD } from './node-identity.ts';
@@ -38,20 +45,12 @@ export interface JoinRequest {
   readonly clusterName?: string | undefined;
 }
 
-export interface JoinAnswer {
-  readonly clusterId: string;
-  readonly clusterName: string;
-  readonly replica: string;
-  readonly members: readonly { readonly id: string; readonly replica: string; readonly raft: string }[];
-  readonly revision: number;
-}
-
 export function askToJoin(options: {
   readonly api: HostPort;
   readonly token: string | null;
   readonly tls: NodeCall['tls'];
   readonly request: JoinRequest;
-}): Promise<JoinAnswer> {
+}): Promise<JoinResponse> {
   const { api, token, tls, request } = options;
   const authorization = token === null ? null : `Bearer ${token}`;
   return callNode({
@@ -62,7 +61,7 @@ export function askToJoin(options: {
     authorization,
     tls,
     body: request,
-  }) as Promise<JoinAnswer>;
+  }) as Promise<JoinResponse>;
 }
 
 /** The answer's body; its error, where it is one. */

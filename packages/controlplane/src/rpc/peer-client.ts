@@ -1,13 +1,13 @@
 /**
  * Questions to the other nodes' APIs on behalf of a caller: one node, or all living ones at once.
  */
-import { errorText, FlotillaError, parseHostPort } from '@flotilla/shared';
+import { errorText, FlotillaError, parseHostPort, type PortError, type ServedResponse } from '@flotilla/shared';
 import { nodeCallTimeoutMs, portCheckTimeoutMs, servedListenersMax, servedSlackMs } from '../limits.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import type { CallAs, Caller } from './delegated-call.ts';
 import type { NodeTls } from './node-tls.ts';
-import { type ListenerPort, type PortFault, portParameter } from './port-check.ts';
-import { type ServedAnswer, servedByOthers, type ServedQuestion } from './served.ts';
+import { type ListenerPort, portParameter } from './port-check.ts';
+import { servedByOthers, type ServedQuestion } from './served.ts';
 
 export interface MemberCall {
   readonly method: 'GET' | 'POST';
@@ -18,7 +18,7 @@ export interface MemberCall {
   readonly timeoutMs?: number;
 }
 
-export interface NodePortFault extends PortFault {
+export interface NodePortFault extends PortError {
   readonly node: string;
 }
 
@@ -27,7 +27,7 @@ export interface PeerClientOptions {
   readonly tls: () => NodeTls | null;
   readonly callAs: CallAs;
   /** Of this node. */
-  readonly portFaults: (ports: readonly ListenerPort[]) => Promise<readonly PortFault[]>;
+  readonly portFaults: (ports: readonly ListenerPort[]) => Promise<readonly PortError[]>;
 }
 
 export class PeerClient {
@@ -55,20 +55,20 @@ export class PeerClient {
 
   /** Of all living nodes, this one included. Who does not say in time is left out: it tells when it follows. */
   async portFaults(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]> {
-    const named = (node: string, faults: readonly PortFault[]) => faults.map((fault) => ({ ...fault, node }));
+    const named = (node: string, faults: readonly PortError[]) => faults.map((fault) => ({ ...fault, node }));
     const path = `/v1/ports?${ports.map(portParameter).join('&')}`;
     const call = { method: 'GET', path, caller, timeoutMs: portCheckTimeoutMs } as const;
     const host = this.#options.host();
     const asked = livingOthers(host).map(async (id) => {
       const answer = await this.ask(id, call).catch(() => ({ items: [] }));
-      return named(id, (answer as { readonly items: readonly PortFault[] }).items);
+      return named(id, (answer as { readonly items: readonly PortError[] }).items);
     });
     const own = this.#options.portFaults(ports).then((faults) => named(host.nodeId, faults));
     return (await Promise.all([own, ...asked])).flat();
   }
 
   /** Whether the others serve it. */
-  served(question: ServedQuestion, caller: Caller): Promise<ServedAnswer[]> {
+  served(question: ServedQuestion, caller: Caller): Promise<ServedResponse[]> {
     const { revision, listeners, timeoutMs: withinMs } = question;
     const host = this.#options.host();
     const isMany = listeners.length > servedListenersMax;
@@ -76,7 +76,7 @@ export class PeerClient {
     const ask = (id: string, timeoutMs: number) => {
       const path = `/v1/served?revision=${revision}&timeoutMs=${timeoutMs}${named}`;
       const call = { method: 'GET', path, caller, timeoutMs: timeoutMs + servedSlackMs } as const;
-      return this.ask(id, call) as Promise<ServedAnswer>;
+      return this.ask(id, call) as Promise<ServedResponse>;
     };
     const isAlive = (id: string) => host.state.members.get(id)?.alive === true;
     return servedByOthers({ others: livingOthers(host), ask, isAlive }, performance.now() + withinMs);

@@ -4,7 +4,7 @@
  */
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';
-import { errorText, isWildcard } from '@flotilla/shared';
+import { errorText, isWildcard, type PortError } from '@flotilla/shared';
 import {
   bindListeningSocket,
   canBindNatively,
@@ -21,11 +21,6 @@ export interface ListenerPort {
   readonly address?: string;
 }
 
-export interface PortFault extends ListenerPort {
-  /** For people: which port of this node, and what the system says. */
-  readonly message: string;
-}
-
 export interface Binding {
   readonly bindAddress: string;
   /** Added to the configured port on this node. */
@@ -33,12 +28,12 @@ export interface Binding {
 }
 
 /** Those that cannot be opened here now. */
-export async function portFaults(ports: readonly ListenerPort[], binding: Binding): Promise<PortFault[]> {
+export async function portFaults(ports: readonly ListenerPort[], binding: Binding): Promise<PortError[]> {
   const checked = await Promise.all(ports.map((one) => portFault(one, binding)));
   return checked.filter((one) => one !== null);
 }
 
-async function portFault(wanted: ListenerPort, { bindAddress, portOffset }: Binding): Promise<PortFault | null> {
+async function portFault(wanted: ListenerPort, { bindAddress, portOffset }: Binding): Promise<PortError | null> {
   const { port, udp, address } = wanted;
   const host = address ?? bindAddress;
   const own = { host, port: port + portOffset, isBindAddress: host === bindAddress };

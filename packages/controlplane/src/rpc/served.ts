@@ -2,7 +2,7 @@
  * Whether a revision is served: by the proxy threads of this node, and by those of every other living one. Each node is asked
  * once and answers when it knows: its threads follow, or a listener of the change cannot be opened there, or time is over.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, type ServedResponse } from '@flotilla/shared';
 import { servedRetryMs } from '../limits.ts';
 import type { Publisher } from '../publish/publisher.ts';
 
@@ -13,15 +13,7 @@ export interface ServedQuestion {
   readonly timeoutMs: number;
 }
 
-export interface ServedAnswer {
-  readonly id: string;
-  /** All proxy threads follow this revision or a later one. */
-  readonly served: boolean;
-  /** Why a listener is not served as it should be; empty: all are. */
-  readonly faults: readonly string[];
-}
-
-export async function servedHere(publisher: Publisher, id: string, question: ServedQuestion): Promise<ServedAnswer> {
+export async function servedHere(publisher: Publisher, id: string, question: ServedQuestion): Promise<ServedResponse> {
   const { revision, listeners, timeoutMs } = question;
   const served = publisher.activeRevision >= revision || (await publisher.whenActive(revision, timeoutMs));
   return { id, served, faults: served ? publisher.refusals(listeners) : [] };
@@ -29,15 +21,15 @@ export async function servedHere(publisher: Publisher, id: string, question: Ser
 
 export interface ServedEverywhere {
   readonly others: readonly string[];
-  readonly ask: (id: string, timeoutMs: number) => Promise<ServedAnswer>;
+  readonly ask: (id: string, timeoutMs: number) => Promise<ServedResponse>;
   /** One that dies meanwhile is not waited for. */
   readonly isAlive: (id: string) => boolean;
 }
 
 /** Answers of the others. One that cannot be asked is asked again until time is over or it is known to be dead. */
-export function servedByOthers(nodes: ServedEverywhere, deadlineMs: number): Promise<ServedAnswer[]> {
+export function servedByOthers(nodes: ServedEverywhere, deadlineMs: number): Promise<ServedResponse[]> {
   const { others, ask, isAlive } = nodes;
-  const one = async (id: string): Promise<ServedAnswer[]> => {
+  const one = async (id: string): Promise<ServedResponse[]> => {
     for (;;) {
       const leftMs = Math.max(0, Math.round(deadlineMs - performance.now()));
       const answer = await ask(id, leftMs).catch(() => null);
@@ -51,7 +43,7 @@ export function servedByOthers(nodes: ServedEverywhere, deadlineMs: number): Pro
 }
 
 /** Throws NOT_SERVED where a node does not serve the revision, or not all of it. */
-export function refuseUnserved(revision: number, answers: readonly ServedAnswer[]): void {
+export function refuseUnserved(revision: number, answers: readonly ServedResponse[]): void {
   const behind = answers.filter(({ served }) => !served).map(({ id }) => id);
   const details = answers.flatMap(({ id, faults }) => faults.map((message) => ({ path: id, message })));
   if (behind.length === 0 && details.length === 0) return;

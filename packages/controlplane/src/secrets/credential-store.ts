@@ -3,21 +3,9 @@
  * certificates are good, those of the configuration included. Who may use them is decided elsewhere.
  */
 import type { X509Certificate } from 'node:crypto';
+import type { CertificateAge } from '@flotilla/shared';
 import { CERTIFICATE_WARN_MS, certificatesOf, chainAdvice, chainEndMs, missingIssuer } from '@flotilla/shared/runtime';
 import type { Credentials } from '../ports.ts';
-
-export interface CertificateAge {
-  /** `node`: towards the other nodes; `api`: towards callers; `authority`: who signs for nodes; `listener`: of the configuration. */
-  readonly use: 'node' | 'api' | 'authority' | 'listener';
-  /** Its subject, or its name in the configuration. */
-  readonly name: string;
-  /** ISO 8601. Of a chain: when its first certificate ends. */
-  readonly validTo: string;
-  /** Whole days from now; negative once it has expired. */
-  readonly daysLeft: number;
-  /** Who issued it, where a client may not be able to tell: that certificate is not with it. Only for listeners; null: it is. */
-  readonly missingIssuer?: string | null;
-}
 
 interface Span {
   readonly subject: string;

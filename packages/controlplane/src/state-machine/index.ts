@@ -2,12 +2,7 @@
 export type * from '../features/configuration/state/commands.ts';
 export { planConfigCommand } from '../features/configuration/state/config-commands.ts';
 export type { ConfigPlan } from '../features/configuration/state/config-plan.ts';
-export {
-  type ConfigChange,
-  type ConfigDiff,
-  type ConfigImpact,
-  diffConfig,
-} from '../features/configuration/state/diff.ts';
+export { diffConfig } from '../features/configuration/state/diff.ts';
 export { readConfigAt } from '../features/configuration/state/history.ts';
 export { type Intent, keepCurrent } from '../features/configuration/state/keep-current.ts';
 export { KINDS } from '../features/configuration/state/kinds.ts';

@@ -2,11 +2,10 @@
  * What the service manager of the machine (systemd) is told of this node: how far its start is, and a line for whoever asks for its
  * status there. Whether it gets traffic is /ready; a node that may still take long to be ready must not look like one that hangs.
  */
-import type { NodeCondition } from '@flotilla/shared';
-import type { TrafficView } from './readiness.ts';
+import type { NodeCondition, ReadyResponse } from '@flotilla/shared';
 
 export interface ConditionFacts {
-  readonly view: Pick<TrafficView, 'ready' | 'operational' | 'reasons' | 'stale'>;
+  readonly view: Pick<ReadyResponse, 'ready' | 'operational' | 'reasons' | 'stale'>;
   /** Its state is read, or cannot be read for now. */
   readonly isRead: boolean;
   /** It has caught up, knows first verdicts, and its proxy threads follow. */

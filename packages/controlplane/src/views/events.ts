@@ -3,43 +3,17 @@
  * a backend that went down. The latter each node keeps for itself as it reads the log. So the lists of all nodes are equal as far as
  * they reach back: one that restarts knows what the log behind its snapshot tells, and of older things those that still hold.
  */
+import type { ClusterEvent } from '@flotilla/shared';
+import { EVENT_KINDS } from '@flotilla/shared/api';
 import { eventsKeptCount, eventsSummedCount, quorumMissedMs } from '../limits.ts';
 import { auditTarget } from '../secrets/session-names.ts';
 import type { AuditRow, Happening, ReadonlyState } from '../state-machine/index.ts';
 
-export const EVENT_KINDS = [
-  'backend',
-  'config',
-  'discovery',
-  'drain',
-  'leader',
-  'node',
-  'quorum',
-  'session',
-  'steering',
-] as const;
-
 export type EventKind = (typeof EVENT_KINDS)[number];
-
-export interface EventView {
-  /** Of the log. */
-  readonly index: number;
-  /** Log time. */
-  readonly timeMs: number;
-  readonly kind: EventKind;
-  readonly target: string;
-  readonly summary: string;
-  /** '' where nobody did it. */
-  readonly author: string;
-  readonly source: string;
-  /** Of the configuration, after and before it; null where it did not change that. */
-  readonly revision: number | null;
-  readonly previousRevision: number | null;
-}
 
 type Seen = Omit<Happening, 'kind'> & { readonly kind: EventKind };
 
-const byTime = (a: Seen | EventView, b: Seen | EventView): number => a.timeMs - b.timeMs || a.index - b.index;
+const byTime = (a: Seen | ClusterEvent, b: Seen | ClusterEvent): number => a.timeMs - b.timeMs || a.index - b.index;
 
 export class EventList {
   /** Oldest first. */
@@ -87,7 +61,7 @@ export class EventList {
   }
 
   /** Newest first. */
-  read(state: ReadonlyState): EventView[] {
+  read(state: ReadonlyState): ClusterEvent[] {
     const done = [...state.audit.entries()].map(([, row]) => eventOf(state, row));
     const nobody = { author: '', source: '', revision: null, previousRevision: null };
     const seen = this.#seen.map((one) => ({ ...one, ...nobody }));
@@ -117,7 +91,7 @@ function summed(happened: readonly Happening[]): Happening[] {
 const poolOf = (target: string): string => target.slice(0, target.indexOf('/'));
 const wordOf = (summary: string): string => summary.slice(0, summary.indexOf(':'));
 
-function eventOf(state: ReadonlyState, row: AuditRow): EventView {
+function eventOf(state: ReadonlyState, row: AuditRow): ClusterEvent {
   const { index, timeMs, author, source, target, summary, revision } = row;
   // Of what did not change the configuration, the revision is an earlier one.
   const isConfig = revision === index;

@@ -2,8 +2,8 @@
  * Whether this node should get traffic, and if not why not, in words. A pure question over what the parts say; the only
  * memory is what must have happened once since the start.
  */
+import type { ReadyResponse } from '@flotilla/shared';
 import { type ReadonlyState, steeringOf } from '../state-machine/index.ts';
-import type { PeerView } from '../rpc/peers.ts';
 
 export const REMOVED =
   'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';
@@ -36,28 +36,10 @@ export interface ReadinessFacts {
   readonly witness: boolean;
 }
 
-export interface ReadyView extends Pick<PeerView, 'activeRevision' | 'appliedIndex' | 'connections' | 'drained'> {
-  /** In order: what the other nodes, drains and restarts go by. */
-  readonly ready: boolean;
-  readonly reasons: readonly string[];
-  /** Serves what it last knew: there is no quorum to ask. */
-  readonly stale: boolean;
-  /** False while the cluster has no configuration at all. */
-  readonly configured: boolean;
-  /** Its disk is full, or nearly: it should not lead. */
-  readonly diskFull: boolean;
-  /** Only with the log in a database: its name, and why it cannot be used, or null. */
-  readonly store?: { readonly name: string; readonly fault: string | null };
-}
-
-/** What `GET /ready` answers. */
-export interface TrafficView extends ReadyView {
-  /** Nothing is wrong with the node, also where there is nothing to serve yet. */
-  readonly operational: boolean;
-}
+export type ReadyView = Omit<ReadyResponse, 'operational' | 'load'>;
 
 /** A node may be in order and still have no port to which anybody could connect: who sends clients must not choose it. */
-export function trafficView(view: ReadyView, listenerCount: number): TrafficView {
+export function trafficView(view: ReadyView, listenerCount: number): ReadyResponse {
   const { ready: operational, configured } = view;
   if (!operational || listenerCount > 0) return { ...view, operational };
   return { ...view, operational, ready: false, reasons: [nothingToServe(configured)] };

@@ -1,7 +1,8 @@
 /**
  * Changes of the replicated state as events for watchers, the same on every node.
  */
-import type { WatchChange, WatchHub } from '../host/watch-hub.ts';
+import type { WatchChange } from '@flotilla/shared';
+import type { WatchHub } from '../host/watch-hub.ts';
 import { sessionName } from '../secrets/session-names.ts';
 import { addressLease, type Changes, type ReadonlyState, steeringOf } from '../state-machine/index.ts';
 import { drainView, healedView } from './status.ts';
@@ -27,7 +28,7 @@ function* changesOf(state: ReadonlyState, changes: Changes): Generator<WatchChan
     const row = state.members.get(id);
     const data =
       row === undefined
-        ? { id, removed: true }
+        ? { id, removed: true as const }
         : { id, alive: row.alive, ready: row.ready, reasons: row.reasons, healed: healedView(row) };
     yield { type: 'member', data };
   }

@@ -2,6 +2,7 @@
  * Services available to every connection on a proxy thread: the routing table, counters and clocks. The control plane
  * is deliberately not reachable from here.
  */
+import type { AccessRecord } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { PinTable } from '../affinity/pin-table.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
@@ -48,7 +49,7 @@ export interface DataplaneContext {
   /** Writes one access log entry. */
   accessLog(access: object): void;
   /** Reports the access log entry of a 5xx response. The node retains recent ones. */
-  reportFailure(access: object): void;
+  reportFailure(access: AccessRecord): void;
   readonly traces: Traces;
   /** Absent if span export is disabled. */
   readonly spans?: Spans;

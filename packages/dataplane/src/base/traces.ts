@@ -3,7 +3,7 @@
  * reported to the control thread, which stores them. Traces are rate-limited, and expire even if the control thread is
  * gone.
  */
-import type { TraceSpec } from '@flotilla/shared';
+import type { AccessRecord, TraceSpec } from '@flotilla/shared';
 import { CidrSet } from '../routing/cidr.ts';
 import { PerSecond } from './per-second.ts';
 
@@ -25,7 +25,7 @@ interface Trace {
   skipped: number;
 }
 
-export type SendTraced = (trace: string, line: object, skipped: number) => void;
+export type SendTraced = (trace: string, line: AccessRecord, skipped: number) => void;
 
 export class Traces {
   readonly #nowMs: () => number;
@@ -52,7 +52,7 @@ export class Traces {
   }
 
   /** Returns true if the request was reported to at least one trace. `line` is called only in that case. */
-  report(request: TracedRequest, line: () => object): boolean {
+  report(request: TracedRequest, line: () => AccessRecord): boolean {
     const nowMs = this.#nowMs();
     if (this.#traces.some(({ untilMs }) => nowMs >= untilMs)) this.#expire(nowMs);
     let reported = false;

@@ -6,11 +6,13 @@
  * local state (round-robin, load, random), the result lists traffic shares instead of one backend.
  */
 import type {
+  BackendCandidate,
   ExplainRequest,
   ListenerProtocol,
   ListenerSpec,
+  PoolExplanation,
   PoolSpec,
-  RouteSpec,
+  RouteExplanation,
   RoutingSnapshot,
 } from '@flotilla/shared';
 import { decodeCookie } from '../affinity/cookie.ts';
@@ -25,48 +27,8 @@ import { ineligibleReason } from '../routing/pick-plan.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { PickContext, RouteTable } from '../routing/table.ts';
 
-export interface Candidate {
-  readonly backend: string;
-  readonly priority: number;
-  readonly weight: number;
-  readonly state: string;
-  readonly verdict: string;
-  /** The fraction of the pool's new requests that this backend receives, from 0 to 1. */
-  readonly shareRatio: number;
-  /** Why the backend receives no traffic, or '' if it receives some. */
-  readonly reason: string;
-}
-
-export interface PoolExplanation {
-  readonly pool: string;
-  /** The fraction of the route's requests that this pool receives, from 0 to 1. */
-  readonly splitRatio: number;
-  readonly algorithm: string;
-  /** The hash or session key, or '' if none is used. */
-  readonly key: string;
-  readonly pin: string | null;
-  readonly candidates: readonly Candidate[];
-  /** The selected backend. Null if none is available, or if each node chooses locally according to the shares. */
-  readonly choice: string | null;
-  /** True if every node and thread makes the same choice. */
-  readonly deterministic: boolean;
-  readonly why: string;
-}
-
-export interface Explanation {
-  readonly index: number;
-  readonly revision: number;
-  /** The index of the matching route in the listener, or -1 if none matches. */
-  readonly route: number;
-  /** The X-Flotilla-Error reason that the client gets if no route matches, otherwise ''. */
-  readonly refusal: string;
-  readonly match: RouteSpec['match'] | null;
-  readonly action: RouteSpec['action'] | null;
-  readonly pools: readonly PoolExplanation[];
-}
-
 /** Returns null if the listener does not exist. */
-export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): Explanation | null {
+export function explain(snapshot: RoutingSnapshot, request: ExplainRequest): RouteExplanation | null {
   const listeners = snapshot.listeners.filter((listener) => listener.name === request.listener);
   const inputs = { nowMs: () => 0, logNowMs: () => snapshot.logTimeMs, random: () => 0 };
   const slots = snapshot.pools.flatMap((pool) => pool.backends.map((backend) => backend.slot + 1));
@@ -122,7 +84,7 @@ function explainPool(pool: BackendPool, splitRatio: number, input: DecisionInput
   const { tiers, failingOpen } = pool.plan();
   const [first] = tiers;
   const total = first?.weights.reduce((sum, weight) => sum + weight, 0) ?? 0;
-  const candidates = pool.backends.map((backend): Candidate => {
+  const candidates = pool.backends.map((backend): BackendCandidate => {
     const at = first?.backends.indexOf(backend) ?? -1;
     const { priority, weight, state, verdict } = backend.spec;
     const reason =

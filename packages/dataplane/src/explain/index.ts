@@ -1,3 +1,2 @@
 /** The side-effect-free part of the data plane, which explains routing decisions. Used by the API and the simulator. */
 export { explain } from './explain.ts';
-export type { Candidate, Explanation, PoolExplanation } from './explain.ts';

@@ -2,6 +2,7 @@
  * Phase 6, log: updates the counters, writes the access log for sampled requests, and tracks errors for outlier
  * detection.
  */
+import type { AccessRecord } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import type { ClientSide } from './client.ts';
 import type { Exchange } from './exchange.ts';
@@ -27,7 +28,7 @@ function writeLine(exchange: Exchange, durationMs: number, bytesOut: number): vo
   const { context } = engine;
   if (exchange.requestId === '') identify(exchange);
   const ids = [exchange.requestId, exchange.clientRequestId];
-  const line = (): object => accessLine(exchange, durationMs, bytesOut);
+  const line = (): AccessRecord => accessLine(exchange, durationMs, bytesOut);
   const isTraced = context.traces.isActive && context.traces.report({ client: clientOf(exchange), path, ids }, line);
   const isProxyError = status >= 500 && reason !== '';
   if (isLogged || isTraced || (isProxyError && engine.errorLines.take())) context.accessLog(line());
@@ -43,7 +44,7 @@ export function logRefused(
   const { spec } = client.listener();
   const { sampleRatio } = spec.accessLog;
   const { traces } = context;
-  const line = (): object => ({ listener: spec.name, client: client.remoteAddress, ...refusal });
+  const line = (): AccessRecord => ({ listener: spec.name, client: client.remoteAddress, ...refusal });
   const request = { client: client.remoteAddress, path: '', ids: [refusal.requestId] };
   const isTraced = traces.isActive && traces.report(request, line);
   if (isTraced || (sampleRatio > 0 && context.random() < sampleRatio)) context.accessLog(line());
@@ -75,7 +76,7 @@ export function recordOutcome(exchange: Exchange, failed: boolean): void {
 
 const UNTIMED = { assignedMs: 0, sentMs: 0, responseHeadMs: 0 };
 
-function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): object {
+function accessLine(exchange: Exchange, durationMs: number, bytesOut: number): AccessRecord {
   const { head, client, listener, pool, backend, startedMs, isTimed } = exchange;
   const { assignedMs, sentMs, responseHeadMs } = isTimed ? exchange : UNTIMED;
   return {

@@ -21,7 +21,7 @@ export type {
 export { type AuditEntry, type ClusterEvent, EVENT_KINDS, WATCH_EVENTS, type WatchChange } from './events.ts';
 export type { BackendCandidate, Explanation, PoolExplanation } from './explain.ts';
 export * from './responses.ts';
-export type { AddressPlacement, DnsNameStatus, Lease, SteeringNode, SteeringStatus } from './steering.ts';
+export type { AddressPlacement, DnsNameStatus, Lease, SteeringNode } from './steering.ts';
 export type {
   AccessRecord,
   FailedRequest,

@@ -88,5 +88,4 @@ export const LeaseSchema = object({
 export type AddressPlacement = Static<typeof AddressSchema>;
 export type DnsNameStatus = Static<typeof DnsNameSchema>;
 export type SteeringNode = Static<typeof SteeringNodeSchema>;
-export type SteeringStatus = Static<typeof SteeringStatusSchema>;
 export type Lease = Static<typeof LeaseSchema>;

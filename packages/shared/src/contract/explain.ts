@@ -1,4 +1,5 @@
 /** Input for explaining how the data plane would route a request, without sending one. */
+import type { Explanation } from '../api/explain.ts';
 
 /** A hypothetical request for `GET /v1/explain`. */
 export interface ExplainRequest {
@@ -13,3 +14,6 @@ export interface ExplainRequest {
   /** Looks up the committed pin of a session. */
   readonly pinOf?: (pool: string, key: string) => string | null;
 }
+
+/** The data plane's part of an explanation. `index` is the log index of the routing snapshot. */
+export type RouteExplanation = Omit<Explanation, 'resolvedBy' | 'reachedBy'> & { readonly index: number };

@@ -5,6 +5,7 @@
  * thread. Each proxy thread has one MessagePort to the control thread, and keeps serving traffic if that port closes.
  */
 import type { MessagePort } from 'node:worker_threads';
+import type { AccessRecord } from '../api/traffic.ts';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
 
@@ -131,9 +132,9 @@ export type ProxyToControl =
   /** Proposed pins, {@link PIN_PROPOSAL_WORDS} words each. `skipped` counts proposals dropped because of overload. */
   | { readonly type: 'pin-proposals'; readonly words: Int32Array; readonly skipped: number }
   /** The access log entry of a traced request. `skipped` counts earlier entries dropped because there were too many. */
-  | { readonly type: 'traced'; readonly trace: string; readonly line: object; readonly skipped: number }
+  | { readonly type: 'traced'; readonly trace: string; readonly line: AccessRecord; readonly skipped: number }
   /** The access log entry of a request that ended with a status of 500 or higher. */
-  | { readonly type: 'failed'; readonly line: object }
+  | { readonly type: 'failed'; readonly line: AccessRecord }
   | { readonly type: 'drained'; readonly connections: number };
 
 /** Proxy thread → supervisor. */

@@ -7,6 +7,7 @@ import Type from 'typebox';
 import { captureBackup } from '../../state-machine/index.ts';
 import type { ApiContext } from '../context.ts';
 import { fresh, ReadQuery } from '../exchange.ts';
+import { addRoute } from '../route.ts';
 
 const BackupQuery = closed({
   ...ReadQuery.properties,
@@ -21,8 +22,9 @@ const BackupQuery = closed({
 export function backupRoutes(app: FastifyInstance, context: ApiContext): void {
   // One at a time: each is held in memory whole.
   let backingUp = false;
-  app.get(
-    '/v1/backup',
+  addRoute(
+    app,
+    'GET /v1/backup',
     {
       config: { role: 'admin' },
       schema: { tags: ['cluster'], summary: 'Create a backup', querystring: BackupQuery },

@@ -1,15 +1,17 @@
 /** The audit trail, the event list, and the stream of changes. */
 import { FlotillaError } from '@flotilla/shared';
+import { EVENT_KINDS } from '@flotilla/shared/api';
 import { closed, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import { type WatchEvent, watchIndex } from '../../host/watch-hub.ts';
 import { watchBacklogMaxBytes, watchHeartbeatMs } from '../../limits.ts';
 import { auditTarget } from '../../secrets/session-names.ts';
-import { EVENT_KINDS, type EventKind } from '../../views/events.ts';
+import { type EventKind } from '../../views/events.ts';
 import type { ApiContext } from '../context.ts';
 import { fresh, list, watchedList } from '../exchange.ts';
 import { chosenRows, JOURNAL_PARAMETERS, type JournalQuery } from '../journal-query.ts';
+import { addRoute } from '../route.ts';
 
 const AuditQuery = closed(JOURNAL_PARAMETERS);
 const kind = oneOf(EVENT_KINDS, 'What it is about.');
@@ -28,8 +30,9 @@ const WatchQuery = closed({
 const tags = ['observation'];
 
 export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/audit',
+  addRoute(
+    app,
+    'GET /v1/audit',
     { config: { role: 'viewer' }, schema: { tags, summary: 'Audit trail, newest first', querystring: AuditQuery } },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
@@ -41,8 +44,9 @@ export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
       return list(host, request, shown);
     },
   );
-  app.get(
-    '/v1/events',
+  addRoute(
+    app,
+    'GET /v1/events',
     {
       config: { role: 'viewer' },
       schema: {

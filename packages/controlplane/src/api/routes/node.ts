@@ -8,6 +8,7 @@ import Type from 'typebox';
 import type { ApiContext } from '../context.ts';
 import { portsCheckedMax, servedListenersMax, waitMaxMs } from '../../limits.ts';
 import { fresh, idParameter, NoQuery, ReadQuery } from '../exchange.ts';
+import { addRoute } from '../route.ts';
 
 const ServedQuery = closed({
   revision: Type.Integer({ minimum: 0 }),
@@ -45,16 +46,18 @@ const addressed = (list: string | string[], udp: boolean) =>
 
 export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
   const tags = ['node'];
-  app.get(
-    '/live',
+  addRoute(
+    app,
+    'GET /live',
     { schema: { tags, summary: 'Liveness check: 200 while the process is running', querystring: NoQuery } },
     () => ({
       live: true,
     }),
   );
 
-  app.get(
-    '/ready',
+  addRoute(
+    app,
+    'GET /ready',
     { schema: { tags, summary: 'Readiness check: 200 if this node should receive traffic' } },
     (request, reply) => {
       const view = context.views.traffic();
@@ -71,12 +74,16 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
   });
 
   const viewer = { config: { role: 'viewer' as const } };
-  app.get('/v1/status', { ...viewer, schema: { tags, summary: 'Status of this node', querystring: ReadQuery } }, () =>
-    context.views.status(),
+  addRoute(
+    app,
+    'GET /v1/status',
+    { ...viewer, schema: { tags, summary: 'Status of this node', querystring: ReadQuery } },
+    () => context.views.status(),
   );
 
-  app.get(
-    '/v1/load',
+  addRoute(
+    app,
+    'GET /v1/load',
     {
       ...viewer,
       schema: {
@@ -89,14 +96,20 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
     () => ({ items: context.loads().filter(({ share, open }) => share !== null || open > 0) }),
   );
 
-  app.get('/v1/leader', { ...viewer, schema: { tags, summary: 'Show the leader', querystring: ReadQuery } }, () => {
-    const { leader, term } = context.host().status();
-    if (leader === null) throw new FlotillaError('NO_LEADER', 'there is currently no leader');
-    return { id: leader.split('#')[0], api: context.views.apiOf(leader), term };
-  });
+  addRoute(
+    app,
+    'GET /v1/leader',
+    { ...viewer, schema: { tags, summary: 'Show the leader', querystring: ReadQuery } },
+    () => {
+      const { leader, term } = context.host().status();
+      if (leader === null) throw new FlotillaError('NO_LEADER', 'there is currently no leader');
+      return { id: leader.split('#')[0] ?? '', api: context.views.apiOf(leader), term };
+    },
+  );
 
-  app.get(
-    '/v1/served',
+  addRoute(
+    app,
+    'GET /v1/served',
     { ...viewer, schema: { tags, summary: 'Wait until this node uses a revision', querystring: ServedQuery } },
     (request) => {
       const { revision, timeoutMs = 0, listener = [], allListeners } = request.query as ServedParameters;
@@ -105,8 +118,9 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
     },
   );
 
-  app.get(
-    '/v1/ports',
+  addRoute(
+    app,
+    'GET /v1/ports',
     {
       config: { role: 'admin' },
       schema: { tags, summary: 'Check which ports this node cannot open', querystring: PortsQuery },
@@ -123,8 +137,9 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
     },
   );
 
-  app.get(
-    '/v1/digest',
+  addRoute(
+    app,
+    'GET /v1/digest',
     {
       ...viewer,
       schema: {

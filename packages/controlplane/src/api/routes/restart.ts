@@ -2,18 +2,20 @@
  * One node through any other: what it says of itself, and its restart in place. A question about another node is passed on
  * to that node on its caller's behalf, so that an operator needs to reach one API only.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, type NodeStatus } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import type { ApiContext } from '../context.ts';
 import { callerOf, ForceQuery, idParameter, NoQuery } from '../exchange.ts';
+import { addRoute } from '../route.ts';
 
 const IdParameters = closed({ id: idParameter });
 const tags = ['cluster'];
 
 export function restartRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/members/:id/status',
+  addRoute(
+    app,
+    'GET /v1/members/:id/status',
     {
       config: { role: 'viewer' },
       schema: { tags, summary: 'Status of a member', params: IdParameters, querystring: NoQuery },
@@ -21,7 +23,11 @@ export function restartRoutes(app: FastifyInstance, context: ApiContext): void {
     (request) => {
       const { id } = request.params as { id: string };
       if (id === context.nodeId) return context.views.status();
-      return context.askMember(id, { method: 'GET', path: '/v1/status', caller: callerOf(request) });
+      return context.askMember(id, {
+        method: 'GET',
+        path: '/v1/status',
+        caller: callerOf(request),
+      }) as Promise<NodeStatus>;
     },
   );
   for (const verb of ['restart', 'stop'] as const) endRoute(app, context, verb);
@@ -33,8 +39,9 @@ const SUMMARIES = {
 } as const;
 
 function endRoute(app: FastifyInstance, context: ApiContext, verb: keyof typeof SUMMARIES): void {
-  app.post(
-    `/v1/members/:id/${verb}`,
+  addRoute(
+    app,
+    `POST /v1/members/:id/${verb}`,
     {
       config: { role: 'operator' },
       schema: { tags, summary: SUMMARIES[verb], params: IdParameters, querystring: ForceQuery },
@@ -44,7 +51,9 @@ function endRoute(app: FastifyInstance, context: ApiContext, verb: keyof typeof 
       const force = (request.query as { force?: boolean }).force === true;
       if (id !== context.nodeId) {
         const path = `/v1/members/${id}/${verb}${force ? '?force=true' : ''}`;
-        return context.askMember(id, { method: 'POST', path, caller: callerOf(request) });
+        return context.askMember(id, { method: 'POST', path, caller: callerOf(request) }) as Promise<
+          ApiResponse<'POST /v1/members/:id/stop'>
+        >;
       }
       const phase = context.host().state.drains.get(id)?.phase;
       if (phase !== 'drained' && !force)

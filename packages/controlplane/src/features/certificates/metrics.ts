@@ -1,6 +1,6 @@
 /** The metrics of certificates: those in the configuration, and those of the node itself. */
+import type { CertificateAge } from '@flotilla/shared';
 import { type Family, type Labels, sample } from '../../metrics/exposition.ts';
-import type { CertificateAge } from '../../secrets/credential-store.ts';
 
 /**
  * When each certificate ends; the rule to alert on is in docs/operations.md. While one authority takes the place of another, both may

@@ -3,6 +3,7 @@
  * other. Certificates themselves do not change, so traffic notices nothing.
  */
 import type { FastifyInstance } from 'fastify';
+import { addRoute } from '../../api/route.ts';
 import type { Draft } from '../../host/cluster-host.ts';
 import { sealedWith } from '../../secrets/keyring.ts';
 import { sealDraft } from '../../secrets/seal-draft.ts';
@@ -10,8 +11,9 @@ import type { ApiContext } from '../../api/context.ts';
 import { conditions, fresh, NoQuery } from '../../api/exchange.ts';
 
 export function resealRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.post(
-    '/v1/certificates/reseal',
+  addRoute(
+    app,
+    'POST /v1/certificates/reseal',
     {
       config: { role: 'admin' },
       schema: {

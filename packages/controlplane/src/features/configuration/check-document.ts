@@ -2,7 +2,7 @@
  * A configuration document checked without a cluster, by the rules by which a node takes it, for `flotilla validate`. What only a
  * cluster can know is not guessed but listed.
  */
-import { type CertificateConfig, type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import { type CertificateConfig, type ErrorDetail, FlotillaError, rewordMessage } from '@flotilla/shared';
 import { checkCertificates } from '@flotilla/shared/runtime';
 import { findDnsErrors, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
@@ -40,7 +40,7 @@ export function checkDocument(text: string): DocumentCheck {
   findStrayKeys({ ...validated.config, certificates: withoutKeys }, '', strayKeys);
   const ports = { path: 'listeners', message: 'whether every node can open the ports' };
   return {
-    warnings: [...validated.warnings, ...findings.warnings, ...strayKeys],
+    warnings: [...validated.warnings.map(rewordMessage), ...findings.warnings, ...strayKeys],
     notChecked: [
       ...(listeners.length === 0 ? [] : [ports]),
       ...certificates.flatMap((one, at) => openQuestion(one, `certificates[${at}].keyPem`)),
@@ -64,8 +64,11 @@ function parse(text: string): unknown {
 
 function refuse(details: readonly ErrorDetail[]): void {
   if (details.length === 0) return;
-  const message = `the configuration has ${details.length} fault${details.length === 1 ? '' : 's'}`;
-  throw new FlotillaError('INVALID_CONFIG', message, { details, hint: 'Correct the errors listed above.' });
+  const message = `the configuration has ${details.length} error${details.length === 1 ? '' : 's'}`;
+  throw new FlotillaError('INVALID_CONFIG', message, {
+    details: details.map(rewordMessage),
+    hint: 'Correct the errors listed above.',
+  });
 }
 
 /** Keys that stay as they are in the cluster: something that looks like one stands for each. */

@@ -1,10 +1,11 @@
 /**
  * The configuration as one document: read, replace, look back, go back.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { type Config, FlotillaError, type RevisionSummary } from '@flotilla/shared';
 import { closed, compact, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
+import { addRoute } from '../../api/route.ts';
 import {
   clusterLevel,
   type ConfigRollback,
@@ -23,7 +24,7 @@ import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { sealDraft } from '../../secrets/seal-draft.ts';
 import { checkBgpDraft } from './bgp-checks.ts';
 import type { ApiContext } from '../../api/context.ts';
-import { checkBeforeProposal, dryRun } from './dry-run.ts';
+import { checkBeforeProposal, dryRun, type WriteResult } from './dry-run.ts';
 import {
   commit,
   conditions,
@@ -78,8 +79,9 @@ const HistoryQuery = closed(JOURNAL_PARAMETERS);
 const tags = ['configuration'];
 
 export function configRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/config',
+  addRoute(
+    app,
+    'GET /v1/config',
     {
       config: { role: 'viewer' },
       schema: { tags, summary: 'Get the configuration as JSON or YAML', querystring: ReadQuery },
@@ -90,8 +92,9 @@ export function configRoutes(app: FastifyInstance, context: ApiContext): void {
       return sendDocument(request, reply, redactConfig(readConfig(host.state, clusterLevel(host.state))));
     },
   );
-  app.put(
-    '/v1/config',
+  addRoute(
+    app,
+    'PUT /v1/config',
     {
       config: { role: 'admin' },
       schema: {
@@ -105,8 +108,9 @@ export function configRoutes(app: FastifyInstance, context: ApiContext): void {
     (request, reply) => replace(context, request, reply),
   );
   historyRoutes(app, context);
-  app.post(
-    '/v1/config/rollback',
+  addRoute(
+    app,
+    'POST /v1/config/rollback',
     {
       config: { role: 'admin' },
       schema: { tags, summary: 'Restore an earlier revision', querystring: ConfigQuery, body: RollbackBody },
@@ -129,8 +133,9 @@ function rollbackDraft({ state }: ClusterHost, command: RollbackRequest & { read
 }
 
 function historyRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/config/history',
+  addRoute(
+    app,
+    'GET /v1/config/history',
     {
       config: { role: 'viewer' },
       schema: { tags, summary: 'List revisions, newest first', querystring: HistoryQuery },
@@ -141,8 +146,9 @@ function historyRoutes(app: FastifyInstance, context: ApiContext): void {
       return list(host, request, rows.map(historyItem));
     },
   );
-  app.get(
-    '/v1/config/history/:revision',
+  addRoute(
+    app,
+    'GET /v1/config/history/:revision',
     {
       config: { role: 'viewer' },
       schema: { tags, summary: 'Get an earlier revision', params: RevisionParameters, querystring: ReadQuery },
@@ -163,10 +169,10 @@ function historyRoutes(app: FastifyInstance, context: ApiContext): void {
   );
 }
 
-async function replace(context: ApiContext, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+async function replace(context: ApiContext, request: FastifyRequest, reply: FastifyReply): Promise<WriteResult> {
   if (request.body === undefined || request.body === null)
     throw new FlotillaError('BAD_REQUEST', 'the body must be a configuration');
-  const { keep, base, dryRun: isDryRun } = request.query as WriteParameters & { keep?: string; base?: number };
+  const { keep, base } = request.query as { keep?: string; base?: number };
   const host = context.host();
   // Both compare the document with the stored configuration, which must therefore be current.
   if (keep !== undefined || hasLargeBody(request)) await host.read('linearizable');
@@ -174,7 +180,7 @@ async function replace(context: ApiContext, request: FastifyRequest, reply: Fast
   const rule = { keep: keep.split(',') as Kept[], intent: intentOf(host.state, base) };
   const { document, kept } = keepCurrent(host.state, request.body, rule);
   const result = await write(context, request, reply, { type: 'config.replace', document });
-  return isDryRun === true ? { ...(result as object), kept } : result;
+  return typeof result === 'string' ? result : { ...result, kept };
 }
 
 async function write(
@@ -182,7 +188,7 @@ async function write(
   request: FastifyRequest,
   reply: FastifyReply,
   draft: Draft,
-): Promise<unknown> {
+): Promise<WriteResult> {
   const host = context.host();
   const sealed = sealDraft(context.sealing, draft);
   const given = conditions(request, host, () => host.revision > 0);
@@ -201,15 +207,18 @@ async function write(
   return commit(context, request, reply, last);
 }
 
-async function sendDocument(request: FastifyRequest, reply: FastifyReply, document: object): Promise<unknown> {
+async function sendDocument(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  document: Config,
+): Promise<Config | FastifyReply> {
   const accept = request.headers.accept ?? '';
   if (!/application\/(x-)?yaml|text\/yaml/i.test(accept)) return document;
   const text = await toYaml(document);
-  void reply.type('application/yaml; charset=utf-8');
-  return text;
+  return reply.type('application/yaml; charset=utf-8').send(text);
 }
 
-function historyItem(row: HistoryRow): object {
+function historyItem(row: HistoryRow): RevisionSummary {
   const { revision, previousRevision, timeMs, author, source, action, summary } = row;
   return { revision, previousRevision, at: timeMs, author, source, action, summary };
 }

@@ -3,9 +3,17 @@
  * than the replicated state may use, such as a crypto library and the time of day.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { type CertificateConfig, type ErrorDetail, FlotillaError } from '@flotilla/shared';
+import {
+  type CertificateConfig,
+  type DryRunResponse,
+  type ErrorDetail,
+  FlotillaError,
+  rewordMessage,
+  type WriteResponse,
+} from '@flotilla/shared';
 import { ERRORS_MAX_COUNT } from '@flotilla/shared/schema';
 import { type CertificateFindings, certificatesOf, checkCertificate } from '@flotilla/shared/runtime';
+import type { Serialized } from '../../api/route.ts';
 import { refuseControlCharacters } from './control-characters.ts';
 import { refuseDnsErrors } from './dns-errors.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
@@ -23,12 +31,15 @@ import {
 } from '../../state-machine/index.ts';
 import { revisionMismatch } from '../../api/revision.ts';
 
+/** The response of an endpoint that changes the configuration. */
+export type WriteResult = Serialized<WriteResponse> | DryRunResponse;
+
 /** Answers the difference; nothing is proposed. */
 export async function dryRun(
   host: ClusterHost,
   draft: Draft,
   { keyring, warned }: { readonly keyring: Keyring; readonly warned: readonly ErrorDetail[] },
-): Promise<object> {
+): Promise<DryRunResponse> {
   const { ifMatch } = draft as { readonly ifMatch?: number };
   const { revision } = host;
   if (ifMatch !== undefined && ifMatch !== revision) throw revisionMismatch(revision);
@@ -41,7 +52,7 @@ export async function dryRun(
   const checked = certificates.flatMap((one, at) => (isWanted(one.name) ? [[at, one] as const] : []));
   const findings = await certificateFindings(checked, { keyring, all: certificates });
   const { changed, created, summary, diff } = preview;
-  const warnings = [...preview.warnings, ...findings.warnings, ...warned];
+  const warnings = [...preview.warnings.map(rewordMessage), ...findings.warnings, ...warned];
   return { dryRun: true, revision, changed, created, summary, warnings, diff };
 }
 

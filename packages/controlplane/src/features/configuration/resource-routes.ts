@@ -2,10 +2,11 @@
  * Listeners, pools, backends and certificates, one resource at a time: read, put, merge-patch, delete. All kinds share
  * these few handlers; what a valid resource is, is the state machine's business.
  */
-import { FlotillaError, KIND_OF, LIST_NAMES } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import { BackendPatchSchema, BackendSchema, checkShape, closed, ErrorCollector } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { TSchema } from 'typebox';
+import { addRoute } from '../../api/route.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 import { discoveredBackends } from '../discovery/views.ts';
 import {
@@ -21,7 +22,7 @@ import {
 } from '../../state-machine/index.ts';
 import { sealDraft } from '../../secrets/seal-draft.ts';
 import type { ApiContext } from '../../api/context.ts';
-import { checkBeforeProposal, dryRun } from './dry-run.ts';
+import { checkBeforeProposal, dryRun, type WriteResult } from './dry-run.ts';
 import {
   commit,
   conditions,
@@ -40,10 +41,16 @@ import {
 import { touchesListeners } from '../../api/listener-ports.ts';
 import { etag } from '../../api/revision.ts';
 
+type ResourcePath = `/v1/${(typeof LIST_NAMES)[number]}/:name` | '/v1/pools/:pool/backends/:name';
+
 /** `level`: what the cluster speaks. What is read here may be written back through an older node. */
 interface Kind {
   readonly kind: ResourceRef['kind'];
-  readonly one: (state: ReadonlyState, ref: ResourceRef, level: number) => unknown;
+  readonly one: (
+    state: ReadonlyState,
+    ref: ResourceRef,
+    level: number,
+  ) => ApiResponse<`GET ${ResourcePath}`> | undefined;
 }
 
 const BACKEND: Kind = {
@@ -57,9 +64,10 @@ const BackendParameters = closed({ pool: idParameter, name: idParameter });
 export function resourceRoutes(app: FastifyInstance, context: ApiContext): void {
   for (const list of LIST_NAMES) {
     const kind = KIND_OF[list];
-    const path = `/v1/${list}`;
-    app.get(
-      path,
+    const path = `/v1/${list}` as const;
+    addRoute(
+      app,
+      `GET ${path}`,
       {
         config: { role: 'viewer' },
         schema: { tags: ['configuration'], summary: `List ${list}`, querystring: ReadQuery },
@@ -68,7 +76,7 @@ export function resourceRoutes(app: FastifyInstance, context: ApiContext): void 
         const host = await fresh(context, request, reply);
         void reply.header('etag', etag(host.revision));
         const items = readList(host.state, list, clusterLevel(host.state));
-        return listed(host, request, items.map(redactItem));
+        return listed(host, request, items.map(redactItem)) as ApiResponse<`GET ${typeof path}`>;
       },
     );
     oneResource(app, context, {
@@ -92,8 +100,9 @@ export function resourceRoutes(app: FastifyInstance, context: ApiContext): void 
 }
 
 function backendList(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/pools/:name/backends',
+  addRoute(
+    app,
+    'GET /v1/pools/:name/backends',
     {
       config: { role: 'viewer' },
       schema: {
@@ -116,7 +125,7 @@ function backendList(app: FastifyInstance, context: ApiContext): void {
 }
 
 interface ResourceRoute extends Kind {
-  readonly path: string;
+  readonly path: ResourcePath;
   readonly parameters: TSchema;
   readonly schema: TSchema;
 }
@@ -125,8 +134,9 @@ function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceR
   const { path, kind, parameters, one } = route;
   const common = { tags: ['configuration'], params: parameters };
   const write = { ...common, querystring: kind === 'listener' ? ConfigQuery : WriteQuery };
-  app.get(
-    path,
+  addRoute(
+    app,
+    `GET ${path}`,
     { config: { role: 'viewer' }, schema: { ...common, summary: `Get a ${kind}`, querystring: ReadQuery } },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
@@ -137,8 +147,9 @@ function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceR
       return found;
     },
   );
-  app.put(
-    path,
+  addRoute(
+    app,
+    `PUT ${path}`,
     {
       config: { role: 'admin' },
       schema: {
@@ -154,8 +165,9 @@ function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceR
         value: objectBody(request),
       })),
   );
-  app.patch(
-    path,
+  addRoute(
+    app,
+    `PATCH ${path}`,
     {
       config: { role: kind === 'backend' ? 'operator' : 'admin' },
       schema: {
@@ -166,8 +178,11 @@ function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceR
     },
     (request, reply) => change(context, route, { request, reply }, (ref) => patchDraft(ref, request)),
   );
-  app.delete(path, { config: { role: 'admin' }, schema: { ...write, summary: `Delete a ${kind}` } }, (request, reply) =>
-    change(context, route, { request, reply }, (ref) => ({ type: 'resource.delete', ...ref })),
+  addRoute(
+    app,
+    `DELETE ${path}`,
+    { config: { role: 'admin' }, schema: { ...write, summary: `Delete a ${kind}` } },
+    (request, reply) => change(context, route, { request, reply }, (ref) => ({ type: 'resource.delete', ...ref })),
   );
 }
 
@@ -181,7 +196,7 @@ function change(
   route: ResourceRoute,
   { request, reply }: Exchange,
   draft: (ref: ResourceRef) => Draft,
-): Promise<unknown> {
+): Promise<WriteResult> {
   const host = context.host();
   const ref = refOf(route.kind, request);
   const sealed = sealDraft(context.sealing, draft(ref));

@@ -2,13 +2,15 @@
 import type { FastifyInstance } from 'fastify';
 import type { ApiContext } from '../../api/context.ts';
 import { fresh, list, ReadQuery } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
 import { discoveryViews } from './views.ts';
 
 const tags = ['observation'];
 
 export function discoveryRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/discoveries',
+  addRoute(
+    app,
+    'GET /v1/discoveries',
     {
       config: { role: 'viewer' },
       schema: {

@@ -1,20 +1,9 @@
 /** What the API shows of DNS names that stand for backends. Pure: facts in, plain objects out. */
-import type { BackendConfig } from '@flotilla/shared';
+import type { BackendConfig, DiscoveryStatus } from '@flotilla/shared';
 import { readBackend, readDiscover, type ReadonlyState } from '../../state-machine/index.ts';
 
-export interface DiscoveryView {
-  readonly pool: string;
-  readonly name: string;
-  readonly type: 'address' | 'srv';
-  readonly backends: readonly BackendConfig[];
-  /** Why there is no newer answer, or what of it is not used; '' where all is well. */
-  readonly fault: string;
-  /** Log time since which it says the same; null: not looked up yet. */
-  readonly since: number | null;
-}
-
 /** In the order of the document. */
-export function discoveryViews(state: ReadonlyState): DiscoveryView[] {
+export function discoveryViews(state: ReadonlyState): DiscoveryStatus[] {
   return (state.order.get('pools') ?? []).flatMap((pool) => {
     const row = state.pools.get(pool);
     const discover = row === undefined ? null : readDiscover(row);

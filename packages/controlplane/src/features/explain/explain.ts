@@ -1,7 +1,7 @@
 /**
  * Where a request would go and why, with the state of this node: `GET /v1/explain`.
  */
-import { canonicalIp, type ExplainRequest, FlotillaError } from '@flotilla/shared';
+import { canonicalIp, type ExplainRequest, type Explanation, FlotillaError } from '@flotilla/shared';
 import { virtualAddressesOf } from '@flotilla/shared/schema';
 import type { Member } from '../../node/member.ts';
 import { sessionName } from '../../secrets/session-names.ts';
@@ -15,7 +15,7 @@ export function explainLocally(
   { explain, kernelChoice }: Pick<ControlLinks, 'explain' | 'kernelChoice'>,
   member: Member | null,
   request: ExplainRequest,
-): object {
+): Explanation {
   const snapshot = member?.feed.current() ?? null;
   if (explain === undefined || member === null || snapshot === null)
     throw new FlotillaError('NOT_FOUND', 'this node has no proxy threads that could explain the request');
@@ -23,7 +23,8 @@ export function explainLocally(
   const answer = explain(snapshot, { ...request, pinOf });
   if (answer === null) throw new FlotillaError('NOT_FOUND', `there is no listener ${request.listener}`);
   const { state } = member.host;
-  const { pools = [] } = answer as { readonly pools?: readonly { readonly pool: string; readonly key: string }[] };
+  // The index is omitted because it advances by itself, and all nodes must give the same response.
+  const { index: _index, pools, ...route } = answer;
   // What a pool without sessions hashes by is the caller's own question.
   const isLearned = (pool: string): boolean => state.pools.get(pool)?.affinity?.type === 'cookie-learn';
   const shown = pools.map((one) =>
@@ -33,7 +34,8 @@ export function explainLocally(
   const clientIp = canonicalIp(request.clientIp);
   const choices = clientIp === null ? [] : services.flatMap((one) => kernelChoice?.(one, clientIp) ?? []);
   // A listener of the kernel engine has one pool.
-  const byKernel = choices.length === 0 ? {} : { choice: choices[0], key: clientIp, deterministic: true };
+  const byKernel =
+    choices.length === 0 || clientIp === null ? {} : { choice: choices[0] ?? null, key: clientIp, deterministic: true };
   // The way of a request begins with its name, and at the node that its address leads to.
   const { addresses, dns } = steeringStatus(state, member.service('steering').dns.overlay);
   const resolvedBy = dnsNameOf(dns, request.host.replace(/:\d+$/, ''));
@@ -41,5 +43,5 @@ export function explainLocally(
   const asked = state.listeners.get(request.listener);
   const own = asked === undefined ? [] : virtualAddressesOf(asked, listeners, addresses);
   const reachedBy = own.map(({ name, address, holders }) => ({ name, address, holders }));
-  return { resolvedBy, reachedBy, ...answer, pools: shown.map((one) => ({ ...one, ...byKernel })) };
+  return { resolvedBy, reachedBy, ...route, pools: shown.map((one) => ({ ...one, ...byKernel })) };
 }

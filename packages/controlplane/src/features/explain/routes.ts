@@ -1,16 +1,17 @@
 /** `GET /v1/explain`: where a request would be sent, and why. */
 import { isIP } from 'node:net';
-import { type ExplainRequest, FlotillaError } from '@flotilla/shared';
+import { type ExplainRequest, type Explanation, FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { fresh, idParameter, ReadQuery } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
 import { explainHeadersMax } from '../../limits.ts';
 
 export interface ExplainContext extends ApiContext {
   /** Gives the same result on every node at the same revision. Throws NOT_FOUND for an unknown listener. */
-  explain(request: ExplainRequest): object;
+  explain(request: ExplainRequest): Explanation;
 }
 
 const text = (maxLength: number, description: string) => Type.String({ minLength: 1, maxLength, description });
@@ -25,8 +26,9 @@ const ExplainQuery = closed({
   header: Type.Optional(Type.Union([Type.Array(header, { maxItems: explainHeadersMax }), header])),
 });
 export function explainRoutes(app: FastifyInstance, context: ExplainContext): void {
-  app.get(
-    '/v1/explain',
+  addRoute(
+    app,
+    'GET /v1/explain',
     {
       config: { role: 'viewer' },
       schema: {
@@ -36,10 +38,8 @@ export function explainRoutes(app: FastifyInstance, context: ExplainContext): vo
       },
     },
     async (request, reply) => {
-      const host = await fresh(context, request, reply);
-      // Without the index it was compiled at: that moves on by itself, and the answer is to be the same on every node.
-      const { index: _index, ...answer } = context.explain(explained(request)) as { readonly index?: number };
-      return { revision: host.revision, ...answer };
+      await fresh(context, request, reply);
+      return context.explain(explained(request));
     },
   );
 }

@@ -4,6 +4,7 @@ import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { fresh, idParameter, ReadQuery, watchedList } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
 import { readHealthNow } from '../../state-machine/index.ts';
 
 export interface HealthContext extends ApiContext {
@@ -29,8 +30,9 @@ interface HealthParameters {
 const tags = ['observation'];
 
 export function healthRoutes(app: FastifyInstance, context: HealthContext): void {
-  app.get(
-    '/v1/health',
+  addRoute(
+    app,
+    'GET /v1/health',
     {
       config: { role: 'viewer' },
       schema: {

@@ -1,9 +1,10 @@
 /** Leases for users: the right to be the only one, for a time, with a token that grows from holder to holder. */
 import { randomBytes } from 'node:crypto';
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, type Lease } from '@flotilla/shared';
 import { closed, LEASE_MIN_MS } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
+import { addRoute } from '../../api/route.ts';
 import { incarnationBytes } from '../../limits.ts';
 import { LEASE_MAX_MS, type LeaseRow } from '../../state-machine/index.ts';
 import type { ApiContext } from '../../api/context.ts';
@@ -24,8 +25,9 @@ const RenewBody = closed({ token });
 const ReleaseQuery = closed({ token });
 
 export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/leases',
+  addRoute(
+    app,
+    'GET /v1/leases',
     { config: { role: 'viewer' }, schema: { tags, summary: 'List leases', querystring: ReadQuery } },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
@@ -33,9 +35,9 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
       return list(host, request, items);
     },
   );
-  const path = '/v1/leases/:name';
-  app.post(
-    path,
+  addRoute(
+    app,
+    'POST /v1/leases/:name',
     {
       config: { role: 'operator' },
       schema: {
@@ -55,8 +57,9 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
       return { name, holder, ttlMs, token: index };
     },
   );
-  app.put(
-    path,
+  addRoute(
+    app,
+    'PUT /v1/leases/:name',
     {
       config: { role: 'operator' },
       schema: {
@@ -77,8 +80,9 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
       return leaseView(name, row);
     },
   );
-  app.delete(
-    path,
+  addRoute(
+    app,
+    'DELETE /v1/leases/:name',
     {
       config: { role: 'operator' },
       schema: { tags, summary: 'Release a lease', params: NameParameters, querystring: ReleaseQuery },
@@ -93,7 +97,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
   );
 }
 
-function leaseView(name: string, { holder, token: own, ttlMs, grantedMs, renewedMs }: LeaseRow): object {
+function leaseView(name: string, { holder, token: own, ttlMs, grantedMs, renewedMs }: LeaseRow): Lease {
   return { name, holder, token: own, ttlMs, since: grantedMs, renewed: renewedMs };
 }
 

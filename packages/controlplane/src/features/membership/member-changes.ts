@@ -1,14 +1,14 @@
 /**
  * Members coming, going and leading, on behalf of a caller: what needs to be asked of the others first is asked here.
  */
-import { FlotillaError, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
+import { FlotillaError, formatHostPort, type HostPort, type JoinResponse, parseHostPort } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
 import { removalTimeoutMs, transferTimeoutMs } from '../../limits.ts';
-import type { NodeStatus } from '../../node/node-status.ts';
+import type { NodeStatusReader } from '../../node/node-status.ts';
 import type { StartupGate } from '../../node/startup-gate.ts';
 import type { ControlSettings } from '../../ports.ts';
 import type { CallAs, Caller } from '../../rpc/delegated-call.ts';
-import type { JoinAnswer, JoinRequest } from '../../rpc/node-call.ts';
+import type { JoinRequest } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 import { successorWithSpace } from './handover.ts';
 import { callRoll, refuseUnsafeDrain, type RollCall } from './liveness-probe.ts';
@@ -17,7 +17,7 @@ import { type By, join, remove } from './membership.ts';
 export interface MemberChangesOptions {
   readonly settings: ControlSettings;
   readonly gate: StartupGate;
-  readonly views: NodeStatus;
+  readonly views: NodeStatusReader;
   readonly tls: () => NodeTls | null;
   readonly callAs: CallAs;
 }
@@ -29,7 +29,7 @@ export class MemberChanges {
     this.#options = options;
   }
 
-  join(request: JoinRequest, by: By): Promise<JoinAnswer> {
+  join(request: JoinRequest, by: By): Promise<JoinResponse> {
     return join(this.#options.gate.host(), request, this.#options.settings.clusterName, by);
   }
 

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ConfState, RaftError, type RaftStatus } from '@flotilla/raft';
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, type JoinResponse } from '@flotilla/shared';
 import { type ClusterHost, nameOf, replicasOf } from '../../host/cluster-host.ts';
 import {
   confPendingRetryMs,
@@ -15,7 +15,7 @@ import {
   promotionSilenceMs,
   proposalTimeoutMs,
 } from '../../limits.ts';
-import type { JoinAnswer, JoinRequest } from '../../rpc/node-call.ts';
+import type { JoinRequest } from '../../rpc/node-call.ts';
 import { announceFault } from '../../state-machine/index.ts';
 import type { RollCall } from './liveness-probe.ts';
 
@@ -33,7 +33,12 @@ export interface By {
 }
 
 /** Takes a node in as a learner. Safe to repeat with the same replica. */
-export async function join(host: ClusterHost, request: JoinRequest, clusterName: string, by: By): Promise<JoinAnswer> {
+export async function join(
+  host: ClusterHost,
+  request: JoinRequest,
+  clusterName: string,
+  by: By,
+): Promise<JoinResponse> {
   if (request.clusterName !== undefined && request.clusterName !== clusterName)
     throw new FlotillaError('CONFLICT', `this is cluster ${clusterName}, not ${request.clusterName}`, {
       hint: 'Set FLOTILLA_JOIN to the API address of a member of the right cluster, or correct FLOTILLA_CLUSTER_NAME.',

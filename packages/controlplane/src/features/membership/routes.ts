@@ -18,6 +18,7 @@ import {
   ReadQuery,
   WriteQuery,
 } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
 import { drainPropagationMaxMs } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
@@ -55,8 +56,9 @@ const tags = ['cluster'];
 export function membershipRoutes(app: FastifyInstance, context: MembershipContext): void {
   memberRoutes(app, context);
   drainRoutes(app, context);
-  app.post(
-    '/v1/leader/transfer',
+  addRoute(
+    app,
+    'POST /v1/leader/transfer',
     {
       config: { role: 'operator' },
       schema: { tags, summary: 'Transfer leadership', querystring: NoQuery, body: TransferBody },
@@ -84,13 +86,15 @@ function refuseNoAddress(field: string, text: string): void {
 }
 
 function memberRoutes(app: FastifyInstance, context: MembershipContext): void {
-  app.get(
-    '/v1/members',
+  addRoute(
+    app,
+    'GET /v1/members',
     { config: { role: 'viewer' }, schema: { tags, summary: 'List members', querystring: ReadQuery } },
     async (request, reply) => list(await fresh(context, request, reply), request, context.views.members()),
   );
-  app.post(
-    '/v1/members',
+  addRoute(
+    app,
+    'POST /v1/members',
     {
       config: { role: 'admin' },
       schema: { tags, summary: 'Add a node; it votes once it has caught up', querystring: NoQuery, body: JoinBody },
@@ -101,8 +105,9 @@ function memberRoutes(app: FastifyInstance, context: MembershipContext): void {
       return context.members.join(join, by(request));
     },
   );
-  app.delete(
-    '/v1/members/:id',
+  addRoute(
+    app,
+    'DELETE /v1/members/:id',
     {
       config: { role: 'admin' },
       schema: { tags, summary: 'Remove a member', params: IdParameters, querystring: ForceQuery },
@@ -123,9 +128,9 @@ interface DrainTerms {
 }
 
 function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
-  const path = '/v1/members/:id/drain';
-  app.get(
-    path,
+  addRoute(
+    app,
+    'GET /v1/members/:id/drain',
     {
       config: { role: 'viewer' },
       schema: { tags, summary: 'Show the progress of a drain', params: IdParameters, querystring: ReadQuery },
@@ -138,8 +143,9 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
       return drainView(row, host.state);
     },
   );
-  app.put(
-    path,
+  addRoute(
+    app,
+    'PUT /v1/members/:id/drain',
     {
       config: { role: 'operator' },
       schema: {
@@ -167,8 +173,9 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
       });
     },
   );
-  app.delete(
-    path,
+  addRoute(
+    app,
+    'DELETE /v1/members/:id/drain',
     {
       config: { role: 'operator' },
       schema: { tags, summary: 'Return a node to service', params: IdParameters, querystring: WriteQuery },

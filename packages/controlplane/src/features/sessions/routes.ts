@@ -2,10 +2,11 @@
  * The pin table: pages of sessions, one session, and taking pins away. Where a pin is taken away, the session's next request
  * is pinned anew.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import Type from 'typebox';
+import { addRoute } from '../../api/route.ts';
 import { sessionClearsConcurrent } from '../../limits.ts';
 import {
   PIN_PARTITIONS_COUNT,
@@ -45,22 +46,24 @@ interface SessionRef {
 }
 
 export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
-  app.get(
-    '/v1/sessions',
+  addRoute(
+    app,
+    'GET /v1/sessions',
     { config: { role: 'viewer' }, schema: { tags, summary: 'List sticky sessions', querystring: SessionsQuery } },
     (request, reply) => page(context, request, reply),
   );
-  app.delete(
-    '/v1/sessions',
+  addRoute(
+    app,
+    'DELETE /v1/sessions',
     {
       config: { role: 'operator' },
       schema: { tags, summary: 'Remove all sessions of a pool or a backend', querystring: ClearQuery },
     },
     (request) => clear(context, request),
   );
-  const one = '/v1/sessions/:pool/:key';
-  app.get(
-    one,
+  addRoute(
+    app,
+    'GET /v1/sessions/:pool/:key',
     {
       config: { role: 'viewer' },
       schema: { tags, summary: 'Get a session', params: SessionParameters, querystring: ReadQuery },
@@ -73,8 +76,9 @@ export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
       return { ...found, key: sessionName(state, pool, found.key) };
     },
   );
-  app.delete(
-    one,
+  addRoute(
+    app,
+    'DELETE /v1/sessions/:pool/:key',
     {
       config: { role: 'operator' },
       schema: { tags, summary: 'Remove a session', params: SessionParameters, querystring: NoQuery },
@@ -93,7 +97,11 @@ export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
   );
 }
 
-async function page(context: ApiContext, request: FastifyRequest, reply: FastifyReply): Promise<object> {
+async function page(
+  context: ApiContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<ApiResponse<'GET /v1/sessions'>> {
   const {
     limit = LIMIT_DEFAULT,
     cursor = '',
@@ -123,7 +131,7 @@ async function inTurns(reading: Generator<undefined, SessionPage>): Promise<Sess
 }
 
 /** One small command per part of the table: none holds the log up. */
-async function clear(context: ApiContext, request: FastifyRequest): Promise<object> {
+async function clear(context: ApiContext, request: FastifyRequest): Promise<ApiResponse<'DELETE /v1/sessions'>> {
   const host = context.host();
   const { pool, backend } = request.query as { readonly pool: string; readonly backend?: string };
   const what = { type: 'pins.clear', pool, ...(backend === undefined ? {} : { backend }), ...caller(request) } as const;

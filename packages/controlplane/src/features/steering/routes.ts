@@ -6,6 +6,7 @@ import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { fresh, idParameter, NoQuery, ReadQuery } from '../../api/exchange.ts';
+import { addRoute } from '../../api/route.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { steeringStatus } from './status.ts';
 import type { Steering } from './steering.ts';
@@ -27,8 +28,9 @@ const MemoryQuery = closed({
 const tags = ['steering'];
 
 export function steeringRoutes(app: FastifyInstance, context: SteeringContext): void {
-  app.get(
-    '/v1/steering',
+  addRoute(
+    app,
+    'GET /v1/steering',
     {
       config: { role: 'viewer' },
       schema: {
@@ -44,8 +46,9 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       return { ...steeringStatus(state, steering?.dns.overlay ?? NO_OVERLAY), sessions };
     },
   );
-  app.get(
-    '/v1/steering/memory',
+  addRoute(
+    app,
+    'GET /v1/steering/memory',
     {
       config: { role: 'viewer' },
       schema: {
@@ -60,8 +63,9 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
     },
   );
   // Without a token: the secret, whose hash is in the replicated state, says who speaks. It frees nothing but that node's own addresses.
-  app.post(
-    '/v1/steering/leave',
+  addRoute(
+    app,
+    'POST /v1/steering/leave',
     {
       schema: {
         tags,

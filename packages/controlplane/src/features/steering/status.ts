@@ -1,43 +1,11 @@
 /** Who holds which virtual address, who could, and why, as people ask for it. */
-import type { BgpSession } from '@flotilla/shared';
+import type { AddressPlacement, ApiResponse, SteeringNode } from '@flotilla/shared';
 import type { FormerHolder, ReadonlyState, SteererRow } from '../../state-machine/index.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
-import { type DnsNameView, dnsNames } from './dns/name-status.ts';
+import { dnsNames } from './dns/name-status.ts';
 import { addressLease, foreignPlace, planAddresses, steeringOf } from '../../state-machine/index.ts';
 
-export interface AddressView {
-  readonly name: string;
-  readonly address: string;
-  readonly mode: 'single' | 'anycast';
-  /** Nodes that have it now: one at most in mode single. */
-  readonly holders: readonly string[];
-  /** Log time since which the present holder has it; null: nobody, or mode anycast. */
-  readonly since: number | null;
-  /** Fencing token of the holder's lease. */
-  readonly token: number | null;
-  /** The node that is to have it, where that is another one. */
-  readonly movingTo: string | null;
-  /** The node that still serves connections made through it. */
-  readonly former: string | null;
-  /** Why nobody holds it, or why it is where it is. */
-  readonly reason: string;
-}
-
-export interface SteererView {
-  readonly id: string;
-  /** Names of the addresses that it can hold. */
-  readonly can: readonly string[];
-  /** What it lacks. */
-  readonly reasons: readonly string[];
-  readonly bgp: readonly BgpSession[];
-}
-
-export interface SteeringStatus {
-  readonly leaseMs: number;
-  readonly addresses: readonly AddressView[];
-  readonly dns: readonly DnsNameView[];
-  readonly nodes: readonly SteererView[];
-}
+export type SteeringStatus = Omit<ApiResponse<'GET /v1/steering'>, 'sessions'>;
 
 export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): SteeringStatus {
   const { addresses, leaseMs } = steeringOf(state);
@@ -69,7 +37,7 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
 }
 
 /** What a silent node last said of its sessions is not true any more. */
-function steererView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteererRow): SteererView {
+function steererView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteererRow): SteeringNode {
   const { alive = false, aliveSinceMs: since = 0 } = state.members.get(id) ?? {};
   const silent = { established: false, since, reason: 'the node does not respond' };
   return { id, can, reasons, bgp: alive ? bgp : bgp.map((one) => ({ ...one, ...silent })) };
@@ -79,7 +47,7 @@ function formerOf(state: ReadonlyState, former: FormerHolder | undefined): strin
   return former !== undefined && state.members.get(former.node)?.alive === true ? former.node : null;
 }
 
-function anycastView(state: ReadonlyState, one: Pick<AddressView, 'name' | 'address'>): AddressView {
+function anycastView(state: ReadonlyState, one: Pick<AddressPlacement, 'name' | 'address'>): AddressPlacement {
   const holders = state.steerers.sortedKeys().filter((id) => {
     const member = state.members.get(id);
     const can = state.steerers.get(id)?.can.includes(one.name) === true;

@@ -1,12 +1,14 @@
 /** Recent failed requests of all nodes. Nothing of it is replicated, so the node that is asked asks the others. */
+import type { FailedRequest } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { fanOut } from '../../api/fan-out.ts';
+import { addRoute } from '../../api/route.ts';
 import { failuresShownCount, failuresShownMaxCount } from '../../limits.ts';
 import type { FailureLog } from './failure-log.ts';
-import type { FailureFilter, FailureLine } from './types.ts';
+import type { FailureFilter } from './types.ts';
 
 export interface FailureContext extends ApiContext {
   readonly failures: FailureLog;
@@ -29,8 +31,9 @@ const FailuresQuery = closed({
 type Query = FailureFilter & { readonly limit?: number; readonly here?: boolean };
 
 export function failureRoutes(app: FastifyInstance, context: FailureContext): void {
-  app.get(
-    '/v1/failures',
+  addRoute(
+    app,
+    'GET /v1/failures',
     {
       config: { role: 'operator' },
       schema: {
@@ -44,7 +47,7 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
       const entries = Object.entries({ ...filter, limit, here: true });
       const query = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
       const call = { method: 'GET', path: `/v1/failures?${query}` } as const;
-      const others = here ? [] : await fanOut<{ items: FailureLine[] }>(context, request, call);
+      const others = here ? [] : await fanOut<{ items: FailedRequest[] }>(context, request, call);
       const all = [...context.failures.find(filter, limit), ...others.flatMap(({ answer }) => answer?.items ?? [])];
       const items = all.sort((a, b) => b.time.localeCompare(a.time)).slice(0, limit);
       return { items, nodes: others.map(({ id, error }) => ({ id, error })) };

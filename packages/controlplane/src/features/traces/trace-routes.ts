@@ -3,16 +3,17 @@
  * cluster has no quorum, so the node that is asked asks the others.
  */
 import { randomBytes } from 'node:crypto';
-import { FlotillaError } from '@flotilla/shared';
+import { type ApiResponse, FlotillaError, type Trace, type TracedRequest } from '@flotilla/shared';
 import { closed, isCidr } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { NoQuery } from '../../api/exchange.ts';
 import { fanOut, type Told } from '../../api/fan-out.ts';
+import { addRoute } from '../../api/route.ts';
 import { traceDefaultSeconds, traceMaxSeconds } from '../../limits.ts';
 import type { TraceStore } from './trace-store.ts';
-import type { TraceLine, TraceTerms, TraceView } from './types.ts';
+import type { TraceTerms } from './types.ts';
 
 export interface TraceContext extends ApiContext {
   readonly traces: TraceStore;
@@ -48,8 +49,9 @@ const tags = ['observation'];
 
 export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
   const role = 'operator';
-  app.post(
-    '/v1/traces',
+  addRoute(
+    app,
+    'POST /v1/traces',
     {
       config: { role },
       schema: { tags, summary: 'Follow requests on all nodes', querystring: HereQuery, body: StartBody },
@@ -61,13 +63,15 @@ export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
       return { ...own, nodes: nodesOf(await others(context, request, call)) };
     },
   );
-  app.get(
-    '/v1/traces',
+  addRoute(
+    app,
+    'GET /v1/traces',
     { config: { role }, schema: { tags, summary: 'List the traces that this node knows', querystring: NoQuery } },
     () => ({ items: context.traces.list() }),
   );
-  app.get(
-    '/v1/traces/:id',
+  addRoute(
+    app,
+    'GET /v1/traces/:id',
     {
       config: { role },
       schema: {
@@ -79,8 +83,9 @@ export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
     },
     (request) => read(context, request),
   );
-  app.post(
-    '/v1/traces/:id/end',
+  addRoute(
+    app,
+    'POST /v1/traces/:id/end',
     {
       config: { role },
       schema: { tags, summary: 'End a trace; its requests stay', params: IdParameters, querystring: HereQuery },
@@ -102,9 +107,9 @@ function termsOf(given: Partial<TraceTerms>): TraceTerms {
   return { id: given.id ?? randomBytes(ID_BYTES).toString('hex'), client, path, requestId, seconds };
 }
 
-type Reading = TraceView & { readonly items: readonly TraceLine[] };
+type Reading = Trace & { readonly items: readonly TracedRequest[] };
 
-async function read(context: TraceContext, request: FastifyRequest): Promise<object> {
+async function read(context: TraceContext, request: FastifyRequest): Promise<ApiResponse<'GET /v1/traces/:id'>> {
   const { id } = request.params as { id: string };
   const { after = '' } = request.query as { after?: string };
   const known = after === '' ? '' : `&after=${encodeURIComponent(after)}`;

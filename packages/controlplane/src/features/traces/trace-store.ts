@@ -2,15 +2,22 @@
  * Requests of this node that somebody follows for some minutes: what the proxy threads are to report, and what they reported. In
  * memory only, and bounded: the newest lines of a few traces.
  */
-import { FlotillaError, type ProxyToControl, type TraceSpec } from '@flotilla/shared';
+import {
+  type AccessRecord,
+  FlotillaError,
+  type ProxyToControl,
+  type Trace,
+  type TracedRequest,
+  type TraceSpec,
+} from '@flotilla/shared';
 import { traceLinesMaxCount, tracesMaxCount, traceTextMaxChars } from '../../limits.ts';
 import type { Publisher } from '../../publish/publisher.ts';
-import type { TraceLine, TraceTerms, TraceView } from './types.ts';
+import type { TraceTerms } from './types.ts';
 
-interface Trace {
+interface StoredTrace {
   readonly terms: TraceTerms;
   untilMs: number;
-  lines: TraceLine[];
+  lines: TracedRequest[];
   count: number;
   skipped: number;
 }
@@ -19,7 +26,7 @@ export class TraceStore {
   readonly #nodeId: string;
   readonly #publisher: Publisher;
   /** The oldest first. */
-  readonly #traces = new Map<string, Trace>();
+  readonly #traces = new Map<string, StoredTrace>();
 
   constructor(nodeId: string, publisher: Publisher) {
     this.#nodeId = nodeId;
@@ -27,7 +34,7 @@ export class TraceStore {
     publisher.followTraces({ specs: () => this.#specs(), onTraced: (message) => this.#traced(message) });
   }
 
-  start(terms: TraceTerms): TraceView {
+  start(terms: TraceTerms): Trace {
     this.#traces.delete(terms.id);
     if (this.#traces.size >= tracesMaxCount) {
       const over = [...this.#traces.values()].find((trace) => !isActive(trace));
@@ -43,24 +50,24 @@ export class TraceStore {
     return view(trace);
   }
 
-  end(id: string): TraceView {
+  end(id: string): Trace {
     const trace = this.#get(id);
     trace.untilMs = Math.min(trace.untilMs, Date.now());
     this.#publisher.tracesChanged();
     return view(trace);
   }
 
-  list(): readonly TraceView[] {
+  list(): readonly Trace[] {
     return [...this.#traces.values()].map(view);
   }
 
   /** Throws NOT_FOUND. `after` is the number of the last line that the caller has. */
-  read(id: string, after: number): TraceView & { readonly items: readonly TraceLine[] } {
+  read(id: string, after: number): Trace & { readonly items: readonly TracedRequest[] } {
     const trace = this.#get(id);
     return { ...view(trace), items: trace.lines.filter(({ number }) => number > after) };
   }
 
-  #get(id: string): Trace {
+  #get(id: string): StoredTrace {
     const trace = this.#traces.get(id);
     if (trace !== undefined) return trace;
     throw new FlotillaError('NOT_FOUND', `${this.#nodeId} has no trace ${id}`, {
@@ -86,9 +93,9 @@ export class TraceStore {
   }
 }
 
-const isActive = ({ untilMs }: Trace): boolean => untilMs > Date.now();
+const isActive = ({ untilMs }: StoredTrace): boolean => untilMs > Date.now();
 
-function view(trace: Trace): TraceView {
+function view(trace: StoredTrace): Trace {
   const { terms, untilMs, count, skipped } = trace;
   const { id, client, path, requestId } = terms;
   const until = new Date(untilMs).toISOString();
@@ -96,8 +103,8 @@ function view(trace: Trace): TraceView {
 }
 
 /** Clients choose how long a target is. */
-export function shortened(line: object, maxChars = traceTextMaxChars): object {
+export function shortened(line: AccessRecord, maxChars = traceTextMaxChars): AccessRecord {
   const cut = (value: unknown): unknown =>
     typeof value === 'string' && value.length > maxChars ? `${value.slice(0, maxChars)}…` : value;
-  return Object.fromEntries(Object.entries(line).map(([name, value]) => [name, cut(value)]));
+  return Object.fromEntries(Object.entries(line).map(([name, value]) => [name, cut(value)])) as AccessRecord;
 }

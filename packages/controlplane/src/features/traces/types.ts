@@ -10,24 +10,6 @@ export interface TraceTerms {
   readonly seconds: number;
 }
 
-export interface TraceView extends Omit<TraceTerms, 'seconds'> {
-  readonly active: boolean;
-  readonly until: string;
-  /** Requests so far, and those that were too many to be kept. */
-  readonly count: number;
-  readonly skipped: number;
-}
-
-/** A line of the access log, with the node that wrote it and its number there. */
-export interface TraceLine {
-  readonly node: string;
-  readonly number: number;
-  readonly time: string;
-  readonly access: object;
-}
-
-export type FailureLine = Omit<TraceLine, 'number'>;
-
 export interface FailureFilter {
   readonly requestId?: string;
   readonly client?: string;

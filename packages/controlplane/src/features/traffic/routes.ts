@@ -2,13 +2,14 @@
  * The traffic of the last quarter of an hour, for charts. Each node knows its own backends: the one that is asked asks the others
  * and adds up. Nothing of it is replicated, so it also works without a quorum.
  */
-import { FlotillaError } from '@flotilla/shared';
+import { FlotillaError, type TrafficSeries } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
+import { addRoute } from '../../api/route.ts';
 import {
   seriesAskMs,
   seriesLagMs,
@@ -61,8 +62,9 @@ const tags = ['observation'];
 const role = 'viewer';
 
 export function seriesRoutes(app: FastifyInstance, context: TrafficContext): void {
-  app.get(
-    '/v1/series',
+  addRoute(
+    app,
+    'GET /v1/series',
     {
       config: { role },
       schema: {
@@ -74,8 +76,9 @@ export function seriesRoutes(app: FastifyInstance, context: TrafficContext): voi
     },
     (request) => seriesOf(context, request),
   );
-  app.get(
-    '/v1/series/own',
+  addRoute(
+    app,
+    'GET /v1/series/own',
     {
       config: { role },
       schema: { tags, summary: 'Samples of this node, for calls between nodes', querystring: OwnQuery },
@@ -85,8 +88,9 @@ export function seriesRoutes(app: FastifyInstance, context: TrafficContext): voi
       return context.series.read({ ...query, shown: [shown].flat() });
     },
   );
-  app.get(
-    '/v1/series/ranking',
+  addRoute(
+    app,
+    'GET /v1/series/ranking',
     {
       config: { role },
       schema: { tags, summary: 'Backends of this node by traffic, for calls between nodes', querystring: RankingQuery },
@@ -95,7 +99,7 @@ export function seriesRoutes(app: FastifyInstance, context: TrafficContext): voi
   );
 }
 
-async function seriesOf(context: TrafficContext, request: FastifyRequest): Promise<object> {
+async function seriesOf(context: TrafficContext, request: FastifyRequest): Promise<TrafficSeries> {
   const { node, pool, backend, since = 0, show: asked } = request.query as SeriesParameters;
   if (backend !== undefined && pool === undefined)
     throw new FlotillaError('BAD_REQUEST', 'backend: its pool is missing', { hint: 'Name both: ?pool=api&backend=b1' });

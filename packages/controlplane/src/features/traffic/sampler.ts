@@ -2,13 +2,13 @@
  * Takes a sample of this node's traffic every few seconds, when all nodes do, and remembers the totals that the others tell of
  * theirs: a node that is gone cannot be asked what it had carried.
  */
-import type { ProxyStats, SharedMemory } from '@flotilla/shared';
+import type { NodeSeries, ProxyStats, SharedMemory } from '@flotilla/shared';
 import { seriesCollectMs, seriesStepMs } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { RecentLoad } from '../../rpc/peers.ts';
 import { type NodeNow, SeriesIntake } from './series-intake.ts';
-import { type NodeSeries, type SeriesQuestion, type SeriesScope, SeriesStore } from './series-store.ts';
+import { type SeriesQuestion, type SeriesScope, SeriesStore } from './series-store.ts';
 import { WallTicker } from './wall-ticker.ts';
 
 export interface TrafficSamplerOptions {

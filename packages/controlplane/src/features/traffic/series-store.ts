@@ -2,6 +2,7 @@
  * The last quarter of an hour of this node in memory, one frame per step. A frame has only backends with traffic, so that an idle
  * node costs next to nothing and a busy one at most what limits.ts says.
  */
+import type { NodeSeries } from '@flotilla/shared';
 import { seriesRankedMax, seriesStepsCount } from '../../limits.ts';
 import { Load, packedEnd, packedTraffic } from '../../metrics/load.ts';
 import { type Frame, REST_KEY } from './series-intake.ts';
@@ -20,16 +21,6 @@ export interface SeriesQuestion extends SeriesScope {
   readonly steps: number;
   /** Backends to be shown by name, as `pool/backend`. */
   readonly shown: readonly string[];
-}
-
-/** Every list ends with the newest step. */
-export interface NodeSeries {
-  /** Which step that is, counted from 1970. */
-  readonly newest: number;
-  readonly total: readonly Step[];
-  readonly rows: Readonly<Record<string, readonly Step[]>>;
-  /** The other backends together. */
-  readonly others: readonly Step[];
 }
 
 export class SeriesStore {

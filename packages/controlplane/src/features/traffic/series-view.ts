@@ -1,9 +1,10 @@
 /**
  * The series of several nodes as one picture: figures added up step by step, percentiles told from the sums. Pure.
  */
+import type { NodeSeries, TrafficFigures, TrafficSeries } from '@flotilla/shared';
 import { seriesStepMs } from '../../limits.ts';
 import { isPacked, Load } from '../../metrics/load.ts';
-import type { NodeSeries, Step } from './series-store.ts';
+import type { Step } from './series-store.ts';
 
 /** Steps of time that an answer covers. */
 export interface Span {
@@ -15,17 +16,7 @@ export interface Span {
 /** One value per step; null: not known, or there was none. */
 type Column = readonly (number | null)[];
 
-interface Figures {
-  /** Per second. */
-  readonly requests: Column;
-  readonly errors: Column;
-  /** Open at the end of the step. */
-  readonly connections: Column;
-  readonly p50Ms: Column;
-  readonly p99Ms: Column;
-}
-
-interface SharedFigures extends Figures {
+interface SharedFigures extends TrafficFigures {
   /** Of all requests, 0–1. */
   readonly share: Column;
 }
@@ -46,7 +37,7 @@ export interface Source {
 const KNOWS_NOTHING: Track = () => null;
 
 /** `shown`: backends by `pool/backend`. */
-export function seriesView(sources: readonly Source[], shown: readonly string[], span: Span): object {
+export function seriesView(sources: readonly Source[], shown: readonly string[], span: Span): TrafficSeries {
   const { newest, count } = span;
   const tracks = (stepsOf: (series: NodeSeries) => readonly Step[] | undefined): Track[] =>
     sources.map(({ series }) =>
@@ -80,7 +71,7 @@ export function seriesView(sources: readonly Source[], shown: readonly string[],
       ...sharedFigures(sumOf(totals.slice(at, at + 1), span), total),
     })),
     backends: shown.map((key, at) => {
-      const [pool, backend] = key.split('/');
+      const [pool = '', backend = ''] = key.split('/');
       return { pool, backend, ...sharedFigures(rows[at] ?? [], served) };
     }),
     others: others.some((load) => load?.isIdle === false) ? sharedFigures(others, served) : null,
@@ -116,7 +107,7 @@ function sumOf(tracks: readonly Track[], { newest, count }: Span): (Load | null)
   });
 }
 
-function figuresOf(loads: readonly (Load | null)[]): Figures {
+function figuresOf(loads: readonly (Load | null)[]): TrafficFigures {
   const column = (valueOf: (load: Load) => number | null): Column =>
     loads.map((load) => {
       const value = load === null ? null : valueOf(load);

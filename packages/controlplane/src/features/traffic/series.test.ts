@@ -1,11 +1,11 @@
 /** From counters that only grow to what was carried when, on one node and on all together. */
-import type { ProxyStats } from '@flotilla/shared';
+import type { NodeSeries, ProxyStats } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { seriesBackendsMax, seriesStepsCount } from '../../limits.ts';
 import { NO_STATS } from '../../testing/proxy-thread.ts';
 import { BUCKETS_COUNT } from '../../metrics/load.ts';
 import { type NodeNow, SeriesIntake } from './series-intake.ts';
-import { type NodeSeries, SeriesStore } from './series-store.ts';
+import { SeriesStore } from './series-store.ts';
 import { seriesView, type Source } from './series-view.ts';
 
 const NOW: NodeNow = { connections: 0, backends: [], isDown: () => false, isStream: () => false };

@@ -1,36 +1,7 @@
 /** What differs between two configuration documents, in words and paths that people and scripts can use, and whom it touches. */
-import { type Config, LIST_NAMES } from '@flotilla/shared';
+import { type Config, type ConfigChange, type ConfigDiff, type ConfigImpact, LIST_NAMES } from '@flotilla/shared';
 import { transportOf } from '@flotilla/shared/schema';
-import { type KeysMoved, keysMoved } from './key-moves.ts';
-
-export interface ConfigChange {
-  /** By name rather than by place, e.g. `pools.api.backends.b1.weight`. */
-  readonly path: string;
-  readonly kind: 'added' | 'removed' | 'changed';
-  /** Absent where there was nothing, or where it is a secret. */
-  readonly before?: unknown;
-  readonly after?: unknown;
-}
-
-export interface ConfigImpact {
-  /** Listeners whose socket is opened, closed, or opened anew (port or kind of protocol changed). */
-  readonly listenersOpened: readonly string[];
-  readonly listenersClosed: readonly string[];
-  readonly listenersRebound: readonly string[];
-  /** Same socket, other rules for what comes next. */
-  readonly listenersChanged: readonly string[];
-  readonly poolsChanged: readonly string[];
-  /** As `pool/id`. */
-  readonly backendsAdded: readonly string[];
-  readonly backendsRemoved: readonly string[];
-  /** Of pools that choose by a key: share of keys that go to another backend. Pinned sessions stay. */
-  readonly keysMoved: readonly KeysMoved[];
-}
-
-export interface ConfigDiff {
-  readonly changes: readonly ConfigChange[];
-  readonly impact: ConfigImpact;
-}
+import { keysMoved } from './key-moves.ts';
 
 type Named = Readonly<Record<string, unknown>>;
 

@@ -5,13 +5,9 @@
  * key. So the share of keys that stay with backend i is 1 / Σⱼ max(wⱼ/wᵢ, w'ⱼ/w'ᵢ), exact for rendezvous and for the first choice
  * of sessions; Maglev moves a little more. As configured: verdicts come and go. Sessions that are pinned stay where they are.
  */
-import type { Config, PoolConfig } from '@flotilla/shared';
+import type { Config, ConfigImpact, PoolConfig } from '@flotilla/shared';
 
-export interface KeysMoved {
-  readonly pool: string;
-  /** 0–1, to four places. */
-  readonly ratio: number;
-}
+type KeysMoved = ConfigImpact['keysMoved'][number];
 
 const PLACES = 1e4;
 

@@ -1,8 +1,8 @@
 /** What a configuration command would do, without doing it: dry runs, and the checks that are made before proposing. */
-import type { Config, ErrorCode, ErrorDetail } from '@flotilla/shared';
+import type { Config, ConfigDiff, ErrorCode, ErrorDetail } from '@flotilla/shared';
 import { planConfigCommand } from './config-commands.ts';
 import { type ConfigPlan, isEmptyPlan } from './config-plan.ts';
-import { type ConfigDiff, diffConfig } from './diff.ts';
+import { diffConfig } from './diff.ts';
 import { readConfigAt, readDocument } from './history.ts';
 import type { ConfigCommand } from './plan-result.ts';
 import { readConfig } from './reads.ts';

@@ -84,7 +84,7 @@ export function redactConfig(config: Config): Config {
 }
 
 /** An item of any list as it may be shown. */
-export function redactItem(item: object): object {
+export function redactItem<T extends object>(item: T): T {
   return 'keyPem' in item ? redactCertificate(item as { readonly keyPem: string }) : item;
 }
 

@@ -2,15 +2,12 @@
  * Health as it is now. The reason that is stored with a verdict is that of the moment in which it changed: a backend that refused
  * connections then may be answering 404 by now.
  */
-import type { BackendState } from '@flotilla/shared';
+import type { BackendHealth } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { type HealthItem, noVoteReason, readHealth } from './reads.ts';
 import { reasonFor, tally } from './verdict-rule.ts';
 
-export interface HealthNow extends HealthItem {
-  /** Whether somebody has drained it. */
-  readonly state: BackendState;
-}
+export type HealthNow = Omit<BackendHealth, 'avoidedHere'>;
 
 /** In the order of the document. */
 export function readHealthNow(state: ReadonlyState): HealthNow[] {

@@ -1,30 +1,9 @@
 /** Reads backend health and observer status from the replicated state. */
-import type { Verdict } from '@flotilla/shared';
+import type { BackendHealth } from '@flotilla/shared';
 import { backendIds, backendKey, type ReadonlyState } from '../../../state/state.ts';
 import type { Observation, VerdictRow } from './tables.ts';
 
-export interface HealthItem {
-  readonly pool: string;
-  readonly backend: string;
-  readonly verdict: Verdict;
-  /** Log time, ms. */
-  readonly since: number;
-  readonly reason: string;
-  readonly observers: readonly {
-    readonly node: string;
-    readonly ok: boolean;
-    readonly at: number;
-    readonly latencyMs: number;
-    readonly detail: string;
-    /** Counts towards the verdict; where not, `why` says it. */
-    readonly counts: boolean;
-    readonly why: string;
-  }[];
-  /** Log time until which flapping holds it down; 0: not held. */
-  readonly holdUntilMs: number;
-  readonly flapCount: number;
-  readonly ejectedUntilMs: number;
-}
+export type HealthItem = Omit<BackendHealth, 'state' | 'avoidedHere'>;
 
 /** For GET /v1/health, in the order of the document. */
 export function readHealth(state: ReadonlyState): HealthItem[] {

@@ -1,5 +1,5 @@
 /** The pin table as people see it: one session, or pages of them in an order that every node has and that changes do not disturb. */
-import { encodeDisplayKey, keyText, newPinKey, type StoredPin } from '@flotilla/shared';
+import { encodeDisplayKey, keyText, newPinKey, type StickySession, type StoredPin } from '@flotilla/shared';
 import { ownerOf, pinSeconds } from './pinning.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 
@@ -13,19 +13,8 @@ const RANGES_PER_STEP = 32;
 const WORD_DIGITS = 8;
 const CURSOR = /^[0-9a-f]{48}$/;
 
-export interface SessionItem {
-  readonly pool: string;
-  /** As the client gave it where it is short, else `#` and its hash. */
-  readonly key: string;
-  readonly backend: string;
-  /** Log time. */
-  readonly expiresAt: number;
-  /** Log index at which it was pinned. */
-  readonly revision: number;
-}
-
 /** `session`: the key as given, or as shown. */
-export function readSession(state: ReadonlyState, pool: string, session: string): SessionItem | null {
+export function readSession(state: ReadonlyState, pool: string, session: string): StickySession | null {
   const key = newPinKey();
   encodeDisplayKey(pool, session, key);
   const pin = state.pins.get(key);
@@ -40,7 +29,7 @@ export interface SessionQuery {
 }
 
 export interface SessionPage {
-  readonly items: readonly SessionItem[];
+  readonly items: readonly StickySession[];
   /** Null: there are no more. */
   readonly cursor: string | null;
 }
@@ -52,7 +41,7 @@ export function isSessionCursor(text: string): boolean {
 /** Rests now and then: whoever drives it may let others have a turn, and must not let the state be replaced meanwhile. */
 export function* readSessions(state: ReadonlyState, query: SessionQuery): Generator<undefined, SessionPage> {
   const { cursor, limit } = query;
-  const items: SessionItem[] = [];
+  const items: StickySession[] = [];
   let last = '';
   const start = cursor === '' ? 0 : Math.floor(Number.parseInt(cursor.slice(0, WORD_DIGITS), 16) / RANGE_WIDTH);
   for (let range = start; range < RANGES_COUNT && state.pins.size > 0; range++) {
@@ -68,7 +57,7 @@ export function* readSessions(state: ReadonlyState, query: SessionQuery): Genera
 }
 
 function readRange(state: ReadonlyState, range: number, pool: string | undefined) {
-  const rows: { readonly place: string; readonly item: SessionItem }[] = [];
+  const rows: { readonly place: string; readonly item: StickySession }[] = [];
   state.pins.range(range * RANGE_WIDTH, (range + 1) * RANGE_WIDTH, (pin, hash) => {
     const item = itemOf(state, pin);
     if (item === null || (pool !== undefined && item.pool !== pool)) return;
@@ -82,7 +71,7 @@ function hexWord(word: number): string {
 }
 
 /** Null where it is dead: expired, or of a backend that is gone. */
-function itemOf(readonly: ReadonlyState, pin: StoredPin): SessionItem | null {
+function itemOf(readonly: ReadonlyState, pin: StoredPin): StickySession | null {
   const { index, logTimeMs } = readonly.meta;
   const owner = ownerOf(readonly as State, pin.backend, pin.pool);
   if (owner === null || pin.expiresS <= pinSeconds(logTimeMs)) return null;

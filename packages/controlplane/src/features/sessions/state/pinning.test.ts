@@ -1,11 +1,11 @@
 /** The rules of pinning, in log time: first wins, who keeps a session, expiry, limits, slots, pages. */
-import { encodeKey, newPinKey, PinReader } from '@flotilla/shared';
+import { encodeKey, newPinKey, PinReader, type StickySession } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
 import { checkState } from '../../../state-machine/check-state.ts';
 import { decodeCommand, encodeCommand } from '../../../state-machine/codec.ts';
 import { PIN_PARTITIONS_COUNT } from '../../../state/limits.ts';
-import { readSession, readSessions, type SessionItem } from './pin-reads.ts';
+import { readSession, readSessions } from './pin-reads.ts';
 import { pinsPut } from '../../../state-machine/testing/arbitrary.ts';
 import { sampleDocument, TEST_PINS_MAX_COUNT, TestLog } from '../../../state-machine/testing/log.ts';
 
@@ -27,11 +27,12 @@ function pin(log: TestLog, client: number, backend: string): boolean {
   return result.ok && result.changed;
 }
 
-const session = (log: TestLog, client: number): SessionItem | null => readSession(log.state, 'api', `client-${client}`);
+const session = (log: TestLog, client: number): StickySession | null =>
+  readSession(log.state, 'api', `client-${client}`);
 
 /** All pages, of `limit` each. */
-function pages(log: TestLog, limit: number, pool?: string): SessionItem[][] {
-  const all: SessionItem[][] = [];
+function pages(log: TestLog, limit: number, pool?: string): StickySession[][] {
+  const all: StickySession[][] = [];
   for (let cursor: string | null = ''; cursor !== null; ) {
     const reading = readSessions(log.state, { limit, cursor, ...(pool === undefined ? {} : { pool }) });
     let step = reading.next();

@@ -1,5 +1,12 @@
 /** Describes what each DNS name answers with, for the API, metrics and events. It selects endpoints as the DNS server does. */
-import { allowsCname, type DnsEndpoint, type DnsName, hasHostName, selectEndpoints } from '@flotilla/shared';
+import {
+  allowsCname,
+  type DnsEndpoint,
+  type DnsName,
+  type DnsNameStatus,
+  hasHostName,
+  selectEndpoints,
+} from '@flotilla/shared';
 import { absolute } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../../state-machine/index.ts';
 import type { DnsOverlay } from './endpoints.ts';
@@ -10,20 +17,6 @@ interface RecordView {
   readonly data: string;
 }
 
-export interface DnsNameView {
-  readonly name: string;
-  /** The nodes, virtual addresses or backends in answers, or the fixed values. A name that has none of these lists its types. */
-  readonly answers: readonly string[];
-  /** Available, but not in answers while others have precedence. */
-  readonly standby: readonly string[];
-  /** Not available. */
-  readonly missing: readonly string[];
-  /** Why something is missing, by its name. Something in `answers` has a reason if it is only there for lack of a better one. */
-  readonly reasons: Readonly<Record<string, string>>;
-  /** One answer has up to `maxAnswers` of the addresses, or one of the CNAMEs. */
-  readonly records: readonly RecordView[];
-}
-
 /** Names that answer with the same endpoints. */
 interface Group {
   readonly set: string;
@@ -32,10 +25,10 @@ interface Group {
 }
 
 /** Lists the configured names, without the generated names of name servers and services. */
-export function dnsNames(state: ReadonlyState, overlay: DnsOverlay): readonly DnsNameView[] {
+export function dnsNames(state: ReadonlyState, overlay: DnsOverlay): readonly DnsNameStatus[] {
   const view = dnsView(state, overlay);
   if (view === null) return [];
-  const described = new Map<DnsName, DnsNameView>();
+  const described = new Map<DnsName, DnsNameStatus>();
   for (const group of groupsOf(view, (set) => !set.startsWith('node '))) {
     const common = describe(view.sets[group.set] ?? [], group);
     for (const name of group.names) described.set(name, withTxtAndCaa({ name: name.name, ...common }, name));
@@ -57,7 +50,7 @@ function groupsOf({ zones }: ZonesView, includes: (set: string) => boolean): Gro
   return [...groups.values()];
 }
 
-function describe(endpoints: readonly DnsEndpoint[], { set, mayBeAlias }: Group): Omit<DnsNameView, 'name'> {
+function describe(endpoints: readonly DnsEndpoint[], { set, mayBeAlias }: Group): Omit<DnsNameStatus, 'name'> {
   const selected = selectEndpoints(endpoints, mayBeAlias);
   const reasonOf = (one: DnsEndpoint): string | undefined =>
     !mayBeAlias && hasHostName(one) ? 'this name cannot be a CNAME' : one.reason;
@@ -81,7 +74,7 @@ function typeOf(host: string): RecordView['type'] {
   return host.includes(':') ? 'AAAA' : 'A';
 }
 
-function withTxtAndCaa(view: DnsNameView, { set, txt = [], caa = [] }: DnsName): DnsNameView {
+function withTxtAndCaa(view: DnsNameStatus, { set, txt = [], caa = [] }: DnsName): DnsNameStatus {
   const more: RecordView[] = [
     ...txt.map((data) => ({ type: 'TXT', data }) as const),
     ...caa.map(({ flags, tag, value }) => ({ type: 'CAA', data: `${flags} ${tag} ${JSON.stringify(value)}` }) as const),
