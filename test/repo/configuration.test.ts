@@ -1,31 +1,30 @@
-/** The documents of docs/configuration.md are what the schema makes of them: the page cannot fall behind the product. */
-import { validateConfig } from '@flotilla/shared/schema';
-import type { Config } from '@flotilla/shared/schema';
+/** Checks that the configurations shown in the manual are valid, so that readers can copy them. */
+import { checkDocument } from '@flotilla/node';
+import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
 import { expect, test } from 'vitest';
-import { parse } from 'yaml';
 import { read } from './workspace.ts';
 
-const [least, whole, others] = [...read('docs/configuration.md').matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map(
-  (match): unknown => parse(match[1] ?? ''),
-);
+/** Every YAML block on these pages is a complete configuration. */
+const PAGES = [
+  'getting-started',
+  'configuration',
+  'routing',
+  'load-balancing',
+  'health-checks',
+  'sticky-sessions',
+  'tls',
+  'timeouts-and-retries',
+  'discovery',
+].map((name) => `docs/${name}.md`);
 
-function validated(document: unknown): Config {
-  const result = validateConfig(document);
-  if (!result.ok) throw new Error(JSON.stringify(result.errors, null, 2));
-  expect(result.warnings).toEqual([]);
-  return result.config;
-}
+/** The manual abbreviates certificates like this. */
+const ABBREVIATED_PEM = JSON.stringify('-----BEGIN CERTIFICATE-----\n…');
 
-test('the document with every default written out has every field, at its default', () => {
-  expect(validated(whole)).toEqual(validated(least));
-  expect(whole).toEqual(validated(least));
-});
-
-test('what may be set instead of null is accepted', () => {
-  const { listeners, pools } = validated(others);
-  const [shop] = listeners;
-  const [api, second] = pools;
-  const [first, last] = shop?.routes ?? [];
-  const optional = [shop?.tls, first?.split[0], last?.redirect, api?.affinity, api?.outlier, second?.upstream.tls];
-  expect(optional.filter((one) => one === null || one === undefined)).toEqual([]);
+test.each(PAGES)('validates the configurations in %s without errors or warnings', async (page) => {
+  const examples = [...read(page).matchAll(/^```yaml\n([\s\S]*?)^```$/gm)].map((match) => match[1] ?? '');
+  expect(examples.length).toBeGreaterThan(0);
+  for (const example of examples) {
+    const document = example.replaceAll(ABBREVIATED_PEM, JSON.stringify(CERTIFICATE_ONE.certPem));
+    await expect(checkDocument(document), example).resolves.toMatchObject({ warnings: [] });
+  }
 });

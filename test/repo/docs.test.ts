@@ -1,19 +1,20 @@
-/** Documents that name files, packages and commands of the repository name ones that exist. */
+/** Checks that the paths, links and commands in the documentation exist, and that the changelog is well formed. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { anchor } from '../reference/markdown.ts';
 import { codeFiles, filesBelow, packages, read, report, root } from './workspace.ts';
 
-const CHANGELOG_HEADINGS = new Set(['Safety', 'Features', 'Operations', 'Internals']);
+const CHANGELOG_HEADINGS = ['Added', 'Changed', 'Fixed', 'Security'];
 const ROOT_DOCUMENTS = ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', 'SECURITY.md', 'STYLE.md', 'CHANGELOG.md'];
 
 const documents = (): string[] => [
   ...ROOT_DOCUMENTS,
   ...['docs', 'packages'].flatMap(filesBelow).filter((path) => path.endsWith('.md')),
 ];
-const here = (path: string): boolean => existsSync(join(root, path));
+const exists = (path: string): boolean => existsSync(join(root, path));
 
-/** `packages/raft/src/core`, `test/repo`, and the short form `raft/driver` for a folder of a package. */
+/** Finds paths in code spans that do not exist. A span such as `raft/driver` is short for a folder of that package. */
 function missingPaths(document: string): string[] {
   const folders = ['packages', 'test', 'bench', 'scripts', 'docs', 'deploy', 'examples', '.ci'];
   const names = packages().map(({ name }) => name);
@@ -22,8 +23,10 @@ function missingPaths(document: string): string[] {
     .filter((span) => !span.includes('*'))
     .filter((span) => {
       const first = span.split('/')[0] ?? '';
-      if (folders.includes(first)) return !here(span);
-      return names.includes(first) && !here(span.replace(first, `packages/${first}/src`)) && !here(`packages/${span}`);
+      if (folders.includes(first)) return !exists(span);
+      return (
+        names.includes(first) && !exists(span.replace(first, `packages/${first}/src`)) && !exists(`packages/${span}`)
+      );
     })
     .map((span) => `${document}: ${span}`);
 }
@@ -31,8 +34,21 @@ function missingPaths(document: string): string[] {
 const missingLinks = (document: string): string[] =>
   [...read(document).matchAll(/\]\((?!https?:|#|mailto:)([^)#\s]+)[^)]*\)/g)]
     .map((match) => match[1] ?? '')
-    .filter((target) => !here(join(document, '..', target)))
+    .filter((target) => !exists(join(document, '..', target)))
     .map((target) => `${document}: ${target}`);
+
+function anchorsOf(document: string): string[] {
+  const prose = read(document).replaceAll(/^```[\s\S]*?^```$/gm, '');
+  return [...prose.matchAll(/^#+ (.+)$/gm)].map((match) => anchor(match[1] ?? ''));
+}
+
+const missingAnchors = (document: string): string[] =>
+  [...read(document).matchAll(/\]\((?!https?:)([^)#\s]*)#([^)\s]+)\)/g)]
+    .filter(([, file = '', fragment = '']) => {
+      const target = file === '' ? document : join(document, '..', file);
+      return exists(target) && !anchorsOf(target).includes(fragment);
+    })
+    .map(([, file, fragment]) => `${document}: ${file}#${fragment}`);
 
 const missingScripts = (document: string): string[] => {
   const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> };
@@ -42,38 +58,50 @@ const missingScripts = (document: string): string[] => {
 };
 
 describe('documents', () => {
-  test('the documents of the repository are there', () => {
+  test('finds all required documents in the repository root', () => {
     expect(
       report(
-        ROOT_DOCUMENTS.filter((path) => !here(path)),
+        ROOT_DOCUMENTS.filter((path) => !exists(path)),
         'write it',
       ),
     ).toBe('');
   });
 
-  test('paths in documents exist', () => {
-    expect(report(documents().filter(here).flatMap(missingPaths), 'correct the path in the document')).toBe('');
+  test('finds every path that a document mentions', () => {
+    expect(report(documents().filter(exists).flatMap(missingPaths), 'correct the path in the document')).toBe('');
   });
 
-  test('links in documents lead somewhere', () => {
-    expect(report(documents().filter(here).flatMap(missingLinks), 'correct the link')).toBe('');
+  test('resolves every link to a heading', () => {
+    expect(report(documents().filter(exists).flatMap(missingAnchors), 'correct the anchor')).toBe('');
   });
 
-  test('scripts in documents exist', () => {
-    expect(report(documents().filter(here).flatMap(missingScripts), 'correct the command or add the script')).toBe('');
+  test('resolves every relative link to a file', () => {
+    expect(report(documents().filter(exists).flatMap(missingLinks), 'correct the link')).toBe('');
   });
 
-  test('commands in documents and file headers run under the Node that comes with the repository', () => {
-    const faults = [...documents(), ...codeFiles()].flatMap((path) =>
+  test('finds every npm script that a document mentions', () => {
+    expect(report(documents().filter(exists).flatMap(missingScripts), 'correct the command or add the script')).toBe(
+      '',
+    );
+  });
+
+  test('requires documented commands to run TypeScript through scripts/with-node', () => {
+    const problems = [...documents(), ...codeFiles()].flatMap((path) =>
       [...read(path).matchAll(/(?<!with-node |[\w/.-])node [\w/.-]+\.ts\b/g)].map((match) => `${path}: ${match[0]}`),
     );
-    expect(report(faults, 'write ./scripts/with-node node …: a Node before 24 strips no types')).toBe('');
+    expect(report(problems, 'write ./scripts/with-node node …: Node.js before version 24 cannot run TypeScript')).toBe(
+      '',
+    );
   });
 
-  test('CHANGELOG.md sorts every change under one of four headings', () => {
-    const headings = [...read('CHANGELOG.md').matchAll(/^### (.+)$/gm)].map((match) => match[1] ?? '');
-    const faults = headings.filter((heading) => !CHANGELOG_HEADINGS.has(heading));
-    expect(headings.length).toBeGreaterThan(0);
-    expect(report(faults, `use ${[...CHANGELOG_HEADINGS].join(', ')}`)).toBe('');
+  test('requires each release in the changelog to use Added, Changed, Fixed and Security in that order', () => {
+    const releases = read('CHANGELOG.md').split(/^## /m).slice(1);
+    expect(releases.length).toBeGreaterThan(0);
+    for (const release of releases) {
+      const headings = [...release.matchAll(/^### (.+)$/gm)].map((match) => match[1] ?? '');
+      const [version] = release.split('\n');
+      expect(headings.length, version).toBeGreaterThan(0);
+      expect(headings, version).toEqual(CHANGELOG_HEADINGS.filter((heading) => headings.includes(heading)));
+    }
   });
 });

@@ -1,21 +1,24 @@
-/** docs/reference.md names everything that the code can answer, count, log, exit with or be set by, and nothing else. */
+/** Checks that the generated reference is current, and that docs/reference.md matches the code. */
 import { ERROR_CODES, EXIT } from '@flotilla/shared';
 import { expect, test } from 'vitest';
+import { REGENERATE_COMMAND } from '../reference/markdown.ts';
+import { GENERATED_PAGES } from '../reference/pages.ts';
 import { filesBelow, isTest, read, report, withoutComments } from './workspace.ts';
 
 const PAGE = 'docs/reference.md';
 
-/** The names in backquotes of a section's first column. */
+const section = (heading: string): string =>
+  read(PAGE)
+    .split(/^## /m)
+    .find((part) => part.startsWith(`${heading}\n`)) ?? '';
+
+/** Returns the code spans in the first column of a section's tables. */
 function documented(heading: string): string[] {
-  const section =
-    read(PAGE)
-      .split(/^## /m)
-      .find((part) => part.startsWith(`${heading}\n`)) ?? '';
-  const cells = [...section.matchAll(/^\| ([^|]+) \|/gm)].map((match) => match[1] ?? '');
+  const cells = [...section(heading).matchAll(/^\| ([^|]+) \|/gm)].map((match) => match[1] ?? '');
   return cells.flatMap((cell) => [...cell.matchAll(/`([^`]+)`/g)].map((match) => match[1] ?? ''));
 }
 
-/** What a pattern finds in the sources of a package, tests excluded. */
+/** Returns the first group of every match in a folder's sources, excluding tests. */
 function found(folder: string, ...patterns: readonly RegExp[]): string[] {
   const sources = filesBelow(folder).filter(
     (path) => path.endsWith('.ts') && !isTest(path) && !path.includes('/testing/'),
@@ -31,10 +34,14 @@ function compare(heading: string, inCode: readonly string[]): void {
   const missing = [...code].filter((name) => !page.has(name)).map((name) => `${name} is not in ${PAGE}, ${heading}`);
   const stale = [...page].filter((name) => !code.has(name)).map((name) => `${name} is in ${PAGE} only`);
   expect(code.size).toBeGreaterThan(3);
-  expect(report([...missing, ...stale], 'say there what it means and what to do')).toBe('');
+  expect(report([...missing, ...stale], 'add missing names with their meaning, and delete stale ones')).toBe('');
 }
 
-test('errors towards clients', () => {
+test.each(Object.entries(GENERATED_PAGES))('generates the committed content of %s', async (path, generate) => {
+  expect(read(path), `${path} is stale; run: ${REGENERATE_COMMAND}`).toBe(await generate());
+});
+
+test('documents exactly the error reasons that the proxy reports', () => {
   const literals = [
     /\bfault\(\d+, '([a-z0-9-]+)'/g,
     /\breason(?::| =) '([a-z0-9-]+)'/g,
@@ -44,32 +51,19 @@ test('errors towards clients', () => {
   compare('Errors towards clients', found('packages/dataplane/src', ...literals));
 });
 
-test('errors of the API', () => {
+test('documents exactly the error codes of the API', () => {
   compare('Errors of the API', Object.keys(ERROR_CODES));
 });
 
-test('exit codes', () => {
-  const section =
-    read(PAGE)
-      .split(/^## /m)
-      .find((part) => part.startsWith('Exit codes')) ?? '';
-  const codes = [...section.matchAll(/^\| (\d+) \|/gm)].map((match) => Number(match[1]));
+test('documents exactly the exit codes of the CLI', () => {
+  const codes = [...section('Exit codes').matchAll(/^\| (\d+) \|/gm)].map((match) => Number(match[1]));
   expect(codes).toEqual(Object.values(EXIT));
 });
 
-test('metrics', () => {
+test('documents exactly the metrics that a node exports', () => {
   const whole = found('packages/controlplane/src', /\b(flotilla_[a-z_]+)\b/g);
   const short = found('packages/controlplane/src', /\b(?:gauge|durations)\(\s*'([a-z_]+)'/g).map(
     (name) => `flotilla_${name}`,
   );
   compare('Metrics', [...whole.filter((name) => !name.endsWith('_')), ...short]);
-});
-
-test('settings of a node', () => {
-  const [table = ''] =
-    /SETTINGS = \{[\s\S]*?\n\} as const/.exec(read('packages/node/src/settings/definitions.ts')) ?? [];
-  compare(
-    'Settings of a node',
-    [...table.matchAll(/^ {2}(\w+): \{/gm)].map((match) => match[1] ?? ''),
-  );
 });

@@ -1,0 +1,139 @@
+/** Generates the configuration reference from the schema: one section per object, one table row per field. */
+import { ConfigSchema, ID_PATTERN } from '@flotilla/shared/schema';
+import { anchor, code, escapeText, page, table } from './markdown.ts';
+
+/** The JSON Schema keywords that the reference shows. The `x-` keywords record feature levels. */
+interface Schema {
+  readonly type?: string;
+  readonly description?: string;
+  readonly default?: unknown;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly required?: readonly string[];
+  readonly patternProperties?: Readonly<Record<string, Schema>>;
+  readonly items?: Schema;
+  readonly anyOf?: readonly Schema[];
+  readonly enum?: readonly unknown[];
+  readonly pattern?: string;
+  readonly minimum?: number;
+  readonly maximum?: number;
+  readonly minLength?: number;
+  readonly maxLength?: number;
+  readonly minItems?: number;
+  readonly maxItems?: number;
+  readonly maxProperties?: number;
+  readonly 'x-since'?: number;
+  readonly 'x-enum-since'?: Readonly<Record<string, number>>;
+  readonly 'x-before'?: { readonly level: number; readonly schema: Schema };
+}
+
+const RELEASE_BY_FEATURE_LEVEL: Readonly<Record<number, string>> = { 4: '0.2.0', 5: '0.3.0' };
+
+const INTRODUCTION = `Every field of the cluster configuration. [Configuration](../configuration.md) explains how to change it and has
+complete examples.
+
+- Unknown fields are errors. A field whose default is \`null\` is not set by default, and accepts \`null\`.
+- A *name* has up to 63 characters (\`a\`–\`z\`, \`0\`–\`9\` and \`-\`) and does not start with \`-\`.
+- A *duration* is a number of milliseconds, or a string with units: \`500ms\`, \`30s\`, \`1h30m\`, \`2d\`.
+- A field that is marked with a release can be set once all members run that release or a later one.
+- Rules that involve several fields are not listed here. \`./flotilla validate\` checks them.`;
+
+function release(level: number): string {
+  const version = RELEASE_BY_FEATURE_LEVEL[level];
+  if (version === undefined) throw new Error(`add feature level ${level} to RELEASE_BY_FEATURE_LEVEL`);
+  return version;
+}
+
+/** Unwraps a nullable schema. Keywords on the wrapper, such as the default, take precedence. */
+function withoutNull(schema: Schema): Schema {
+  const { anyOf, ...outer } = schema;
+  const [choice, ...others] = anyOf?.filter(({ type }) => type !== 'null') ?? [];
+  if (others.length > 0) throw new Error(`the reference cannot describe this union: ${JSON.stringify(schema)}`);
+  return { ...choice, ...outer };
+}
+
+/** Finds the object that a field contains, either directly or as the items of a list. */
+function nestedObject(path: string, schema: Schema): { path: string; schema: Schema } | null {
+  if (schema.items !== undefined) return nestedObject(`${path}[]`, schema.items);
+  return schema.properties === undefined ? null : { path, schema };
+}
+
+function typeName(name: string, schema: Schema): string {
+  if (schema.items !== undefined) return `list of ${typeName(name, schema.items)}s`;
+  if (schema.patternProperties !== undefined) return 'map of strings';
+  if (schema.pattern === ID_PATTERN) return 'name';
+  if (schema.type === 'integer' && name.endsWith('Ms')) return 'duration';
+  return schema.type ?? (schema.enum?.every(Number.isInteger) === true ? 'integer' : 'value');
+}
+
+const formatNumber = (value: number): string => value.toLocaleString('en-US');
+
+function formatDuration(ms: number): string {
+  const units = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
+  const [unit, size] = Object.entries(units).find(([, unitMs]) => ms % unitMs === 0) ?? ['ms', 1];
+  return ms === 0 ? '0' : `${ms / size}${unit}`;
+}
+
+function bounds(min: number | undefined, max: number | undefined, unit = '', format = formatNumber): string {
+  if (max === undefined) return min === undefined ? '' : `at least ${format(min)}${unit}`;
+  return `${min === undefined ? 'up to' : `${format(min)} to`} ${format(max)}${unit}`;
+}
+
+function range(name: string, schema: Schema): string {
+  if (schema.enum !== undefined) {
+    return schema.enum
+      .map((value) => {
+        const level = schema['x-enum-since']?.[String(value)];
+        return code(String(value)) + (level === undefined ? '' : ` (since ${release(level)})`);
+      })
+      .join(', ');
+  }
+  if (schema.items !== undefined) {
+    const count = bounds(schema.minItems, schema.maxItems, ' items');
+    const each = range(name, schema.items);
+    return [count, each === '' ? '' : `each: ${each}`].filter((part) => part !== '').join('; ');
+  }
+  if (schema.type === 'object') return bounds(undefined, schema.maxProperties, ' entries');
+  if (schema.type === 'string') return bounds(schema.minLength, schema.maxLength, ' characters');
+  return bounds(schema.minimum, schema.maximum, '', name.endsWith('Ms') ? formatDuration : formatNumber);
+}
+
+function defaultValue(name: string, { default: value }: Schema): string {
+  if (value === undefined) return '';
+  if (typeof value === 'number' && name.endsWith('Ms')) return code(formatDuration(value));
+  if (Array.isArray(value)) return code(`[${value.join(', ')}]`);
+  return code(typeof value === 'string' && /^[a-z/]/i.test(value) ? value : JSON.stringify(value));
+}
+
+function description(name: string, schema: Schema): string {
+  const { 'x-since': since, 'x-before': before } = schema;
+  return [
+    escapeText(schema.description ?? schema.items?.description ?? ''),
+    since === undefined ? '' : `*Since ${release(since)}.*`,
+    before === undefined ? '' : `*Before ${release(before.level)}: ${range(name, before.schema)}.*`,
+  ]
+    .filter((part) => part !== '')
+    .join(' ');
+}
+
+/** Renders the section of an object, followed by the sections of the objects nested in it. */
+function sections(path: string, object: Schema): string[] {
+  const fields = Object.entries(object.properties ?? {}).map(([name, property]) => {
+    const schema = withoutNull(property);
+    return { name, schema, nested: nestedObject(path === '' ? name : `${path}.${name}`, schema) };
+  });
+  const rows = fields.map(({ name, schema, nested }) => [
+    nested === null ? code(name) : `[${code(name)}](#${anchor(nested.path)})`,
+    typeName(name, schema),
+    object.required?.includes(name) === true ? 'required' : defaultValue(name, schema),
+    range(name, schema),
+    description(name, schema),
+  ]);
+  return [
+    path === '' ? '## Top level' : `${path.includes('.') ? '###' : '##'} ${code(path)}`,
+    table(['field', 'type', 'default', 'range', 'description'], rows),
+    ...fields.flatMap(({ nested }) => (nested === null ? [] : sections(nested.path, nested.schema))),
+  ];
+}
+
+export const configurationPage = (): string =>
+  page('Configuration reference', [INTRODUCTION, ...sections('', ConfigSchema as object)]);

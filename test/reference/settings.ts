@@ -1,0 +1,31 @@
+/** Generates the reference of node settings from the table that also defines their flags and environment variables. */
+import { environmentName, flagName, SETTING_KEYS, SETTINGS } from '@flotilla/node';
+import { code, escapeText, page, table } from './markdown.ts';
+
+const INTRODUCTION = `Settings apply to one node, unlike the [configuration](configuration.md), which the cluster shares. Each setting is a
+key in \`flotilla.yaml\`, an environment variable and a flag of \`./flotilla node\`. Flags override environment variables,
+which override the file. Settings that end in \`Ms\` also accept units, such as \`30s\`.`;
+
+const SEE_ALSO = `## See also
+
+| settings | page |
+|---|---|
+| \`peers\`, \`join\` | [add a node](../operations.md#add-a-node), [move a node](../operations.md#move-a-node-to-another-address) |
+| \`store…\`, \`forgetAfterMs\` | [log in a database](../outside-log.md) |
+| \`bindAddress\` | [listener addresses](../configuration.md#addresses-of-listeners) |
+| \`publicAddresses\` | [DNS](../dns.md#records) |
+| \`addressHook\` | [address hook](../address-hook.md) |
+| \`zone\` | [load balancing](../load-balancing.md#zones) |
+| \`warmUpMs\` | [performance](../performance.md#where-the-time-goes) |
+| \`witness\` | [two balancers and a witness](../steering.md#two-balancers-and-a-witness) |
+| tokens, certificates, keys and secrets | [secure a cluster](../threat-model.md#secure-a-cluster) |
+| \`otlpEndpoint\` | [traces](../monitoring.md#traces) |`;
+
+export function settingsPage(): string {
+  const rows = SETTING_KEYS.map((key) => {
+    const setting = SETTINGS[key];
+    const flag = 'value' in setting ? `${flagName(key)} ${setting.value}` : flagName(key);
+    return [code(key), `${code(environmentName(key))}<br>${code(flag)}`, escapeText(setting.help)];
+  });
+  return page('Node settings', [INTRODUCTION, table(['key', 'variable and flag', 'description'], rows), SEE_ALSO]);
+}
