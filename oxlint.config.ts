@@ -1,28 +1,31 @@
 /**
- * The linter's rules: only `correctness` as a category, the rest by name. Two tables matter most and are enforced from here:
- * which package may import which (the table of ARCHITECTURE.md), and which folders are pure.
+ * Lint rules: the `correctness` category, and other rules by name. They also enforce which package may import which
+ * (the table in ARCHITECTURE.md) and which folders are pure.
  */
 import { defineConfig, type OxlintOverride } from 'oxlint';
 
-/** Each package: what it may import of ours, and what to do when the linter objects. */
+/** For each package: the workspace packages that it may import, and the message for a violation. */
 export const importTable = {
   shared: {
     may: [],
-    fix: 'shared is the vocabulary that all others speak and imports nothing of ours. Move the code up into the package that needs it.',
+    fix: 'shared may not import other workspace packages. Move the code into the package that needs it.',
   },
   raft: {
     may: ['shared'],
-    fix: 'raft may import @flotilla/shared only: consensus knows nothing of balancing. Pass it in through a port.',
+    fix: 'raft may import @flotilla/shared only: consensus is independent of load balancing. Inject the dependency through an interface.',
   },
   dataplane: {
     may: ['shared'],
-    fix: 'dataplane may import @flotilla/shared only: proxy threads know nothing of Raft or the control plane. What they need arrives in the routing snapshot.',
+    fix: 'dataplane may import @flotilla/shared only: proxy threads are independent of Raft and the control plane. Pass the data in the routing snapshot.',
   },
   controlplane: {
     may: ['shared', 'raft'],
-    fix: 'controlplane may import @flotilla/shared and @flotilla/raft only: it reaches the proxy threads through a port that packages/node fills.',
+    fix: 'controlplane may import @flotilla/shared and @flotilla/raft only: it reaches the proxy threads through an interface that packages/node implements.',
   },
-  dashboard: { may: [], fix: 'dashboard imports nothing of ours: it is a client of the API.' },
+  dashboard: {
+    may: ['shared'],
+    fix: 'dashboard is a client of the API: it may import only the response types of @flotilla/shared.',
+  },
   node: {
     may: ['shared', 'raft', 'store', 'dataplane', 'controlplane', 'dashboard', 'steering'],
     fix: 'node composes shared, raft, store, dataplane, controlplane, dashboard and steering; nothing else.',
@@ -33,15 +36,15 @@ export const importTable = {
   },
   steering: {
     may: ['shared'],
-    fix: 'steering may import @flotilla/shared only: it does what the replicated state says, and learns it through messages.',
+    fix: 'steering may import @flotilla/shared only: it receives the desired state in messages.',
   },
   store: {
     may: ['shared', 'raft'],
-    fix: 'store may import @flotilla/shared and @flotilla/raft only: it is a log of commands that it does not understand.',
+    fix: 'store may import @flotilla/shared and @flotilla/raft only: it stores commands without interpreting them.',
   },
   simulator: {
     may: ['shared', 'raft', 'controlplane'],
-    fix: 'simulator may import @flotilla/shared, @flotilla/raft and @flotilla/controlplane/state only: real sockets and processes have no place in it.',
+    fix: 'simulator may import @flotilla/shared, @flotilla/raft and @flotilla/controlplane/state only: it must not use real sockets or processes.',
   },
 } as const;
 
@@ -49,7 +52,7 @@ type Name = keyof typeof importTable;
 const names = Object.keys(importTable) as Name[];
 
 const pure =
-  'This folder is pure: a function of (state, event). Time, randomness and input arrive as arguments; what must happen leaves as an effect or a return value.';
+  'This folder is pure: a function of (state, event). Time, randomness and input arrive as arguments; side effects are returned to the caller.';
 
 const impureGlobals =
   'Date performance setTimeout setInterval setImmediate clearTimeout clearInterval queueMicrotask process console fetch crypto'.split(
@@ -82,14 +85,17 @@ const importDirections = names.map(
   }),
 );
 
-/** What a pure folder may not import, beside what its package may not. The engine knows no look-around, hence the spelling. */
+/**
+ * Additional import restrictions for pure folders. The patterns are verbose because oxlint's regular expressions have
+ * no lookaround.
+ */
 const pureImports = {
   none: {
     libraries: '^([^.@]|@[^f])',
     entries: '^@flotilla/shared/',
     words: 'Use the dependency-free entry @flotilla/shared.',
   },
-  /** Schemas are pure too: data, and functions of data. */
+  /** Schemas are plain data and pure functions, so they are allowed too. */
   schemas: {
     libraries: '^([^.@t]|t[^y]|@[^f])',
     entries: '^@flotilla/shared/[^sp]',
@@ -126,7 +132,7 @@ function pureFolder(
   const { libraries, entries, words } = pureImports[may];
   const patterns = [
     ...importRules(name),
-    { regex: libraries, message: `${pure} It imports its own files and what is pure itself. ${words}` },
+    { regex: libraries, message: `${pure} It may import only pure modules. ${words}` },
     { regex: entries, message: `${pure} ${words}` },
     ...more,
   ];
@@ -161,7 +167,7 @@ export default defineConfig({
     'unicorn/filename-case': ['error', { case: 'kebabCase' }],
     'unicorn/prefer-node-protocol': 'error',
     'unicorn/no-empty-file': 'off',
-    // A copy is taken on purpose where a collection changes while it is walked; arrays of a known length are a hot path's tool.
+    // Spreading copies a collection that changes during iteration, and hot paths preallocate arrays.
     'unicorn/no-useless-spread': 'off',
     'unicorn/no-new-array': 'off',
     'promise/no-callback-in-promise': 'off',
@@ -176,12 +182,12 @@ export default defineConfig({
     'typescript/unbound-method': 'off',
     'typescript/restrict-template-expressions': 'off',
     'typescript/no-base-to-string': 'off',
-    // `\`${Host}:${Port}\` | string` documents a shape.
+    // A type such as `\`${Host}:${Port}\` | string` documents the expected format.
     'typescript/no-redundant-type-constituents': 'off',
-    // The second argument says which of many alike expectations failed.
+    // The second argument of `expect` identifies which of several similar assertions failed.
     'vitest/valid-expect': ['error', { maxArgs: 2 }],
     'vitest/require-to-throw-message': 'off',
-    // A story's harness has verbs of its own that expect.
+    // Many tests assert through helper functions of their harness.
     'vitest/expect-expect': 'off',
     'vitest/no-focused-tests': 'error',
     'vitest/no-disabled-tests': 'error',
@@ -192,7 +198,7 @@ export default defineConfig({
       files: ['test/**/*.ts', 'bench/**/*.ts'],
       rules: { 'no-restricted-imports': ['error', { patterns: deepImports }] },
     },
-    // The later override of the same rule wins, so the pure folders stand after their packages.
+    // A later override of the same rule wins, so the pure folders come after their packages.
     pureFolder('raft', ['core/**/*.ts']),
     pureFolder('controlplane', pureControlPlane, 'schemas', onlyPureFiles('../**')),
     pureFolder('controlplane', ['features/*/state/*/*.ts'], 'schemas', onlyPureFiles('../**', '../*.ts')),

@@ -425,6 +425,9 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 26.6.6
+      ajv:
+        specifier: 'catalog:'
+        version: 8.20.0
       fast-check:
         specifier: 'catalog:'
         version: 4.10.2

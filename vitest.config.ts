@@ -1,4 +1,7 @@
-/** The test projects, which CONTRIBUTING.md describes, and what applies to all of them: one seed, and the gate. */
+/**
+ * Defines the test projects that CONTRIBUTING.md describes. All of them share one random seed and the reporter that
+ * fails a run on hidden problems.
+ */
 import { randomInt } from 'node:crypto';
 import { availableParallelism } from 'node:os';
 import { defineConfig, type Plugin, type TestProjectInlineConfiguration } from 'vitest/config';
@@ -32,7 +35,7 @@ const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
 if (!/^\d{1,10}$/.test(seed))
   throw new Error(`FLOTILLA_TEST_SEED must be an integer of up to 10 digits, not "${seed}"`);
 
-/** A plugin, because `--reporter` would replace a reporter that is listed in the configuration. */
+/** Installs the reporter from a plugin, because `--reporter` would replace one that is listed in the configuration. */
 const gate: Plugin = {
   name: 'flotilla:gate',
   configureVitest({ vitest }) {
@@ -57,7 +60,7 @@ function project(
       setupFiles: ['test/runner/setup.ts', ...(groupOrder === PROCESS_GROUP ? ['test/runner/setup-processes.ts'] : [])],
       // Node.js loads the code itself, as in production. That is also faster than vite's transform.
       experimental: { viteModuleRunner: false, nodeLoader: false },
-      // A failure is often read from a summary, which has to show the values.
+      // Failures are often read in a summary, so assertion messages must include the values.
       chaiConfig: { truncateThreshold: 600 },
       sequence: { groupOrder },
       maxWorkers: WORKERS,
@@ -75,7 +78,8 @@ export default defineConfig({
       project('unit', FAST_GROUP, UNIT_TIMEOUT_MS, {
         include: ['packages/*/src/**/*.test.ts'],
         exclude: COMPONENT_TESTS,
-        // A new process for each file takes half as long again. So helpers clean up by `onTestFinished`: they are loaded only once.
+        // A new process per file would take 50 % longer. Modules are therefore loaded only once, and helpers must clean
+        // up with `onTestFinished`.
         isolate: false,
       }),
       project('repo', FAST_GROUP, UNIT_TIMEOUT_MS, { include: ['test/{repo,runner}/**/*.test.ts'] }),

@@ -12,6 +12,7 @@ import type { ClusterNode } from '../harness/cluster.ts';
 import { accessLogFacts, addResponse, metricFacts, requestFacts } from './facts.ts';
 import type { Facts } from './facts.ts';
 import { REQUESTS } from './requests.ts';
+import type { ObservedResponse } from './response-schemas.ts';
 
 const USERS = 5;
 /** The timeout for each request. Some have to wait for a node to restart. */
@@ -21,8 +22,8 @@ const EVENTS = ['config', 'drain', 'leader', 'session', 'verdict', 'member.remov
 
 export type ClusterFacts = Record<'requests' | 'answers' | 'events' | 'metrics' | 'access-log', Facts>;
 
-/** Starts a cluster from the checkout `clone`, collects its facts and stops it. */
-export async function clusterFacts(clone: string): Promise<ClusterFacts> {
+/** Starts a cluster from the checkout `clone`, collects its facts and stops it. Appends all responses to `observed`. */
+export async function clusterFacts(clone: string, observed: ObservedResponse[]): Promise<ClusterFacts> {
   const [deadPort = 0] = await freePorts(1);
   await using cluster = await Cluster.prepare({
     backends: 2,
@@ -40,12 +41,14 @@ export async function clusterFacts(clone: string): Promise<ClusterFacts> {
   const [other] = await cluster.followers();
   const watcher = new AbortController();
   const events: Facts = {};
-  const watching = watch(leader, events, watcher.signal);
+  const watching = watch(leader, { events, observed }, watcher.signal);
   await traffic(leader);
-  const requests = requestFacts((await leader.call('GET', '/openapi.json')).body);
+  const { body: openApi } = await leader.call('GET', '/openapi.json');
+  observed.push({ route: 'GET /openapi.json', status: 200, body: openApi });
+  const requests = requestFacts(openApi);
   if (requests['GET /v1/steering'] !== undefined) await addSteering(leader);
   const { body: metrics } = await leader.call('GET', '/metrics');
-  const answers = await responseFacts(leader, other?.id ?? '', requests);
+  const answers = await responseFacts(leader, other?.id ?? '', requests, observed);
   await waitFor('the last event', () => EVENTS.every((name) => events[name] !== undefined));
   watcher.abort();
   await watching;
@@ -103,7 +106,12 @@ async function addSteering({ call }: ClusterNode): Promise<void> {
   await waitFor('the steering reports', hasReported);
 }
 
-async function responseFacts({ id, call }: ClusterNode, other: string, requests: Facts): Promise<Facts> {
+async function responseFacts(
+  { id, call }: ClusterNode,
+  other: string,
+  requests: Facts,
+  observed: ObservedResponse[],
+): Promise<Facts> {
   const facts: Facts = {};
   const revision = (await call('GET', '/v1/config/history')).body.items.at(-1).revision as number;
   const names: Record<string, string> = { leader: id, other, revision: String(revision) };
@@ -124,6 +132,7 @@ async function responseFacts({ id, call }: ClusterNode, other: string, requests:
       if (response.status !== status) throw new Error(`${response.status} ${JSON.stringify(response.body)}`);
       // Key by route and status only. The query string is not part of the name.
       addResponse(facts, `${route} ${status}`, response.body);
+      observed.push({ route, status, body: response.body });
       if (route === 'POST /v1/leases/{}' && status === 200) names['token'] = String(response.body.token);
     };
     const succeeds = (): Promise<boolean> => attempt().then(() => true);
@@ -138,7 +147,11 @@ async function responseFacts({ id, call }: ClusterNode, other: string, requests:
 }
 
 /** Records the fields of all events since the cluster was formed, until `signal` aborts. */
-async function watch({ api }: ClusterNode, events: Facts, signal: AbortSignal): Promise<void> {
+async function watch(
+  { api }: ClusterNode,
+  { events, observed }: { readonly events: Facts; readonly observed: ObservedResponse[] },
+  signal: AbortSignal,
+): Promise<void> {
   const stream = await fetch(`http://${api}/v1/watch?from=0&sessions=true`, { signal });
   let text = '';
   try {
@@ -148,7 +161,10 @@ async function watch({ api }: ClusterNode, events: Facts, signal: AbortSignal): 
       text = whole.pop() ?? '';
       for (const event of whole) {
         const [, type, data] = /event: (\w+)\ndata: (.*)/.exec(event) ?? [];
-        if (type !== undefined) addResponse(events, type, JSON.parse(data ?? 'null'));
+        if (type === undefined) continue;
+        const body: unknown = JSON.parse(data ?? 'null');
+        addResponse(events, type, body);
+        observed.push({ route: 'GET /v1/watch', status: 200, event: type, body });
       }
     }
   } catch {

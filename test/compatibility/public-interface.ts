@@ -6,6 +6,7 @@ import { clusterFacts } from './cluster-facts.ts';
 import type { ClusterFacts } from './cluster-facts.ts';
 import type { Direction } from './compare.ts';
 import type { Facts } from './facts.ts';
+import type { ObservedResponse } from './response-schemas.ts';
 
 const CODE_FACTS = fileURLToPath(new URL('./code-facts.ts', import.meta.url));
 const OUTPUT_MAX_BYTES = 16 * 1024 * 1024;
@@ -26,8 +27,8 @@ export const DIRECTIONS: Readonly<Record<keyof PublicInterface, Direction>> = {
   library: 'output',
 };
 
-export async function collectInterface(clone: string): Promise<PublicInterface> {
+export async function collectInterface(clone: string, observed: ObservedResponse[] = []): Promise<PublicInterface> {
   const args = [CODE_FACTS, clone];
   const { stdout } = await promisify(execFile)(process.execPath, args, { maxBuffer: OUTPUT_MAX_BYTES });
-  return { ...(JSON.parse(stdout) as CodeFacts), ...(await clusterFacts(clone)) };
+  return { ...(JSON.parse(stdout) as CodeFacts), ...(await clusterFacts(clone, observed)) };
 }

@@ -1,11 +1,12 @@
 /**
  * Checks that this version keeps the public interface of every release: routes, parameters, response fields, metrics,
  * commands, options and settings. The records in test/compatibility were generated from each release's code. Additions
- * are allowed.
+ * are allowed. Also checks the responses against their schemas.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { beforeAll, expect, it } from 'vitest';
+import { type ObservedResponse, ResponseSchemas } from '../compatibility/response-schemas.ts';
 import { REPOSITORY } from '../harness/process.ts';
 import { RELEASES } from '../harness/released-code.ts';
 import { breakingChanges } from '../compatibility/compare.ts';
@@ -14,8 +15,27 @@ import type { PublicInterface } from '../compatibility/public-interface.ts';
 
 const RECORDS = join(REPOSITORY, 'test/compatibility');
 
-it('keeps the public interface of every release', async () => {
-  const current = await collectInterface(REPOSITORY);
+/** Only other nodes can call the first two, and the type checker covers them. The metrics are not JSON. */
+const UNCHECKED_ROUTES = ['POST /v1/members', 'POST /v1/steering/leave', 'GET /metrics'];
+
+const observed: ObservedResponse[] = [];
+let current: PublicInterface;
+
+beforeAll(async () => {
+  current = await collectInterface(REPOSITORY, observed);
+});
+
+it('responds on every route as the OpenAPI document describes', () => {
+  const { openApi = [], api = [] } = Object.groupBy(observed, ({ route }) =>
+    route === 'GET /openapi.json' ? 'openApi' : 'api',
+  );
+  const schemas = new ResponseSchemas(openApi[0]?.body);
+  expect(api.flatMap((response) => schemas.check(response))).toEqual([]);
+  const checked = new Set(api.filter(({ status }) => status === 200).map(({ route }) => route));
+  expect(schemas.routes.filter((route) => !checked.has(route)).toSorted()).toEqual(UNCHECKED_ROUTES.toSorted());
+});
+
+it('keeps the public interface of every release', () => {
   const releases = readdirSync(RECORDS).filter((name) => name.endsWith('.json'));
   expect(releases).toEqual(Object.keys(RELEASES).map((version) => `${version}.json`));
   const broken = releases.flatMap((release) => {

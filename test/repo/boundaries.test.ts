@@ -1,7 +1,6 @@
 /**
- * One truth about who may import whom: the table of ARCHITECTURE.md. The linter's table equals it; each package.json and the
- * imports themselves stay within it. The folders of the control plane and of the data plane keep the order of its tables of
- * layers. That what is declared is also used is knip's to check.
+ * Enforces the import tables of ARCHITECTURE.md. The linter's table must equal the table of packages, manifests and
+ * imports must stay within it, and folders must respect the tables of layers. knip checks for unused dependencies.
  */
 import { describe, expect, test } from 'vitest';
 import { importTable } from '../../oxlint.config.ts';
@@ -9,7 +8,7 @@ import { importsOf, isTest, packages, read, report, resolveImport, sourceFiles }
 
 const SCOPE = '@flotilla/';
 
-/** Of a text, each line as the cells of a table; of a line outside tables: none. */
+/** Splits each line of a Markdown text into table cells. A line outside a table yields no cells. */
 function tableRows(text: string): string[][] {
   return text.split('\n').map((line) =>
     line
@@ -19,7 +18,7 @@ function tableRows(text: string): string[][] {
   );
 }
 
-/** The rows of the table whose heading has "may import": package → what it may import of ours. */
+/** Parses the table with the column "may import" into a map from each package to its allowed imports. */
 function architectureTable(): Map<string, string[]> {
   const rows = tableRows(read('ARCHITECTURE.md'));
   const start = rows.findIndex((cells) => cells.at(-1) === 'may import');
@@ -53,28 +52,28 @@ const edges = (): Edge[] =>
 describe('import directions', () => {
   const table = architectureTable();
 
-  test('every package has its row in ARCHITECTURE.md, and every row its package', () => {
+  test('lists exactly the existing packages in ARCHITECTURE.md', () => {
     expect([...table.keys()].toSorted()).toEqual(packages().map(({ name }) => name));
   });
 
   test('package.json declares no more than the table of ARCHITECTURE.md allows', () => {
-    const faults = packages().flatMap(({ name, declared }) =>
+    const violations = packages().flatMap(({ name, declared }) =>
       declared.filter((other) => !table.get(name)?.includes(other)).map((other) => `${name} declares ${other}`),
     );
-    expect(report(faults, 'take it out of package.json, or change the table together with the decision')).toBe('');
+    expect(report(violations, 'remove it from package.json, or update the table')).toBe('');
   });
 
-  test('the linter enforces the same table', () => {
-    const faults = Object.entries(importTable)
+  test('the linter enforces the import table of ARCHITECTURE.md', () => {
+    const violations = Object.entries(importTable)
       .filter(([name, { may }]) => sorted(may).join() !== table.get(name)?.join())
       .map(
         ([name, { may }]) => `${name}: linter allows [${may.join(', ')}], table says [${table.get(name)?.join(', ')}]`,
       );
     expect(Object.keys(importTable).toSorted()).toEqual([...table.keys()].toSorted());
-    expect(report(faults, 'make the table in oxlint.config.ts equal to the one in ARCHITECTURE.md')).toBe('');
+    expect(report(violations, 'make the table in oxlint.config.ts equal to the one in ARCHITECTURE.md')).toBe('');
   });
 
-  test('the table has no cycle', () => {
+  test('the import table has no cycle', () => {
     const visit = (name: string, path: readonly string[]): string[] => {
       if (path.includes(name)) return [[...path, name].join(' → ')];
       return (table.get(name) ?? []).flatMap((next) => visit(next, [...path, name]));
@@ -82,23 +81,24 @@ describe('import directions', () => {
     expect(
       report(
         [...table.keys()].flatMap((name) => visit(name, [])),
-        'take one of these edges out',
+        'remove one of these imports',
       ),
     ).toBe('');
   });
 
   test('sources import only what the table allows', () => {
-    const faults = edges()
+    const violations = edges()
       .filter(({ specifier }) => specifier.startsWith(SCOPE))
       .filter(({ from, specifier }) => !table.get(from)?.includes(specifier.split('/')[1] ?? ''))
       .map(({ path, specifier }) => `${path} imports ${specifier}`);
-    expect(report(faults, 'take the code to where it may be used, or pass it in through a port')).toBe('');
+    expect(report(violations, 'move the code to an allowed package, or inject it through an interface')).toBe('');
   });
 });
 
 describe.each([
   ['control plane', 'packages/controlplane/src/'],
   ['data plane', 'packages/dataplane/src/'],
+  ['simulator', 'packages/simulator/src/'],
 ])('layers of the %s', (plane, sources) => {
   /** The folder by which the table of layers lists a file, or '' for a file in no folder. */
   const folderOf = (path: string): string => {
@@ -115,13 +115,13 @@ describe.each([
     (path) => path.startsWith(sources) && !isTest(path) && !path.includes('/testing/'),
   );
 
-  test('every folder has its place in ARCHITECTURE.md, and every place its folder', () => {
+  test('lists exactly the existing folders in the table of layers', () => {
     const folders = new Set(files.map(folderOf).filter((folder) => folder !== ''));
     expect([...layerOf.keys()].toSorted()).toEqual([...folders].toSorted());
   });
 
   test('a folder imports only from layers below its own', () => {
-    const faults = files.flatMap((path) => {
+    const violations = files.flatMap((path) => {
       const own = folderOf(path);
       const from = layerOf.get(own);
       return importsOf(path)
@@ -133,7 +133,7 @@ describe.each([
         })
         .map((specifier) => `${path} imports ${specifier}`);
     });
-    expect(report(faults, 'take the code to where both may use it: the layers are in ARCHITECTURE.md')).toBe('');
+    expect(report(violations, 'move the code to a lower layer: see ARCHITECTURE.md')).toBe('');
   });
 });
 
@@ -154,31 +154,31 @@ describe('features of the control plane', () => {
 describe('entries', () => {
   test('imports between packages go through an entry of package.json "exports"', () => {
     const entries = new Map(packages().map(({ name, manifest }) => [name, Object.keys(manifest.exports ?? {})]));
-    const faults = edges()
+    const violations = edges()
       .filter(({ specifier }) => specifier.startsWith(SCOPE))
       .filter(({ specifier }) => {
         const [, name = '', ...rest] = specifier.split('/');
         return !entries.get(name)?.includes(['.', ...rest].join('/'));
       })
       .map(({ path, specifier }) => `${path} imports ${specifier}`);
-    expect(
-      report(faults, 'import the entry that offers it; add it to the index.ts of that entry if it is meant for others'),
-    ).toBe('');
+    expect(report(violations, 'import it from an entry point, and export it there if necessary')).toBe('');
   });
 
   test('relative imports stay inside their package', () => {
-    const faults = edges()
+    const violations = edges()
       .filter(({ specifier }) => specifier.startsWith('.'))
       .filter(({ path, from, specifier }) => !resolveImport(path, specifier).startsWith(`packages/${from}/`))
       .map(({ path, specifier }) => `${path} imports ${specifier}`);
-    expect(report(faults, 'import the other package by name: @flotilla/…')).toBe('');
+    expect(report(violations, 'import the other package by name: @flotilla/…')).toBe('');
   });
 
   test('only tests and testing/ import a testing entry', () => {
-    const faults = edges()
+    const violations = edges()
       .filter(({ path }) => !isTest(path) && !path.includes('/testing/'))
       .filter(({ specifier }) => /^@flotilla\/[^/]+\/testing$/.test(specifier) || /(^|\/)testing\//.test(specifier))
       .map(({ path, specifier }) => `${path} imports ${specifier}`);
-    expect(report(faults, 'production code must not need test helpers: move what it needs out of testing/')).toBe('');
+    expect(report(violations, 'production code must not need test helpers: move what it needs out of testing/')).toBe(
+      '',
+    );
   });
 });

@@ -1,4 +1,4 @@
-/** What each package offers to others: a short, listed set of entries, each of which loads under Node itself. */
+/** Checks that each package has only the listed entry points, and that Node.js can load each of them. */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,16 +8,16 @@ import { packages, report, root } from './workspace.ts';
 
 const run = promisify(execFile);
 
-/** Every package has `.` and may have `./testing`; any other entry stands here with its reason. */
+/** Every package has the entry point `.` and may have `./testing`. Any other needs a reason here. */
 const EXTRA_ENTRIES: Readonly<Record<string, string>> = {
-  '@flotilla/shared/schema': 'brings TypeBox and ajv along, which the proxy threads and the pure folders must not load',
+  '@flotilla/shared/schema': 'loads TypeBox, which the proxy threads and the pure folders must not load',
   '@flotilla/shared/api': 'loads TypeBox; the types of the responses are also exported from "."',
-  '@flotilla/shared/packed': 'brings msgpackr along, which the proxy threads need not load',
-  '@flotilla/shared/runtime': 'brings pino along: I/O that the pure folders must not load',
+  '@flotilla/shared/packed': 'loads msgpackr, which the proxy threads need not load',
+  '@flotilla/shared/runtime': 'loads pino and does I/O, which pure folders must not',
   '@flotilla/shared/yaml': 'loads the YAML parsers, which only the CLI and the API need',
   '@flotilla/shared/thread-priority': 'for the keep-alive thread, which must start without the libraries of "runtime"',
   '@flotilla/raft/internals':
-    'store seam, codec and frames, on which the simulator puts a disk and a network of its own',
+    'storage interfaces and codecs, which the simulator needs for its virtual disk and network',
   '@flotilla/controlplane/state': 'the pure state machine, which the simulator drives without API, sockets or timers',
   '@flotilla/dataplane/table': 'the pure routing table, which explains a choice outside a proxy thread',
 };
@@ -32,35 +32,35 @@ const entries = packages().flatMap(({ name, manifest }) =>
 
 describe('exports', () => {
   test('every package has the entry "."', () => {
-    const faults = packages().filter(({ manifest }) => manifest.exports?.['.'] === undefined);
+    const violations = packages().filter(({ manifest }) => manifest.exports?.['.'] === undefined);
     expect(
       report(
-        faults.map(({ name }) => name),
+        violations.map(({ name }) => name),
         'add "exports": { ".": "./src/index.ts" } to its package.json',
       ),
     ).toBe('');
   });
 
-  test('no entry but ".", "./testing" and the listed ones', () => {
-    const faults = entries
+  test('packages have no entry points except ".", "./testing" and the listed ones', () => {
+    const violations = entries
       .filter(({ key, specifier }) => key !== '.' && key !== './testing' && EXTRA_ENTRIES[specifier] === undefined)
       .map(({ specifier }) => specifier);
-    expect(report(faults, 'offer it through ".", or list it in EXTRA_ENTRIES with the reason for its own entry')).toBe(
-      '',
-    );
+    expect(
+      report(violations, 'export it from ".", or list it in EXTRA_ENTRIES with the reason for its own entry'),
+    ).toBe('');
   });
 
-  test('no entry is listed that is gone', () => {
+  test('every listed extra entry point exists', () => {
     const known = new Set(entries.map(({ specifier }) => specifier));
-    const faults = Object.keys(EXTRA_ENTRIES).filter((specifier) => !known.has(specifier));
-    expect(report(faults, 'take it out of EXTRA_ENTRIES')).toBe('');
+    const violations = Object.keys(EXTRA_ENTRIES).filter((specifier) => !known.has(specifier));
+    expect(report(violations, 'remove it from EXTRA_ENTRIES')).toBe('');
   });
 
-  test('every entry names a source file that is there', () => {
-    const faults = entries
+  test('every entry point is an existing TypeScript file', () => {
+    const violations = entries
       .filter(({ file }) => !file.endsWith('.ts') || !existsSync(join(root, file)))
       .map(({ specifier, file }) => `${specifier}: ${file}`);
-    expect(report(faults, 'point it at the .ts file: there is no build step')).toBe('');
+    expect(report(violations, 'point it at the .ts file: there is no build step')).toBe('');
   });
 
   test.each(entries.filter(({ key }) => key !== './testing'))('$specifier loads under node', async ({ file }) => {

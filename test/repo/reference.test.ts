@@ -43,7 +43,7 @@ test.each(Object.entries(GENERATED_PAGES))('generates the committed content of %
 
 test('documents exactly the error reasons that the proxy reports', () => {
   const literals = [
-    /\bfault\(\d+, '([a-z0-9-]+)'/g,
+    /\bhttpError\(\d+, '([a-z0-9-]+)'/g,
     /\breason(?::| =) '([a-z0-9-]+)'/g,
     /\bstats\.error\('([a-z0-9-]+)'/g,
     /#(?:fail|reject)\((?:socket, )?'([a-z0-9-]+)'/g,

@@ -71,7 +71,8 @@ export const HealthSchema = closed(
       Type.String({
         pattern: '^/[^\\s#]*$',
         maxLength: TEXT_MAX_CHARS,
-        description: 'The path that HTTP health checks request.',
+        description:
+          'The path that HTTP health checks request. For gRPC, the service name; `/` or `/ready` checks the whole server.',
       }),
       '/ready',
     ),
