@@ -14,7 +14,7 @@ const IDLE_MS = 20_000;
 
 await using cluster = await Cluster.prepare({
   // Use the production defaults instead of the test settings.
-  env: { FLOTILLA_SNAPSHOT_EVERY: '', FLOTILLA_WARM_UP_MS: '' },
+  env: { FLOTILLA_SNAPSHOT_EVERY: '' },
   envOf: (id) => (id === 'n3' ? { FLOTILLA_WITNESS: '1' } : {}),
 });
 const balancer = cluster.nodes[0];

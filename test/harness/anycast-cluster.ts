@@ -57,7 +57,6 @@ export class AnycastCluster {
           FLOTILLA_CLUSTER_SECRET: 'a secret of these three nodes alone',
           FLOTILLA_INSECURE: '1',
           FLOTILLA_PROXY_THREADS: '1',
-          FLOTILLA_WARM_UP_MS: '0',
         });
         node.within = within;
         return [name, node];

@@ -17,9 +17,8 @@ const WEB_PORT = 8080;
 const READY_WITHIN_MS = 75_000;
 const AGREEMENT_WITHIN_MS = 60_000;
 /**
- * Frequent snapshots make a restarting node load a snapshot and a log tail, as in a long-running cluster. Warm-up is
- * off because tests do not measure the first requests. These are environment variables because released versions ignore
- * unknown ones.
+ * Frequent snapshots make a restarting node load a snapshot and a log tail, as in a long-running cluster. Version 0.2.0
+ * starts faster without its warm-up. These are environment variables because released versions ignore unknown ones.
  */
 export const TEST_SETTINGS = { FLOTILLA_SNAPSHOT_EVERY: '300', FLOTILLA_WARM_UP_MS: '0' } as const;
 

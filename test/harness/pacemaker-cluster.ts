@@ -68,7 +68,6 @@ export class PacemakerCluster {
       apiTokensFile: '/etc/flotilla/tokens',
       initialConfig: '/etc/flotilla/cluster.yaml',
       proxyThreads: 1,
-      warmUpMs: 0,
     };
     writeFileSync(join(files, 'token'), token);
     writeFileSync(join(files, 'tokens'), `operator@pacemaker:${token}\n`);

@@ -16,7 +16,6 @@ const SEE_ALSO = `## See also
 | \`publicAddresses\` | [DNS](../dns.md#records) |
 | \`addressHook\` | [address hook](../address-hook.md) |
 | \`zone\` | [load balancing](../load-balancing.md#zones) |
-| \`warmUpMs\` | [performance](../performance.md#where-the-time-goes) |
 | \`witness\` | [two balancers and a witness](../steering.md#two-balancers-and-a-witness) |
 | tokens, certificates, keys and secrets | [secure a cluster](../threat-model.md#secure-a-cluster) |
 | \`otlpEndpoint\` | [traces](../monitoring.md#traces) |`;

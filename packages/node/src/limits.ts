@@ -42,7 +42,7 @@ export const PROXY_HEAP_MAX_MB = 768;
  * many objects survive, as during a large configuration change.
  */
 export const PROXY_YOUNG_MAX_MB = 12;
-/** This is enough for most of the benefit of warming up, even on a slow machine. */
+/** The default and the limit of the obsolete setting `warmUpMs`. */
 export const WARM_UP_DEFAULT_MS = 1_500;
 export const WARM_UP_MAX_MS = 60_000;
 /** The minimum interval between warnings about dropped access log lines. */

@@ -102,7 +102,6 @@ export function startProxyThreads(
     readonly resourceLimits?: ResourceLimits;
     /** Host names that the threads can resolve, with their addresses. */
     readonly names?: Readonly<Record<string, readonly string[]>>;
-    readonly warmUpMaxMs?: number;
     readonly shed?: ShedThresholds;
   } = {},
 ): TestProxyThreads {
@@ -124,7 +123,6 @@ export function startProxyThreads(
       stalls: port2,
       shed: options.shed,
       names: options.names ?? {},
-      warmUpMaxMs: options.warmUpMaxMs ?? 0,
     };
     const { resourceLimits = {} } = options;
     const entry = new URL('proxy-thread-main.ts', import.meta.url);

@@ -26,7 +26,7 @@ import { StatsRecorder } from '../metrics/stats-recorder.ts';
 import { CurrentTable, isOutlier } from '../routing/current-table.ts';
 import { LogClock } from '../routing/log-clock.ts';
 import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
-import type { Backend, RoutingTable } from '../routing/table.ts';
+import type { Backend } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-factory.ts';
 import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
@@ -35,7 +35,6 @@ import { Overload, type ShedThresholds } from './overload.ts';
 import { protocols } from './protocol-table.ts';
 import { SpanLog } from './span-log.ts';
 import { runInSteps } from './steps.ts';
-import { warmUp } from './warm-up.ts';
 
 export function runProxyThread(data: ProxyThreadData, supervisorPort: MessagePort, shed?: ShedThresholds): void {
   new ProxyThread(data, supervisorPort, shed).start();
@@ -59,7 +58,6 @@ class ProxyThread {
   readonly #listeners: ListenerSet;
   readonly #drain: Drain;
   readonly #pins: SharedPinTable;
-  #isWarm: boolean;
   /** True while listeners are being reconciled. When that finishes, it runs again if the table has changed. */
   #isReconciling = false;
   /** The table index in the last `active` message. */
@@ -69,7 +67,6 @@ class ProxyThread {
   constructor(data: ProxyThreadData, supervisor: MessagePort, shed?: ShedThresholds) {
     this.#data = data;
     this.#overload = new Overload(shed);
-    this.#isWarm = (data.warmUpMaxMs ?? 0) === 0;
     this.#supervisor = supervisor;
     this.#log = createLogger({ level: data.logLevel, nodeId: data.nodeId, thread: `proxy-${data.threadId}` });
     this.#link = new ControlLink((message) => this.#guarded(() => this.#fromControl(message)));
@@ -228,28 +225,13 @@ class ProxyThread {
     if (this.#isReconciling || this.#drain.stopping) return;
     this.#isReconciling = true;
     const table = this.#routing.table();
-    const warm = this.#isWarm ? Promise.resolve() : this.#warmUp(table);
-    warm
-      .then(() => (this.#drain.stopping ? undefined : this.#listeners.reconcile(table)))
-      .then(
-        () => this.#onReconciled(table.listeners),
-        (error: unknown) => {
-          this.#log.error({ err: error }, 'failed to update listeners');
-          this.#onReconciled(table.listeners);
-        },
-      );
-  }
-
-  /** Warms up the thread before it binds any listener. Other threads on the same port serve traffic meanwhile. */
-  async #warmUp(table: RoutingTable): Promise<void> {
-    // The first table of a new cluster is empty.
-    if (table.listeners.size === 0) return;
-    this.#isWarm = true;
-    try {
-      await warmUp(table, this.#data.warmUpMaxMs ?? 0);
-    } catch (error) {
-      this.#log.debug({ err: error }, 'warm-up failed');
-    }
+    this.#listeners.reconcile(table).then(
+      () => this.#onReconciled(table.listeners),
+      (error: unknown) => {
+        this.#log.error({ err: error }, 'failed to update listeners');
+        this.#onReconciled(table.listeners);
+      },
+    );
   }
 
   #onReconciled(listeners: object): void {

@@ -78,7 +78,7 @@ export const SETTINGS = {
   },
   warmUpMs: {
     value: 'MS',
-    help: 'The maximum time in milliseconds that a starting node warms up before it serves traffic. 0 disables the warm-up. The default is 1500.',
+    help: 'Has no effect, and is accepted for compatibility with 0.2.0.',
   },
   witness: {
     help: 'Makes this node a witness, which votes but serves no traffic, checks no backends and holds no addresses. Use it as the third member of a two-node cluster.',

@@ -65,7 +65,7 @@ export interface NodeSettings {
   readonly zone: string | null;
   /** 0 on a witness. */
   readonly proxyThreads: number;
-  /** The maximum time that a new proxy thread warms up before it serves traffic. */
+  /** Has no effect. It is still accepted so that settings written for 0.2.0 remain valid. */
   readonly warmUpMs: number;
   /** Whether the node only votes and serves no traffic. */
   readonly witness: boolean;

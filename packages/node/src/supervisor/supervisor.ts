@@ -183,11 +183,10 @@ export class Supervisor {
   }
 
   #spawnProxy(threadId: number): Worker {
-    const { nodeId, bindAddress, portOffset, logLevel, zone, warmUpMs } = this.#settings;
+    const { nodeId, bindAddress, portOffset, logLevel, zone } = this.#settings;
     const location = { bindAddress, portOffset, ...(zone === null ? {} : { zone }) };
     const own = { nodeId, threadId, logLevel, spans: this.#spans !== null, ...location };
-    // Skip the warm-up on restarts, because the thread is needed immediately.
-    const data: ProxyThreadData = { ...own, memory: this.#memory, warmUpMaxMs: this.#wasUp ? 0 : warmUpMs };
+    const data: ProxyThreadData = { ...own, memory: this.#memory };
     const worker = new Worker(this.#code.thread('proxy-thread'), {
       name: `proxy-${threadId}`,
       workerData: data,

@@ -48,8 +48,6 @@ export interface ProxyThreadData {
   readonly zone?: string;
   /** Whether to send the supervisor a span for each sampled request. */
   readonly spans?: boolean;
-  /** Maximum warm-up time before the thread serves traffic. If absent, there is no warm-up. */
-  readonly warmUpMaxMs?: number;
 }
 
 /**
