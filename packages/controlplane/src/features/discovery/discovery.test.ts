@@ -1,4 +1,4 @@
-/** A cluster that finds its backends by one name: every node has the same ones, whatever becomes of the server and of the leader. */
+/** DNS discovery in a cluster: all nodes have the same backends, even if the DNS server or the leader fails. */
 import { NameServer, waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
@@ -16,8 +16,8 @@ afterEach(async () => {
   await server.close();
 });
 
-const idsOf = (...lasts: readonly number[]) => lasts.map((last) => `10-0-0-${last}-80`);
-const hosts = (...lasts: readonly number[]) => ({ a: lasts.map((last) => `10.0.0.${last}`) });
+const idsOf = (...octets: readonly number[]) => octets.map((last) => `10-0-0-${last}-80`);
+const hosts = (...octets: readonly number[]) => ({ a: octets.map((last) => `10.0.0.${last}`) });
 
 function documentWith(discover: object): object {
   return {
@@ -40,8 +40,8 @@ function documentWith(discover: object): object {
 
 async function configure(node: TestNode, discover: object = {}): Promise<void> {
   await node.whenReady();
-  const answer = await node.ask('/v1/config', { method: 'PUT', body: documentWith(discover) });
-  expect(answer.status, answer.text).toBe(200);
+  const response = await node.ask('/v1/config', { method: 'PUT', body: documentWith(discover) });
+  expect(response.status, response.text).toBe(200);
 }
 
 async function backendsOf(node: TestNode): Promise<string[]> {
@@ -49,8 +49,8 @@ async function backendsOf(node: TestNode): Promise<string[]> {
   return body.items.map((item: { backend: string }) => item.backend);
 }
 
-async function whenAllHave(...lasts: readonly number[]): Promise<void> {
-  const expected = idsOf(...lasts).join();
+async function whenAllHave(...octets: readonly number[]): Promise<void> {
+  const expected = idsOf(...octets).join();
   for (const node of cluster.nodes)
     await waitFor(
       `${node.settings.nodeId} to have ${expected}`,
@@ -58,7 +58,7 @@ async function whenAllHave(...lasts: readonly number[]): Promise<void> {
     );
 }
 
-it('follows the name on every node, and goes on where the leader stops while the set changes', async () => {
+it('updates the backends on every node, even if the leader restarts while the DNS records change', async () => {
   server.set('pods.test', hosts(1, 2));
   const nodes = await cluster.start(3);
   await configure(nodes[0] as TestNode);
@@ -79,7 +79,7 @@ it('follows the name on every node, and goes on where the leader stops while the
   }
 });
 
-it('gives an address that is missing as much time under a new leader', async () => {
+it('applies removeAfterMs to a missing address after a leader change', async () => {
   server.set('pods.test', hosts(1, 2));
   const nodes = await cluster.start(3);
   await configure(nodes[0] as TestNode, { removeAfterMs: 60_000 });
@@ -89,7 +89,7 @@ it('gives an address that is missing as much time under a new leader', async () 
   await whenAllHave(1, 2, 3);
 });
 
-it('waits until the last node is upgraded', async () => {
+it('rejects DNS discovery until the last node is upgraded', async () => {
   cluster = new TestCluster({ featureLevel: commandLevel('discovery.put') - 1 });
   server.set('pods.test', hosts(1));
   const [old, last] = (await cluster.start(2)) as [TestNode, TestNode];
@@ -100,11 +100,11 @@ it('waits until the last node is upgraded', async () => {
   const refused = await put();
   expect([refused.status, refused.body.error.details[0].path]).toEqual([409, 'pools[0].discover']);
   await (await cluster.restart(last, { featureLevel })).whenReady();
-  await waitFor('everybody to know it', async () => (await put()).status === 200);
+  await waitFor('the feature level to rise', async () => (await put()).status === 200);
   await whenAllHave(1);
 });
 
-it('keeps the last backends while nobody answers, through a restart of all', async () => {
+it('keeps the last backends while the DNS server is unresponsive, even across a full cluster restart', async () => {
   server.set('pods.test', hosts(1));
   const nodes = await cluster.start(3);
   await configure(nodes[0] as TestNode);
@@ -116,28 +116,28 @@ it('keeps the last backends while nobody answers, through a restart of all', asy
   server.set('pods.test', null);
   server.mode = 'answers';
   const before = server.countOf('pods.test', 'a');
-  await waitFor('more answers without the name', () => server.countOf('pods.test', 'a') > before + 2);
+  await waitFor('more lookups of the deleted name', () => server.countOf('pods.test', 'a') > before + 2);
   await whenAllHave(1);
   server.set('pods.test', hosts(4));
   await whenAllHave(4);
 });
 
-it('starts without a server, says so, and has the backends as soon as there is one', async () => {
+it('warns while the DNS server is down, and discovers the backends once it starts', async () => {
   const { port } = server;
   await server.close();
   const [node] = (await cluster.start(1)) as [TestNode];
   await configure(node);
-  await waitFor('the fault', async () => (await node.ask('/v1/status')).body.warnings.length > 0);
+  await waitFor('the warning', async () => (await node.ask('/v1/status')).body.warnings.length > 0);
   expect((await node.ask('/v1/status')).body.warnings).toEqual([
     'pool api: pods.test has no answer: the DNS servers refuse connections (ECONNREFUSED)',
   ]);
   server = await NameServer.start(port);
   server.set('pods.test', hosts(1));
   await whenAllHave(1);
-  await waitFor('no fault', async () => (await node.ask('/v1/status')).body.warnings.length === 0);
+  await waitFor('the warning to clear', async () => (await node.ask('/v1/status')).body.warnings.length === 0);
 });
 
-it('takes as many of a thousand addresses as it may, and says that there are more', async () => {
+it('discovers at most maxBackends of a thousand addresses and warns about the rest', async () => {
   server.set('pods.test', { a: Array.from({ length: 1_000 }, (_, at) => `10.1.${at >> 8}.${at & 255}`) });
   const [node] = (await cluster.start(1)) as [TestNode];
   await configure(node, { maxBackends: 20 });

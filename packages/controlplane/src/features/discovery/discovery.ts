@@ -1,6 +1,6 @@
 /**
- * Leader's duty: asks for the names that stand for backends, each when its last answer is over, and proposes what has changed. Nobody
- * waits for an answer. Without one the backends stay as they are, and the log says why.
+ * Leader task for DNS discovery: resolves the name of each pool when its last answer expires, and proposes any changes.
+ * Lookups run in the background. If one fails, the backends stay unchanged and the error is committed to the log.
  */
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
@@ -21,26 +21,26 @@ import {
 import { KnownBackends } from './known-backends.ts';
 import { type Answer, lookUp } from './lookup.ts';
 
-/** One pool whose name is followed, for as long as this node leads and the pool asks for the same. */
-interface Followed {
+/** The lookup state of one pool. It is discarded when the term or the pool's DNS query changes. */
+interface TrackedPool {
   readonly pool: string;
   readonly source: string;
   readonly known: KnownBackends;
-  /** Of the configuration, and what was read from it. */
+  /** The stored pool and its parsed `discover` setting. */
   row: PoolRow;
   discover: DiscoverConfig;
   dueMs: number;
   isBusy: boolean;
-  /** When the first of the lookups failed that had no answer since; null: the last one had one. */
+  /** When the current series of failed lookups began, or null if the last lookup succeeded. */
   failingSinceMs: number | null;
 }
 
 export class Discovery {
   readonly #host: ClusterHost;
   readonly #log: Logger;
-  readonly #followed = new Map<string, Followed>();
-  /** Due, the longest first. */
-  #queue: Followed[] = [];
+  readonly #tracked = new Map<string, TrackedPool>();
+  /** The pools whose lookup is due, most overdue first. */
+  #queue: TrackedPool[] = [];
   #term = 0;
   #lookups = 0;
   /** The configuration revision at which the pools were last scanned for DNS discovery. */
@@ -51,119 +51,127 @@ export class Discovery {
     this.#log = log;
   }
 
-  /** Called again and again while this node leads. Starts the lookups that are due. */
+  /** Starts the lookups that are due. Called periodically while this node is the leader. */
   run(): void {
     const { state } = this.#host;
     if (clusterLevel(state) < commandLevel('discovery.put')) return;
     const { term } = this.#host.status();
-    // Another leader may have found other backends meanwhile.
-    if (term !== this.#term) this.#followed.clear();
+    // Another leader may have changed the discovered backends in the meantime.
+    if (term !== this.#term) this.#tracked.clear();
     if (term !== this.#term || state.meta.revision !== this.#revision) {
-      for (const name of this.#followed.keys()) if (!state.pools.has(name)) this.#followed.delete(name);
-      for (const [, row] of state.pools.entries()) this.#follow(row);
+      for (const name of this.#tracked.keys()) if (!state.pools.has(name)) this.#tracked.delete(name);
+      for (const [, row] of state.pools.entries()) this.#track(row);
     }
     this.#term = term;
     this.#revision = state.meta.revision;
     const nowMs = performance.now();
-    this.#queue = [...this.#followed.values()]
+    this.#queue = [...this.#tracked.values()]
       .filter(({ isBusy, dueMs }) => !isBusy && dueMs <= nowMs)
       .toSorted((a, b) => a.dueMs - b.dueMs);
     this.#startNext();
   }
 
-  #follow(row: PoolRow): void {
+  #track(row: PoolRow): void {
     const { name } = row;
-    const former = this.#followed.get(name);
-    if (former?.row === row) return;
+    const previous = this.#tracked.get(name);
+    if (previous?.row === row) return;
     const discover = readDiscover(row);
     if (discover === null) {
-      this.#followed.delete(name);
+      this.#tracked.delete(name);
       return;
     }
     const source = discoverySource(discover);
-    if (former?.source === source) {
-      Object.assign(former, { row, discover, dueMs: 0 });
+    if (previous?.source === source) {
+      Object.assign(previous, { row, discover, dueMs: 0 });
       return;
     }
     const known = new KnownBackends(presentItems(this.#host.state, name, source));
     const fresh = { pool: name, source, known, row, discover, dueMs: 0, isBusy: false, failingSinceMs: null };
-    this.#followed.set(name, fresh);
+    this.#tracked.set(name, fresh);
   }
 
   #startNext(): void {
     while (this.#lookups < lookupsConcurrentMax) {
-      const followed = this.#queue.shift();
-      if (followed === undefined) return;
-      if (followed.isBusy) continue;
-      followed.isBusy = true;
+      const tracked = this.#queue.shift();
+      if (tracked === undefined) return;
+      if (tracked.isBusy) continue;
+      tracked.isBusy = true;
       this.#lookups++;
-      void this.#refresh(followed).finally(() => {
-        followed.isBusy = false;
+      void this.#refresh(tracked).finally(() => {
+        tracked.isBusy = false;
         this.#lookups--;
         this.#startNext();
       });
     }
   }
 
-  async #refresh(followed: Followed): Promise<void> {
-    const { pool, discover, row } = followed;
+  async #refresh(tracked: TrackedPool): Promise<void> {
+    const { pool, discover, row } = tracked;
     const { refreshMinMs, refreshMaxMs } = discover;
-    const isCurrent = () => this.#followed.get(pool) === followed && followed.row === row;
+    const isCurrent = () => this.#tracked.get(pool) === tracked && tracked.row === row;
     let ttlMs = 0;
     try {
       const answer = await lookUp(discover).catch((error: unknown) => error as NodeJS.ErrnoException);
-      // Not the leader any more, or the pool was changed: it is asked anew.
+      // Discard the result if leadership was lost or the pool has changed. A changed pool is looked up again.
       if (!isCurrent() || this.#host.status().role !== 'leader') return;
-      if (answer instanceof Error) await this.#failed(followed, `${discover.name} has no answer: ${faultText(answer)}`);
+      if (answer instanceof Error)
+        await this.#reportFailure(tracked, `${discover.name} has no answer: ${lookupErrorText(answer)}`);
       else {
         ttlMs = answer.ttlMs;
-        await this.#answered(followed, answer);
+        await this.#applyAnswer(tracked, answer);
       }
     } catch (error) {
-      this.#log.debug({ pool, reason: errorText(error) }, 'cannot store the backends of a DNS name yet');
+      this.#log.debug({ pool, reason: errorText(error) }, 'cannot commit the backends discovered by DNS yet');
     } finally {
-      if (isCurrent()) followed.dueMs = performance.now() + Math.min(Math.max(ttlMs, refreshMinMs), refreshMaxMs);
+      if (isCurrent()) tracked.dueMs = performance.now() + Math.min(Math.max(ttlMs, refreshMinMs), refreshMaxMs);
     }
   }
 
-  async #answered(followed: Followed, answer: Answer): Promise<void> {
-    const { pool, source, discover, row } = followed;
+  async #applyAnswer(tracked: TrackedPool, answer: Answer): Promise<void> {
+    const { pool, source, discover, row } = tracked;
     const { state } = this.#host;
-    const { items, ignoredCount } = followed.known.take(answer, performance.now(), discover);
+    const { items, ignoredCount } = tracked.known.applyAnswer(answer, performance.now(), discover);
     const wanted = items.filter(({ address }) => !row.backends.includes(discoveredId(address) ?? ''));
-    const fault =
+    const errorMessage =
       ignoredCount === 0
         ? ''
         : `${discover.name} has ${ignoredCount} more addresses than maxBackends allows, which is ${discover.maxBackends}`;
-    const former = state.discoveries.get(pool);
+    const previous = state.discoveries.get(pool);
     const isSame = asText(presentItems(state, pool, source)) === asText(wanted);
-    if (former?.source !== source || former.fault !== fault || !isSame) {
+    if (previous?.source !== source || previous.fault !== errorMessage || !isSame) {
       try {
-        await this.#host.proposeOwn({ type: 'discovery.put', pool, source, items: wanted, fault });
+        await this.#host.proposeOwn({ type: 'discovery.put', pool, source, items: wanted, fault: errorMessage });
       } catch (error) {
-        // There are too many: that does not pass by itself.
+        // A conflict usually means that the cluster-wide backend limit is exceeded. A retry will not fix that, so
+        // report it.
         if ((error as { code?: string }).code !== 'CONFLICT') throw error;
-        return this.#failed(followed, errorText(error));
+        return this.#reportFailure(tracked, errorText(error));
       }
-      if (!isSame) this.#log.info({ pool, backends: wanted.length }, 'backends found by DNS have changed');
+      if (!isSame) this.#log.info({ pool, backends: wanted.length }, 'the backends discovered by DNS have changed');
     }
-    followed.failingSinceMs = null;
+    tracked.failingSinceMs = null;
   }
 
-  /** One lost datagram is not worth an entry of the log. */
-  async #failed(followed: Followed, fault: string): Promise<void> {
-    const { pool, source } = followed;
+  /**
+   * Commits a lookup error. If the pool already has a result, the error must persist first, so that one lost datagram
+   * causes no log entry.
+   */
+  async #reportFailure(tracked: TrackedPool, errorMessage: string): Promise<void> {
+    const { pool, source } = tracked;
     const nowMs = performance.now();
-    followed.failingSinceMs ??= nowMs;
+    tracked.failingSinceMs ??= nowMs;
     const row = this.#host.state.discoveries.get(pool);
-    if (row !== undefined && nowMs - followed.failingSinceMs < nameFaultAfterMs) return;
-    if (row?.fault === fault) return;
-    await this.#host.proposeOwn({ type: 'discovery.put', pool, source, fault });
-    this.#log.warn({ pool, reason: fault }, 'cannot update the backends found by DNS; the last ones stay');
+    if (row !== undefined && nowMs - tracked.failingSinceMs < nameFaultAfterMs) return;
+    if (row?.fault === errorMessage) return;
+    await this.#host.proposeOwn({ type: 'discovery.put', pool, source, fault: errorMessage });
+    this.#log.warn(
+      { pool, reason: errorMessage },
+      'cannot update the backends discovered by DNS; keeping the current ones',
+    );
   }
 }
 
-const FAULTS: Readonly<Record<string, string>> = {
+const LOOKUP_ERRORS: Readonly<Record<string, string>> = {
   ENOTFOUND: 'the name does not exist',
   ENODATA: 'the name has no addresses',
   ETIMEOUT: 'no DNS server answers',
@@ -172,12 +180,12 @@ const FAULTS: Readonly<Record<string, string>> = {
   EREFUSED: 'the DNS server refuses to answer',
 };
 
-function faultText({ code = '' }: NodeJS.ErrnoException): string {
-  const text = FAULTS[code] ?? 'the lookup failed';
+function lookupErrorText({ code = '' }: NodeJS.ErrnoException): string {
+  const text = LOOKUP_ERRORS[code] ?? 'the lookup failed';
   return code === '' ? text : `${text} (${code})`;
 }
 
-/** What the state has; nothing where it is from another question. */
+/** Returns the pool's stored backends, or an empty list if they came from a different DNS query. */
 function presentItems(state: ReadonlyState, pool: string, source: string): DiscoveredItem[] {
   const row = state.discoveries.get(pool);
   if (row?.source !== source) return [];

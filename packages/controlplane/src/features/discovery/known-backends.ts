@@ -1,6 +1,7 @@
 /**
- * What a name stands for, after many answers: servers may give a part of the addresses each time, in turn, or leave one out for a
- * moment. An address is there as soon as an answer has it, and gone when several have not had it for some time. Pure.
+ * Merges successive DNS answers into a stable set of backends, because servers may rotate through subsets of the
+ * addresses or briefly omit one. An address is added as soon as an answer contains it, and removed once it has been
+ * missing from several answers for some time. Does no I/O.
  */
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import { missedAnswersMin, patienceMaxMs, patienceRatio } from '../../limits.ts';
@@ -9,36 +10,42 @@ import type { Answer } from './lookup.ts';
 
 interface Known {
   item: DiscoveredItem;
-  /** When the first answer lacked it; null: the last one had it. */
+  /** When the address first went missing, or null if the last answer contained it. */
   missingSinceMs: number | null;
   missedCount: number;
 }
 
 export class KnownBackends {
-  /** By address, the oldest first: who is there stays where there are too many. */
+  /** Keyed by address, oldest first, so that existing backends are preferred when the limit is reached. */
   readonly #known: Map<string, Known>;
-  /** The longest time after which an address came back: where answers are parts of the whole, patience must grow with it. */
+  /**
+   * The longest time that an address was missing before it came back. The removal delay grows with it, to suit servers
+   * that return subsets.
+   */
   #absenceMs = 0;
-  /** The last answer and how long it holds: until then caches repeat it, which says nothing new. */
+  /**
+   * The last answer and its expiry. Until then, an identical answer probably comes from a cache and is not counted
+   * again.
+   */
   #answer = { text: '', untilMs: -Infinity };
 
-  /** `present`: what was known before, by others. */
+  /** `present` lists the backends that are already in the replicated state. */
   constructor(present: readonly DiscoveredItem[]) {
     this.#known = new Map(present.map((item) => [item.address, { item, missingSinceMs: null, missedCount: 0 }]));
   }
 
-  /** The backends after this answer, and how many of its addresses are too many. */
-  take(
+  /** Applies an answer. Returns the resulting backends and the number of addresses ignored because of `maxBackends`. */
+  applyAnswer(
     answer: Answer,
     nowMs: number,
     { removeAfterMs, maxBackends }: Pick<DiscoverConfig, 'removeAfterMs' | 'maxBackends'>,
   ): { readonly items: readonly DiscoveredItem[]; readonly ignoredCount: number } {
     const { items } = answer;
     const counts = answer.isComplete && this.#isNew(answer, nowMs);
-    const given = new Map(items.map((item) => [item.address, item]));
+    const answered = new Map(items.map((item) => [item.address, item]));
     for (const [address, known] of this.#known) {
-      const item = given.get(address);
-      if (item !== undefined) this.#seen(known, item, nowMs);
+      const item = answered.get(address);
+      if (item !== undefined) this.#markSeen(known, item, nowMs);
       else if (counts && this.#isGone(known, nowMs, removeAfterMs)) this.#known.delete(address);
     }
     const fresh = items.filter(({ address }) => !this.#known.has(address)).toSorted(byPreference);
@@ -47,11 +54,14 @@ export class KnownBackends {
       this.#known.set(item.address, { item, missingSinceMs: null, missedCount: 0 });
     }
     for (const address of [...this.#known.keys()].slice(maxBackends)) this.#known.delete(address);
-    const ignored = [...given.keys()].filter((address) => !this.#known.has(address));
+    const ignored = [...answered.keys()].filter((address) => !this.#known.has(address));
     return { items: [...this.#known.values()].map(({ item }) => item), ignoredCount: ignored.length };
   }
 
-  /** All instances of a service may be replaced at once: new ones do not wait for those that went. Not where answers are parts. */
+  /**
+   * Evicts a missing backend to make room for a new one, because all instances of a service may be replaced at once.
+   * Does nothing if the server appears to return subsets.
+   */
   #makeRoom(): boolean {
     if (this.#absenceMs > 0) return false;
     const missing = [...this.#known.entries()].find(([, { missingSinceMs }]) => missingSinceMs !== null);
@@ -68,7 +78,7 @@ export class KnownBackends {
     return true;
   }
 
-  #seen(known: Known, item: DiscoveredItem, nowMs: number): void {
+  #markSeen(known: Known, item: DiscoveredItem, nowMs: number): void {
     if (known.missingSinceMs !== null) this.#absenceMs = Math.max(this.#absenceMs, nowMs - known.missingSinceMs);
     known.item = item;
     known.missingSinceMs = null;
@@ -78,14 +88,14 @@ export class KnownBackends {
   #isGone(known: Known, nowMs: number, removeAfterMs: number): boolean {
     known.missingSinceMs ??= nowMs;
     known.missedCount++;
-    // Asked for: every answer is believed at once.
+    // A delay of 0 means that the user wants every answer to take effect immediately.
     if (removeAfterMs === 0) return true;
-    const patienceMs = Math.max(removeAfterMs, Math.min(this.#absenceMs * patienceRatio, patienceMaxMs));
-    return known.missedCount >= missedAnswersMin && nowMs - known.missingSinceMs >= patienceMs;
+    const removalDelayMs = Math.max(removeAfterMs, Math.min(this.#absenceMs * patienceRatio, patienceMaxMs));
+    return known.missedCount >= missedAnswersMin && nowMs - known.missingSinceMs >= removalDelayMs;
   }
 }
 
-/** Reserves last; otherwise the same choice on every node. */
+/** Sorts by priority with backups last, then by address, so that every node makes the same choice. */
 function byPreference(a: DiscoveredItem, b: DiscoveredItem): number {
   return a.priority - b.priority || (a.address < b.address ? -1 : 1);
 }

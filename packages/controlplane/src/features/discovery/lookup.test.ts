@@ -1,4 +1,4 @@
-/** What one name stands for, asked of a real server. */
+/** Tests DNS lookups against a local name server. */
 import { validatePool } from '@flotilla/shared/schema';
 import { NameServer } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
@@ -11,25 +11,25 @@ beforeAll(async () => {
 afterAll(() => server.close());
 beforeEach(() => Object.assign(server, { mode: 'answers', partCount: Infinity }));
 
-function ask(discover: object) {
+function resolve(discover: object) {
   const pool = validatePool({ name: 'api', discover: { port: 80, servers: [server.address], ...discover } });
   if (!pool.ok || pool.value.discover === null) throw new Error(JSON.stringify(pool));
   return lookUp(pool.value.discover);
 }
 
-const addresses = async (discover: object) => (await ask(discover)).items.map(({ address }) => address);
+const addresses = async (discover: object) => (await resolve(discover)).items.map(({ address }) => address);
 
-it('finds addresses of the family asked for, and how long they hold', async () => {
+it('resolves the addresses of the requested IP family and returns their TTL', async () => {
   server.set('both.test', { a: ['10.0.0.1', '10.0.0.2'], aaaa: ['fd00::1'], ttlS: 7 });
   server.set('six.test', { aaaa: ['fd00::2'] });
-  expect(await ask({ name: 'both.test' })).toMatchObject({ ttlMs: 7_000, isComplete: true });
+  expect(await resolve({ name: 'both.test' })).toMatchObject({ ttlMs: 7_000, isComplete: true });
   expect(await addresses({ name: 'both.test' })).toEqual(['10.0.0.1:80', '10.0.0.2:80']);
   expect(await addresses({ name: 'both.test.', family: 'ipv6' })).toEqual(['[fd00::1]:80']);
   expect(await addresses({ name: 'both.test', family: 'both' })).toHaveLength(3);
   expect(await addresses({ name: 'six.test' })).toEqual(['[fd00::2]:80']);
 });
 
-it('finds ports, priorities and weights of services, and the addresses of their hosts', async () => {
+it('resolves SRV records to addresses with ports, priorities and weights', async () => {
   server.set('_http._tcp.api.test', {
     srv: [
       { target: 'p2.test', port: 8_002, priority: 2, weight: 5 },
@@ -39,7 +39,7 @@ it('finds ports, priorities and weights of services, and the addresses of their 
   });
   server.set('p1.test', { a: ['10.0.0.1'], ttlS: 9 });
   server.set('p2.test', { aaaa: ['fd00::2'], ttlS: 4 });
-  const answer = await ask({ name: '_http._tcp.api.test', type: 'srv', port: null });
+  const answer = await resolve({ name: '_http._tcp.api.test', type: 'srv', port: null });
   expect(answer).toEqual({
     items: [
       { address: '10.0.0.1:8001', priority: 1, weight: 9 },
@@ -59,17 +59,17 @@ it('fetches a thousand addresses over TCP', async () => {
   expect(server.tcpCount).toBeGreaterThan(before);
 });
 
-it('takes no answer, an empty one and one without usable addresses for a fault', async () => {
+it('rejects if the lookup fails or returns no usable addresses', async () => {
   server.set('empty.test', {});
   server.set('blocked.test', { a: ['0.0.0.0'], aaaa: ['::'] });
-  await expect(ask({ name: 'empty.test' })).rejects.toMatchObject({ code: 'ENODATA' });
-  await expect(ask({ name: 'blocked.test' })).rejects.toMatchObject({ code: 'ENODATA' });
-  await expect(ask({ name: 'none.test', type: 'srv' })).rejects.toMatchObject({ code: 'ENOTFOUND' });
+  await expect(resolve({ name: 'empty.test' })).rejects.toMatchObject({ code: 'ENODATA' });
+  await expect(resolve({ name: 'blocked.test' })).rejects.toMatchObject({ code: 'ENODATA' });
+  await expect(resolve({ name: 'none.test', type: 'srv' })).rejects.toMatchObject({ code: 'ENOTFOUND' });
   server.mode = 'fails';
-  await expect(ask({ name: 'both.test' })).rejects.toMatchObject({ code: 'ESERVFAIL' });
+  await expect(resolve({ name: 'both.test' })).rejects.toMatchObject({ code: 'ESERVFAIL' });
 });
 
-it('says that an answer is not the whole where a host of a service has none', async () => {
+it('marks an answer as incomplete if the lookup of an SRV target fails', async () => {
   server.set('_x._tcp.test', {
     srv: [
       { target: 'p1.test', port: 1 },
@@ -79,7 +79,7 @@ it('says that an answer is not the whole where a host of a service has none', as
   server.set('p1.test', { a: ['10.0.0.1'] });
   server.set('p2.test', { fails: true });
   const service = { name: '_x._tcp.test', type: 'srv', port: null };
-  expect(await ask(service)).toMatchObject({ items: [{ address: '10.0.0.1:1' }], isComplete: false });
+  expect(await resolve(service)).toMatchObject({ items: [{ address: '10.0.0.1:1' }], isComplete: false });
   server.set('p2.test', null);
-  expect(await ask(service)).toMatchObject({ items: [{ address: '10.0.0.1:1' }], isComplete: true });
+  expect(await resolve(service)).toMatchObject({ items: [{ address: '10.0.0.1:1' }], isComplete: true });
 });

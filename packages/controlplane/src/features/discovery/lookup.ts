@@ -1,6 +1,6 @@
 /**
- * Asks DNS for what one name stands for. Answers that do not fit into a datagram are fetched over TCP by the resolver itself. No
- * records are an error here: nobody can tell a service without backends from a server that has lost its data.
+ * Resolves the DNS name of a pool to backend addresses. The resolver retries truncated answers over TCP. An empty
+ * result is an error, because a service without backends is indistinguishable from a server that has lost its data.
  */
 import { promises as dns, type RecordWithTtl } from 'node:dns';
 import { formatHostPort } from '@flotilla/shared';
@@ -10,9 +10,9 @@ import type { DiscoveredItem } from '../../state-machine/index.ts';
 
 export interface Answer {
   readonly items: readonly DiscoveredItem[];
-  /** How long it holds, as the servers say. */
+  /** The lowest TTL of the address records. */
   readonly ttlMs: number;
-  /** False where a part of the question had no answer: what is missing may be there all the same. */
+  /** False if one of the queries failed, in which case missing addresses may still exist. */
   readonly isComplete: boolean;
 }
 
@@ -22,11 +22,11 @@ interface Addresses {
   readonly isComplete: boolean;
 }
 
-/** The name exists without such records, or not at all. */
-const NOTHING = new Set(['ENODATA', 'ENOTFOUND']);
+/** Error codes for a name that has no records of the requested type, or does not exist. */
+const NO_RECORDS_CODES = new Set(['ENODATA', 'ENOTFOUND']);
 const NO_ADDRESSES: Addresses = { hosts: [], ttlS: Infinity, isComplete: true };
 
-/** Rejects where there is no answer, or none with an address. */
+/** Rejects if the lookup fails or finds no usable address. */
 export async function lookUp(discover: DiscoverConfig): Promise<Answer> {
   const resolver = new dns.Resolver({
     timeout: lookupTimeoutMs,
@@ -45,10 +45,13 @@ async function hosts(resolver: dns.Resolver, { name, port, family }: DiscoverCon
   return { items, ttlMs: ttlS * 1_000, isComplete };
 }
 
-/** The resolver does not tell how long SRV records hold: their targets' addresses say it for them. */
+/**
+ * Resolves SRV records and their targets. Node's resolver does not return the TTL of SRV records, so the TTL of the
+ * targets' addresses is used.
+ */
 async function services(resolver: dns.Resolver, { name, port, family }: DiscoverConfig): Promise<Answer> {
   const records = (await resolver.resolveSrv(name))
-    // A dot says that there is no such service.
+    // A target of "." means that the service is not available (RFC 2782).
     .filter((record) => record.name !== '' && record.name !== '.')
     .sort((a, b) => a.priority - b.priority || (a.name < b.name ? -1 : 1));
   const targets = [...new Set(records.map((record) => record.name))].slice(0, lookupTargetsMax);
@@ -69,11 +72,11 @@ async function services(resolver: dns.Resolver, { name, port, family }: Discover
     }),
   );
   const all = [...found.values()];
-  const ttlS = Math.min(...all.map((one) => one.ttlS));
-  return { items, ttlMs: ttlS * 1_000, isComplete: all.every((one) => one.isComplete) };
+  const ttlS = Math.min(...all.map((result) => result.ttlS));
+  return { items, ttlMs: ttlS * 1_000, isComplete: all.every((result) => result.isComplete) };
 }
 
-/** Rejects with the fault of the first question where none had an answer. */
+/** Resolves a host name. With family `both`, it rejects only if both queries fail, with the error of the IPv4 query. */
 async function addressesOf(resolver: dns.Resolver, name: string, family: DiscoverConfig['family']): Promise<Addresses> {
   switch (family) {
     case 'ipv4':
@@ -85,31 +88,31 @@ async function addressesOf(resolver: dns.Resolver, name: string, family: Discove
       return found.hosts.length > 0 ? found : addressesOf(resolver, name, 'ipv6');
     }
     case 'both': {
-      const questions = [addressesOf(resolver, name, 'ipv4'), addressesOf(resolver, name, 'ipv6')];
-      const [v4, v6] = await Promise.allSettled(questions);
+      const queries = [addressesOf(resolver, name, 'ipv4'), addressesOf(resolver, name, 'ipv6')];
+      const [v4, v6] = await Promise.allSettled(queries);
       if (v4?.status === 'rejected' && v6?.status === 'rejected') throw v4.reason;
-      const given = [v4, v6].flatMap((one) => (one?.status === 'fulfilled' ? [one.value] : []));
+      const results = [v4, v6].flatMap((result) => (result?.status === 'fulfilled' ? [result.value] : []));
       return {
-        hosts: given.flatMap((one) => one.hosts),
-        ttlS: Math.min(...given.map((one) => one.ttlS)),
-        isComplete: given.length === questions.length,
+        hosts: results.flatMap((result) => result.hosts),
+        ttlS: Math.min(...results.map((result) => result.ttlS)),
+        isComplete: results.length === queries.length,
       };
     }
   }
 }
 
-async function recordsOf(ask: () => Promise<readonly RecordWithTtl[]>): Promise<Addresses> {
+async function recordsOf(query: () => Promise<readonly RecordWithTtl[]>): Promise<Addresses> {
   try {
-    const records = (await ask()).filter(({ address }) => isUsable(address));
+    const records = (await query()).filter(({ address }) => isUsable(address));
     const ttlS = Math.min(...records.map(({ ttl }) => ttl));
     return { hosts: records.map(({ address }) => address), ttlS, isComplete: true };
   } catch (error) {
-    if (NOTHING.has((error as NodeJS.ErrnoException).code ?? '')) return NO_ADDRESSES;
+    if (NO_RECORDS_CODES.has((error as NodeJS.ErrnoException).code ?? '')) return NO_ADDRESSES;
     throw error;
   }
 }
 
-/** Not `0.0.0.0` or `::`, with which some servers say "blocked", and no group of hosts. */
+/** Excludes multicast and reserved addresses, and `0.0.0.0` and `::`, which some servers return for blocked names. */
 function isUsable(address: string): boolean {
   if (address.includes(':')) return address !== '::' && !address.startsWith('ff');
   const first = Number(address.split('.', 1)[0]);

@@ -12,7 +12,7 @@ export function discoveryFamilies(discoveries: Iterable<readonly [pool: string, 
   });
   return [
     family('flotilla_discovered_backends', 'Backends discovered by DNS.', (row) => row.backends.length),
-    family('flotilla_discovery_fault', '1: the DNS name has no answer, or too many addresses.', (row) =>
+    family('flotilla_discovery_fault', '1 if the DNS lookup fails or returns too many addresses.', (row) =>
       row.fault === '' ? 0 : 1,
     ),
   ];

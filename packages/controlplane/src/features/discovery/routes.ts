@@ -15,7 +15,7 @@ export function discoveryRoutes(app: FastifyInstance, context: ApiContext): void
       config: { role: 'viewer' },
       schema: {
         tags,
-        summary: 'Backends that pools discover by DNS. `fault`: why they may be out of date, or incomplete',
+        summary: 'List the backends discovered by DNS. `fault` explains why they may be stale or incomplete',
         querystring: ReadQuery,
       },
     },

@@ -1,8 +1,8 @@
-/** What the API shows of DNS names that stand for backends. Pure: facts in, plain objects out. */
+/** Builds the API views and warnings of DNS discovery from the replicated state. */
 import type { BackendConfig, DiscoveryStatus } from '@flotilla/shared';
 import { readBackend, readDiscover, type ReadonlyState } from '../../state-machine/index.ts';
 
-/** In the order of the document. */
+/** Returns the status of each pool that uses discovery, in configuration order. */
 export function discoveryViews(state: ReadonlyState): DiscoveryStatus[] {
   return (state.order.get('pools') ?? []).flatMap((pool) => {
     const row = state.pools.get(pool);

@@ -1,4 +1,7 @@
-/** The leader's part in leases: moves log time on as soon as one is over, so that what it guards is free at once. */
+/**
+ * On the leader, commits a tick as soon as a lease expires. This advances log time, so the lease is freed without
+ * delay.
+ */
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
@@ -9,13 +12,13 @@ export class LeaseExpiryTimer {
   readonly #host: ClusterHost;
   readonly #log: Logger;
   #timer: NodeJS.Timeout;
-  #heard = { logTimeMs: 0, atMs: 0 };
+  #lastSeen = { logTimeMs: 0, atMs: 0 };
   #isClosed = false;
 
   constructor(host: ClusterHost, log: Logger) {
     this.#host = host;
     this.#log = log;
-    this.#timer = setTimeout(() => void this.#look(), leaseLookMaxMs);
+    this.#timer = setTimeout(() => void this.#check(), leaseLookMaxMs);
   }
 
   close(): void {
@@ -23,25 +26,27 @@ export class LeaseExpiryTimer {
     clearTimeout(this.#timer);
   }
 
-  async #look(): Promise<void> {
-    // A lease may wait for votes after its time in the log. They are due at about the same moment, so it is polled from then on.
+  async #check(): Promise<void> {
+    // A lease may still need votes after it expires in log time. They are due at about the same moment, so poll from
+    // then on.
     const dueMs = this.#dueMs(leaseFreeMs);
-    const isOver = dueMs <= 0 && this.#dueMs((row) => leaseEndMs(this.#host.state, row)) <= 0;
-    if (isOver && this.#host.status().role === 'leader') {
+    const isExpired = dueMs <= 0 && this.#dueMs((row) => leaseEndMs(this.#host.state, row)) <= 0;
+    if (isExpired && this.#host.status().role === 'leader') {
       await this.#host.proposeOwn({ type: 'tick' }).catch((error: unknown) => {
-        this.#log.debug({ reason: errorText(error) }, 'a lease is over, but this cannot be committed yet');
+        this.#log.debug({ reason: errorText(error) }, 'cannot commit the expiry of a lease yet');
       });
     }
     if (this.#isClosed) return;
-    this.#timer = setTimeout(() => void this.#look(), Math.min(Math.max(dueMs, leaseLookMinMs), leaseLookMaxMs));
+    this.#timer = setTimeout(() => void this.#check(), Math.min(Math.max(dueMs, leaseLookMinMs), leaseLookMaxMs));
   }
 
-  /** Until the first lease is over, by what this node knows of log time. */
+  /** Returns the time until the next lease ends, based on this node's estimate of the current log time. */
   #dueMs(endMs: (row: LeaseRow) => number): number {
     const { state } = this.#host;
     const nowMs = performance.now();
-    if (state.meta.logTimeMs !== this.#heard.logTimeMs) this.#heard = { logTimeMs: state.meta.logTimeMs, atMs: nowMs };
-    const logNowMs = this.#heard.logTimeMs + nowMs - this.#heard.atMs;
+    if (state.meta.logTimeMs !== this.#lastSeen.logTimeMs)
+      this.#lastSeen = { logTimeMs: state.meta.logTimeMs, atMs: nowMs };
+    const logNowMs = this.#lastSeen.logTimeMs + nowMs - this.#lastSeen.atMs;
     let dueMs = leaseLookMaxMs;
     for (const [, row] of state.leases.entries()) dueMs = Math.min(dueMs, endMs(row) - logNowMs);
     return dueMs;

@@ -1,4 +1,6 @@
-/** Leases for users: the right to be the only one, for a time, with a token that grows from holder to holder. */
+/**
+ * The API routes for user leases: exclusive locks with a TTL and a fencing token that increases with each new holder.
+ */
 import { randomBytes } from 'node:crypto';
 import { FlotillaError, type Lease } from '@flotilla/shared';
 import { closed, LEASE_MIN_MS } from '@flotilla/shared/schema';
@@ -14,11 +16,11 @@ const tags = ['leases'];
 const NameParameters = closed({ name: idParameter });
 const token = Type.Integer({ minimum: 1, description: 'Fencing token of the lease.' });
 const TakeBody = closed({
-  holder: Type.String({ minLength: 1, maxLength: 200, description: 'Who holds it, for people.' }),
+  holder: Type.String({ minLength: 1, maxLength: 200, description: 'Human-readable name of the holder.' }),
   ttlMs: Type.Integer({
     minimum: LEASE_MIN_MS,
     maximum: LEASE_MAX_MS,
-    description: 'Ends after this time unless renewed.',
+    description: 'The lease expires after this time unless it is renewed.',
   }),
 });
 const RenewBody = closed({ token });
@@ -42,7 +44,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
       config: { role: 'operator' },
       schema: {
         tags,
-        summary: 'Take a lease; 409 if somebody else has it',
+        summary: 'Acquire a lease; 409 if it is already held',
         params: NameParameters,
         querystring: NoQuery,
         body: TakeBody,
@@ -53,7 +55,14 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
       const { holder, ttlMs } = request.body as { holder: string; ttlMs: number };
       const session = randomBytes(incarnationBytes).toString('hex');
       const host = context.host();
-      const { index } = await host.propose({ type: 'lease.take', name, holder, session, ttlMs, ...by(request) });
+      const { index } = await host.propose({
+        type: 'lease.take',
+        name,
+        holder,
+        session,
+        ttlMs,
+        ...auditFields(request),
+      });
       return { name, holder, ttlMs, token: index };
     },
   );
@@ -74,7 +83,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
       const { name } = request.params as { name: string };
       const items = [{ name, token: (request.body as { token: number }).token }];
       const host = context.host();
-      const { changed } = await host.propose({ type: 'lease.renew', items, ...by(request) });
+      const { changed } = await host.propose({ type: 'lease.renew', items, ...auditFields(request) });
       const row = host.state.leases.get(name);
       if (!changed || row === undefined) throw new FlotillaError('CONFLICT', `the lease ${name} was lost`);
       return leaseView(name, row);
@@ -91,7 +100,7 @@ export function lockRoutes(app: FastifyInstance, context: ApiContext): void {
       const { name } = request.params as { name: string };
       const wanted = (request.query as { token: number }).token;
       const host = context.host();
-      const { changed } = await host.propose({ type: 'lease.release', name, token: wanted, ...by(request) });
+      const { changed } = await host.propose({ type: 'lease.release', name, token: wanted, ...auditFields(request) });
       return { name, released: changed };
     },
   );
@@ -101,6 +110,6 @@ function leaseView(name: string, { holder, token: own, ttlMs, grantedMs, renewed
   return { name, holder, token: own, ttlMs, since: grantedMs, renewed: renewedMs };
 }
 
-function by(request: FastifyRequest): { readonly author: string; readonly source: string } {
+function auditFields(request: FastifyRequest): { readonly author: string; readonly source: string } {
   return { author: request.caller?.actor ?? '', source: request.ip };
 }

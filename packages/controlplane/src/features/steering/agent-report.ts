@@ -1,38 +1,41 @@
-/** What a node tells the cluster of the process beside it: which addresses it can hold, what it lacks, and its sessions with routers. */
+/**
+ * Converts the status of the steering agent into the node's report to the cluster: the addresses that it can hold, its
+ * errors and its BGP sessions.
+ */
 import type { SteeringReport } from '@flotilla/shared';
 import { steeringReasonsMax } from '../../limits.ts';
-import { type SteererRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
+import { type SteeringAgentRow, TEXT_MAX_CHARS } from '../../state-machine/index.ts';
 
 /** From this feature level on, reports have `unreachable` and `drained`. */
 const NETWORK_FACTS_LEVEL = 5;
 
-type SteererFacts = Omit<SteererRow, 'session' | 'sinceMs'>;
+type AgentFacts = Omit<SteeringAgentRow, 'session' | 'sinceMs'>;
 
-/** `more`: faults that the process does not know of. */
-export function steererFacts(
+/** `extraReasons` lists problems that the agent itself does not know about. */
+export function agentFacts(
   status: SteeringReport,
   isLeaving: boolean,
-  more: readonly string[],
+  extraReasons: readonly string[],
   level: number,
-): SteererFacts {
+): AgentFacts {
   const { addresses, faults, secretHash, neighbors } = status;
-  const own = addresses.flatMap(({ name, fault }) => (fault === '' ? [] : [`${name}: ${fault}`]));
-  const cannot = isLeaving || faults.some((fault) => fault.startsWith('cannot'));
-  const foreign = addresses.flatMap((one) => (one.foreign ? [one.name] : []));
+  const addressErrors = addresses.flatMap(({ name, fault }) => (fault === '' ? [] : [`${name}: ${fault}`]));
+  const cannotHoldAny = isLeaving || faults.some((fault) => fault.startsWith('cannot'));
+  const foreign = addresses.flatMap((address) => (address.foreign ? [address.name] : []));
   const isKnown = level >= NETWORK_FACTS_LEVEL;
-  const unreachable = addresses.flatMap((one) => (isKnown && one.isUnreachable === true ? [one.name] : []));
-  const drained = addresses.flatMap((one) => (isKnown && one.isDrained === true ? [one.name] : []));
-  // Without the steps of each attempt, which would fill the log while a router is away.
+  const unreachable = addresses.flatMap((address) => (isKnown && address.isUnreachable === true ? [address.name] : []));
+  const drained = addresses.flatMap((address) => (isKnown && address.isDrained === true ? [address.name] : []));
+  // Omit the intermediate session states, which would fill the log with connection attempts while a router is down.
   const bgp = neighbors.map(({ neighbor, asn, state, since, reason }) => ({
     neighbor,
     asn,
     established: state === 'established',
     since,
-    reason: short(reason),
+    reason: truncate(reason),
   }));
   return {
-    can: addresses.flatMap(({ name, interface: device }) => (device === null || cannot ? [] : [name])),
-    reasons: [...more, ...faults, ...own].slice(0, steeringReasonsMax).map(short),
+    can: addresses.flatMap(({ name, interface: device }) => (device === null || cannotHoldAny ? [] : [name])),
+    reasons: [...extraReasons, ...faults, ...addressErrors].slice(0, steeringReasonsMax).map(truncate),
     secretHash,
     ...(unreachable.length === 0 ? {} : { unreachable }),
     ...(drained.length === 0 ? {} : { drained }),
@@ -41,11 +44,14 @@ export function steererFacts(
   };
 }
 
-/** Of a new run whose process has not said anything yet. Another program keeps its addresses, whatever the node does. */
-export function unknownFacts({ secretHash, foreign }: SteererRow): SteererFacts {
+/**
+ * The report of a restarted node whose agent has not sent a status yet. `foreign` is carried over, because other
+ * programs keep their addresses across the restart.
+ */
+export function unknownFacts({ secretHash, foreign }: SteeringAgentRow): AgentFacts {
   return { can: [], reasons: [], secretHash, ...(foreign === undefined ? {} : { foreign }) };
 }
 
-function short(text: string): string {
+function truncate(text: string): string {
   return text.slice(0, TEXT_MAX_CHARS);
 }

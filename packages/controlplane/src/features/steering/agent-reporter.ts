@@ -3,8 +3,8 @@ import { errorText, type SteeringReport } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { steeringSettledMs } from '../../limits.ts';
-import { clusterLevel, type SteererRow, steeringOf } from '../../state-machine/index.ts';
-import { steererFacts, unknownFacts } from './agent-report.ts';
+import { clusterLevel, type SteeringAgentRow, steeringOf } from '../../state-machine/index.ts';
+import { agentFacts, unknownFacts } from './agent-report.ts';
 
 /** A test instance with a port offset must not take the addresses of the real node: clients would find no listener on them. */
 const PORT_OFFSET_REASON =
@@ -48,7 +48,7 @@ export class AgentReporter {
   }
 
   /** Returns null if there is nothing to report yet. */
-  #wantedRow(row: SteererRow | undefined): SteererRow | null {
+  #wantedRow(row: SteeringAgentRow | undefined): SteeringAgentRow | null {
     const { host, session, isLeaving, hasPortOffset } = this.#options;
     // After this time, any address that a previous run of this node left on an interface has expired.
     const isSettled = performance.now() - this.#startedMs >= steeringSettledMs;
@@ -59,6 +59,6 @@ export class AgentReporter {
       return isPreviousRun ? { session, sinceMs: 0, ...unknownFacts(row) } : null;
     }
     const reasons = hasPortOffset && steeringOf(host.state).addresses.length > 0 ? [PORT_OFFSET_REASON] : [];
-    return { session, sinceMs: 0, ...steererFacts(status, isLeaving(), reasons, clusterLevel(host.state)) };
+    return { session, sinceMs: 0, ...agentFacts(status, isLeaving(), reasons, clusterLevel(host.state)) };
   }
 }

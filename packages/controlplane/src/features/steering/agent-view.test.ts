@@ -1,19 +1,19 @@
-/** What the reports of the nodes and the state of its lease mean for the holder of an address. */
+/** Tests how the nodes' reports and the status of a lease determine what the holder of an address does. */
 import { expect, it } from 'vitest';
 import { addressLease, planAddresses } from '../../state-machine/index.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
-import { type Standing, steeredAddresses } from './agent-view.ts';
+import { type LeaseStatus, steeredAddresses } from './agent-view.ts';
 
 const ADDRESS = { name: 'web', address: '10.0.0.100/24' };
 const LEASE = addressLease(ADDRESS.address);
 
-it('an address of another program is given back, and taken again once the program has removed it or that node is dead', () => {
+it('releases an address that another program holds, and takes it again once it is removed there or that node dies', () => {
   const log = new TestLog();
   log.join('n1', 'n2');
   log.run({ type: 'config.replace', document: { steering: { addresses: [ADDRESS] } } });
-  const report = (id: string, more: object) => {
+  const report = (id: string, overrides: object) => {
     log.run({ type: 'member.status', id, ready: true, reasons: [] });
-    log.run({ type: 'steerer.report', id, session: id, can: [], reasons: [], secretHash: 'aa', ...more });
+    log.run({ type: 'steerer.report', id, session: id, can: [], reasons: [], secretHash: 'aa', ...overrides });
   };
   const taskOf = (nodeId: string) => {
     const own = { nodeId, session: nodeId, returned: new Set<number>() };
@@ -44,9 +44,9 @@ function preferringN1() {
     type: 'config.replace',
     document: { steering: { leaseMs: 60_000, addresses: [{ ...ADDRESS, prefer: ['n1'] }] } },
   });
-  const report = (id: string, more: object = {}) => {
+  const report = (id: string, overrides: object = {}) => {
     log.run({ type: 'member.status', id, ready: true, reasons: [] });
-    log.run({ type: 'steerer.report', id, session: id, can: ['web'], reasons: [], secretHash: 'aa', ...more });
+    log.run({ type: 'steerer.report', id, session: id, can: ['web'], reasons: [], secretHash: 'aa', ...overrides });
   };
   const release = () =>
     log.run({ type: 'lease.release', name: LEASE, token: log.state.leases.get(LEASE)?.token ?? 0, link: 'aa:bb' });
@@ -58,7 +58,7 @@ function preferringN1() {
   return { log, report, release };
 }
 
-it('an address leaves a node that has lost its network, and stays where it is while all nodes have', () => {
+it('moves an address off a node that has lost its network, unless all nodes have', () => {
   const { log, report, release } = preferringN1();
   const planned = () => planAddresses(log.state).get('web');
   report('n1', { unreachable: ['web'] });
@@ -70,7 +70,7 @@ it('an address leaves a node that has lost its network, and stays where it is wh
   expect(planned()).toBe('n1');
 });
 
-it('the new holder passes packets on until the previous one has no connections, has left or is dead', () => {
+it('forwards packets to the previous holder until it has no connections, leaves or dies', () => {
   const ends: Record<string, (cluster: ReturnType<typeof preferringN1>) => unknown> = {
     drained: ({ report }) => report('n1', { can: [], drained: ['web'] }),
     left: ({ log }) => log.run({ type: 'steerer.leave', id: 'n1', session: 'n1' }),
@@ -95,7 +95,7 @@ it('the new holder passes packets on until the previous one has no connections, 
   }
 });
 
-it('a node that gets its own address back passes nothing on to itself', () => {
+it('does not forward packets to itself when a node regains its own address', () => {
   const { log, release } = preferringN1();
   release();
   expect(log.state.leases.get(LEASE)).toMatchObject({ holder: 'n1', former: { node: 'n1' } });
@@ -104,21 +104,21 @@ it('a node that gets its own address back passes nothing on to itself', () => {
   expect(address).toMatchObject({ task: 'hold', formerLink: null });
 });
 
-it.each<[takeWithoutQuorum: boolean, standing: Standing, takesOrphans: boolean, result: string]>([
+it.each<[takeWithoutQuorum: boolean, standing: LeaseStatus, takesOrphans: boolean, result: string]>([
   [true, 'overdue', false, 'orphan'],
   [false, 'overdue', false, 'hold'],
   [true, 'valid', true, 'hold'],
   [true, 'lapsed', false, 'none'],
   [true, 'lapsed', true, 'orphan'],
   [true, 'lost', true, 'none'],
-])('takeWithoutQuorum %s, lease %s, long without a quorum %s: %s', (...row) => {
-  const [takeWithoutQuorum, standing, takesOrphans, result] = row;
+])('with takeWithoutQuorum=%s, a %s lease and prolonged quorum loss=%s, sets the address to %s', (...row) => {
+  const [takeWithoutQuorum, status, takesOrphans, result] = row;
   const log = new TestLog();
   log.join('n1');
   log.run({ type: 'config.replace', document: { steering: { addresses: [ADDRESS], takeWithoutQuorum } } });
   log.run({ type: 'steerer.report', id: 'n1', session: 's', can: ['web'], reasons: [], secretHash: 'aa' });
-  const standings = new Map([[log.state.leases.get(LEASE)?.token ?? 0, standing]]);
+  const leaseStatuses = new Map([[log.state.leases.get(LEASE)?.token ?? 0, status]]);
   const own = { nodeId: 'n1', session: 's', returned: new Set<number>(), ready: true, leaving: false };
-  const [address] = steeredAddresses(log.state, { ...own, takesOrphans, standings });
+  const [address] = steeredAddresses(log.state, { ...own, takesOrphans, leaseStatuses });
   expect(address?.isOrphan === true ? 'orphan' : address?.task).toBe(result);
 });

@@ -1,4 +1,4 @@
-/** What the replicated state means for the addresses of one node. */
+/** Derives from the replicated state what the steering agent of one node should do with each virtual address. */
 import { type BgpConfig, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/shared';
 import { BgpSchema, complete } from '@flotilla/shared/schema';
 import {
@@ -11,54 +11,58 @@ import {
 } from '../../state-machine/index.ts';
 
 /**
- * valid: renewed in time. overdue: not renewed, which was noticed while the address was still there. lapsed: noticed later, as after
- * a pause. lost: not renewed, and a voter knows that the lease is over.
+ * The renewal status of a lease that this node holds.
+ * - valid: renewed in time.
+ * - overdue: not renewed, and this was noticed while the address was still on the interface.
+ * - lapsed: not renewed, and this was noticed only later, for example after a pause.
+ * - lost: not renewed, and a voter has reported that the lease has ended.
  */
-export type Standing = 'valid' | 'overdue' | 'lapsed' | 'lost';
+export type LeaseStatus = 'valid' | 'overdue' | 'lapsed' | 'lost';
 
-export interface Steered {
+export interface LocalNode {
   readonly nodeId: string;
-  /** Of this run of the node: leases of an earlier one are not its own. */
+  /** Identifies this run of the node. Leases granted to an earlier run do not belong to it. */
   readonly session: string;
-  /** Whether it should get traffic. */
+  /** Whether the node should receive traffic. */
   readonly ready: boolean;
-  /** It stops, in order. */
+  /** Whether the node is shutting down gracefully. */
   readonly leaving: boolean;
-  /** Tokens of leases that were given back: whatever comes of that, they are not used again. */
+  /** Tokens of released leases. They are never used again, even if the release is not committed. */
   readonly returned: ReadonlySet<number>;
-  /** A majority has been lost for so long that this node may take what nobody holds. */
+  /** True if quorum has been lost for so long that this node may take unheld addresses without a lease. */
   readonly takesOrphans: boolean;
   /** Whether each lease of this node was renewed in time, by fencing token. */
-  readonly standings?: ReadonlyMap<number, Standing>;
+  readonly leaseStatuses?: ReadonlyMap<number, LeaseStatus>;
 }
 
-export function steeredAddresses(state: ReadonlyState, steered: Steered): SteeredAddress[] {
-  const { nodeId, session, returned, takesOrphans, standings } = steered;
+export function steeredAddresses(state: ReadonlyState, node: LocalNode): SteeredAddress[] {
+  const { nodeId, session, returned, takesOrphans, leaseStatuses } = node;
   const { takeWithoutQuorum } = steeringOf(state);
   const plan = planAddresses(state);
-  const anycast = anycastTask(state, steered);
+  const anycast = anycastTask(state, node);
   return steeringOf(state).addresses.map(({ name, address, mode, interface: device }) => {
     const common = { name, address, mode, interface: device, formerLink: null, isOrphan: false };
     if (mode === 'anycast') return { ...common, task: anycast, token: 0 };
     const lease = state.leases.get(addressLease(address));
-    const standing = lease === undefined ? undefined : standings?.get(lease.token);
+    const status = lease === undefined ? undefined : leaseStatuses?.get(lease.token);
     const orphan = { ...common, task: 'hold', token: ORPHAN_TOKEN, isOrphan: true } as const;
-    if (takesOrphans && standing !== 'valid' && standing !== 'lost') return orphan;
+    if (takesOrphans && status !== 'valid' && status !== 'lost') return orphan;
     if (lease?.holder !== nodeId || lease.session !== session) {
-      // Connections that were made through this node are still passed on to it.
-      const isFormer = lease?.former?.node === nodeId;
-      return { ...common, task: isFormer ? 'yield' : 'none', token: 0 };
+      // The new holder still forwards existing connections to the previous holder.
+      const isPreviousHolder = lease?.former?.node === nodeId;
+      return { ...common, task: isPreviousHolder ? 'yield' : 'none', token: 0 };
     }
     const next = plan.get(name) ?? (foreignPlace(state, name) === null ? nodeId : null);
     const { former } = lease;
-    // An address can return to the node that gave it back, if the plan has changed meanwhile.
+    // An address can return to the node that released it, if the plan has changed in the meantime.
     const isServing = former !== undefined && former.node !== nodeId && hasConnections(state, former.node, name);
     const formerLink = isServing && former.link !== '' ? former.link : null;
     const task = next === nodeId && !returned.has(lease.token) ? 'hold' : 'yield';
-    if (task === 'hold' && takeWithoutQuorum && (standing ?? 'valid') !== 'valid') {
-      // A holder cannot wait to find out whether the majority is gone: by then its clients have been without the address.
-      // Once that ends, the address must go at once. It would otherwise stay for the time that it had as an orphan.
-      return standing === 'overdue' && !steered.leaving ? orphan : { ...common, task: 'none', token: 0 };
+    if (task === 'hold' && takeWithoutQuorum && (status ?? 'valid') !== 'valid') {
+      // The holder cannot wait to find out whether quorum is lost, because the address would expire first. So it keeps
+      // the address without a lease. When that ends, the address must be removed immediately, or it would stay for the
+      // rest of that lifetime.
+      return status === 'overdue' && !node.leaving ? orphan : { ...common, task: 'none', token: 0 };
     }
     return { ...common, formerLink, task, token: lease.token };
   });
@@ -70,19 +74,25 @@ function hasConnections(state: ReadonlyState, id: string, address: string): bool
   return state.members.get(id)?.alive === true && report !== undefined && report.drained?.includes(address) !== true;
 }
 
-/** A node that is emptied in order gives its addresses back in steps; one that must not get traffic, at once. */
-export function anycastTask(state: ReadonlyState, { nodeId, ready, leaving }: Steered): SteeredAddress['task'] {
+/**
+ * A node that is draining or stopping withdraws its anycast addresses gracefully. One that must not receive traffic
+ * withdraws them immediately.
+ */
+export function anycastTask(state: ReadonlyState, { nodeId, ready, leaving }: LocalNode): SteeredAddress['task'] {
   if (!isTrusted(state, nodeId)) return 'none';
   if (leaving || state.drains.has(nodeId)) return 'yield';
   return ready ? 'hold' : 'none';
 }
 
-/** False where a node's state differs from the others', or what it sees of the backends. */
+/**
+ * Returns false if the node is fenced because its state diverged, or isolated because its health checks disagree with
+ * the other nodes'.
+ */
 export function isTrusted(state: ReadonlyState, nodeId: string): boolean {
   return state.drains.get(nodeId)?.fence === undefined && !isIsolated(state, nodeId);
 }
 
-/** With the routers that this node connects to; null: none. */
+/** Returns the BGP configuration with only this node's neighbors, or null if it has none. */
 export function steeredBgp(state: ReadonlyState, nodeId: string): BgpConfig | null {
   const { bgp } = steeringOf(state);
   if (bgp === null) return null;
@@ -96,10 +106,13 @@ export interface OwnLease {
   readonly ttlMs: number;
 }
 
-/** Leases of configured addresses that this run of the node has. Others end by themselves. */
+/**
+ * Returns the leases that this run of the node holds for configured addresses. Leases of removed addresses are left to
+ * expire.
+ */
 export function ownLeases(
   state: ReadonlyState,
-  { nodeId, session }: Pick<Steered, 'nodeId' | 'session'>,
+  { nodeId, session }: Pick<LocalNode, 'nodeId' | 'session'>,
 ): readonly OwnLease[] {
   return steeringOf(state).addresses.flatMap(({ address, mode }) => {
     const name = addressLease(address);
@@ -109,15 +122,16 @@ export function ownLeases(
 }
 
 /**
- * What a holder may rely on after a renewal was applied here: until when, counted from before it was asked for, since others count
- * from later. By the time that the lease has now: the configuration may have changed it meanwhile. Null: nothing was renewed.
+ * Returns the leases that an applied renewal has extended and how long the holder may rely on them, or null if none was
+ * renewed. The time counts from before the proposal, because other nodes start counting later. It uses the lease's
+ * current TTL, which a configuration change may have altered in the meantime.
  */
 export function renewedUntil(
   state: ReadonlyState,
-  steered: Pick<Steered, 'nodeId' | 'session'>,
-  { asked, atMs }: { readonly asked: readonly number[]; readonly atMs: number },
+  node: Pick<LocalNode, 'nodeId' | 'session'>,
+  { requested, atMs }: { readonly requested: readonly number[]; readonly atMs: number },
 ): { readonly tokens: readonly number[]; readonly untilMs: number } | null {
-  const held = ownLeases(state, steered).filter(({ token }) => asked.includes(token));
+  const held = ownLeases(state, node).filter(({ token }) => requested.includes(token));
   if (held.length === 0) return null;
   return { tokens: held.map(({ token }) => token), untilMs: atMs + Math.min(...held.map(({ ttlMs }) => ttlMs)) };
 }

@@ -1,4 +1,7 @@
-/** Which node stands in for a silent holder, and when. One that does so wrongly draws clients away from a healthy node. */
+/**
+ * Tests which node takes over early from an unresponsive holder, and when. A false takeover would divert clients from a
+ * healthy node.
+ */
 import { expect, it } from 'vitest';
 import { addressLease } from '../../state-machine/index.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
@@ -25,10 +28,10 @@ async function heldByFirst() {
       log.wait(250);
       log.run({ type: 'lease.renew', items: [{ name, token: log.state.leases.get(name)?.token ?? 0 }] });
     },
-    /** Who stands in after so much more time. */
+    /** Advances the clock and returns the nodes that start an early takeover. */
     async after(ms: number): Promise<string[]> {
       world.nowMs += ms;
-      for (const node of nodes) await node.look();
+      for (const node of nodes) await node.check();
       return acting.splice(0);
     },
   };
@@ -40,14 +43,14 @@ async function heldByFirst() {
         catchUp: async () => void (await world.catchUp()),
         nowMs: () => world.nowMs,
         keepAliveMs: () => world.keepAliveMs,
-        onStandIn: () => acting.push(nodeId),
+        onTakeover: () => acting.push(nodeId),
       }),
   );
   await world.after(0);
   return world;
 }
 
-it('is the next preferred node alone, once for each silence', async () => {
+it('takes over only on the next preferred node, once per missed renewal', async () => {
   const world = await heldByFirst();
   expect([await world.after(599), await world.after(1)]).toEqual([[], []]);
   expect([await world.after(40), await world.after(40)]).toEqual([['n3'], []]);
@@ -55,14 +58,14 @@ it('is the next preferred node alone, once for each silence', async () => {
   expect([await world.after(100), await world.after(600), await world.after(40)]).toEqual([[], [], ['n3']]);
 });
 
-it('is nobody where the renewal has only waited for an election', async () => {
+it('does not take over if the renewal was only delayed by an election', async () => {
   const world = await heldByFirst();
   expect(await world.after(700)).toEqual([]);
   world.renew();
   expect([await world.after(40), await world.after(40)]).toEqual([[], []]);
 });
 
-it('is nobody while keep-alives arrive, although the log stalls', async () => {
+it('does not take over while keep-alives arrive, even if the log stalls', async () => {
   const world = await heldByFirst();
   for (let count = 0; count < 8; count++) {
     world.keepAliveMs = world.nowMs + 1;
@@ -71,7 +74,7 @@ it('is nobody while keep-alives arrive, although the log stalls', async () => {
   expect([await world.after(600), await world.after(40)]).toEqual([[], ['n3']]);
 });
 
-it('is not a node that is cut off itself, or only behind', async () => {
+it('does not take over on a node that is itself partitioned or lagging', async () => {
   const world = await heldByFirst();
   world.catchUp = () => Promise.reject(new Error('no quorum'));
   expect([await world.after(1_000), await world.after(40)]).toEqual([[], []]);
@@ -79,7 +82,7 @@ it('is not a node that is cut off itself, or only behind', async () => {
   expect([await world.after(1_000), await world.after(1_000)]).toEqual([[], []]);
 });
 
-it('asks again after an answer that took long, as during an election', async () => {
+it('repeats a slow linearizable read before taking over', async () => {
   const world = await heldByFirst();
   world.catchUp = () => Promise.resolve((world.nowMs += 300));
   expect([await world.after(1_000), await world.after(40)]).toEqual([[], []]);

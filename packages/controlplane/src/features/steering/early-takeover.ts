@@ -1,8 +1,9 @@
 /**
- * Draws the packets of the kernel engine away from a silent holder before its lease is over. The engine needs no address on an interface,
- * so announcing it is enough, and there is still only one holder.
+ * Early takeover: diverts kernel engine traffic from an unresponsive holder before its lease expires. The engine does
+ * not need the address on an interface, so announcing it is enough, and there is still only one holder.
  *
- * TCP doubles its wait after each retransmission. This is in time for the one at 0.8 s; the next holder misses even that at 1.7 s.
+ * TCP doubles its timeout after each retransmission. An early takeover is in time for the retransmission at 0.8 s,
+ * whereas a regular failover misses even the one at 1.7 s.
  */
 import { LEASE_OVERDUE_LEFT_MS } from '@flotilla/shared';
 import { standInValidMs } from '../../limits.ts';
@@ -11,76 +12,89 @@ import { addressLease, type ReadonlyState, standInOf, steeringOf } from '../../s
 export interface EarlyTakeoverOptions {
   readonly nodeId: string;
   readonly state: () => ReadonlyState;
-  /** Resolves when the state has all that was committed before. A node that is cut off misses renewals, too, but gets no further. */
+  /**
+   * Resolves once the state includes everything committed before the call. A partitioned node also sees no renewals,
+   * but this call fails there.
+   */
   readonly catchUp: () => Promise<void>;
   readonly nowMs: () => number;
-  /** When this node last acknowledged a keep-alive for the token. A holder is not silent just because the log stalls. */
+  /**
+   * When this node last acknowledged a keep-alive for the token. A stalled log alone does not mean that the holder is
+   * unresponsive.
+   */
   readonly keepAliveMs: (token: number) => number;
-  readonly onStandIn: (addresses: readonly string[], untilMs: number) => void;
+  readonly onTakeover: (addresses: readonly string[], untilMs: number) => void;
 }
 
 interface Renewal {
-  /** Differs from that of every other renewal. */
+  /** Uniquely identifies the renewal. */
   readonly stamp: string;
-  /** By this node's clock, which has heard of it later than the holder asked for it. */
+  /**
+   * When the next renewal is overdue, on this node's clock. It counts from when this node saw the renewal, which is
+   * after the holder sent it.
+   */
   readonly overdueMs: number;
-  /** suspected: it was overdue in a state that was current. */
-  stage: 'awaited' | 'suspected' | 'answered';
+  /** `suspected` means that the renewal was still overdue after a linearizable read. */
+  stage: 'awaited' | 'suspected' | 'taken-over';
 }
 
 export class EarlyTakeover {
   readonly #options: EarlyTakeoverOptions;
-  /** The last one of each address. */
+  /** The latest renewal of each address. */
   #renewals = new Map<string, Renewal>();
-  #isAsking = false;
+  #isReading = false;
 
   constructor(options: EarlyTakeoverOptions) {
     this.#options = options;
   }
 
-  /** To be called often while the kernel of this node serves listeners. */
-  async look(): Promise<void> {
-    const { nowMs, catchUp, onStandIn } = this.#options;
-    const askedMs = nowMs();
-    if (this.#overdue(askedMs).size === 0 || this.#isAsking) return;
-    this.#isAsking = true;
+  /**
+   * Starts an early takeover if one is due. Must be called frequently while this node's kernel engine serves listeners.
+   */
+  async check(): Promise<void> {
+    const { nowMs, catchUp, onTakeover } = this.#options;
+    const readStartedMs = nowMs();
+    if (this.#overdue(readStartedMs).size === 0 || this.#isReading) return;
+    this.#isReading = true;
     const isCurrent = await catchUp().then(
       () => true,
       () => false,
     );
-    this.#isAsking = false;
+    this.#isReading = false;
     if (!isCurrent) return;
-    // A late answer leaves no time to act on it. The next look asks again.
-    const isTimely = nowMs() - askedMs <= standInValidMs / 2;
-    const silent: string[] = [];
-    for (const [address, renewal] of this.#overdue(askedMs)) {
-      // Not at first sight: after an election, the renewals of a healthy holder come a moment later than the answer.
+    // A slow read leaves no time to act on its result. The next check reads again.
+    const isTimely = nowMs() - readStartedMs <= standInValidMs / 2;
+    const unresponsive: string[] = [];
+    for (const [address, renewal] of this.#overdue(readStartedMs)) {
+      // Wait for a second check: after an election, the renewals of a healthy holder arrive just after the read
+      // completes.
       if (renewal.stage === 'awaited') renewal.stage = 'suspected';
       else if (isTimely) {
-        renewal.stage = 'answered';
-        silent.push(address);
+        renewal.stage = 'taken-over';
+        unresponsive.push(address);
       }
     }
-    if (silent.length > 0) onStandIn(silent, askedMs + standInValidMs);
+    if (unresponsive.length > 0) onTakeover(unresponsive, readStartedMs + standInValidMs);
   }
 
-  /** Those that this node is to stand in for, by address. */
+  /** Returns the overdue renewals of the addresses that this node should take over early, keyed by address. */
   #overdue(atMs: number): Map<string, Renewal> {
     const { nodeId, nowMs, keepAliveMs } = this.#options;
     const state = this.#options.state();
     const before = this.#renewals;
     const overdue = new Map<string, Renewal>();
     this.#renewals = new Map();
-    for (const one of steeringOf(state).addresses) {
-      const lease = one.mode === 'single' ? state.leases.get(addressLease(one.address)) : undefined;
+    for (const virtualAddress of steeringOf(state).addresses) {
+      const lease =
+        virtualAddress.mode === 'single' ? state.leases.get(addressLease(virtualAddress.address)) : undefined;
       if (lease === undefined) continue;
       const stamp = `${lease.token} ${lease.renewedMs} ${keepAliveMs(lease.token)}`;
-      const known = before.get(one.address);
+      const known = before.get(virtualAddress.address);
       const overdueMs = nowMs() + lease.ttlMs - LEASE_OVERDUE_LEFT_MS;
       const renewal: Renewal = known?.stamp === stamp ? known : { stamp, overdueMs, stage: 'awaited' };
-      this.#renewals.set(one.address, renewal);
-      if (renewal.stage !== 'answered' && atMs >= renewal.overdueMs && standInOf(state, one) === nodeId)
-        overdue.set(one.address, renewal);
+      this.#renewals.set(virtualAddress.address, renewal);
+      if (renewal.stage !== 'taken-over' && atMs >= renewal.overdueMs && standInOf(state, virtualAddress) === nodeId)
+        overdue.set(virtualAddress.address, renewal);
     }
     return overdue;
   }

@@ -1,6 +1,6 @@
 /**
- * Passes on what the kernels of the nodes remember of connections: the processes beside the nodes cannot call the nodes' APIs. What a
- * memory says is theirs to judge.
+ * Relays flow tables between the steering agents of different nodes, because agents cannot call the nodes' APIs
+ * themselves. The contents of a flow table are opaque here.
  */
 import { FlotillaError, type FlowSyncResult, type SteeringPort } from '@flotilla/shared';
 import type { MemberCall } from '../../rpc/peer-client.ts';
@@ -14,40 +14,42 @@ export interface FlowSyncOptions {
 
 export class FlowSync {
   readonly #options: FlowSyncOptions;
-  /** Questions to the process beside this node. */
-  readonly #open = new Map<number, (memory: FlowSyncResult) => void>();
-  #questions = 0;
+  /** Pending requests to the local steering agent, by ID. */
+  readonly #pending = new Map<number, (flows: FlowSyncResult) => void>();
+  #lastRequestId = 0;
 
   constructor(options: FlowSyncOptions) {
     this.#options = options;
   }
 
-  /** What this node remembers. */
-  own(port: SteeringPort | null, service: string): Promise<FlowSyncResult> {
+  /** Requests the flow table of a service from the local agent. */
+  readLocal(port: SteeringPort | null, service: string): Promise<FlowSyncResult> {
     if (port === null) return Promise.resolve('none');
-    const id = ++this.#questions;
+    const id = ++this.#lastRequestId;
     return new Promise<FlowSyncResult>((resolve) => {
-      this.#open.set(id, resolve);
+      this.#pending.set(id, resolve);
       setTimeout(resolve, recallMaxMs, 'silent').unref();
       port.send({ type: 'recall', id, service });
-    }).finally(() => this.#open.delete(id));
+    }).finally(() => this.#pending.delete(id));
   }
 
-  answered(id: number, memory: FlowSyncResult): void {
-    this.#open.get(id)?.(memory);
+  onAgentResponse(id: number, flows: FlowSyncResult): void {
+    this.#pending.get(id)?.(flows);
   }
 
-  /** What another node remembers; asked for while it lives, within a bounded time. */
-  async ask(node: string, service: string): Promise<FlowSyncResult> {
+  /**
+   * Fetches the flow table of a service from a peer. Gives up after a timeout, or as soon as the peer is marked dead.
+   */
+  async fetchFromPeer(node: string, service: string): Promise<FlowSyncResult> {
     const { state } = this.#options.host;
-    const heard: FlowSyncResult[] = [];
-    void this.#insist(node, service).then((memory) => heard.push(memory));
-    while (heard.length === 0 && state.members.get(node)?.alive === true) await pause(recallLookMs);
-    return heard[0] ?? 'silent';
+    const results: FlowSyncResult[] = [];
+    void this.#fetchWithRetries(node, service).then((flows) => results.push(flows));
+    while (results.length === 0 && state.members.get(node)?.alive === true) await pause(recallLookMs);
+    return results[0] ?? 'silent';
   }
 
-  /** It may not know yet that this node has started again, and refuse it until then. */
-  async #insist(node: string, service: string): Promise<FlowSyncResult> {
+  /** Retries until the timeout, because the peer rejects requests until it learns that this node has restarted. */
+  async #fetchWithRetries(node: string, service: string): Promise<FlowSyncResult> {
     const { host, askMember } = this.#options;
     const caller = { role: 'viewer', actor: host.nodeId, authorization: null } as const;
     const call: MemberCall = {
@@ -61,7 +63,7 @@ export class FlowSync {
       try {
         return ((await askMember(node, call)) as { readonly memory: FlowSyncResult }).memory;
       } catch (error) {
-        // An older version.
+        // Older versions do not have this route.
         if (error instanceof FlotillaError && error.code === 'NOT_FOUND') return 'none';
       }
       await pause(recallAgainMs);

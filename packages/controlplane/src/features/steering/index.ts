@@ -6,7 +6,7 @@ import { affectsReadiness } from '../../node/member.ts';
 import { LocalDns } from './dns/local.ts';
 import { dnsNames } from './dns/name-status.ts';
 import { kernelStats } from './kernel-stats.ts';
-import { refuseLastRoute } from './last-route.ts';
+import { rejectLastRouteDrain } from './last-route.ts';
 import { steeringFamilies } from './metrics.ts';
 import { steeringRoutes } from './routes.ts';
 import { Steering } from './steering.ts';
@@ -31,10 +31,10 @@ export const steering: Feature = (node) => ({
     member.provide('steering', controller);
     return {
       onChange(changes) {
-        if (affectsReadiness(changes) || changes.leases.length > 0 || changes.config) controller.follow();
+        if (affectsReadiness(changes) || changes.leases.length > 0 || changes.config) controller.reconcile();
       },
-      conditions: () => ({ listenerFaults: controller.refusals, stopping: controller.isLeaving }),
-      checkDrain: (id, caller) => refuseLastRoute(node.api, controller.status?.neighbors ?? [], id, caller),
+      conditions: () => ({ listenerFaults: controller.listenerErrors, stopping: controller.isLeaving }),
+      checkDrain: (id, caller) => rejectLastRouteDrain(node.api, controller.status?.neighbors ?? [], id, caller),
       warnings: () => controller.status?.faults.map((error) => `steering: ${error}`) ?? [],
       trafficStats() {
         const counts = controller.status?.counts ?? [];

@@ -1,4 +1,4 @@
-/** What the kernel is to serve, from the replicated state: who gets new connections, and who keeps those that it has. */
+/** Tests which services the kernel engine gets, and which backends receive new connections or keep existing ones. */
 import { describe, expect, it } from 'vitest';
 import { readConfig } from '../../state-machine/index.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
@@ -27,14 +27,14 @@ function cluster(pool: object = {}, listener: object = {}): TestLog {
 
 const backendsOf = (log: TestLog): Record<string, string> => {
   const [service] = kernelServices(log.state);
-  const word = (takesNew: boolean, keepsOpen: boolean): string => (takesNew ? 'new' : keepsOpen ? 'open' : 'none');
+  const label = (takesNew: boolean, keepsOpen: boolean): string => (takesNew ? 'new' : keepsOpen ? 'open' : 'none');
   return Object.fromEntries(
-    (service?.backends ?? []).map(({ id, takesNew, keepsOpen }) => [id, word(takesNew, keepsOpen)]),
+    (service?.backends ?? []).map(({ id, takesNew, keepsOpen }) => [id, label(takesNew, keepsOpen)]),
   );
 };
 
-describe('the kernel serves', () => {
-  it('virtual addresses, by backends of the same family and port that have an address', () => {
+describe('kernel services', () => {
+  it('serves a virtual address with the backends that have an IP address of the same family and the same port', () => {
     const log = cluster();
     expect(kernelServices(log.state)).toMatchObject([
       { listener: 'db', engine: 'auto', port: 5432, isV6: false, addresses: ['10.0.0.100'], isBySource: false },
@@ -43,7 +43,7 @@ describe('the kernel serves', () => {
     expect(kernelServices(cluster({ affinity: { type: 'source-ip' } }).state)[0]?.isBySource).toBe(true);
   });
 
-  it('one address where answers pass a gateway, which is another one', () => {
+  it('does not serve the gateway address, and allows other backend ports in gateway mode', () => {
     const log = cluster({}, { engine: 'auto' });
     const addresses = ['db', 'inner'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
     log.run({ type: 'config.replace', document: { ...readConfig(log.state), steering: { addresses } } });
@@ -53,7 +53,7 @@ describe('the kernel serves', () => {
     expect(service?.backends.map(({ id, port }) => [id, port])).toContainEqual(['other-port', 5433]);
   });
 
-  it('its own addresses, or else those that no listener on its port has', () => {
+  it('gives a listener its own addresses, or else those that no other listener on its port claims', () => {
     const log = cluster();
     const addresses = ['a', 'b', 'c'].map((name, at) => ({ name, address: `10.0.0.${100 + at}/24` }));
     const common = { port: 5432, protocol: 'tcp', engine: 'auto', routes: [{ pool: 'db' }] };
@@ -64,25 +64,27 @@ describe('the kernel serves', () => {
       { ...common, name: 'udp', protocol: 'udp' },
     ];
     log.run({ type: 'config.replace', document: { ...readConfig(log.state), listeners, steering: { addresses } } });
-    expect(Object.fromEntries(kernelServices(log.state).map((one) => [one.listener, one.addresses]))).toEqual({
+    expect(
+      Object.fromEntries(kernelServices(log.state).map((service) => [service.listener, service.addresses])),
+    ).toEqual({
       own: ['10.0.0.100'],
       rest: ['10.0.0.102'],
       udp: ['10.0.0.100', '10.0.0.101', '10.0.0.102'],
     });
   });
 
-  it('with the limits that somebody has set, and none by default', () => {
+  it('applies the configured connection limits, and none by default', () => {
     expect(kernelServices(cluster().state)).toMatchObject([{ maxConnections: 0, maxPerBackend: 0 }]);
     const { state } = cluster({ upstream: { maxConnections: 10 } }, { maxConnections: 15 });
     expect(kernelServices(state)).toMatchObject([{ maxConnections: 15, maxPerBackend: 10 }]);
   });
 
-  it('nothing that only the proxy can do', () => {
+  it('leaves a listener to the proxy if it needs a feature that the kernel engine lacks', () => {
     const log = cluster({ upstream: { proxyProtocol: 'v2' } }, { engine: 'auto' });
     expect(kernelServices(log.state)).toEqual([]);
   });
 
-  it('new connections by backends that are in service, and others as long as their backend lives', () => {
+  it('sends new connections only to enabled backends, and keeps existing ones until the backend is down', () => {
     const log = cluster();
     log.observe('n1', true, 'db/b1', 'db/b2');
     log.run({ type: 'backend.set', pool: 'db', id: 'b1', state: 'draining' });
@@ -91,7 +93,7 @@ describe('the kernel serves', () => {
     expect(backendsOf(log)).toEqual({ b1: 'none', b2: 'none' });
   });
 
-  it('all connections by backends that are down, where the pool fails open', () => {
+  it('sends connections to backends that are down if the pool fails open', () => {
     const log = cluster({ failOpen: true });
     log.observe('n1', false, 'db/b1', 'db/b2');
     expect(backendsOf(log)).toEqual({ b1: 'new', b2: 'new' });

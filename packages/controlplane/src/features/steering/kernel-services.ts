@@ -1,6 +1,6 @@
 /**
- * What the replicated state means for listeners that the kernel serves. The same on all nodes, so that each passes any packet of a
- * connection to the same backend.
+ * Derives the services of the kernel engine from the replicated state. The result is the same on all nodes, so any node
+ * forwards a connection's packets to the same backend.
  */
 import type { KernelBackend, KernelService, StoredListener } from '@flotilla/shared';
 import {
@@ -16,14 +16,17 @@ import { backendIds, backendKey, type PoolRow, type ReadonlyState, steeringOf } 
 export function kernelServices(state: ReadonlyState): KernelService[] {
   const found: KernelService[] = [];
   for (const [, listener] of state.listeners.entries()) {
-    // Absent where it is the default.
+    // The default engine is not stored.
     const { engine = 'proxy' } = listener;
     if (engine !== 'proxy') found.push(...servicesOf(state, listener, engine));
   }
   return found;
 }
 
-/** One for each family that has virtual addresses and backends: what is left is the proxy's, if anybody's. */
+/**
+ * Returns one service for each IP family that has both virtual addresses and backends. Other traffic is left to the
+ * proxy, if it serves the listener.
+ */
 function servicesOf(state: ReadonlyState, listener: StoredListener, engine: KernelService['engine']): KernelService[] {
   const { name, protocol, port, timeouts, maxConnections, gateway = null } = listener;
   const pool = state.pools.get(kernelPool(listener) ?? '');
@@ -38,14 +41,15 @@ function servicesOf(state: ReadonlyState, listener: StoredListener, engine: Kern
     isRouted: gateway !== null,
     isBySource: isBySource(pool),
     idleMs: protocol === 'tcp' ? timeouts.tunnelMs : timeouts.udpIdleMs,
-    // The default protects the memory of the proxy. Here it would only let forged packets take the room of clients.
+    // The default limit protects the proxy's memory. In the kernel, it would only let spoofed packets crowd out real
+    // clients.
     maxConnections: maxConnections === DEFAULT_CONNECTIONS_COUNT ? 0 : maxConnections,
     maxPerBackend: pool.upstream.maxConnections,
   };
-  const config = { listeners: [...state.listeners.entries()].map(([, one]) => one), steering: steeringOf(state) };
+  const config = { listeners: [...state.listeners.entries()].map(([, item]) => item), steering: steeringOf(state) };
   return [false, true].flatMap((isV6) => {
     const addresses = kernelAddresses(config, listener, isV6);
-    const own = failingOpen(
+    const own = applyFailOpen(
       pool,
       backends.filter(({ ip }) => isIpv6(ip) === isV6),
     );
@@ -53,16 +57,19 @@ function servicesOf(state: ReadonlyState, listener: StoredListener, engine: Kern
   });
 }
 
-/** Of a stream nothing is known but the client's address, whatever else the pool hashes or pins by. */
+/**
+ * Whether to hash by client address. That is the only key available at layer 4, whatever the pool is configured to hash
+ * or pin by.
+ */
 function isBySource({ algorithm, affinity }: PoolRow): boolean {
   return affinity?.type === 'source-ip' || algorithm === 'rendezvous' || algorithm === 'maglev';
 }
 
-/** Where all are down, those that are in service are tried anyway. */
-function failingOpen({ failOpen }: PoolRow, backends: readonly Candidate[]): KernelBackend[] {
+/** If the pool fails open and no backend is available, uses all enabled backends regardless of their health. */
+function applyFailOpen({ failOpen }: PoolRow, backends: readonly Candidate[]): KernelBackend[] {
   const isOpen = failOpen && !backends.some(({ takesNew }) => takesNew);
-  return backends.map(({ isEnabled, ...one }) =>
-    isOpen && isEnabled ? { ...one, takesNew: true, keepsOpen: true } : one,
+  return backends.map(({ isEnabled, ...item }) =>
+    isOpen && isEnabled ? { ...item, takesNew: true, keepsOpen: true } : item,
   );
 }
 
@@ -73,8 +80,8 @@ interface Candidate extends KernelBackend {
 function kernelBackends(state: ReadonlyState, pool: PoolRow, listener: StoredListener): Candidate[] {
   return backendIds(state, pool).flatMap((id) => {
     const row = state.backends.get(backendKey(pool.name, id));
-    const place = row === undefined ? null : kernelEndpoint(row.config.address, listener);
-    if (row === undefined || place === null) return [];
+    const endpoint = row === undefined ? null : kernelEndpoint(row.config.address, listener);
+    if (row === undefined || endpoint === null) return [];
     const { weight, priority, state: admin } = row.config;
     const verdict = state.verdicts.get(backendKey(pool.name, id))?.verdict ?? 'unknown';
     const isEnabled = admin === 'enabled' && weight > 0;
@@ -82,8 +89,8 @@ function kernelBackends(state: ReadonlyState, pool: PoolRow, listener: StoredLis
     return [
       {
         id,
-        ip: place.host,
-        port: place.port,
+        ip: endpoint.host,
+        port: endpoint.port,
         slot: row.slot,
         weight,
         priority,

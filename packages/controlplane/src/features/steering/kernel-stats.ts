@@ -1,4 +1,7 @@
-/** Connections that the kernel passed on, in the form of what a proxy thread counts: charts and shares of backends are made from that. */
+/**
+ * Converts the kernel engine's connection counts to the format of proxy statistics, from which charts and backend
+ * shares are computed.
+ */
 import type { KernelCount, ProxyStats } from '@flotilla/shared';
 import { kernelPool } from '@flotilla/shared/schema';
 import type { ReadonlyState } from '../../state-machine/index.ts';

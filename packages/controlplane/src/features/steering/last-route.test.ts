@@ -1,4 +1,4 @@
-/** Which addresses lose their last BGP route if a node drains. `test/long/anycast.test.ts` drains real nodes. */
+/** Tests which addresses lose their last BGP route if a node drains. `test/long/anycast.test.ts` drains real nodes. */
 import { beforeEach, expect, it } from 'vitest';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { addressesLostWith } from './last-route.ts';
@@ -21,7 +21,7 @@ beforeEach(() => {
 type Session = { announced: string[]; families?: ('ipv4' | 'ipv6')[] };
 
 function lostWithN1(sessions: Record<string, Session>): string[] {
-  return addressesLostWith(log.state, 'n1', new Map(Object.entries(sessions).map(([id, one]) => [id, [one]])));
+  return addressesLostWith(log.state, 'n1', new Map(Object.entries(sessions).map(([id, session]) => [id, [session]])));
 }
 
 it('finds the anycast addresses that no other node announces', () => {
@@ -39,7 +39,7 @@ it('does not count the routes of a node that drains or is not ready', () => {
   expect(lostWithN1(all)).toEqual(['10.99.0.1 (web)']);
 });
 
-it('requires a node that can hold a single address and announce its family', () => {
+it('allows draining the holder of an address only if another node can hold it and announce its IP family', () => {
   const n1 = { announced: [SINGLE] };
   expect(lostWithN1({ n1, n2: { announced: [], families: ['ipv4'] } })).toEqual([]);
   expect(lostWithN1({ n1, n2: { announced: [], families: ['ipv6'] } })).toEqual(['10.99.0.2 (db)']);

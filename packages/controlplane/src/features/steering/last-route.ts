@@ -1,20 +1,23 @@
 /**
- * Refuses a drain that would withdraw the last BGP route to an address. The nodes are asked what they announce now, because the
- * replicated state has only their sessions. Routes of a separate routing daemon are not known here.
+ * Rejects a drain that would withdraw the last BGP route to an address. It queries the nodes for their current
+ * announcements, because the replicated state has only their sessions. It does not know about the routes of a separate
+ * routing daemon.
  */
 import { type BgpNeighborStatus, canonicalIp, FlotillaError } from '@flotilla/shared';
 import type { Caller } from '../../rpc/delegated-call.ts';
 import { type ReadonlyState, steeringOf } from '../../state-machine/index.ts';
 import type { ApiContext } from '../../api/context.ts';
 
-/** By node. Nodes of 0.2.0 report no `families`. */
+/** BGP sessions by node ID. Nodes running 0.2.0 do not report `families`. */
 export type SessionsByNode = ReadonlyMap<
   string,
   readonly (Pick<BgpNeighborStatus, 'announced'> & Partial<Pick<BgpNeighborStatus, 'families'>>)[]
 >;
 
-/** Throws CONFLICT. `localSessions` are the BGP sessions of this node. */
-export async function refuseLastRoute(
+/**
+ * Throws CONFLICT if draining node `id` would withdraw a last route. `localSessions` are the BGP sessions of this node.
+ */
+export async function rejectLastRouteDrain(
   context: ApiContext,
   localSessions: readonly BgpNeighborStatus[],
   id: string,
@@ -44,10 +47,10 @@ async function sessionsOf(context: ApiContext, node: string, caller: Caller): Pr
   return (response as { readonly sessions?: readonly BgpNeighborStatus[] }).sessions ?? [];
 }
 
-/** The addresses that `id` announces, and that no node in service announces too or could take over and announce. */
+/** Returns the addresses that node `id` announces and that no other node in service announces or could take over. */
 export function addressesLostWith(state: ReadonlyState, id: string, sessions: SessionsByNode): string[] {
   const announces = (node: string, ip: string): boolean =>
-    sessions.get(node)?.some(({ announced }) => announced.some((one) => canonicalIp(one) === ip)) === true;
+    sessions.get(node)?.some(({ announced }) => announced.some((route) => canonicalIp(route) === ip)) === true;
   const canTakeOver = (node: string, name: string, ip: string): boolean =>
     state.steerers.get(node)?.can.includes(name) === true &&
     sessions.get(node)?.some(({ families }) => families?.includes(ip.includes(':') ? 'ipv6' : 'ipv4')) === true;

@@ -7,7 +7,7 @@ interface Name {
   readonly answers: readonly string[];
 }
 
-/** `report`: null where no process steers clients to this node. */
+/** `report` is null if this node runs no steering agent. */
 export function steeringFamilies(report: SteeringReport | null, names: readonly Name[]): Family[] {
   const { neighbors = [], addresses = [], counts = [], responses = {} } = report ?? {};
   return [
@@ -48,30 +48,30 @@ function addressFamily(addresses: readonly AddressStatus[]): Family {
     name,
     help: '1 if this node has the virtual address on an interface.',
     type: 'gauge',
-    lines: addresses.map((one) => sample(name, { name: one.name, address: one.address }, one.held ? 1 : 0)),
+    lines: addresses.map((item) => sample(name, { name: item.name, address: item.address }, item.held ? 1 : 0)),
   };
 }
 
-/** What the kernel passed on to backends for listeners that it serves. */
+/** The traffic counters of the kernel engine, by listener and backend. */
 function kernelFamilies(counts: readonly KernelCount[]): Family[] {
   const family = (name: string, help: string, valueOf: (count: KernelCount) => number): Family => ({
     name,
     help,
     type: 'counter',
-    lines: counts.map((one) => sample(name, { listener: one.listener, backend: one.backend }, valueOf(one))),
+    lines: counts.map((item) => sample(name, { listener: item.listener, backend: item.backend }, valueOf(item))),
   });
   return [
     family(
       'flotilla_kernel_connections_total',
-      'TCP connections that the kernel passed on to a backend.',
+      'TCP connections that the kernel forwarded to a backend.',
       ({ connections }) => connections,
     ),
     family(
       'flotilla_kernel_limited_total',
-      'Attempts to connect that the kernel dropped at a limit of connections.',
+      'Connection attempts that the kernel dropped because of a connection limit.',
       ({ limited }) => limited,
     ),
-    family('flotilla_kernel_bytes_total', 'Bytes from clients that the kernel passed on.', ({ bytes }) => bytes),
+    family('flotilla_kernel_bytes_total', 'Bytes from clients that the kernel forwarded.', ({ bytes }) => bytes),
   ];
 }
 
@@ -89,8 +89,8 @@ function targetFamily(names: readonly Name[]): Family {
   const name = 'flotilla_dns_targets';
   return {
     name,
-    help: 'Nodes, addresses or backends that a DNS name answers with.',
+    help: 'Nodes, addresses or backends in the answers for a DNS name.',
     type: 'gauge',
-    lines: names.map((one) => sample(name, { name: one.name }, one.answers.length)),
+    lines: names.map((item) => sample(name, { name: item.name }, item.answers.length)),
   };
 }

@@ -1,4 +1,7 @@
-/** Renewals of a real cluster in one process, with its keep-alive threads and their sockets. No address is put on an interface. */
+/**
+ * Tests lease renewal in an in-process cluster with real keep-alive threads and sockets. No address is added to an
+ * interface.
+ */
 import { execFile, execFileSync } from 'node:child_process';
 import { createSocket } from 'node:dgram';
 import { promisify } from 'node:util';
@@ -8,10 +11,10 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 
 const ADDRESS = { name: 'web', address: '10.0.0.100/24' };
-/** Longer than the stalls of a busy machine. */
+/** Long enough to survive the stalls of a busy test machine. */
 const LONG_LEASE_MS = 5_000;
 
-/** Exits after `count` renewals that are valid for more than `leftMs`. */
+/** A script that reads the renewal socket and exits after `count` renewals that are valid for more than `leftMs`. */
 const READER = `
 const [path, count, leftMs] = JSON.parse(process.argv[1]);
 let seen = 0;
@@ -22,7 +25,7 @@ require('readline').createInterface({ input: require('net').connect(path) }).on(
 const views = new Map<string, SteeringView>();
 const renewed = new Set<number>();
 
-/** A steering process that can hold the address, and does not confirm its removal when the node stops. */
+/** A fake steering agent that can hold the address, and does not confirm its removal when the node stops. */
 const steering: StartSteering = (onMessage) => ({
   send(message: ToSteering) {
     if (message.type === 'renewed') for (const token of message.tokens) renewed.add(token);
@@ -43,8 +46,8 @@ function holder(): Promise<TestNode> {
   return waitFor('a holder', () => running().find((node) => renewed.has(addressOf(node)?.token ?? 0)) ?? null);
 }
 
-async function configure(more: object): Promise<void> {
-  const body = { steering: { addresses: [ADDRESS], ...more } };
+async function configure(overrides: object): Promise<void> {
+  const body = { steering: { addresses: [ADDRESS], ...overrides } };
   const put = async () => (await running()[0]?.ask('/v1/config', { method: 'PUT', body }))?.status === 200;
   await waitFor('the configuration', put);
 }
@@ -60,7 +63,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-it('the voters end the lease of a holder that is gone', async () => {
+it('ends the lease of a stopped holder by vote and grants it to another node', async () => {
   const first = await holder();
   const token = addressOf(first)?.token ?? 0;
   await promisify(execFile)(process.execPath, await readerArguments(first, 1, 0));
@@ -68,7 +71,7 @@ it('the voters end the lease of a holder that is gone', async () => {
   expect(addressOf(await holder())?.token).toBeGreaterThan(token);
 });
 
-it('keep-alives renew the lease while all control threads are blocked, despite invalid datagrams', async () => {
+it('renews the lease with keep-alives while all control threads are blocked, despite invalid datagrams', async () => {
   await configure({ leaseMs: LONG_LEASE_MS, takeWithoutQuorum: true });
   const node = await holder();
   await promisify(execFile)(process.execPath, await readerArguments(node, 1, 2_000));
@@ -82,7 +85,7 @@ it('keep-alives renew the lease while all control threads are blocked, despite i
   expect(() => execFileSync(process.execPath, reader, { timeout: 30_000 })).not.toThrow();
 });
 
-it('with takeWithoutQuorum, a holder that is left alone keeps its address', async () => {
+it('keeps the address on the last surviving node if takeWithoutQuorum is set', async () => {
   const node = await holder();
   renewed.delete(ORPHAN_TOKEN);
   for (const other of running()) if (other !== node) await other.stop();

@@ -1,16 +1,17 @@
 /**
- * Renews everything that the steering process holds for a limited time. A lease is renewed in two independent ways, through the log
- * and by keep-alives; either is enough. It does not decide which addresses the node should have: agent-view.ts does.
+ * Renews the addresses that the steering agent holds, all of which have a limited lifetime. A lease is renewed in two
+ * independent ways, through the log and by keep-alives; either is enough. agent-view.ts decides which addresses the
+ * node should hold.
  */
 import { addressLifetimeSeconds, errorText, type ToSteering } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { anycastLifeMs, leaseLostMs, overdueLeadMs, renewalsMax, renewEveryMs } from '../../limits.ts';
 import { KeepAliveLink, type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
-import { type OwnLease, renewedUntil, type Standing } from './agent-view.ts';
+import { type OwnLease, renewedUntil, type LeaseStatus } from './agent-view.ts';
 
-/** What the node wants to keep. */
-export interface Kept {
+/** The leases and addresses that the node wants renewed. */
+export interface Renewable {
   readonly leases: readonly OwnLease[];
   /** Tokens of addresses that need no lease. */
   readonly unleased: readonly number[];
@@ -20,17 +21,17 @@ export interface RenewalsOptions {
   readonly host: ClusterHost;
   readonly session: string;
   readonly keepAlive: KeepAliveSetup;
-  readonly kept: () => Kept;
+  readonly renewable: () => Renewable;
   readonly send: (message: ToSteering) => void;
-  /** Called when `standings` has changed. */
-  readonly onStandings: () => void;
+  /** Called when `statuses` has changed. */
+  readonly onStatusChange: () => void;
   readonly log: Logger;
 }
 
 interface Times {
   /** When the last renewal that the log confirmed was proposed. */
   loggedMs: number;
-  /** Shortly before the kernel removes the address; null until the first usable renewal. */
+  /** A time shortly before the kernel removes the address, or null until the first usable renewal. */
   overdueMs: number | null;
   lostMs: number;
 }
@@ -39,9 +40,9 @@ export class Renewals {
   readonly #options: RenewalsOptions;
   readonly keepAlives: KeepAliveLink;
   readonly #timer: NodeJS.Timeout;
-  /** By token. */
+  /** Keyed by fencing token. */
   #times = new Map<number, Times>();
-  #standings: ReadonlyMap<number, Standing> = new Map();
+  #statuses: ReadonlyMap<number, LeaseStatus> = new Map();
   #proposing = 0;
 
   constructor(options: RenewalsOptions) {
@@ -56,19 +57,19 @@ export class Renewals {
     });
     this.#timer = setInterval(() => {
       this.renew();
-      // After this thread was blocked, the renewals of that time are still waiting as messages.
-      setImmediate(() => this.#reviewStandings());
+      // If this thread was blocked, renewals from that period are still queued as messages. Process them first.
+      setImmediate(() => this.#updateStatuses());
     }, renewEveryMs);
   }
 
-  /** By token, for leases that have been renewed at least once. */
-  get standings(): ReadonlyMap<number, Standing> {
-    return this.#standings;
+  /** The status of each lease that has been renewed at least once, by fencing token. */
+  get statuses(): ReadonlyMap<number, LeaseStatus> {
+    return this.#statuses;
   }
 
   renew(): void {
-    const { kept, send } = this.#options;
-    const { leases, unleased } = kept();
+    const { renewable, send } = this.#options;
+    const { leases, unleased } = renewable();
     const atMs = monotonicMs();
     if (unleased.length > 0) send({ type: 'renewed', tokens: unleased, untilMs: atMs + anycastLifeMs });
     const fresh = (): Times => ({ loggedMs: -Infinity, overdueMs: null, lostMs: -Infinity });
@@ -89,8 +90,8 @@ export class Renewals {
     this.#proposing++;
     try {
       await host.proposeOwn({ type: 'lease.renew', items }, Math.min(...leases.map(({ ttlMs }) => ttlMs)));
-      const asked = items.map(({ token }) => token);
-      const renewed = renewedUntil(host.state, { nodeId: host.nodeId, session }, { asked, atMs });
+      const requested = items.map(({ token }) => token);
+      const renewed = renewedUntil(host.state, { nodeId: host.nodeId, session }, { requested, atMs });
       if (renewed === null) return;
       for (const times of this.#timesOf(renewed.tokens)) times.loggedMs = Math.max(times.loggedMs, atMs);
       this.#noteRenewed(renewed.tokens, renewed.untilMs);
@@ -118,18 +119,18 @@ export class Renewals {
     return tokens.flatMap((token) => this.#times.get(token) ?? []);
   }
 
-  #reviewStandings(): void {
+  #updateStatuses(): void {
     const nowMs = monotonicMs();
-    const before = this.#standings;
-    const standings = new Map<number, Standing>();
+    const before = this.#statuses;
+    const statuses = new Map<number, LeaseStatus>();
     for (const [token, { overdueMs, lostMs }] of this.#times) {
       if (overdueMs === null) continue;
       const isInTime = before.get(token) === 'overdue' || nowMs < overdueMs + overdueLeadMs;
-      if (nowMs < overdueMs) standings.set(token, 'valid');
-      else if (nowMs - lostMs < leaseLostMs) standings.set(token, 'lost');
-      else standings.set(token, isInTime ? 'overdue' : 'lapsed');
+      if (nowMs < overdueMs) statuses.set(token, 'valid');
+      else if (nowMs - lostMs < leaseLostMs) statuses.set(token, 'lost');
+      else statuses.set(token, isInTime ? 'overdue' : 'lapsed');
     }
-    this.#standings = standings;
-    if ([...standings].some(([token, standing]) => before.get(token) !== standing)) this.#options.onStandings();
+    this.#statuses = statuses;
+    if ([...statuses].some(([token, status]) => before.get(token) !== status)) this.#options.onStatusChange();
   }
 }

@@ -1,4 +1,7 @@
-/** Steering: who holds which virtual address, and the word of a dead node's companion that its addresses are free. */
+/**
+ * The API routes of steering: its status, flow table sync, and the leave notification that the agent of a dead node
+ * sends.
+ */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
@@ -12,17 +15,17 @@ import { steeringStatus } from './status.ts';
 import type { Steering } from './steering.ts';
 
 export interface SteeringContext extends ApiContext {
-  /** Undefined until the state is complete. */
+  /** Returns undefined until the node has loaded its state. */
   steering(): Steering | undefined;
 }
 
 const hex = (maxLength: number) => Type.String({ pattern: '^[0-9a-f]+$', maxLength });
 const LeaveBody = closed({ node: idParameter, session: hex(64), secret: hex(128) });
-const MemoryQuery = closed({
+const FlowTableQuery = closed({
   service: Type.String({
     pattern: '^l_[A-Za-z0-9_]+$',
     maxLength: 256,
-    description: 'A listener and a family of addresses.',
+    description: 'Identifies a listener and an IP family.',
   }),
 });
 const tags = ['steering'];
@@ -35,7 +38,7 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       config: { role: 'viewer' },
       schema: {
         tags,
-        summary: 'Show who holds which virtual address, the BGP sessions, and what DNS names answer with',
+        summary: 'Show the holders of virtual addresses, the BGP sessions and the current DNS answers',
         querystring: ReadQuery,
       },
     },
@@ -53,23 +56,24 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       config: { role: 'viewer' },
       schema: {
         tags,
-        summary: 'For the nodes: connections that the kernel remembers because backends changed',
-        querystring: MemoryQuery,
+        summary: 'Internal: get the flow table, the connections that the kernel tracks because backends changed',
+        querystring: FlowTableQuery,
       },
     },
     async (request) => {
       const { service } = request.query as { service: string };
-      return { memory: await (context.steering()?.recall(service) ?? 'silent') };
+      return { memory: await (context.steering()?.flowTable(service) ?? 'silent') };
     },
   );
-  // Without a token: the secret, whose hash is in the replicated state, says who speaks. It frees nothing but that node's own addresses.
+  // This route needs no API token. The caller authenticates with a secret whose hash is in the replicated state, and
+  // can release only that node's addresses.
   addRoute(
     app,
     'POST /v1/steering/leave',
     {
       schema: {
         tags,
-        summary: 'For the nodes: free the addresses of a node that died',
+        summary: 'Internal: release the addresses of a dead node',
         querystring: NoQuery,
         body: LeaveBody,
       },
@@ -81,7 +85,7 @@ export function steeringRoutes(app: FastifyInstance, context: SteeringContext): 
       const hash = createHash('sha256').update(secret).digest();
       const expected = Buffer.from(known?.secretHash ?? '', 'hex');
       if (known?.session !== session || expected.length !== hash.length || !timingSafeEqual(expected, hash))
-        throw new FlotillaError('FORBIDDEN', 'this is not the secret of that node');
+        throw new FlotillaError('FORBIDDEN', 'invalid session or secret for this node');
       await host.proposeOwn({ type: 'steerer.leave', id: node, session });
       return { node, left: true };
     },

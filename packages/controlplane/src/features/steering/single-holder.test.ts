@@ -1,7 +1,7 @@
 /**
- * Random schedules of everything that happens to leases, against the real state machine, holder and voter. Safety: at no instant does
- * a node rely on a lease that has ended. Liveness: after the faults, a node holds the address, keeps it while the log stalls, and is
- * replaced in time when it dies.
+ * Runs random fault schedules against the real state machine, holder and voter. Safety: no node ever relies on a lease
+ * that has ended. Liveness: after the faults, a node holds the address, keeps it while the log stalls, and is replaced
+ * in time when it dies.
  */
 import { expect, it } from 'vitest';
 import { rounds, TEST_SEED } from '@flotilla/shared/testing';

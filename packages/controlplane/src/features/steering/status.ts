@@ -1,6 +1,8 @@
-/** Who holds which virtual address, who could, and why, as people ask for it. */
+/**
+ * Builds the steering status for the API: which node holds each virtual address and why, and which nodes could hold it.
+ */
 import type { AddressPlacement, ApiResponse, SteeringNode } from '@flotilla/shared';
-import type { FormerHolder, ReadonlyState, SteererRow } from '../../state-machine/index.ts';
+import type { FormerHolder, ReadonlyState, SteeringAgentRow } from '../../state-machine/index.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { dnsNames } from './dns/name-status.ts';
 import { addressLease, foreignPlace, planAddresses, steeringOf } from '../../state-machine/index.ts';
@@ -25,36 +27,36 @@ export function steeringStatus(state: ReadonlyState, overlay = NO_OVERLAY): Stee
         since: lease?.grantedMs ?? null,
         token: lease?.token ?? null,
         movingTo: next === holder ? null : next,
-        former: lease?.former?.node === holder ? null : formerOf(state, lease?.former),
+        former: lease?.former?.node === holder ? null : previousHolderOf(state, lease?.former),
         reason: reasonOf(state, { name, holder, next, prefer }),
       };
     }),
     dns: dnsNames(state, overlay),
     nodes: [...state.steerers.entries()]
       .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([id, row]) => steererView(state, id, row)),
+      .map(([id, row]) => agentView(state, id, row)),
   };
 }
 
-/** What a silent node last said of its sessions is not true any more. */
-function steererView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteererRow): SteeringNode {
+/** Shows the BGP sessions of an unresponsive node as down, because its last report is stale. */
+function agentView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }: SteeringAgentRow): SteeringNode {
   const { alive = false, aliveSinceMs: since = 0 } = state.members.get(id) ?? {};
-  const silent = { established: false, since, reason: 'the node does not respond' };
-  return { id, can, reasons, bgp: alive ? bgp : bgp.map((one) => ({ ...one, ...silent })) };
+  const down = { established: false, since, reason: 'the node does not respond' };
+  return { id, can, reasons, bgp: alive ? bgp : bgp.map((item) => ({ ...item, ...down })) };
 }
 
-function formerOf(state: ReadonlyState, former: FormerHolder | undefined): string | null {
+function previousHolderOf(state: ReadonlyState, former: FormerHolder | undefined): string | null {
   return former !== undefined && state.members.get(former.node)?.alive === true ? former.node : null;
 }
 
-function anycastView(state: ReadonlyState, one: Pick<AddressPlacement, 'name' | 'address'>): AddressPlacement {
+function anycastView(state: ReadonlyState, item: Pick<AddressPlacement, 'name' | 'address'>): AddressPlacement {
   const holders = state.steerers.sortedKeys().filter((id) => {
     const member = state.members.get(id);
-    const can = state.steerers.get(id)?.can.includes(one.name) === true;
+    const can = state.steerers.get(id)?.can.includes(item.name) === true;
     return can && member?.ready === true && member.alive && !state.drains.has(id);
   });
-  const reason = holders.length > 0 ? 'on all ready nodes' : noneReason(state, one.name);
-  return { ...one, mode: 'anycast', holders, since: null, token: null, movingTo: null, former: null, reason };
+  const reason = holders.length > 0 ? 'on all ready nodes' : noneReason(state, item.name);
+  return { ...item, mode: 'anycast', holders, since: null, token: null, movingTo: null, former: null, reason };
 }
 
 function reasonOf(
@@ -67,16 +69,16 @@ function reasonOf(
   }: { name: string; holder: string | null; next: string | null; prefer: readonly string[] },
 ): string {
   if (next === null) return noneReason(state, name);
-  if (next !== holder) return `${next} takes it`;
-  const place = prefer.indexOf(next);
+  if (next !== holder) return `moving to ${next}`;
+  const rank = prefer.indexOf(next);
   if (prefer.length === 0) return 'distributed evenly';
-  if (place === 0) return 'preferred node';
-  return place === -1 ? 'no preferred node is available' : `preferred node ${place + 1} of ${prefer.length}`;
+  if (rank === 0) return 'preferred node';
+  return rank === -1 ? 'no preferred node is available' : `preferred node ${rank + 1} of ${prefer.length}`;
 }
 
 function noneReason(state: ReadonlyState, name: string): string {
-  const place = foreignPlace(state, name);
-  if (place !== null) return `another program has it on the machine of ${place}`;
+  const node = foreignPlace(state, name);
+  if (node !== null) return `another program has it on the machine of ${node}`;
   if (state.steerers.size === 0) return 'no node has reported yet that it can hold addresses';
   const able = state.steerers.sortedKeys().filter((id) => state.steerers.get(id)?.can.includes(name) === true);
   return able.length === 0 ? 'no node can hold it: see nodes' : `none of the nodes that can hold it is available`;

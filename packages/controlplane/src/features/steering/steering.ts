@@ -1,6 +1,6 @@
 /**
- * This node's part in steering: tells the process beside it which addresses are its own, renews their leases, and passes on what
- * the process says. The process starts with the first address or zone.
+ * The node's steering controller: sends the steering agent the addresses that it should hold, renews their leases, and
+ * reports the agent's status to the cluster. The agent is started once an address or a DNS zone is configured.
  */
 import { randomBytes } from 'node:crypto';
 import {
@@ -33,30 +33,30 @@ import type { NodeTls } from '../../rpc/node-tls.ts';
 import type { MemberCall } from '../../rpc/peer-client.ts';
 import { clusterLevel, commandLevel, steeringOf } from '../../state-machine/index.ts';
 import { AgentReporter } from './agent-reporter.ts';
-import { anycastTask, isTrusted, ownLeases, type Steered, steeredAddresses, steeredBgp } from './agent-view.ts';
-import { DnsFeed, type DnsPlace } from './dns/feed.ts';
+import { anycastTask, isTrusted, ownLeases, type LocalNode, steeredAddresses, steeredBgp } from './agent-view.ts';
+import { DnsFeed, type DnsListenOptions } from './dns/feed.ts';
 import type { LocalDns } from './dns/local.ts';
 import type { AnswersChange } from './dns/name-status.ts';
 import { EarlyTakeover } from './early-takeover.ts';
 import { FlowSync } from './flow-sync.ts';
 import { type KeepAliveSetup, monotonicMs } from './keep-alive/link.ts';
 import { kernelServices } from './kernel-services.ts';
-import { type Kept, Renewals } from './renewals.ts';
+import { type Renewable, Renewals } from './renewals.ts';
 import { UnservedAddresses } from './unserved-address-tracker.ts';
 
 export interface SteeringOptions {
   readonly host: ClusterHost;
   readonly start: StartSteering | undefined;
-  readonly listen: Omit<DnsPlace, 'node'>;
+  readonly listen: Omit<DnsListenOptions, 'node'>;
   readonly dns: LocalDns;
   readonly ready: () => boolean;
-  /** The state is as new as this node can know by itself. */
+  /** Whether the node has loaded all the state that it has locally. */
   readonly isOpen: () => boolean;
   readonly peers: () => readonly { readonly id: string; readonly api: string }[];
   readonly askMember: (id: string, call: MemberCall) => Promise<unknown>;
   readonly tls: () => NodeTls | null;
   readonly keepAlive: KeepAliveSetup;
-  /** Told what DNS names have gained and lost. */
+  /** Called when endpoints are added to or removed from DNS answers. */
   readonly onAnswers: (change: AnswersChange) => void;
   readonly log: Logger;
 }
@@ -74,12 +74,15 @@ export class Steering {
   #status: SteeringReport | null = null;
   #services: readonly KernelService[] = [];
   #sent = '';
-  /** As in the last view. */
+  /** The addresses in the last view that was built for the agent. */
   #addresses: readonly SteeredAddress[] = [];
-  /** Leases whose end is being proposed. */
+  /** Tokens of leases whose release is being proposed. */
   readonly #releasing = new Set<number>();
-  /** Of leases whose addresses are off the interface. Another node may have them before this one hears of it. */
-  #returned: ReadonlySet<number> = new Set<number>();
+  /**
+   * Tokens of leases whose addresses have been removed from the interface. Another node may hold them before this node
+   * learns of it.
+   */
+  #released: ReadonlySet<number> = new Set<number>();
   #quorumMs = performance.now();
   #leaving = false;
   #isClosed = false;
@@ -100,56 +103,56 @@ export class Steering {
     this.#renewals = new Renewals({
       ...options,
       session: this.session,
-      kept: () => this.#kept(),
+      renewable: () => this.#renewable(),
       send: (message) => this.#port?.send(message),
-      onStandings: () => this.follow(),
+      onStatusChange: () => this.reconcile(),
     });
     const takeover = new EarlyTakeover({
       nodeId: options.host.nodeId,
       state: () => options.host.state,
       catchUp: () => options.host.read('linearizable'),
       nowMs: monotonicMs,
-      keepAliveMs: (token) => this.#renewals.keepAlives.heardMs(token),
-      onStandIn: (addresses, untilMs) => {
+      keepAliveMs: (token) => this.#renewals.keepAlives.lastAckedMs(token),
+      onTakeover: (addresses, untilMs) => {
         this.#port?.send({ type: 'stand-in', addresses, untilMs });
-        options.log.info({ addresses }, 'steering: their holder is silent; the kernel engine of this node stands in');
+        options.log.info({ addresses }, 'steering: the holder is unresponsive; the kernel engine takes over early');
       },
     });
     this.#timers = [
-      setInterval(() => (this.#services.length === 0 ? undefined : void takeover.look()), standInLookMs),
-      // Log time goes on without a change, and a plan may follow it.
-      setInterval(() => this.follow(), steeringCheckMs),
+      setInterval(() => (this.#services.length === 0 ? undefined : void takeover.check()), standInLookMs),
+      // The plan depends on log time, which advances without a change notification.
+      setInterval(() => this.reconcile(), steeringCheckMs),
     ];
   }
 
-  /** What the process says; null where there is none. */
+  /** The latest status of the steering agent, or null if it has not reported. */
   get status(): SteeringReport | null {
     return this.#status;
   }
 
-  /** Why listeners that are for the kernel alone are not served by it here, for people; empty: all are. */
-  get refusals(): string[] {
+  /** Messages that explain why listeners with `engine: kernel` are not served on this node. Empty if all are served. */
+  get listenerErrors(): string[] {
     const names = new Set(this.#services.flatMap(({ listener, engine }) => (engine === 'kernel' ? [listener] : [])));
     const status = this.#status;
     if (status === null) return [...names].map((name) => `listener ${name} is not open yet`);
-    const refused = status.services.filter(({ listener, fault }) => fault !== '' && names.has(listener));
-    return [...new Set(refused.map(({ listener, fault }) => `listener ${listener}: ${fault}`))];
+    const refused = status.services.filter(({ listener, fault: error }) => error !== '' && names.has(listener));
+    return [...new Set(refused.map(({ listener, fault: error }) => `listener ${listener}: ${error}`))];
   }
 
-  /** What this node remembers of the connections of a listener that the kernel serves, for another node. */
-  recall(service: string): Promise<FlowSyncResult> {
-    return this.#flowSync.own(this.#port, service);
+  /** Returns this node's flow table for a kernel service, on behalf of a peer. */
+  flowTable(service: string): Promise<FlowSyncResult> {
+    return this.#flowSync.readLocal(this.#port, service);
   }
 
-  /** To be called whenever something changed that may matter. */
-  follow(): void {
+  /** Brings the agent and the node's report in line with the state. Must be called after every relevant change. */
+  reconcile(): void {
     const { host, start, isOpen } = this.#options;
     if (this.#isClosed || !isOpen() || start === undefined || clusterLevel(host.state) < commandLevel('steerer.report'))
       return;
     if (this.#port === null) {
       const { addresses, dns } = steeringOf(host.state);
       if (addresses.length === 0 && dns === null) return;
-      this.#port = start((message) => this.#hear(message));
+      this.#port = start((message) => this.#onAgentMessage(message));
     }
     const isServing = !this.#hasPortOffset && isTrusted(host.state, host.nodeId);
     this.#services = isServing ? kernelServices(host.state) : [];
@@ -160,41 +163,47 @@ export class Steering {
       this.#sent = text;
       this.#port.send({ type: 'view', view });
     }
-    this.dns.follow(this.#port, host.state);
+    this.dns.update(this.#port, host.state);
     const tokens = new Set(ownLeases(host.state, this.#own()).map(({ token }) => token));
-    // A token is not used before it was renewed: the grant may be old news.
+    // Renew a new lease immediately. The agent does not use it before then, because the grant may be stale.
     const known = new Set(this.#addresses.map(({ token }) => token));
     const isNew = view.addresses.some(({ token, task }) => task === 'hold' && !known.has(token));
     this.#addresses = view.addresses;
-    this.#returned = new Set([...this.#returned].filter((token) => tokens.has(token)));
+    this.#released = new Set([...this.#released].filter((token) => tokens.has(token)));
     if (isNew) this.#renewals.renew();
     void this.#reporter.report();
   }
 
-  /** The node is about to stop. */
+  /** Whether the node is about to stop. */
   get isLeaving(): boolean {
     return this.#leaving;
   }
 
-  /** Gives all addresses to other nodes, in order; resolves when they have them, or nobody takes them. False: it had none. */
+  /**
+   * Hands all addresses over gracefully, and resolves when other nodes hold them or the deadline passes. Returns false
+   * if the node held none.
+   */
   async leave(deadlineMs: number): Promise<boolean> {
     const { host } = this.#options;
     const names = ownLeases(host.state, this.#own()).map(({ name }) => name);
     this.#leaving = true;
     if (names.length === 0 && !this.hasAnycast) return false;
     const endMs = performance.now() + deadlineMs;
-    const isOver = (): boolean => !this.hasAnycast && names.every((name) => this.#isTaken(name));
-    while (!isOver() && performance.now() < endMs) {
+    const isDone = (): boolean => !this.hasAnycast && names.every((name) => this.#isTaken(name));
+    while (!isDone() && performance.now() < endMs) {
       await this.#reporter.report();
-      this.follow();
+      this.reconcile();
       await pause(steeringLookMs);
     }
     await pause(steeringHeardMs);
     return true;
   }
 
-  /** Right before the listeners close: a client that still comes by a former address is to try again, at its new holder. */
-  async turnAway(): Promise<void> {
+  /**
+   * Makes the agent turn away new connections to released addresses, so that clients retry at the new holder. Called
+   * just before the listeners close.
+   */
+  async rejectNewConnections(): Promise<void> {
     if (this.#port === null) return;
     const closed = new Promise<void>((resolve) => (this.#closed = resolve));
     this.#port.send({ type: 'closing' });
@@ -202,14 +211,17 @@ export class Steering {
     await pause(steeringBegunMs);
   }
 
-  /** Routers may still send to it. */
+  /** Whether the node still holds an anycast address, in which case routers may still send it traffic. */
   get hasAnycast(): boolean {
     const anycast = steeringOf(this.#options.host.state).addresses.filter(({ mode }) => mode === 'anycast');
     const names = new Set(anycast.map(({ name }) => name));
     return this.#status?.addresses.some(({ name, held }) => held && names.has(name)) === true;
   }
 
-  /** Another node has it, and renewed the lease, as it does before it puts the address on its interface. */
+  /**
+   * Whether another node holds the lease and has renewed it, which it does just before adding the address to its
+   * interface.
+   */
   #isTaken(name: string): boolean {
     const lease = this.#options.host.state.leases.get(name);
     return lease !== undefined && lease.session !== this.session && lease.renewedMs > lease.grantedMs;
@@ -221,7 +233,7 @@ export class Steering {
     const port = this.#port;
     this.#port = null;
     const [isRemoved] = await Promise.all([port?.close(), this.#renewals.close()]);
-    // If an address may still be there, its lease ends by itself.
+    // If an address may still be on an interface, let its lease expire instead of releasing it.
     if (isRemoved !== true) return;
     const { host } = this.#options;
     await host
@@ -233,21 +245,24 @@ export class Steering {
     return this.#options.listen.portOffset !== 0;
   }
 
-  #own(): Steered {
+  #own(): LocalNode {
     const { host, ready } = this.#options;
-    const takesOrphans = !this.#leaving && this.#isAbandoned();
-    const own = { nodeId: host.nodeId, session: this.session, returned: this.#returned };
-    return { ...own, ready: ready(), leaving: this.#leaving, takesOrphans, standings: this.#renewals.standings };
+    const takesOrphans = !this.#leaving && this.#mayTakeOrphans();
+    const own = { nodeId: host.nodeId, session: this.session, returned: this.#released };
+    return { ...own, ready: ready(), leaving: this.#leaving, takesOrphans, leaseStatuses: this.#renewals.statuses };
   }
 
-  /** Without a majority for long enough that every lease is over, with the permission to go on alone; one node after the other. */
-  #isAbandoned(): boolean {
+  /**
+   * Whether `takeWithoutQuorum` is set and quorum has been lost long enough for all leases to expire. The delay is
+   * staggered, so that nodes act one at a time.
+   */
+  #mayTakeOrphans(): boolean {
     const { host } = this.#options;
     const nowMs = performance.now();
     if (host.status().quorum) this.#quorumMs = nowMs;
     const { takeWithoutQuorum, leaseMs } = steeringOf(host.state);
-    const place = host.state.members.sortedKeys().indexOf(host.nodeId);
-    return takeWithoutQuorum && nowMs - this.#quorumMs > leaseMs + orphanAfterMs + place * orphanTurnMs;
+    const rank = host.state.members.sortedKeys().indexOf(host.nodeId);
+    return takeWithoutQuorum && nowMs - this.#quorumMs > leaseMs + orphanAfterMs + rank * orphanTurnMs;
   }
 
   #view(): SteeringView {
@@ -269,30 +284,30 @@ export class Steering {
     };
   }
 
-  #hear(message: FromSteering): void {
+  #onAgentMessage(message: FromSteering): void {
     if (message.type === 'closed') return this.#closed();
-    if (message.type === 'recalled') return this.#flowSync.answered(message.id, message.memory);
-    if (message.type === 'ask') return void this.#ask(message);
+    if (message.type === 'recalled') return this.#flowSync.onAgentResponse(message.id, message.memory);
+    if (message.type === 'ask') return void this.#fetchPeerFlows(message);
     if (message.type === 'released') return void this.#release(message.token, message.link);
-    for (const fault of message.faults)
-      if (this.#status?.faults.includes(fault) !== true) this.#options.log.warn(`steering: ${fault}`);
+    for (const error of message.faults)
+      if (this.#status?.faults.includes(error) !== true) this.#options.log.warn(`steering: ${error}`);
     const known = new Set(this.#status?.addresses.flatMap(({ name, foreign }) => (foreign ? [name] : [])));
-    for (const { name, foreign, fault } of message.addresses)
-      if (foreign && !known.has(name)) this.#options.log.warn(`steering: ${name}: ${fault}`);
+    for (const { name, foreign, fault: error } of message.addresses)
+      if (foreign && !known.has(name)) this.#options.log.warn(`steering: ${name}: ${error}`);
     this.#status = message;
     void this.#reporter.report();
   }
 
-  async #ask({ id, node, service }: Extract<FromSteering, { type: 'ask' }>): Promise<void> {
-    const memory = await this.#flowSync.ask(node, service);
+  async #fetchPeerFlows({ id, node, service }: Extract<FromSteering, { type: 'ask' }>): Promise<void> {
+    const memory = await this.#flowSync.fetchFromPeer(node, service);
     this.#port?.send({ type: 'answer', id, memory });
   }
 
-  #kept(): Kept {
+  #renewable(): Renewable {
     if (this.#port === null) return { leases: [], unleased: [] };
     const { state } = this.#options.host;
     const own = this.#own();
-    const leases = ownLeases(state, own).filter(({ token }) => !this.#returned.has(token));
+    const leases = ownLeases(state, own).filter(({ token }) => !this.#released.has(token));
     const anycast = this.#addresses.some(({ mode }) => mode === 'anycast') && anycastTask(state, own) !== 'none';
     const orphans = this.#addresses.some(({ isOrphan }) => isOrphan);
     return { leases, unleased: [...(anycast ? [0] : []), ...(orphans ? [ORPHAN_TOKEN] : [])] };
@@ -300,14 +315,14 @@ export class Steering {
 
   async #release(token: number, link: string): Promise<void> {
     const { host, log } = this.#options;
-    const lease = ownLeases(host.state, this.#own()).find((one) => one.token === token);
+    const lease = ownLeases(host.state, this.#own()).find((candidate) => candidate.token === token);
     if (lease === undefined || this.#releasing.has(token)) return;
-    this.#returned = new Set([...this.#returned, token]);
+    this.#released = new Set([...this.#released, token]);
     this.#releasing.add(token);
     try {
       await host.proposeOwn({ type: 'lease.release', name: lease.name, token, link });
     } catch (error) {
-      log.debug({ reason: errorText(error) }, 'an address cannot be given back yet; its lease ends by itself');
+      log.debug({ reason: errorText(error) }, 'cannot release an address yet; its lease will expire');
     } finally {
       this.#releasing.delete(token);
     }

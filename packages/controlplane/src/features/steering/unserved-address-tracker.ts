@@ -1,4 +1,7 @@
-/** Remembers and logs the virtual addresses on which this node accepts nothing. The decision is in `unserved-addresses.ts`. */
+/**
+ * Caches and logs the virtual addresses on which this node accepts no connections. `unserved-addresses.ts` computes
+ * them.
+ */
 import type { SteeredAddress, SteeringReport } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -15,7 +18,8 @@ export class UnservedAddresses {
     state: ReadonlyState,
     node: { readonly listen: { readonly bindAddress: string }; readonly log: Logger },
   ): void {
-    // This is called for every change of the state. Only discovered backends of the kernel engine matter without a new revision.
+    // Throttled, because this runs on every state change. Between revisions, only discovered backends of the kernel
+    // engine can change the result.
     const { revision, logTimeMs } = state.meta;
     if (revision === this.#revision && logTimeMs - this.#checkedMs < RECHECK_MS) return;
     this.#revision = revision;
@@ -25,12 +29,12 @@ export class UnservedAddresses {
     this.#reasons = reasons;
   }
 
-  /** For the steering process. */
+  /** Removes or yields the unserved addresses in the list for the steering agent. */
   restrict(addresses: readonly SteeredAddress[]): SteeredAddress[] {
     return withoutUnserved(addresses, this.#reasons);
   }
 
-  /** For the other nodes. */
+  /** Marks the unserved addresses in the report to the cluster. */
   amend(report: SteeringReport): SteeringReport {
     return reportUnserved(report, this.#reasons);
   }

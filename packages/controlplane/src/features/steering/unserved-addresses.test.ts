@@ -1,4 +1,7 @@
-/** Which virtual addresses a node must not hold because nothing on it accepts connections, and how it gives one up. */
+/**
+ * Tests which virtual addresses a node must not hold because nothing on it accepts connections, and how it releases
+ * them.
+ */
 import type { SteeredAddress, SteeringReport } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { TestLog } from '../../state-machine/testing/log.ts';
@@ -13,12 +16,12 @@ function unserved(bindAddress: string, listeners: readonly object[], steering: o
   const log = new TestLog();
   log.join('n1');
   const document = {
-    listeners: listeners.map((one, at) => ({
+    listeners: listeners.map((listener, at) => ({
       name: `l${at}`,
       port: 80,
       protocol: 'tcp',
       routes: [{ pool: 'p' }],
-      ...one,
+      ...listener,
     })),
     pools: [{ name: 'p', backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
     steering: { addresses: ADDRESSES, ...steering },
@@ -37,28 +40,28 @@ it('respects a specific bind address, except for addresses that a listener names
   });
 });
 
-it('reports an address that no listener has', () => {
+it('reports an address that no listener accepts connections on', () => {
   expect(unserved('::', [{ addresses: ['four'] }])).toEqual({ six: expect.stringContaining('Remove it from') });
 });
 
-it('counts the kernel engine for the IP families of its backends, whatever the bind address', () => {
+it('treats an address as served by the kernel engine if a backend has its IP family, regardless of the bind address', () => {
   const six = expect.stringContaining('an IPv6 backend');
   expect(unserved('127.0.0.1', [{ engine: 'kernel' }])).toEqual({ six });
   expect(unserved('::', [{ engine: 'kernel', addresses: ['four', 'six'] }, {}])).toEqual({ six });
 });
 
-it('counts the DNS server for the addresses that its bind address covers', () => {
+it('treats an address as served by the DNS server if the bind address covers it', () => {
   const dns = { zones: [{ name: 'lb.example.com' }] };
   expect(unserved('0.0.0.0', [], { dns })).toEqual({ six: expect.stringContaining('Set bindAddress to ::') });
 });
 
-it('keeps the gateway of backends, and the addresses of a cluster without listeners', () => {
+it('never reports a gateway address or the addresses of a cluster without listeners as unserved', () => {
   const addresses = [ADDRESSES[0], { name: 'inner', address: '10.0.1.1/24' }];
   expect(unserved('10.0.0.11', [{ engine: 'kernel', gateway: 'inner' }], { addresses })).toEqual({});
   expect(unserved('10.0.0.11', [])).toEqual({});
 });
 
-it('yields an unserved address that has a lease here, and leaves out the others', () => {
+it('yields an unserved address if this node holds its lease, and omits it otherwise', () => {
   const common = { name: 'web', address: '10.0.0.100/24', interface: null, formerLink: null, isOrphan: false };
   const held: SteeredAddress = { ...common, mode: 'single', task: 'hold', token: 7 };
   const others: SteeredAddress[] = [

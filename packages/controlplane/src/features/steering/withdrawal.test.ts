@@ -1,4 +1,4 @@
-/** What a node waits for before its connections are touched: in a drain, and when it stops. */
+/** Tests what a node waits for before it closes connections, in a drain and at shutdown. */
 import { beforeEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
 import { readConfig } from '../../state-machine/index.ts';
@@ -36,7 +36,7 @@ function awaited(): unknown {
   return row && drainView(row, log.state).waitsFor;
 }
 
-it('a drain names each layer while it waits for it', () => {
+it('reports in turn that a drain waits for routers, resolvers, balancers and connections', () => {
   steer({ addresses, bgp, dns });
   log.run({ type: 'drain.set', id: 'n1', force: true, propagationMs: 20_000 });
   expect(awaited()).toBe('routers');
@@ -50,14 +50,14 @@ it('a drain names each layer while it waits for it', () => {
   expect(awaited()).toBeNull();
 });
 
-it('a drain that lasts as long as resolvers need waits for nobody after them', () => {
+it('does not report waiting for balancers if the DNS TTL determines the length of a drain', () => {
   steer({ dns });
   log.run({ type: 'drain.set', id: 'n1', force: true });
   pass(16_000);
   expect(awaited()).toBe('resolvers');
 });
 
-it('a stop waits for resolvers only as long as they can know the node', () => {
+it('delays a shutdown only for as long as resolvers may have the node cached', () => {
   expect(resolversLeftMs(log.state, 'n1')).toBe(0);
   steer({ dns });
   expect(resolversLeftMs(log.state, 'n1')).toBe(15_000);

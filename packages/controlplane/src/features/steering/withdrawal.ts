@@ -1,13 +1,13 @@
 /**
- * What comes first when a node stops: clients are steered to other nodes, as in a drain. Its connections are touched only afterwards, by
- * the supervisor.
+ * The first phase of a graceful shutdown: steers clients to other nodes, as in a drain. The supervisor closes
+ * connections only afterwards.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { steeringCheckMs, withdrawMaxMs, withdrawWaitMaxMs } from '../../limits.ts';
 import { type ReadonlyState, resolversKeepMs, routersKeepMs } from '../../state-machine/index.ts';
-import { answeredNodes } from './dns/zones.ts';
+import { nodesInDns } from './dns/zones.ts';
 import type { NodeTasks } from '../../node/node-tasks.ts';
 import type { Steering } from './steering.ts';
 
@@ -17,7 +17,10 @@ interface Parts {
   readonly tasks: NodeTasks;
 }
 
-/** `onWait`: called at once where routers or resolvers need time, with how much. */
+/**
+ * Steers clients away from this node. If routers or resolvers need time to converge, `onWait` is called immediately
+ * with the delay.
+ */
 export async function withdraw(parts: Parts, log: Logger, onWait: (waitMs: number) => void): Promise<void> {
   const { host, steering } = parts;
   const routersMs = steering.hasAnycast ? routersKeepMs(host.state) : 0;
@@ -26,40 +29,49 @@ export async function withdraw(parts: Parts, log: Logger, onWait: (waitMs: numbe
   if (waitMs > 0) {
     log.info(
       { waitMs },
-      'serving on until routers and resolvers have forgotten this node; a second signal ends it now',
+      'still serving until routers and resolvers stop using this node; a second signal stops it immediately',
     );
     onWait(waitMs);
   }
   if (resolversMs > waitMs)
-    log.warn({ resolversMs }, 'resolvers keep this node for longer than a stop waits; use drain --then-stop instead');
+    log.warn(
+      { resolversMs },
+      'resolvers cache this node for longer than a shutdown waits; use drain --then-stop instead',
+    );
   const [hadAddresses] = await Promise.all([
     steering.leave(withdrawMaxMs + Math.min(routersMs, waitMs)),
-    leaveAnswers(parts, Math.min(resolversMs, waitMs)),
+    waitForDnsRemoval(parts, Math.min(resolversMs, waitMs)),
   ]);
-  if (hadAddresses) await steering.turnAway();
+  if (hadAddresses) await steering.rejectNewConnections();
 }
 
-/** For how long resolvers can still send clients to a node that begins to stop now. A drain has done part of the waiting, or all. */
+/**
+ * How long resolvers may still send clients to a node that starts to shut down now. Time already spent in a drain
+ * counts towards it.
+ */
 export function resolversLeftMs(state: ReadonlyState, id: string): number {
   const drain = state.drains.get(id);
-  if (drain === undefined) return answeredNodes(state).includes(id) ? resolversKeepMs(state) : 0;
+  if (drain === undefined) return nodesInDns(state).includes(id) ? resolversKeepMs(state) : 0;
   if (drain.phase !== 'withdrawing') return 0;
-  const keptMs = Math.min(resolversKeepMs(state), drain.propagationMs);
-  return Math.max(0, drain.startedMs + keptMs - state.meta.logTimeMs);
+  const cachedMs = Math.min(resolversKeepMs(state), drain.propagationMs);
+  return Math.max(0, drain.startedMs + cachedMs - state.meta.logTimeMs);
 }
 
-/** It does not wait without a quorum, which would have to confirm that it has left the answers, or when no node is left that clients could go to. */
-async function leaveAnswers({ host, tasks }: Parts, keptMs: number): Promise<void> {
-  if (keptMs === 0) return;
+/**
+ * Waits for the node to leave DNS answers and for cached answers to expire. Skips the second wait if the removal is not
+ * committed, as without a quorum, or if no other node is available.
+ */
+async function waitForDnsRemoval({ host, tasks }: Parts, cachedMs: number): Promise<void> {
+  if (cachedMs === 0) return;
   tasks.run();
-  const isLeft = await until(() => !answeredNodes(host.state).includes(host.nodeId), withdrawMaxMs);
-  if (isLeft) await until(() => answeredNodes(host.state).length === 0, keptMs);
+  const isRemoved = await until(() => !nodesInDns(host.state).includes(host.nodeId), withdrawMaxMs);
+  if (isRemoved) await until(() => nodesInDns(host.state).length === 0, cachedMs);
 }
 
-/** False where the time was over first. */
-async function until(holds: () => boolean, withinMs: number): Promise<boolean> {
+/** Polls until the condition is true. Returns false on timeout. */
+async function until(condition: () => boolean, withinMs: number): Promise<boolean> {
   const endMs = performance.now() + withinMs;
-  while (!holds()) {
+  while (!condition()) {
     if (performance.now() >= endMs) return false;
     await sleep(steeringCheckMs);
   }

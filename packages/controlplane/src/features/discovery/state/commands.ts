@@ -1,22 +1,22 @@
 /** The log commands of DNS discovery. Their schemas and handlers are listed in `index.ts`. */
 import type { Envelope } from '../../../state/commands.ts';
 
-/** What DNS says of one backend. */
+/** One backend from a DNS answer. */
 export interface DiscoveredItem {
-  /** IP:PORT, in the one form that an address has. */
+  /** IP:PORT, in canonical form. */
   readonly address: string;
-  /** Of the SRV record; 0 where there is none. */
+  /** The priority of the SRV record, or 0 for A and AAAA records. */
   readonly priority: number;
   readonly weight: number;
 }
 
-/** Proposed by the leader: what the name of a pool stands for now, or why nobody can say. */
+/** Proposed by the leader with the result of a pool's DNS lookup: the backends, or an error. */
 export interface DiscoveryPut extends Envelope {
   readonly type: 'discovery.put';
   readonly pool: string;
-  /** What was asked: refused where the pool asks for something else by now. */
+  /** Identifies the DNS query. The command is rejected if the pool's query has changed since. */
   readonly source: string;
-  /** All that there are. Not given: those that were found last stay. */
+  /** The complete set of backends. If omitted, the current backends are kept. */
   readonly items?: readonly DiscoveredItem[];
   readonly fault: string;
 }

@@ -1,6 +1,7 @@
 /**
- * Backends that a pool finds by one DNS name. The leader asks, the log has the answer, so all nodes have the same set. An address
- * has the same id whenever it appears, and gets back what was set on it by hand if it does so soon.
+ * Applies the results of DNS discovery to the replicated state. The leader resolves the names and commits the results,
+ * so all nodes have the same backends. An address always maps to the same ID, and regains its manual overrides if it
+ * reappears soon enough.
  */
 import { type DiscoverConfig, isIpv4, isIpv6, parseAddress, PRIORITY_MAX } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
@@ -18,20 +19,28 @@ import { reviewBackend } from '../../health/state/voting.ts';
 import type { DiscoveredItem, DiscoveryPut } from './commands.ts';
 import type { DiscoveryRow } from './tables.ts';
 
-/** Of the heaviest records, and of those without a weight: the default of backends that are configured. */
+/**
+ * The weight given to the heaviest records and to unweighted ones. It equals the default weight of a configured
+ * backend.
+ */
 const FULL_WEIGHT = 100;
 
-/** What decides which backends a name stands for. Where it changes, the former ones are replaced by the first answer. */
+/**
+ * Identifies the DNS query of a pool. If it changes, the first answer to the new query replaces the previous backends.
+ */
 export function discoverySource({ type, name, port, family }: DiscoverConfig): string {
   return [type, name.toLowerCase(), port ?? 'any port', family].join(' ');
 }
 
-/** Cheap where there is none: it is asked of all pools again and again. */
+/**
+ * Returns the pool's `discover` setting with defaults, or null. The null case is cheap, because this is called often
+ * for all pools.
+ */
 export function readDiscover(pool: PoolRow): DiscoverConfig | null {
   return pool.discover === undefined ? null : completePool(pool, []).discover;
 }
 
-/** `10.0.0.1:80` → `10-0-0-1-80`; null where it is no IP address with a port. */
+/** Derives a backend ID: `10.0.0.1:80` → `10-0-0-1-80`. Returns null if the address is not IP:PORT. */
 export function discoveredId(address: string): string | null {
   const parsed = parseAddress(address);
   if (parsed === null || !(isIpv4(parsed.host) || isIpv6(parsed.host))) return null;
@@ -41,11 +50,11 @@ export function discoveredId(address: string): string | null {
 
 interface Found extends DiscoveredRow {
   readonly address: string;
-  /** Of the backend: 0 for the records that are to be used first. */
+  /** The backend's priority tier, starting at 0 for the most preferred records. */
   readonly rank: number;
 }
 
-/** By id. Null where an address is none. */
+/** Returns the backends by ID, or null if any address is invalid. */
 function foundBackends(items: readonly DiscoveredItem[], configured: readonly string[]): Map<string, Found> | null {
   const priorities = [...new Set(items.map(({ priority }) => priority))].sort((a, b) => a - b);
   const heaviest = new Map<number, number>();
@@ -54,10 +63,10 @@ function foundBackends(items: readonly DiscoveredItem[], configured: readonly st
   for (const { address, priority, weight } of items) {
     const id = discoveredId(address);
     if (id === null) return null;
-    // Whoever configures a backend of this name knows better.
+    // A configured backend with the same ID takes precedence.
     if (configured.includes(id)) continue;
-    const most = heaviest.get(priority) ?? 0;
-    const share = most === 0 ? FULL_WEIGHT : Math.max(1, Math.round((weight / most) * FULL_WEIGHT));
+    const maxWeight = heaviest.get(priority) ?? 0;
+    const share = maxWeight === 0 ? FULL_WEIGHT : Math.max(1, Math.round((weight / maxWeight) * FULL_WEIGHT));
     found.set(id, { address, priority, weight, share, rank: Math.min(priorities.indexOf(priority), PRIORITY_MAX) });
   }
   return found;
@@ -90,7 +99,7 @@ function discoveredCount({ discoveries }: State): number {
 
 interface Replacement {
   readonly row: DiscoveryRow;
-  /** Without its new backends. */
+  /** The new row, except for its list of backends. */
   readonly next: DiscoveryRow;
   readonly found: ReadonlyMap<string, Found>;
 }
@@ -99,16 +108,16 @@ function replaceBackends(context: Context, pool: PoolRow, { row, next, found }: 
   const { state, timeMs, changes } = context;
   const ids = [...found.keys()].sort(byCodeUnit);
   const removed = row.backends.filter((id) => !found.has(id));
-  for (const id of removed) dismiss(context, backendKey(pool.name, id));
+  for (const id of removed) removeDiscovered(context, backendKey(pool.name, id));
   const added: string[] = [];
   let isChanged = removed.length > 0;
   for (const id of ids) {
     const key = backendKey(pool.name, id);
     const present = state.backends.get(key);
-    if (!write(context, key, id, found.get(id) as Found)) continue;
+    if (!writeDiscovered(context, key, id, found.get(id) as Found)) continue;
     isChanged = true;
     if (present === undefined) added.push(key);
-    // Weights travel alone; what else there is needs a new picture of the whole.
+    // Weight changes are published incrementally. A new backend or priority requires the pool to be recompiled.
     if (present?.config.priority !== state.backends.get(key)?.config.priority) markPool(context, pool.name);
   }
   const isSame = !isChanged && row.source === next.source && row.fault === next.fault;
@@ -128,17 +137,17 @@ function idOf(key: string): string {
   return key.slice(key.indexOf('/') + 1);
 }
 
-/** True where anything of it is new. */
-function write(context: Context, key: string, id: string, found: Found): boolean {
+/** Adds or updates a discovered backend. Returns true if anything changed. */
+function writeDiscovered(context: Context, key: string, id: string, found: Found): boolean {
   const { state } = context;
   const { address, priority, weight, share, rank } = found;
   const present = state.backends.get(key);
-  const given = present === undefined ? state.absentees.get(key) : byHand(present);
+  const overrides = present === undefined ? state.absentees.get(key) : overridesOf(present);
   const config = {
     id,
     address,
-    weight: given?.weight ?? share,
-    state: given?.state ?? 'enabled',
+    weight: overrides?.weight ?? share,
+    state: overrides?.state ?? 'enabled',
     priority: rank,
     tags: {},
   } as const;
@@ -150,35 +159,38 @@ function write(context: Context, key: string, id: string, found: Found): boolean
   return true;
 }
 
-function isSame({ config, discovered }: BackendRow, next: BackendRow['config'], says: DiscoveredRow): boolean {
+function isSame({ config, discovered }: BackendRow, next: BackendRow['config'], fromDns: DiscoveredRow): boolean {
   return (
     config.weight === next.weight &&
     config.priority === next.priority &&
-    discovered?.priority === says.priority &&
-    discovered.weight === says.weight &&
-    discovered.share === says.share
+    discovered?.priority === fromDns.priority &&
+    discovered.weight === fromDns.weight &&
+    discovered.share === fromDns.share
   );
 }
 
-/** What somebody has set, beside what DNS says. */
-function byHand({ config, discovered }: BackendRow): { weight: number | null; state: BackendRow['config']['state'] } {
+/** Returns the operator's overrides. The weight is null if it equals the one derived from DNS. */
+function overridesOf({ config, discovered }: BackendRow): {
+  weight: number | null;
+  state: BackendRow['config']['state'];
+} {
   return { weight: config.weight === discovered?.share ? null : config.weight, state: config.state };
 }
 
-/** DNS no longer names it. */
-function dismiss(context: Context, key: string): void {
+/** Removes a backend that is no longer in DNS, and retains its overrides in case it comes back. */
+function removeDiscovered(context: Context, key: string): void {
   const { state, timeMs } = context;
   const row = state.backends.get(key);
   if (row === undefined) return;
-  const given = byHand(row);
-  if (given.weight !== null || given.state !== 'enabled') {
-    state.absentees.set(key, { ...given, sinceMs: timeMs });
+  const overrides = overridesOf(row);
+  if (overrides.weight !== null || overrides.state !== 'enabled') {
+    state.absentees.set(key, { ...overrides, sinceMs: timeMs });
     if (state.absentees.size > ABSENTEES_MAX_COUNT) state.absentees.deleteOldest();
   }
   removeBackend(context, key);
 }
 
-export function expireAbsentees({ state, timeMs }: Context): void {
+export function expireRetainedOverrides({ state, timeMs }: Context): void {
   for (;;) {
     const key = state.absentees.oldestKey();
     if (key === undefined || timeMs - (state.absentees.get(key)?.sinceMs ?? 0) <= ABSENTEE_KEPT_MS) return;
@@ -186,7 +198,10 @@ export function expireAbsentees({ state, timeMs }: Context): void {
   }
 }
 
-/** The configuration of a pool has changed: backends go with their `discover`, and one that is configured by now is discovered no more. */
+/**
+ * Reconciles discovered backends after a pool's configuration has changed. They are removed if `discover` is gone, and
+ * a backend that is now configured no longer counts as discovered.
+ */
 export function followPool(context: Context, name: string): void {
   const { state } = context;
   const row = state.discoveries.get(name);
@@ -208,7 +223,10 @@ export function followPool(context: Context, name: string): void {
     state.discoveries.set(name, { ...row, backends: row.backends.filter((id) => !taken.includes(id)) });
 }
 
-/** The backend is not in the document, so only its numbers can be changed. */
+/**
+ * Whether a backend was discovered by DNS. It is then not part of the configuration, and only its weight and state can
+ * be changed.
+ */
 export function isDiscovered(state: ReadonlyState, key: string): boolean {
   return state.backends.get(key)?.discovered !== undefined;
 }

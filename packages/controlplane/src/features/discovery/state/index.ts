@@ -5,7 +5,7 @@ import { commandSchema, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
 import type { DiscoveryFeatureCommand } from './commands.ts';
-import { applyDiscovery, expireAbsentees } from './discovery.ts';
+import { applyDiscovery, expireRetainedOverrides } from './discovery.ts';
 import type { DiscoveryTables } from './tables.ts';
 
 const srvNumber = Type.Integer({ minimum: 0, maximum: 65_535 });
@@ -31,5 +31,5 @@ export const discoveryState: StateFeature<DiscoveryFeatureCommand, DiscoveryTabl
       apply: applyDiscovery,
     },
   },
-  onTick: expireAbsentees,
+  onTick: expireRetainedOverrides,
 };

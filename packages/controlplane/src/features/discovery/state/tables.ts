@@ -2,32 +2,32 @@
 import type { StoredBackend } from '@flotilla/shared';
 import type { Table } from '../../../state/table.ts';
 
-/** What the name of a pool stands for. */
+/** The latest DNS discovery result of a pool. */
 export interface DiscoveryRow {
-  /** What was asked for: see `discoverySource`. */
+  /** Identifies the DNS query; see `discoverySource`. */
   readonly source: string;
-  /** Ids, sorted. */
+  /** Backend IDs, sorted. */
   readonly backends: readonly string[];
-  /** Why there is no newer answer; '' where there is. */
+  /** Why the backends may be stale or incomplete, or '' if the last lookup succeeded in full. */
   readonly fault: string;
-  /** Log time at which the set or the fault changed last. */
+  /** Log time of the last change to the backends or the error. */
   readonly sinceMs: number;
 }
 
-/** What was set by hand on a backend that DNS no longer names, should it come back. */
-export interface AbsenteeRow {
-  /** Null: as DNS says. */
+/** The manual overrides of a backend that has disappeared from DNS, retained in case it comes back. */
+export interface RetainedOverrideRow {
+  /** Null if the weight from DNS applies. */
   readonly weight: number | null;
   readonly state: StoredBackend['state'];
-  /** Log time at which it went. */
+  /** Log time at which the backend disappeared. */
   readonly sinceMs: number;
 }
 
 export interface DiscoveryTables {
-  /** By pool: the backends that were found by name. */
+  /** Discovery results, keyed by pool name. */
   readonly discoveries: Table<DiscoveryRow>;
-  /** By `pool/id`, in the order in which they went. */
-  readonly absentees: Table<AbsenteeRow>;
+  /** Retained overrides, keyed by `pool/id`, in order of removal. */
+  readonly absentees: Table<RetainedOverrideRow>;
 }
 
 declare module '../../../state/state.ts' {

@@ -1,4 +1,7 @@
-/** What this node adds to the replicated state for DNS: its own checks without a quorum, and whether its state is current. */
+/**
+ * The node-local inputs of the DNS view: the node's own checks while there is no quorum, and whether its state is up to
+ * date.
+ */
 import type { ClusterHost } from '../../../host/cluster-host.ts';
 import { dnsConfirmEveryMs, dnsCurrentForMs } from '../../../limits.ts';
 import { servedAddresses } from '../../../node/public-addresses.ts';
@@ -22,7 +25,7 @@ export class LocalDns {
   readonly #options: LocalDnsOptions;
   #isReading = false;
   #readStartedMs = -Infinity;
-  /** The state has every change that was acknowledged before this time. */
+  /** The local state includes every change that was acknowledged before this time. */
   #confirmedMs = -Infinity;
 
   constructor(options: LocalDnsOptions) {
@@ -47,8 +50,9 @@ export class LocalDns {
   }
 
   /**
-   * Must be called periodically while there are zones. Contact with a leader is not enough: a node that replays the log or has a
-   * full disk has that too. A linearizable read proves that the state is current.
+   * Confirms with a linearizable read that the state is up to date. Must be called periodically while there are zones.
+   * Contact with the leader would not prove it, because a node that is replaying the log or has a full disk also has
+   * contact.
    */
   confirm(onCaughtUp: (state: ReadonlyState) => void): void {
     const { host } = this.#options;

@@ -1,4 +1,7 @@
-/** Describes what each DNS name answers with, for the API, metrics and events. It selects endpoints as the DNS server does. */
+/**
+ * Describes the current answers for each DNS name, for the API, metrics and events. It selects endpoints as the DNS
+ * server does.
+ */
 import {
   allowsCname,
   type DnsEndpoint,
@@ -17,7 +20,7 @@ interface RecordView {
   readonly data: string;
 }
 
-/** Names that answer with the same endpoints. */
+/** Names that resolve to the same endpoints. */
 interface Group {
   readonly set: string;
   readonly mayBeAlias: boolean;
@@ -52,20 +55,20 @@ function groupsOf({ zones }: ZonesView, includes: (set: string) => boolean): Gro
 
 function describe(endpoints: readonly DnsEndpoint[], { set, mayBeAlias }: Group): Omit<DnsNameStatus, 'name'> {
   const selected = selectEndpoints(endpoints, mayBeAlias);
-  const reasonOf = (one: DnsEndpoint): string | undefined =>
-    !mayBeAlias && hasHostName(one) ? 'this name cannot be a CNAME' : one.reason;
+  const reasonOf = (endpoint: DnsEndpoint): string | undefined =>
+    !mayBeAlias && hasHostName(endpoint) ? 'this name cannot be a CNAME' : endpoint.reason;
   const others = [...new Set(endpoints).difference(new Set(selected))];
   return {
     answers: selected.flatMap(({ id, hosts }) => (set.startsWith('values ') ? hosts : [id])),
-    standby: others.flatMap((one) => (reasonOf(one) === undefined ? [one.id] : [])),
-    missing: others.flatMap((one) => (reasonOf(one) === undefined ? [] : [one.id])),
+    standby: others.flatMap((endpoint) => (reasonOf(endpoint) === undefined ? [endpoint.id] : [])),
+    missing: others.flatMap((endpoint) => (reasonOf(endpoint) === undefined ? [] : [endpoint.id])),
     reasons: Object.fromEntries(
-      endpoints.flatMap((one) => {
-        const reason = reasonOf(one);
-        return reason === undefined ? [] : [[one.id, reason]];
+      endpoints.flatMap((endpoint) => {
+        const reason = reasonOf(endpoint);
+        return reason === undefined ? [] : [[endpoint.id, reason]];
       }),
     ),
-    records: selected.flatMap((one) => one.hosts.map((data) => ({ type: typeOf(data), data }))),
+    records: selected.flatMap((endpoint) => endpoint.hosts.map((data) => ({ type: typeOf(data), data }))),
   };
 }
 
@@ -75,18 +78,20 @@ function typeOf(host: string): RecordView['type'] {
 }
 
 function withTxtAndCaa(view: DnsNameStatus, { set, txt = [], caa = [] }: DnsName): DnsNameStatus {
-  const more: RecordView[] = [
+  const extraRecords: RecordView[] = [
     ...txt.map((data) => ({ type: 'TXT', data }) as const),
     ...caa.map(({ flags, tag, value }) => ({ type: 'CAA', data: `${flags} ${tag} ${JSON.stringify(value)}` }) as const),
   ];
-  if (more.length === 0) return view;
+  if (extraRecords.length === 0) return view;
   // An empty list would look like an outage to the dashboard and to alerts.
   const isTextOnly = set.startsWith('values ') && view.answers.length === 0;
-  const answers = isTextOnly ? [...new Set(more.map(({ type }) => type))] : view.answers;
-  return { ...view, answers, records: [...view.records, ...more] };
+  const answers = isTextOnly ? [...new Set(extraRecords.map(({ type }) => type))] : view.answers;
+  return { ...view, answers, records: [...view.records, ...extraRecords] };
 }
 
-/** The record that answers for a host name: its own, or the wildcard below the closest name that exists (RFC 4592). */
+/**
+ * Finds the record that matches a host name: an exact match, or else the wildcard at the closest encloser (RFC 4592).
+ */
 export function dnsNameOf<T extends { readonly name: string }>(names: readonly T[], host: string): T | null {
   const labels = absolute(host).split('.');
   const endings = labels.map((_, at) => labels.slice(at).join('.'));
@@ -95,14 +100,17 @@ export function dnsNameOf<T extends { readonly name: string }>(names: readonly T
   return names.find(({ name }) => name === wanted) ?? null;
 }
 
-/** What names with the same endpoints have gained and lost. */
+/** The endpoints that were added to and removed from the answers for a group of names. */
 export interface AnswersChange {
   readonly names: readonly string[];
   readonly added: readonly string[];
   readonly removed: readonly string[];
 }
 
-/** New, deleted and fixed records are not listed: they are changes of the configuration. */
+/**
+ * Compares the answers of two views. New, deleted and static records are ignored, because they change only with the
+ * configuration.
+ */
 export function answersChanges(before: ZonesView['sets'], view: ZonesView): AnswersChange[] {
   const groups = groupsOf(view, (set) => !set.startsWith('values ') && before[set] !== undefined);
   const changes = groups.flatMap(({ set, mayBeAlias, names }) => {
@@ -112,7 +120,7 @@ export function answersChanges(before: ZonesView['sets'], view: ZonesView): Answ
     const [added, removed] = [[...is.difference(was)], [...was.difference(is)]];
     return added.length + removed.length === 0 ? [] : [{ set, names, added, removed }];
   });
-  // The two groups of a set usually change alike, which is one event.
+  // The two groups of a set (with and without CNAMEs allowed) usually change in the same way. Report that as one event.
   const alike = Map.groupBy(changes, ({ set, added, removed }) => JSON.stringify([set, added, removed]));
   return [...alike.values()].map((same) => ({
     names: same.flatMap(({ names }) => names.map(({ name }) => name)),

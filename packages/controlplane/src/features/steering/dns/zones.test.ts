@@ -1,4 +1,4 @@
-/** What DNS answers with, from the replicated state: who is in, who is not, and when the serial grows. */
+/** Tests which endpoints DNS answers contain for a given replicated state, and when the SOA serial increases. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
@@ -16,8 +16,8 @@ const RECORDS = [
   { name: 'api', pool: 'api' },
 ];
 
-function setZone(log: TestLog, more: object = {}): void {
-  const dns = { zones: [{ name: 'LB.example.com.', ttlSeconds: 30, records: RECORDS, ...more }] };
+function setZone(log: TestLog, overrides: object = {}): void {
+  const dns = { zones: [{ name: 'LB.example.com.', ttlSeconds: 30, records: RECORDS, ...overrides }] };
   const document = { ...readConfig(log.state), steering: { dns } };
   expect(log.run({ type: 'config.replace', document })).toMatchObject({ ok: true });
 }
@@ -45,8 +45,8 @@ function available(log: TestLog, set: string): string[] {
   return (dnsView(log.state)?.sets[set] ?? []).flatMap(({ id, available: isIn }) => (isIn ? [id] : []));
 }
 
-describe('answers', () => {
-  it('have ready nodes only, and all of them where none is ready', () => {
+describe('DNS answers', () => {
+  it('includes only ready nodes in DNS answers, or all nodes if none is ready', () => {
     const log = cluster();
     expect(available(log, 'nodes')).toEqual(['n1', 'n2', 'n3']);
     log.run({ type: 'drain.set', id: 'n2', force: true });
@@ -57,7 +57,7 @@ describe('answers', () => {
     expect(available(log, 'nodes')).toEqual(['n1', 'n2', 'n3']);
   });
 
-  it('never have backends that are disabled', () => {
+  it('never includes disabled or zero-weight backends in DNS answers', () => {
     const log = cluster();
     log.run({ type: 'backend.set', pool: 'api', id: 'b1', state: 'maintenance' });
     log.run({ type: 'backend.set', pool: 'api', id: 'b2', weight: 0 });
@@ -66,14 +66,14 @@ describe('answers', () => {
     expect(available(log, 'pool api')).toEqual([]);
   });
 
-  it('have a name for each node as a name server', () => {
+  it('generates default name server names and a default contact for a zone', () => {
     const [first] = dnsView(cluster().state)?.zones ?? [];
     expect(first).toMatchObject({ name: 'lb.example.com', contact: 'hostmaster@lb.example.com' });
     expect(first?.nameServers[0]).toBe('n1.ns.lb.example.com');
   });
 });
 
-describe('the list of names', () => {
+describe('DNS name status', () => {
   const backends = [
     { id: 'main', address: '192.0.2.10:443' },
     { id: 'backup', address: '[2001:db8::10]:443', priority: 1 },
@@ -93,7 +93,7 @@ describe('the list of names', () => {
   }
   const sites = () => configured({ dns: { zones: [{ name: 'lb.test', records }] } });
 
-  it('shows only the best priority as the answer, with its records', () => {
+  it('lists only the backends of the best priority as answers, with their records', () => {
     expect(dnsNames(sites().state, NO_OVERLAY)).toMatchObject([
       { answers: ['main'], standby: ['backup', 'sorry'], missing: [], records: [{ type: 'A', data: '192.0.2.10' }] },
       {
@@ -117,7 +117,7 @@ describe('the list of names', () => {
     expect(dnsNames(log.state, NO_OVERLAY)[0]).toMatchObject({ missing: ['main'], reasons: { main: 'maintenance' } });
   });
 
-  it('takes a name from the innermost zone only', () => {
+  it('serves a name from the innermost of nested zones', () => {
     const outer = ['www.eu', 'old.eu'].map((name) => ({ name, values: ['192.0.2.1'] }));
     const zones = [
       { name: 'lb.test', records: outer },
@@ -128,29 +128,32 @@ describe('the list of names', () => {
     ]);
   });
 
-  it.each(['single', 'anycast'])('leaves out a %s address that every node rejects', (mode) => {
-    const bgp = { asn: 65_001, neighbors: [{ address: '192.0.2.254', asn: 65_000 }] };
-    const log = configured({
-      addresses: [{ name: 'six', address: mode === 'single' ? '2001:db8::9/64' : '2001:db8::9/128', mode }],
-      ...(mode === 'anycast' ? { bgp } : {}),
-      dns: { zones: [{ name: 'lb.test', records: [{ addresses: ['six'] }] }] },
-    });
-    const report = (reasons: string[]) => {
-      log.run({ type: 'steerer.report', id: 'n1', session: 'a', can: [], reasons, secretHash: '' });
-      return dnsNames(log.state, NO_OVERLAY)[0];
-    };
-    expect(report([])).toMatchObject({ answers: ['six'] });
-    expect(report(['six: no listener accepts IPv6'])).toMatchObject({
-      records: [],
-      reasons: { six: 'no node can hold it' },
-    });
-  });
+  it.each(['single', 'anycast'])(
+    'omits a virtual address in %s mode from DNS answers if every node rejects it',
+    (mode) => {
+      const bgp = { asn: 65_001, neighbors: [{ address: '192.0.2.254', asn: 65_000 }] };
+      const log = configured({
+        addresses: [{ name: 'six', address: mode === 'single' ? '2001:db8::9/64' : '2001:db8::9/128', mode }],
+        ...(mode === 'anycast' ? { bgp } : {}),
+        dns: { zones: [{ name: 'lb.test', records: [{ addresses: ['six'] }] }] },
+      });
+      const report = (reasons: string[]) => {
+        log.run({ type: 'steerer.report', id: 'n1', session: 'a', can: [], reasons, secretHash: '' });
+        return dnsNames(log.state, NO_OVERLAY)[0];
+      };
+      expect(report([])).toMatchObject({ answers: ['six'] });
+      expect(report(['six: no listener accepts IPv6'])).toMatchObject({
+        records: [],
+        reasons: { six: 'no node can hold it' },
+      });
+    },
+  );
 });
 
 describe('local checks without a quorum', () => {
   const www = (log: TestLog, nodes: string[]) => dnsNames(log.state, { nodes, backends: [] })[0];
 
-  it('remove what fails them, unless everything does', () => {
+  it('removes endpoints that fail local checks, unless all of them do', () => {
     const log = cluster();
     expect(www(log, ['n2'])).toMatchObject({ answers: ['n1', 'n3'], reasons: { n2: 'fails local checks' } });
     log.run({ type: 'drain.set', id: 'n2', force: true });
@@ -162,7 +165,7 @@ describe('local checks without a quorum', () => {
     expect(dnsNames(log.state, { nodes: [], backends })[1]?.answers).toEqual(['b2', 'b3']);
   });
 
-  it('bring back what the cluster had removed only if nothing else passes them', () => {
+  it('restores an endpoint that the cluster removed only if no other passes the local checks', () => {
     const log = cluster();
     log.run({ type: 'member.liveness', items: [{ id: 'n3', alive: false }] });
     expect(www(log, ['n1'])?.answers).toEqual(['n2']);
@@ -170,7 +173,7 @@ describe('local checks without a quorum', () => {
   });
 });
 
-it('replaces or omits stored names that are too long for a message', () => {
+it('replaces or omits stored names that are too long for a DNS message', () => {
   const log = cluster();
   setZone(log, { contact: `ops@${'x'.repeat(64)}.example` });
   expect(dnsView(log.state)?.zones[0]?.contact).toBe('hostmaster@lb.example.com');
@@ -178,7 +181,7 @@ it('replaces or omits stored names that are too long for a message', () => {
   expect(dnsView(log.state)?.zones[0]).toMatchObject({ contact: 'nobody@invalid', nameServers: [], names: [] });
 });
 
-it('the serial is that of the answers, however entries come together', () => {
+it('increases the serial whenever the answers change, regardless of how log entries are batched', () => {
   const property = fc.property(fc.array(step, { minLength: 1, maxLength: 25 }), (steps) => {
     const log = cluster();
     const seen = new Map<number, string>();
@@ -202,10 +205,10 @@ it('the serial is that of the answers, however entries come together', () => {
   fc.assert(property, { numRuns: ROUNDS_COUNT });
 });
 
-describe('a drain', () => {
+describe('drain propagation time', () => {
   const propagationMs = (log: TestLog): number | undefined => log.state.drains.get('n1')?.propagationMs;
 
-  it('waits until resolvers have forgotten the node, unless it is forced not to', () => {
+  it('extends a drain until the DNS TTL has passed, unless the drain is forced', () => {
     const log = cluster();
     log.run({ type: 'drain.set', id: 'n1', propagationMs: 100 });
     expect(propagationMs(log)).toBe(35_000);
@@ -216,7 +219,7 @@ describe('a drain', () => {
     expect(propagationMs(log)).toBe(100);
   });
 
-  it('does not wait for names that have no nodes', () => {
+  it('does not extend a drain if no DNS record points to nodes', () => {
     const log = cluster();
     setZone(log, { records: [{ name: 'api', pool: 'api' }] });
     log.run({ type: 'drain.set', id: 'n1' });
@@ -224,7 +227,7 @@ describe('a drain', () => {
   });
 });
 
-it('tells which names have gained or lost what, and nothing of records that are new', () => {
+it('reports the endpoints added to and removed from each name, and ignores new records', () => {
   const log = cluster();
   setZone(log, { records: [...RECORDS, { name: '@', nodes: true }] });
   const before = dnsView(log.state)!;
@@ -243,7 +246,7 @@ it.each([
   ['eu.lb.test', undefined],
   ['example.org', undefined],
   ['', undefined],
-])('finds the record for "%s"', (host, found) => {
+])('looks up the exact or wildcard record for host name "%s"', (host, found) => {
   const names = ['www.lb.test', '*.lb.test', 'api.eu.lb.test'].map((name) => ({ name, answers: [], missing: [] }));
   expect(dnsNameOf(names, host)?.name).toBe(found);
 });

@@ -1,4 +1,4 @@
-/** Builds the zones that the DNS server answers from. `name-status.ts` describes them for people. */
+/** Builds the zones that the DNS server serves. `name-status.ts` describes them for the API. */
 import type {
   DnsConfig,
   DnsEndpoint,
@@ -31,7 +31,10 @@ interface Context {
   readonly sets: Record<string, readonly DnsEndpoint[]>;
 }
 
-/** Views are built after every change of health, while the stored configuration rarely changes. */
+/**
+ * Caches the configuration with its defaults filled in. Views are rebuilt after every health change, but the
+ * configuration rarely changes.
+ */
 const completed = new WeakMap<object, DnsConfig>();
 
 /** Returns null if no zones are configured. */
@@ -46,8 +49,8 @@ export function dnsView(state: ReadonlyState, overlay = NO_OVERLAY): ZonesView |
   return { port, maxAnswersPerSecond, serial: dnsSerial(state), zones: views, sets: context.sets };
 }
 
-/** The nodes that are available to records with `nodes: true`. */
-export function answeredNodes(state: ReadonlyState): string[] {
+/** Returns the IDs of the nodes that are available to records with `nodes: true`. */
+export function nodesInDns(state: ReadonlyState): string[] {
   return nodeEndpoints(state).flatMap(({ id, available }) => (available ? [id] : []));
 }
 

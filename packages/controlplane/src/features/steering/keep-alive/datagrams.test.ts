@@ -1,10 +1,10 @@
-/** Keep-alive datagrams on real sockets: only those of members of the same cluster are accepted. */
+/** Tests on real sockets that keep-alive datagrams are accepted only from members of the same cluster. */
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import { Datagrams } from './datagrams.ts';
 
-it('accepts a message only with the key of its sender and the ID of this cluster', async () => {
+it('accepts a datagram only if it is signed with the key of its sender and the ID of this cluster', async () => {
   const [port = 0] = await freePorts(1);
   const api = { host: '127.0.0.1', port };
   const member = generateKeyPairSync('ed25519');

@@ -129,7 +129,7 @@ function parseKey(x: string): KeyObject | null {
   try {
     return createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x }, format: 'jwk' });
   } catch {
-    // The log accepts any text as a key.
+    // The state machine does not validate keys, so this one may be malformed.
     return null;
   }
 }

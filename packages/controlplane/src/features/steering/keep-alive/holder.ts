@@ -10,7 +10,7 @@ interface Held {
   lease: AddressLease;
   /** Terms that were proposed to replace the current ones. They can take effect before this node learns of it. */
   proposed: KeepAliveTerms | null;
-  /** By voter: when the newest keep-alive that it acknowledged was sent. */
+  /** For each voter, the send time of the newest keep-alive that it acknowledged. */
   readonly acked: Map<string, number>;
   untilMs: number;
 }
@@ -18,9 +18,9 @@ interface Held {
 export class Holder {
   readonly #replica: string;
   readonly #effects: Effects;
-  /** By token. An entry lives as long as its lease, so that proposed terms are never forgotten. */
+  /** Keyed by fencing token. An entry lives as long as its lease, so that proposed terms are never forgotten. */
   #held = new Map<number, Held>();
-  /** The tokens to keep, with the time of their last renewal in the log. */
+  /** The tokens of the leases to keep, with the time of their last renewal in the log. */
   #own = new Map<number, number>();
 
   constructor(replica: string, effects: Effects) {
@@ -42,7 +42,7 @@ export class Holder {
     }
   }
 
-  /** Sends keep-alives for all leases, and proposes the terms that the state does not show yet. */
+  /** Sends keep-alives for all leases, and proposes any new terms that are not in the state yet. */
   renew(nowMs: number): void {
     const kept = [...this.#held.values()].filter(({ lease }) => this.#own.has(lease.token));
     const voters = [...new Set(kept.flatMap((held) => termsOf(held).flatMap((terms) => terms.voters)))];
@@ -79,7 +79,7 @@ export class Holder {
   }
 }
 
-/** All terms that may be in force. */
+/** Returns all terms that may be in force: the committed ones and the proposed ones. */
 function termsOf({ lease, proposed }: Held): KeepAliveTerms[] {
   return [lease.keepAlive, proposed].filter((terms) => terms !== null);
 }

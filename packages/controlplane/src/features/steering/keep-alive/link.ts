@@ -1,4 +1,7 @@
-/** The control thread's side of the keep-alive thread: starts it with the first address, feeds it the state, and proposes for it. */
+/**
+ * The control thread's interface to the keep-alive thread. It starts the thread once there is an address, sends it the
+ * state, and submits its proposals.
+ */
 import type { KeyObject } from 'node:crypto';
 import { Worker } from 'node:worker_threads';
 import { errorText, type HostPort, parseHostPort } from '@flotilla/shared';
@@ -29,12 +32,15 @@ export interface KeepAliveLinkOptions extends KeepAliveSetup {
 
 export class KeepAliveLink {
   readonly #options: KeepAliveLinkOptions;
-  /** The store is open and locked by now, so no earlier run of this replica is left. */
+  /** The store is already open and locked at this time, so every earlier run of this replica has ended. */
   readonly #startedMs = monotonicMs();
-  /** By token: when this node last acknowledged a keep-alive. */
-  #heardMs = new Map<number, number>();
-  /** By live voter of an own lease: since when it has not responded. Infinity once that is logged. */
-  #silentSinceMs = new Map<string, number>();
+  /** When this node last acknowledged a keep-alive, by fencing token. */
+  #lastAckedMs = new Map<number, number>();
+  /**
+   * For each live voter of this node's leases, when it stopped responding. Set to Infinity once a warning has been
+   * logged.
+   */
+  #unresponsiveSinceMs = new Map<string, number>();
   readonly #proposing = { 'lease.terms': 0, 'lease.vote': 0 };
   #worker: Worker | null = null;
   #renewalSocket: string | null = null;
@@ -44,13 +50,13 @@ export class KeepAliveLink {
     this.#options = options;
   }
 
-  /** Where the steering process reads the renewals of the thread; null until it runs. */
+  /** The socket from which the steering agent reads the thread's renewals, or null until the thread is running. */
   get renewalSocket(): string | null {
     return this.#renewalSocket;
   }
 
-  heardMs(token: number): number {
-    return this.#heardMs.get(token) ?? 0;
+  lastAckedMs(token: number): number {
+    return this.#lastAckedMs.get(token) ?? 0;
   }
 
   update(own: readonly OwnToken[], unleased: readonly number[]): void {
@@ -61,8 +67,8 @@ export class KeepAliveLink {
     if (this.#isClosed || (this.#worker === null && view.leases.length + unleased.length === 0)) return;
     this.#worker ??= this.#start();
     this.#worker.postMessage({ view, peers: this.#peers(), unleased } satisfies ToThread);
-    this.#heardMs = new Map(view.leases.map(({ token }) => [token, this.heardMs(token)]));
-    this.#warnOfSilentVoters(view);
+    this.#lastAckedMs = new Map(view.leases.map(({ token }) => [token, this.lastAckedMs(token)]));
+    this.#warnOfUnresponsiveVoters(view);
   }
 
   /** Must finish before the store is closed: the next run assumes that this one acknowledges nothing more. */
@@ -71,7 +77,10 @@ export class KeepAliveLink {
     await this.#worker?.terminate();
   }
 
-  /** There is no `error` listener: the thread must not forget its promises, so its crash restarts the control thread. */
+  /**
+   * Starts the thread, deliberately without an `error` listener. The voter must not forget what it acknowledged, so a
+   * crash must restart the control thread too.
+   */
   #start(): Worker {
     const { host, privateKey, listen } = this.#options;
     const { replica, clusterId } = host.raft;
@@ -96,10 +105,10 @@ export class KeepAliveLink {
       case 'renewed':
         return onRenewed(message.tokens, message.untilMs);
       case 'acknowledged':
-        for (const token of message.tokens) this.#heardMs.set(token, monotonicMs());
+        for (const token of message.tokens) this.#lastAckedMs.set(token, monotonicMs());
         return;
       case 'ack':
-        this.#silentSinceMs.delete(message.from);
+        this.#unresponsiveSinceMs.delete(message.from);
         if (message.lost.length > 0) onLost(message.lost);
         return;
     }
@@ -127,19 +136,19 @@ export class KeepAliveLink {
   }
 
   /** A firewall that drops keep-alives would otherwise go unnoticed until the disks stall. */
-  #warnOfSilentVoters({ leases, own }: LeaseView): void {
+  #warnOfUnresponsiveVoters({ leases, own }: LeaseView): void {
     const { host, log } = this.#options;
     const tokens = new Set(own.map(({ token }) => token));
     const voters = new Set(leases.flatMap(({ token, keepAlive }) => (tokens.has(token) && keepAlive?.voters) || []));
-    const before = this.#silentSinceMs;
+    const before = this.#unresponsiveSinceMs;
     const nowMs = monotonicMs();
-    this.#silentSinceMs = new Map();
+    this.#unresponsiveSinceMs = new Map();
     if (!host.status().quorum) return;
     for (const [id, { replica, alive, api }] of host.state.members.entries()) {
       if (!alive || !voters.has(replica)) continue;
       const sinceMs = before.get(replica) ?? nowMs;
       const isDue = nowMs - sinceMs > keepAliveWarnAfterMs;
-      this.#silentSinceMs.set(replica, isDue ? Infinity : sinceMs);
+      this.#unresponsiveSinceMs.set(replica, isDue ? Infinity : sinceMs);
       if (isDue)
         log.warn(
           `${id} does not answer keep-alives: allow UDP to ${api}, or virtual addresses are lost if the log stalls`,
@@ -148,7 +157,7 @@ export class KeepAliveLink {
   }
 }
 
-/** The clock that all threads and processes of the machine share. */
+/** Reads the monotonic clock that all threads and processes of the machine share. */
 export function monotonicMs(): number {
   return Number(process.hrtime.bigint() / 1_000n) / 1_000;
 }

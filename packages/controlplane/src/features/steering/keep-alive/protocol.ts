@@ -13,7 +13,7 @@ export interface LeaseView {
   readonly leases: readonly AddressLease[];
   /** The leases that this node wants to keep. */
   readonly own: readonly OwnToken[];
-  /** The terms that suit the current members and configuration. */
+  /** The terms that match the current membership and configuration. */
   readonly wanted: KeepAliveTerms;
 }
 
@@ -23,9 +23,9 @@ export interface AddressLease {
   /** The replica of the holder; null if it is no longer a member. */
   readonly holder: string | null;
   readonly keepAlive: KeepAliveRow | null;
-  /** How long a voter must have acknowledged nothing before it votes. */
+  /** How long a voter waits after its last acknowledgement before it votes to end the lease. */
   readonly silenceMs: number;
-  /** The log has made progress for a long time without renewals of the holder. */
+  /** True if the log has advanced for a long time without a renewal from the holder. */
   readonly isUnlogged: boolean;
 }
 
@@ -58,9 +58,9 @@ export type Message = KeepAlive | Ack;
 export type Proposal = Omit<LeaseTerms, 'v'> | Omit<LeaseVote, 'v'>;
 
 export interface Effects {
-  /** May be lost, delayed or duplicated. */
+  /** Sends a keep-alive, which may be lost, delayed or duplicated. */
   send(voters: readonly string[], message: KeepAlive): void;
-  /** May be committed at any later time, or never. */
+  /** Proposes a command, which may be committed at any later time, or never. */
   propose(proposal: Proposal): void;
   /** The node may rely on these leases until `untilMs`. */
   renewed(tokens: readonly number[], untilMs: number): void;

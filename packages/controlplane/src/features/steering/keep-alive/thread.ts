@@ -29,7 +29,10 @@ export interface ThreadData {
   readonly startedMs: number;
 }
 
-/** Sent with each renewal in the log. Keep-alives leave at the same moment, so that they do not postpone a failover. */
+/**
+ * Sent whenever the control thread renews through the log. Keep-alives are sent at the same moment, so that they do not
+ * delay a failover.
+ */
 export interface ToThread {
   readonly view: LeaseView;
   readonly peers: readonly Peer[];
@@ -38,7 +41,7 @@ export interface ToThread {
 }
 
 export type FromThread =
-  /** `renewalSocket`: where the steering process reads renewals; null if it could not be opened. */
+  /** `renewalSocket` is the socket from which the steering agent reads renewals, or null if it could not be opened. */
   | { readonly type: 'started'; readonly renewalSocket: string | null; readonly udpError: string | null }
   | { readonly type: 'propose'; readonly proposal: Proposal }
   | Extract<ToSteering, { type: 'renewed' }>
@@ -46,7 +49,7 @@ export type FromThread =
   | { readonly type: 'acknowledged'; readonly tokens: readonly number[] }
   | Ack;
 
-// It inherits the priority of the control thread, which is lower during long work.
+// The thread inherits the priority of the control thread, which is lowered during long tasks, so reset it.
 setThreadNiceness(NICENESS.control);
 
 const { replica, clusterId, privateKey, listen, startedMs } = workerData as ThreadData;
@@ -55,7 +58,7 @@ const datagrams = new Datagrams({ clusterId, privateKey, onMessage: receive });
 const voter = new Voter(replica, startedMs, { propose });
 const holder = new Holder(replica, { propose, send, renewed });
 let unleased: readonly number[] = [];
-let controlHeardMs = -Infinity;
+let controlLastSeenMs = -Infinity;
 let voteTimer: NodeJS.Timeout | undefined;
 
 function nowMs(): number {
@@ -95,11 +98,15 @@ function renewed(tokens: readonly number[], untilMs: number): void {
 function vote(): void {
   clearTimeout(voteTimer);
   const dueMs = voter.vote(nowMs());
-  // If this thread was held up, keep-alives may be waiting in the socket. They are read before an immediate runs.
+  // If this thread was delayed, keep-alives may be waiting in the socket. `setImmediate` lets them be read before the
+  // vote.
   if (dueMs < Infinity) voteTimer = setTimeout(() => setImmediate(vote), Math.ceil(dueMs - nowMs()));
 }
 
-/** An abstract Unix socket, which needs no disk. Connections only receive, so they need no authentication. */
+/**
+ * Listens on an abstract Unix socket, which needs no disk. Clients can only read from it, so they need no
+ * authentication.
+ */
 async function openRenewalSocket(): Promise<string> {
   const path = `\0flotilla-renewals-${randomBytes(16).toString('hex')}`;
   const server = createServer((reader) => {
@@ -110,20 +117,20 @@ async function openRenewalSocket(): Promise<string> {
   });
   server.maxConnections = renewalReadersMaxCount;
   await once(server.listen(path), 'listening');
-  // A failed accept leaves the steering process with the renewals in the log.
+  // If an accept fails, the steering agent still receives the renewals that go through the log.
   server.on('error', () => undefined);
   return path;
 }
 
-const controlIsLate = setTimeout(() => {
-  if (nowMs() - controlHeardMs > controlBlockedMaxMs) return;
+const controlLateTimer = setTimeout(() => {
+  if (nowMs() - controlLastSeenMs > controlBlockedMaxMs) return;
   holder.renew(nowMs());
   if (unleased.length > 0) renewed(unleased, nowMs() + anycastLifeMs);
-  controlIsLate.refresh();
+  controlLateTimer.refresh();
 }, renewEveryMs + keepAliveLateMs);
 
 const udpError = await datagrams.start(listen).then(() => null, String);
-// Only Linux has abstract sockets, and only there does a node hold addresses.
+// Abstract sockets exist only on Linux, which is also the only platform on which a node holds addresses.
 const renewalSocket = await openRenewalSocket().catch(() => null);
 parentPort?.on('message', (message: ToThread) => {
   unleased = message.unleased;
@@ -131,8 +138,8 @@ parentPort?.on('message', (message: ToThread) => {
   voter.update(message.view, nowMs());
   holder.update(message.view);
   setImmediate(vote);
-  controlHeardMs = nowMs();
-  controlIsLate.refresh();
+  controlLastSeenMs = nowMs();
+  controlLateTimer.refresh();
   holder.renew(nowMs());
 });
 post({ type: 'started', renewalSocket, udpError });

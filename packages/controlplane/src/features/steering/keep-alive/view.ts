@@ -43,10 +43,11 @@ function wantedTerms(state: ReadonlyState, { nodeId, raftVoters }: NodeFacts): K
     const voters = members.map(({ replica }) => replica).filter((replica) => raftVoters.includes(replica));
     return { voters, ackCount: Math.floor(voters.length / 2) + 1, ttlMs, limitMs: 0 };
   }
-  // A database lets a single survivor take over. So one vote must be enough, and a keep-alive needs every voter.
+  // With an external database, a single surviving node may take over. So one vote must be enough to end a lease, and
+  // every voter must acknowledge a keep-alive.
   const own = members.filter(({ id }) => id === nodeId);
   const others = members.filter(({ id, alive }) => alive && id !== nodeId);
-  // The successor of a lone node would find no voter, and would have to wait for the limit.
+  // A lone node uses no voters. Otherwise its successor would get no vote and would have to wait for `limitMs`.
   const chosen = others.length === 0 ? [] : [...own, ...others].slice(0, storeVotersMaxCount);
   const voters = chosen.map(({ replica }) => replica);
   return { voters, ackCount: Math.max(1, voters.length), ttlMs, limitMs: ttlMs + storeAbsentMaxMs };

@@ -1,6 +1,7 @@
 /**
- * The voter of the keep-alive protocol: acknowledges keep-alives from memory, and votes in the log to end a lease whose holder is
- * silent. It never does both in a way that lets a holder outlast its lease. Pure: the time is a parameter.
+ * The voter of the keep-alive protocol: acknowledges keep-alives from memory, and votes in the log to end a lease whose
+ * holder is unresponsive. It never combines the two in a way that lets a holder rely on a lease that has ended. Pure:
+ * the time is a parameter.
  */
 import { leaseProposalRetryMs } from '../../../limits.ts';
 import type { Ack, AddressLease, Effects, KeepAlive, LeaseView } from './protocol.ts';
@@ -21,13 +22,13 @@ export class Voter {
   readonly #replica: string;
   readonly #startedMs: number;
   readonly #effects: Pick<Effects, 'propose'>;
-  /** By token. */
+  /** Keyed by fencing token. */
   #watched = new Map<number, Watched>();
   #index = 0;
   /** An earlier run may have voted in any round up to this one. */
   #forgottenRound = Infinity;
 
-  /** `startedMs`: a time at which every earlier run of this replica had ended. */
+  /** `startedMs` is a time by which every earlier run of this replica had ended. */
   constructor(replica: string, startedMs: number, effects: Pick<Effects, 'propose'>) {
     this.#replica = replica;
     this.#startedMs = startedMs;
@@ -47,7 +48,10 @@ export class Voter {
     }
   }
 
-  /** An earlier run may have acknowledged a keep-alive just before it ended. */
+  /**
+   * Starts watching a lease. It counts as acknowledged at startup, because an earlier run may have acknowledged it just
+   * before exiting.
+   */
   #watch(lease: AddressLease, nowMs: number): Watched {
     const never = -Infinity;
     return {
@@ -99,7 +103,10 @@ export class Voter {
   }
 }
 
-/** Only the first term is needed for safety. The second avoids useless votes while renewals arrive through the log alone. */
+/**
+ * Returns when the next vote is due. Only the first operand is needed for safety. The second avoids useless votes while
+ * renewals arrive only through the log.
+ */
 function dueMs({ lease, ackedMs, roundSeenMs, proposedMs }: Watched): number {
   return Math.max(ackedMs + lease.silenceMs, roundSeenMs + lease.silenceMs / 2, proposedMs + leaseProposalRetryMs);
 }

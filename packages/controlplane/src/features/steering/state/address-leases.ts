@@ -7,10 +7,13 @@ import { steeringOf } from '../../configuration/state/reads.ts';
 import { dropLease, grantLease, isLeaseExpired } from '../../locks/state/leases.ts';
 import type { FormerHolder } from '../../locks/state/tables.ts';
 import { addressLease, planAddresses, singleAddresses } from './address-plan.ts';
-import type { SteererLeave, SteererReport } from './commands.ts';
+import type { AgentLeaveCommand, AgentReportCommand } from './commands.ts';
 
-/** A node says which addresses it can hold. A new session of it holds nothing yet: what the former one had ends by itself. */
-export function applySteererReport(context: Context, command: SteererReport): CommandResult {
+/**
+ * Records which addresses a node can hold. A new session starts without leases; those of the previous session are left
+ * to expire.
+ */
+export function applyAgentReport(context: Context, command: AgentReportCommand): CommandResult {
   const { state, timeMs } = context;
   const { id, session, can, reasons, secretHash, foreign, bgp, unreachable, drained } = command;
   if (!state.members.has(id)) return refuse(context, 'NOT_FOUND', `there is no member ${id}`);
@@ -26,26 +29,32 @@ export function applySteererReport(context: Context, command: SteererReport): Co
     ...(drained && { drained }),
   };
   state.steerers.set(id, { ...row, ...(foreign && { foreign }), ...(bgp && { bgp }) });
-  noteSessions(context, command, before?.bgp ?? []);
+  recordBgpChanges(context, command, before?.bgp ?? []);
   context.changes.leases.add('');
   reviewAddresses(context);
   return ok(context, true);
 }
 
-/** Not in the audit trail: a router that comes and goes would push out what people did. */
-function noteSessions(context: Context, { id, bgp = [] }: SteererReport, before: readonly BgpSession[]): void {
+/**
+ * Emits events for BGP sessions that went up or down. They are not audited, because a flapping router would push
+ * operators' changes out of the audit log.
+ */
+function recordBgpChanges(context: Context, { id, bgp = [] }: AgentReportCommand, before: readonly BgpSession[]): void {
   const { changes, index, timeMs } = context;
-  for (const one of bgp) {
-    const { neighbor, established, reason } = one;
+  for (const session of bgp) {
+    const { neighbor, established, reason } = session;
     if (established === before.some((known) => known.neighbor === neighbor && known.established)) continue;
-    changes.bgp.push({ node: id, ...one });
+    changes.bgp.push({ node: id, ...session });
     const summary = `BGP session with ${neighbor} ${established ? 'established' : `ended: ${reason}`}`;
     changes.happened.push({ index, timeMs, kind: 'steering', target: id, summary });
   }
 }
 
-/** All that a session holds is free at once: it is off its interfaces. */
-export function applySteererLeave(context: Context, { id, session }: SteererLeave): CommandResult {
+/**
+ * Releases all leases of a session immediately. This is safe because its addresses have been removed from the
+ * interfaces.
+ */
+export function applyAgentLeave(context: Context, { id, session }: AgentLeaveCommand): CommandResult {
   const { state } = context;
   if (state.steerers.get(id)?.session === session) state.steerers.delete(id);
   const held = [...state.leases.entries()].filter(([, row]) => row.session === session && row.holder === id);
@@ -61,7 +70,10 @@ interface Ended {
   readonly former?: FormerHolder;
 }
 
-/** Gives free addresses to whom the plan names, and forgets leases of users that are over. `ended`: by this command, by name. */
+/**
+ * Removes expired leases, including those of users, and grants free addresses according to the plan. `ended` has the
+ * leases that the current command ended, by name.
+ */
 export function reviewAddresses(context: Context, ended = new Map<string, Ended>()): void {
   const { state } = context;
   const addresses = singleAddresses(state);
@@ -70,8 +82,8 @@ export function reviewAddresses(context: Context, ended = new Map<string, Ended>
     if (!isLeaseExpired(context, row)) continue;
     dropLease(context, name);
     ended.set(name, { why: `${row.holder} did not renew its lease` });
-    // It did not renew, so it is not there, whatever else is known of it. It reports again when it is. Nobody renews what was
-    // taken out of the configuration.
+    // A holder that failed to renew is presumed gone, whatever its liveness status, and reports again when it is back.
+    // That does not apply if the address was removed from the configuration, because such leases are never renewed.
     if (wanted.has(name) && state.steerers.get(row.holder)?.session === row.session) state.steerers.delete(row.holder);
   }
   const free = addresses.filter(({ address }) => !state.leases.has(addressLease(address)));

@@ -1,4 +1,4 @@
-/** Whatever happens to nodes, addresses come to rest: each move is for good, and a second look changes nothing. */
+/** Property test: address placement converges after any sequence of node events, and planning again changes nothing. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { rounds } from '@flotilla/shared/testing';
@@ -7,14 +7,14 @@ import { TestLog } from '../../../state-machine/testing/log.ts';
 
 const NODES = ['n1', 'n2', 'n3', 'n4'];
 const STEP_MS = 500;
-/** Nodes are settled after 3 s, and then addresses move one by one. */
+/** Enough rounds for the nodes to settle, which takes 3 s, and for the addresses to move one at a time. */
 const ROUNDS_MAX_COUNT = 60;
 
 const node = fc.constantFrom(...NODES);
 const addresses = fc.array(
   fc.record({
     prefer: fc.uniqueArray(node, { maxLength: 2 }),
-    /** Nodes that cannot hold it. */
+    /** The nodes that cannot hold the address. */
     cannot: fc.uniqueArray(node, { maxLength: 2 }),
   }),
   { minLength: 1, maxLength: 12 },
@@ -24,7 +24,7 @@ const events = fc.array(
   { maxLength: 6 },
 );
 
-it('comes to rest after any events, evenly and by preference', () => {
+it('converges to an even placement that respects preferences after any sequence of node events', () => {
   fc.assert(
     fc.property(addresses, events, (wanted, happened) => {
       const log = new TestLog();
@@ -32,25 +32,25 @@ it('comes to rest after any events, evenly and by preference', () => {
       const list = wanted.map(({ prefer }, at) => ({ name: `a${at}`, address: `10.0.0.${at + 1}/24`, prefer }));
       log.run({ type: 'config.replace', document: { steering: { addresses: list } } });
       const can = (id: string) => list.flatMap(({ name }, at) => (wanted[at]?.cannot.includes(id) ? [] : [name]));
-      const come = (id: string) =>
+      const report = (id: string) =>
         log.run({ type: 'steerer.report', id, session: id, can: can(id), reasons: [], secretHash: 'aa' });
-      for (const id of NODES) come(id);
+      for (const id of NODES) report(id);
       const holders = () =>
         list.map(({ name, address }) => [name, log.state.leases.get(addressLease(address))?.holder ?? null] as const);
-      const rest = (): void => {
+      const converge = (): void => {
         let moves = 0;
-        let stillFor = 0;
+        let stableRounds = 0;
         const movedAt = new Map<string, number>();
-        for (let round = 0; round < ROUNDS_MAX_COUNT && stillFor < 8; round++) {
+        for (let round = 0; round < ROUNDS_MAX_COUNT && stableRounds < 8; round++) {
           log.pass(STEP_MS);
           const rows = [...log.state.leases.entries()];
           log.run({ type: 'lease.renew', items: rows.map(([name, { token }]) => ({ name, token })) });
           log.run({ type: 'tick' });
           const plan = planAddresses(log.state);
           const due = holders().filter(([name, holder]) => holder !== null && (plan.get(name) ?? holder) !== holder);
-          // Holders release independently of each other, so no address waits for ever behind another one.
+          // Holders release independently of each other, so pick fairly: no address waits forever behind another.
           const [next] = due.toSorted(([a], [b]) => (movedAt.get(a) ?? -1) - (movedAt.get(b) ?? -1));
-          stillFor = next === undefined ? stillFor + 1 : 0;
+          stableRounds = next === undefined ? stableRounds + 1 : 0;
           if (next === undefined) continue;
           moves++;
           movedAt.set(next[0], round);
@@ -58,7 +58,7 @@ it('comes to rest after any events, evenly and by preference', () => {
           const { token = 0 } = log.state.leases.get(addressLease(address)) ?? {};
           log.run({ type: 'lease.release', name: addressLease(address), token, link: '' });
         }
-        expect(stillFor, 'it goes on moving').toBe(8);
+        expect(stableRounds, 'the placement does not converge').toBe(8);
         expect(moves, 'moves').toBeLessThanOrEqual(2 * list.length);
         expect(Object.fromEntries(planAddresses(log.state))).toEqual(Object.fromEntries(holders()));
 
@@ -74,14 +74,14 @@ it('comes to rest after any events, evenly and by preference', () => {
             expect(load(held.get(name)) - load(id), name).toBeLessThan(2);
         }
       };
-      rest();
+      converge();
       for (const { node: id, what } of happened) {
-        if (what === 'come') come(id);
+        if (what === 'come') report(id);
         else if (what === 'leave') log.run({ type: 'steerer.leave', id, session: id });
         else if (what === 'drain') log.run({ type: 'drain.set', id, force: true });
         else if (what === 'undrain') log.run({ type: 'drain.cancel', id });
         else log.run({ type: 'member.status', id, ready: what === 'ready', reasons: [] });
-        rest();
+        converge();
       }
     }),
     { numRuns: rounds(12, 200), interruptAfterTimeLimit: 15_000, markInterruptAsFailure: false },

@@ -1,6 +1,7 @@
 /**
- * Which node is to hold which virtual address: a pure function of the state, so that all nodes agree without a word. Addresses
- * with a preference follow it; the others are spread evenly and stay where they are as long as they can.
+ * Plans which node should hold each virtual address. The plan is a pure function of the state, so all nodes agree on it
+ * without communicating. Addresses go to their preferred nodes; those without a preference are spread evenly and move
+ * as little as possible.
  */
 import type { VirtualAddress } from '@flotilla/shared';
 import { canonicalIp } from '@flotilla/shared/schema';
@@ -15,7 +16,10 @@ import { lostPoolCount } from './unreachable-pools.ts';
 
 export type Plan = ReadonlyMap<string, string | null>;
 
-/** The right to an address is the address's, whatever it is called: a new name must not let two nodes have it. */
+/**
+ * Returns the lease name for an address. It is based on the IP address, so that renaming an address cannot give it two
+ * holders.
+ */
 export function addressLease(address: string): string {
   const ip = address.split('/')[0] ?? '';
   return `address/${canonicalIp(ip) ?? ip}`;
@@ -25,59 +29,66 @@ export function singleAddresses(state: ReadonlyState): readonly VirtualAddress[]
   return steeringOf(state).addresses.filter(({ mode }) => mode === 'single');
 }
 
-/** Names of the addresses that a node has the right to. */
+/** Returns the names of the addresses whose lease the node holds. */
 export function heldAddresses(state: ReadonlyState, id: string): string[] {
   const held = singleAddresses(state).filter(({ address }) => state.leases.get(addressLease(address))?.holder === id);
   return held.map(({ name }) => name);
 }
 
-/** The node on whose machine another program has the address, such as Pacemaker. Two owners would draw clients to and fro. */
+/**
+ * Returns a live node on whose machine another program, such as Pacemaker, has the address, or null. With two owners,
+ * clients would flap between them.
+ */
 export function foreignPlace(state: ReadonlyState, name: string): string | null {
   const hasIt = (id: string): boolean => state.steerers.get(id)?.foreign?.includes(name) === true;
   return state.steerers.sortedKeys().find((id) => hasIt(id) && state.members.get(id)?.alive === true) ?? null;
 }
 
-/** Holder by name of the address; null where nobody can have it, or is to have it. */
+/** Returns the planned holder by address name. It is null if no node can or should hold the address. */
 export function planAddresses(state: ReadonlyState): Plan {
   const addresses = singleAddresses(state);
   const plan = new Map<string, string | null>();
   if (addresses.length === 0) return plan;
   const nodes = limitToAnnouncers(state, candidates(state));
   const free: VirtualAddress[] = [];
-  for (const one of addresses) {
-    if (foreignPlace(state, one.name) !== null) {
-      plan.set(one.name, null);
+  for (const vip of addresses) {
+    if (foreignPlace(state, vip.name) !== null) {
+      plan.set(vip.name, null);
       continue;
     }
-    const holder = holderOf(state, one);
-    const able = nodes.filter(({ can }) => can.has(one.name));
-    const preferred = one.prefer.flatMap((id) => able.find((node) => node.id === id && isSettled(node, holder)) ?? []);
-    const kept = able.find(({ id }) => id === holder);
+    const holder = holderOf(state, vip);
+    const capable = nodes.filter(({ can }) => can.has(vip.name));
+    const preferred = vip.prefer.flatMap(
+      (id) => capable.find((node) => node.id === id && isSettled(node, holder)) ?? [],
+    );
+    const kept = capable.find(({ id }) => id === holder);
     const next = preferred[0] ?? kept;
-    if (next === undefined) free.push(one);
-    else plan.set(one.name, next.id);
+    if (next === undefined) free.push(vip);
+    else plan.set(vip.name, next.id);
   }
-  for (const one of free) plan.set(one.name, leastLoaded(plan, nodes, one)?.id ?? lastResort(state, one));
+  for (const vip of free) plan.set(vip.name, leastLoaded(plan, nodes, vip)?.id ?? lastResort(state, vip));
   spread(addresses, nodes, plan, state);
   return plan;
 }
 
-/** The one node that may draw the packets for an address to itself while its holder is silent. */
+/**
+ * Returns the only node that may take over an address early while its holder is unresponsive, or null if there is none.
+ */
 export function standInOf(state: ReadonlyState, { name, address, prefer }: VirtualAddress): string | null {
   if (foreignPlace(state, name) !== null) return null;
   const holder = state.leases.get(addressLease(address))?.holder;
-  const able = candidates(state).flatMap(({ id, can }) => (id !== holder && can.has(name) ? [id] : []));
-  return prefer.find((id) => able.includes(id)) ?? able[0] ?? null;
+  const capable = candidates(state).flatMap(({ id, can }) => (id !== holder && can.has(name) ? [id] : []));
+  return prefer.find((id) => capable.includes(id)) ?? capable[0] ?? null;
 }
 
 interface Candidate {
   readonly id: string;
   readonly can: ReadonlySet<string>;
-  /** Here for long enough to get addresses back that others hold. */
+  /** True once the node has been up long enough to take addresses from other holders. */
   readonly settled: boolean;
 }
 
-/** The ready nodes that reach the most pools, by name. */
+/** Returns the ready nodes that can reach the most pools, sorted by ID. */
 function candidates(state: ReadonlyState): Candidate[] {
   const nodes = readyNodes(state).filter(({ can }) => can.size > 0);
   const lost = nodes.map(({ id }) => lostPoolCount(state, id));
@@ -95,34 +106,42 @@ function readyNodes(state: ReadonlyState): Candidate[] {
     return [{ id, can: new Set(row.can), settled: logTimeMs - row.sinceMs >= STEER_BACK_MS }];
   });
   const suspected = new Set(ready.flatMap(({ id }) => state.steerers.get(id)?.unreachable ?? []));
-  for (const one of singleAddresses(state)) if (suspected.has(one.name)) excludeUnreachable(state, ready, one);
+  for (const vip of singleAddresses(state)) if (suspected.has(vip.name)) excludeUnreachable(state, ready, vip);
   return ready;
 }
 
-/** If all nodes have lost the network of an address, nothing shows whose port is dead, so it stays with its holder. */
+/**
+ * Excludes nodes that have lost the network of an address. If all have, there is no way to tell whose link is broken,
+ * so the holder keeps it.
+ */
 function excludeUnreachable(
   state: ReadonlyState,
   nodes: readonly { id: string; can: Set<string> }[],
-  one: VirtualAddress,
+  vip: VirtualAddress,
 ): void {
-  const able = nodes.filter(({ can }) => can.has(one.name));
-  const reachable = able.filter(({ id }) => state.steerers.get(id)?.unreachable?.includes(one.name) !== true);
-  const remaining = reachable.length > 0 ? reachable : able.filter(({ id }) => id === holderOf(state, one));
-  if (remaining.length > 0) for (const node of able) if (!remaining.includes(node)) node.can.delete(one.name);
+  const capable = nodes.filter(({ can }) => can.has(vip.name));
+  const reachable = capable.filter(({ id }) => state.steerers.get(id)?.unreachable?.includes(vip.name) !== true);
+  const remaining = reachable.length > 0 ? reachable : capable.filter(({ id }) => id === holderOf(state, vip));
+  if (remaining.length > 0) for (const node of capable) if (!remaining.includes(node)) node.can.delete(vip.name);
 }
 
-/** A node that comes and goes must not pull addresses to and fro. One that nobody holds goes to whoever is there. */
+/**
+ * Whether a node may receive an address. A flapping node must not take addresses from others, but any node may take an
+ * unheld one.
+ */
 function isSettled({ id, settled }: Candidate, holder: string | null): boolean {
   return settled || holder === null || holder === id;
 }
 
 function holderOf(state: ReadonlyState, { address }: VirtualAddress): string | null {
   const lease = state.leases.get(addressLease(address));
-  return lease === undefined || isOver(lease, state.meta.logTimeMs) ? null : lease.holder;
+  return lease === undefined || isExpired(lease, state.meta.logTimeMs) ? null : lease.holder;
 }
 
-/** Log time says nothing about a lease that keep-alives extend. */
-function isOver({ renewedMs, ttlMs, keepAlive }: LeaseRow, logTimeMs: number): boolean {
+/**
+ * Whether a lease has expired in log time. Always false for one that keep-alives extend, because they bypass the log.
+ */
+function isExpired({ renewedMs, ttlMs, keepAlive }: LeaseRow, logTimeMs: number): boolean {
   return keepAlive === undefined && logTimeMs - renewedMs >= ttlMs;
 }
 
@@ -134,22 +153,25 @@ function loads(plan: Plan, nodes: readonly Candidate[]): Map<string, number> {
 
 function leastLoaded(plan: Plan, nodes: readonly Candidate[], { name }: VirtualAddress): Candidate | undefined {
   const counts = loads(plan, nodes);
-  const able = nodes.filter(({ can }) => can.has(name));
-  return able.sort((a, b) => (counts.get(a.id) ?? 0) - (counts.get(b.id) ?? 0) || byCodeUnit(a.id, b.id))[0];
-}
-
-/** No node is ready. One that is there answers with a reason, which is better than silence; whoever holds it keeps it. */
-function lastResort(state: ReadonlyState, one: VirtualAddress): string | null {
-  const there = (id: string) =>
-    state.members.get(id)?.alive === true && state.steerers.get(id)?.can.includes(one.name) === true;
-  const holder = holderOf(state, one);
-  if (holder !== null && there(holder) && state.drains.get(holder)?.fence === undefined) return holder;
-  return state.steerers.sortedKeys().find((id) => there(id) && !state.drains.has(id)) ?? null;
+  const capable = nodes.filter(({ can }) => can.has(name));
+  return capable.sort((a, b) => (counts.get(a.id) ?? 0) - (counts.get(b.id) ?? 0) || byCodeUnit(a.id, b.id))[0];
 }
 
 /**
- * Moves addresses without a preference until no node has two more than another one that could take one. Each move makes the loads
- * more alike, so it ends; and the same plan comes out when it is followed.
+ * Picks a holder if no node is ready, preferring the current one. An error response from a live node is better than a
+ * timeout.
+ */
+function lastResort(state: ReadonlyState, vip: VirtualAddress): string | null {
+  const isCapable = (id: string) =>
+    state.members.get(id)?.alive === true && state.steerers.get(id)?.can.includes(vip.name) === true;
+  const holder = holderOf(state, vip);
+  if (holder !== null && isCapable(holder) && state.drains.get(holder)?.fence === undefined) return holder;
+  return state.steerers.sortedKeys().find((id) => isCapable(id) && !state.drains.has(id)) ?? null;
+}
+
+/**
+ * Moves addresses without a preference until no node has two more than another node that could take one. Each move
+ * reduces the imbalance, so the loop terminates. Planning again after the moves gives the same result.
  */
 function spread(
   addresses: readonly VirtualAddress[],
@@ -159,16 +181,16 @@ function spread(
 ): void {
   const counts = loads(plan, nodes);
   const loadOf = (id: string): number => counts.get(id) ?? 0;
-  const movable = addresses.flatMap((one) => {
-    const holder = holderOf(state, one);
-    const able = nodes.filter((node) => node.can.has(one.name) && isSettled(node, holder));
-    return one.prefer.length > 0 ? [] : [{ name: one.name, able }];
+  const movable = addresses.flatMap((vip) => {
+    const holder = holderOf(state, vip);
+    const capable = nodes.filter((node) => node.can.has(vip.name) && isSettled(node, holder));
+    return vip.prefer.length > 0 ? [] : [{ name: vip.name, able: capable }];
   });
   for (let isMoved = true; isMoved; ) {
     isMoved = false;
-    for (const { name, able } of movable) {
+    for (const { name, able: capable } of movable) {
       const from = plan.get(name) ?? null;
-      const to = able.toSorted((a, b) => loadOf(a.id) - loadOf(b.id) || byCodeUnit(a.id, b.id))[0];
+      const to = capable.toSorted((a, b) => loadOf(a.id) - loadOf(b.id) || byCodeUnit(a.id, b.id))[0];
       if (from === null || !counts.has(from) || to === undefined || loadOf(from) - loadOf(to.id) < 2) continue;
       plan.set(name, to.id);
       counts.set(from, loadOf(from) - 1);

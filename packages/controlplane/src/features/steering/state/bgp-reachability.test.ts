@@ -1,4 +1,4 @@
-/** An address that its holder announces goes to a node with a BGP session. */
+/** Tests that an address announced over BGP is planned for a node with an established session. */
 import { expect, it } from 'vitest';
 import { planAddresses } from './address-plan.ts';
 import { TestLog } from '../../../state-machine/testing/log.ts';

@@ -8,9 +8,13 @@ interface Node {
   readonly can: ReadonlySet<string>;
 }
 
-/** If no node that can hold an address has a session, all keep it: a move would gain nothing. */
+/**
+ * Removes announced addresses from the `can` set of nodes without a BGP session. An address is left alone if no node
+ * that can hold it has a session, because a move would not help.
+ */
 export function limitToAnnouncers<T extends Node>(state: ReadonlyState, nodes: readonly T[]): T[] {
-  const hasSession = ({ id }: Node): boolean => state.steerers.get(id)?.bgp?.some((one) => one.established) === true;
+  const hasSession = ({ id }: Node): boolean =>
+    state.steerers.get(id)?.bgp?.some((session) => session.established) === true;
   const connected = nodes.filter(hasSession);
   const announced = (steeringOf(state).bgp?.announce ?? []).filter((name) =>
     connected.some(({ can }) => can.has(name)),

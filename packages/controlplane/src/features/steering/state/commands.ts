@@ -1,20 +1,20 @@
 /** The log commands of steering. Their schemas and handlers are listed in `index.ts`. */
 import type { Envelope } from '../../../state/commands.ts';
-import type { SteererRow } from './tables.ts';
+import type { SteeringAgentRow } from './tables.ts';
 
-/** Which addresses a node can hold. Repeated where it changes. */
-export interface SteererReport extends Envelope, Omit<SteererRow, 'sinceMs'> {
+/** Reports which addresses a node can hold. The node proposes it again after each change. */
+export interface AgentReportCommand extends Envelope, Omit<SteeringAgentRow, 'sinceMs'> {
   readonly type: 'steerer.report';
   readonly id: string;
 }
 
-/** The addresses of a session are off its interfaces, and it takes no more. */
-export interface SteererLeave extends Envelope, Pick<SteererRow, 'session'> {
+/** Reports that a session has removed its addresses from the interfaces and will accept no more. */
+export interface AgentLeaveCommand extends Envelope, Pick<SteeringAgentRow, 'session'> {
   readonly type: 'steerer.leave';
   readonly id: string;
 }
 
-export type SteeringFeatureCommand = SteererReport | SteererLeave;
+export type SteeringFeatureCommand = AgentReportCommand | AgentLeaveCommand;
 
 declare module '../../../state/commands.ts' {
   interface CommandsByFeature {

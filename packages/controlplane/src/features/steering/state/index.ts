@@ -4,9 +4,9 @@ import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';
 import type { StateFeature } from '../../../state/feature.ts';
 import { Table } from '../../../state/table.ts';
-import { applySteererLeave, applySteererReport, reviewAddresses } from './address-leases.ts';
+import { applyAgentLeave, applyAgentReport, reviewAddresses } from './address-leases.ts';
 import type { SteeringFeatureCommand } from './commands.ts';
-import { followSerial } from './dns.ts';
+import { updateSerial } from './dns.ts';
 import type { SteeringTables } from './tables.ts';
 
 export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables> = {
@@ -41,15 +41,15 @@ export const steeringState: StateFeature<SteeringFeatureCommand, SteeringTables>
           ),
         ),
       }),
-      apply: applySteererReport,
+      apply: applyAgentReport,
     },
     'steerer.leave': {
       level: 4,
       schema: commandSchema({ id: nodeIdField, session: textField }),
-      apply: applySteererLeave,
+      apply: applyAgentLeave,
     },
   },
-  afterCommand: followSerial,
+  afterCommand: updateSerial,
   onTick(context) {
     // This also removes the expired leases of users.
     if (context.state.leases.size + context.state.steerers.size > 0) reviewAddresses(context);

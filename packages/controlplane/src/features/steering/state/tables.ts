@@ -2,36 +2,36 @@
 import type { BgpSession } from '@flotilla/shared';
 import type { Table } from '../../../state/table.ts';
 
-/** Of the answers of all DNS servers. Grows without end; messages have its last 32 bits. */
+/** The SOA serial that all DNS servers share. It grows without bound; DNS messages carry its low 32 bits. */
 export interface SerialRow {
   readonly value: number;
 }
 
-/** A node that can hold virtual addresses. */
-export interface SteererRow {
+/** The latest report of a node's steering agent. */
+export interface SteeringAgentRow {
   readonly session: string;
-  /** Log time at which this session came. */
+  /** Log time of the first report of this session. */
   readonly sinceMs: number;
-  /** Addresses of the configuration that it has an interface for. */
+  /** The names of the configured addresses for which the node has an interface. */
   readonly can: readonly string[];
-  /** Why it cannot hold the others, or any. */
+  /** Why the node cannot hold some or all of the addresses. */
   readonly reasons: readonly string[];
-  /** Hash of a secret that is known to the process beside the node: whoever shows it speaks for a node that is dead. */
+  /** Hash of the steering agent's secret, which authenticates its leave notification if the node dies. */
   readonly secretHash: string;
-  /** Addresses that another program has on its machine; left out where there are none. */
+  /** Addresses that another program holds on the node's machine. Omitted if there are none. */
   readonly foreign?: readonly string[];
-  /** Addresses whose interface is up, but receives nothing from their network. Left out if there are none. */
+  /** Addresses whose interface is up but receives nothing from their network. Omitted if there are none. */
   readonly unreachable?: readonly string[];
-  /** Addresses that it has given back, and through which it has no connections any more. Left out if there are none. */
+  /** Addresses that the node has released and on which it has no connections left. Omitted if there are none. */
   readonly drained?: readonly string[];
-  /** Left out where it has no neighbors. */
+  /** The node's BGP sessions. Omitted if it has no neighbors. */
   readonly bgp?: readonly BgpSession[];
 }
 
 export interface SteeringTables {
-  /** By node id: who can hold addresses. */
-  readonly steerers: Table<SteererRow>;
-  /** One row once there are DNS zones. */
+  /** The reports of the steering agents, keyed by node ID. */
+  readonly steerers: Table<SteeringAgentRow>;
+  /** Has a single row once DNS zones are configured. */
   readonly serials: Table<SerialRow>;
 }
 

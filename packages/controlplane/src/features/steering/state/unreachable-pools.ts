@@ -15,7 +15,10 @@ export function lostPoolCount(state: ReadonlyState, node: string): number {
   return [...state.pools.entries()].filter(([, pool]) => hasLost(state, node, pool)).length;
 }
 
-/** True if the node's checks fail for every backend that gets requests. Stops at the first one that it reaches. */
+/**
+ * Returns true if the node's checks fail for every backend that is in service, while another node's checks pass for at
+ * least one.
+ */
 function hasLost(state: ReadonlyState, node: string, pool: PoolRow): boolean {
   const { protocol, intervalMs, timeoutMs } = pool.health;
   if (protocol === 'none') return false;

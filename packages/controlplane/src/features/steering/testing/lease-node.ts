@@ -1,4 +1,7 @@
-/** One run of a node in a `LeaseWorld`: does with the real holder, voter and state machine what the threads of a node do. */
+/**
+ * One run of a node in a `LeaseWorld`. It drives the real holder, voter and state machine as the threads of a node
+ * would.
+ */
 import { renewalsMax, renewEveryMs } from '../../../limits.ts';
 import { ClusterStateMachine } from '../../../state-machine/index.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from '../../../state-machine/testing/log.ts';
@@ -14,10 +17,10 @@ export class LeaseNode {
   readonly nodeId: string;
   readonly session: string;
   isRunning = true;
-  /** The lease that it last relied on, and until which real time. */
+  /** The token of the lease that the node last relied on, and the world time until which it does so. */
   token = 0;
   reliesUntilMs = 0;
-  /** Real times until which it does nothing, applies no entries, and gets no proposals through. */
+  /** World times until which the node is paused, applies no entries, and cannot get proposals through, respectively. */
   pausedUntilMs = 0;
   behindUntilMs = 0;
   mutedUntilMs = 0;
@@ -27,9 +30,9 @@ export class LeaseNode {
   readonly #voter: Voter;
   readonly #clockRate: number;
   readonly #clockOffsetMs: number;
-  /** The last index that was committed before it started. */
+  /** The last index that was committed before this run started. */
   readonly #startIndex: number;
-  readonly #returned = new Set<number>();
+  readonly #released = new Set<number>();
   readonly #loggedMs = new Map<number, number>();
   readonly #awaited: (() => void)[] = [];
   #renewingUntilMs: number[] = [];
@@ -40,14 +43,15 @@ export class LeaseNode {
     this.replica = replica;
     this.nodeId = replica.split('#')[0] ?? '';
     this.session = `run-${world.runs.length}`;
-    this.#clockRate = world.dice.pick([0.9995, 1, 1.0005]);
-    this.#clockOffsetMs = world.dice.integer(0, 1_000_000);
+    this.#clockRate = world.random.pick([0.9995, 1, 1.0005]);
+    this.#clockOffsetMs = world.random.integer(0, 1_000_000);
     this.#startIndex = world.log.state.meta.index;
-    // The disk of a restarted node may lack entries that it had applied. Mostly it does not, which saves a replay.
+    // After a restart, the disk may lack entries that the node had applied. Most runs reuse the previous state instead,
+    // which saves a replay.
     const previous = world.runs.findLast((run) => run.replica === replica);
-    const isReused = previous !== undefined && world.dice.integer(0, 3) > 0;
+    const isReused = previous !== undefined && world.random.integer(0, 3) > 0;
     this.#machine = isReused ? previous.#machine : new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
-    if (!isReused) this.#machine.apply(world.log.entries.slice(0, -world.dice.integer(1, 10)));
+    if (!isReused) this.#machine.apply(world.log.entries.slice(0, -world.random.integer(1, 10)));
     const propose = (command: TestCommand): void => this.#propose(command);
     this.#voter = new Voter(replica, this.#clockMs, { propose });
     this.#holder = new Holder(replica, {
@@ -58,10 +62,10 @@ export class LeaseNode {
   }
 
   start(): this {
-    const { runs, dice } = this.#world;
+    const { runs, random } = this.#world;
     runs.push(this);
     this.logGrew();
-    this.#world.after(dice.integer(0, 100), () => this.#beat());
+    this.#world.after(random.integer(0, 100), () => this.#tick());
     return this;
   }
 
@@ -72,7 +76,7 @@ export class LeaseNode {
   whenAwake(run: () => void): void {
     if (!this.isRunning) return;
     const waitMs = this.pausedUntilMs - this.#world.nowMs;
-    if (waitMs > 0) this.#world.after(waitMs + this.#world.dice.integer(0, 3), () => this.whenAwake(run));
+    if (waitMs > 0) this.#world.after(waitMs + this.#world.random.integer(0, 3), () => this.whenAwake(run));
     else run();
   }
 
@@ -87,17 +91,17 @@ export class LeaseNode {
         this.#machine.apply(world.log.entries.slice(this.#machine.state.meta.index));
         for (const onApplied of this.#awaited.splice(0)) onApplied();
         // A lease that was just granted is renewed at once.
-        if (this.#kept().some(({ token }) => !this.#loggedMs.has(token))) this.#renew();
+        if (this.#renewable().some(({ token }) => !this.#loggedMs.has(token))) this.#renew();
       }),
     );
   }
 
-  #beat(): void {
+  #tick(): void {
     this.whenAwake(() => {
       this.#report();
       this.#yield();
       this.#renew();
-      this.#world.after(renewEveryMs, () => this.#beat());
+      this.#world.after(renewEveryMs, () => this.#tick());
     });
   }
 
@@ -110,22 +114,22 @@ export class LeaseNode {
 
   #yield(): void {
     const { nodeId, session } = this;
-    const steered = { nodeId, session, returned: this.#returned, ready: true, leaving: false, takesOrphans: false };
-    const [address] = steeredAddresses(this.#machine.state, steered);
+    const node = { nodeId, session, returned: this.#released, ready: true, leaving: false, takesOrphans: false };
+    const [address] = steeredAddresses(this.#machine.state, node);
     if (address?.task !== 'yield' || address.token === 0) return;
     this.reliesUntilMs = 0;
-    this.#returned.add(address.token);
+    this.#released.add(address.token);
     this.#propose({ type: 'lease.release', name: LEASE, token: address.token, link: '' });
   }
 
-  #kept() {
-    return ownLeases(this.#machine.state, this).filter(({ token }) => !this.#returned.has(token));
+  #renewable() {
+    return ownLeases(this.#machine.state, this).filter(({ token }) => !this.#released.has(token));
   }
 
   #renew(): void {
     const { state } = this.#machine;
     const { hasStore, nowMs } = this.#world;
-    const leases = this.#kept();
+    const leases = this.#renewable();
     for (const { token } of leases) if (!this.#loggedMs.has(token)) this.#loggedMs.set(token, -Infinity);
     const view = leaseView(state, {
       nodeId: this.nodeId,
@@ -145,7 +149,7 @@ export class LeaseNode {
     this.#renewingUntilMs.push(nowMs + ttlMs);
     this.#propose({ type: 'lease.renew', items: [{ name, token }] }, () => {
       this.#renewingUntilMs.shift();
-      const renewed = renewedUntil(this.#machine.state, this, { asked: [token], atMs });
+      const renewed = renewedUntil(this.#machine.state, this, { requested: [token], atMs });
       if (renewed === null) return;
       this.#loggedMs.set(token, Math.max(atMs, this.#loggedMs.get(token) ?? -Infinity));
       this.#rely(renewed.tokens, renewed.untilMs);
@@ -162,7 +166,7 @@ export class LeaseNode {
     const onCommit = (): void => void (onApplied && this.#awaited.push(onApplied));
     const waitMs = this.mutedUntilMs - world.nowMs;
     if (waitMs <= 0) world.propose(command, onCommit);
-    else if (world.isRough && world.dice.integer(0, 3) === 0)
+    else if (world.isUnreliable && world.random.integer(0, 3) === 0)
       world.after(waitMs, () => world.propose(command, onCommit));
   }
 
@@ -180,7 +184,7 @@ export class LeaseNode {
 
   #rely([token = 0]: readonly number[], untilMs: number): void {
     const realMs = (untilMs - this.#clockOffsetMs) / this.#clockRate;
-    if (this.#returned.has(token) || realMs <= this.reliesUntilMs) return;
+    if (this.#released.has(token) || realMs <= this.reliesUntilMs) return;
     this.token = token;
     this.reliesUntilMs = realMs;
   }

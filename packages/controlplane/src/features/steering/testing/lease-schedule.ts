@@ -3,7 +3,7 @@ import { addressLifetimeSeconds } from '@flotilla/shared';
 import { renewEveryMs, storeAbsentMaxMs } from '../../../limits.ts';
 import { clusterLevel, leaseEndMs, withSlackMs } from '../../../state-machine/index.ts';
 import { LeaseNode } from './lease-node.ts';
-import { ADDRESS, Dice, LEASE, LeaseWorld } from './lease-world.ts';
+import { ADDRESS, SeededRandom, LEASE, LeaseWorld } from './lease-world.ts';
 
 const FAULTS_MS = 30_000;
 const LEASE_MS = 1_500;
@@ -11,34 +11,35 @@ const LONG_LEASE_MS = 6_000;
 
 class Schedule {
   readonly world: LeaseWorld<LeaseNode>;
-  readonly #dice: Dice;
+  readonly #random: SeededRandom;
   #replicaCount = 0;
-  /** A removed node that has not noticed. */
+  /** A node that was removed from the cluster but is still running. */
   #removed: LeaseNode | null = null;
   #nextRemovalMs = 0;
 
   constructor(seed: number, hasStore: boolean) {
-    const dice = (this.#dice = new Dice(seed));
-    const level = dice.pick([4, 5]);
-    this.world = new LeaseWorld(dice, { level, hasStore });
-    for (let count = dice.pick(hasStore ? [1, 2, 2, 3] : [2, 3, 3, 3, 5]); count > 0; count--) this.#join(null, level);
+    const random = (this.#random = new SeededRandom(seed));
+    const level = random.pick([4, 5]);
+    this.world = new LeaseWorld(random, { level, hasStore });
+    for (let count = random.pick(hasStore ? [1, 2, 2, 3] : [2, 3, 3, 3, 5]); count > 0; count--)
+      this.#join(null, level);
     this.world.commit({ type: 'features.raise', level });
     this.#configure(LEASE_MS);
     this.#lead(0);
   }
 
   /** Injects faults for a while. Each schedule uses a random subset of them, which makes rare combinations more likely. */
-  disturb(): void {
+  injectFaults(): void {
     const { world } = this;
-    const dice = this.#dice;
-    const faults = this.#faults().filter(() => dice.integer(0, 2) > 0);
-    const upgradeMs = dice.integer(0, FAULTS_MS / 4);
+    const random = this.#random;
+    const faults = this.#faults().filter(() => random.integer(0, 2) > 0);
+    const upgradeMs = random.integer(0, FAULTS_MS / 4);
     while (world.nowMs < FAULTS_MS) {
-      world.run(dice.pick([10, 100, 400, 1_500]));
+      world.run(random.pick([10, 100, 400, 1_500]));
       if (world.nowMs >= upgradeMs) this.#upgrade();
-      const node = dice.pick([world.holder, undefined]) ?? dice.pick<LeaseNode | undefined>(world.running);
-      const untilMs = world.nowMs + dice.integer(0, dice.pick([2_000, 4_000, 12_000]));
-      if (node?.isRunning === true && faults.length > 0) dice.pick(faults)(node, untilMs);
+      const node = random.pick([world.holder, undefined]) ?? random.pick<LeaseNode | undefined>(world.running);
+      const untilMs = world.nowMs + random.integer(0, random.pick([2_000, 4_000, 12_000]));
+      if (node?.isRunning === true && faults.length > 0) random.pick(faults)(node, untilMs);
     }
   }
 
@@ -46,7 +47,7 @@ class Schedule {
   heal(): void {
     const { world } = this;
     this.#upgrade();
-    world.isRough = false;
+    world.isUnreliable = false;
     world.stalledUntilMs = 0;
     world.cutUntilMs.clear();
     for (const node of world.running) {
@@ -64,12 +65,12 @@ class Schedule {
 
   #faults(): ((node: LeaseNode, untilMs: number) => void)[] {
     const { world } = this;
-    const dice = this.#dice;
+    const random = this.#random;
     const cut = (from: LeaseNode, to: LeaseNode, untilMs: number) =>
       world.cutUntilMs.set(`${from.replica} ${to.replica}`, untilMs);
     const cutFromLog = (node: LeaseNode, untilMs: number) => (node.mutedUntilMs = node.behindUntilMs = untilMs);
     return [
-      (node) => this.#restart(node, dice.pick([0, 0, 100, 3_000])),
+      (node) => this.#restart(node, random.pick([0, 0, 100, 3_000])),
       () => {
         for (const node of world.running) if (node !== world.holder) this.#restart(node, 0);
       },
@@ -78,28 +79,28 @@ class Schedule {
       (node, untilMs) => (node.mutedUntilMs = untilMs),
       cutFromLog,
       (node, untilMs) => cutFromLog(world.holder ?? node, untilMs),
-      (node, untilMs) => cut(node, dice.pick(world.running), untilMs),
+      (node, untilMs) => cut(node, random.pick(world.running), untilMs),
       (node, untilMs) => {
         for (const other of world.running)
-          cut(node, other, Math.min(untilMs, world.nowMs + dice.integer(1_200, 2_200)));
+          cut(node, other, Math.min(untilMs, world.nowMs + random.integer(1_200, 2_200)));
       },
       (_, untilMs) => (world.stalledUntilMs = Math.min(untilMs, world.nowMs + 3_000)),
-      () => (world.isRough = !world.isRough),
-      () => (world.pace = dice.pick([0.9995, 1, 1.0005])),
+      () => (world.isUnreliable = !world.isUnreliable),
+      () => (world.pace = random.pick([0.9995, 1, 1.0005])),
       // After a restart of all nodes, log time starts from a wall clock that may be hours ahead.
-      () => world.log.pass(dice.pick([2_100, 10_000, 3_600_000])),
-      () => this.#configure(dice.pick([LEASE_MS, LEASE_MS, LONG_LEASE_MS]), dice.integer(0, 5) > 0),
-      ({ nodeId: id }) => world.propose({ type: 'member.status', id, ready: dice.integer(0, 2) > 0, reasons: [] }),
+      () => world.log.pass(random.pick([2_100, 10_000, 3_600_000])),
+      () => this.#configure(random.pick([LEASE_MS, LEASE_MS, LONG_LEASE_MS]), random.integer(0, 5) > 0),
+      ({ nodeId: id }) => world.propose({ type: 'member.status', id, ready: random.integer(0, 2) > 0, reasons: [] }),
       () => void (world.log.state.members.size < 5 && this.#join(null, 5)),
       (node) => this.#remove(node),
       (node, untilMs) => this.#splitOff(node, untilMs),
       () => world.holder && this.#stagger(world.holder),
       () => world.holder && this.#shorten(world.holder),
-      () => world.hasStore && dice.integer(0, 3) === 0 && this.#loseStore(),
+      () => world.hasStore && random.integer(0, 3) === 0 && this.#loseStore(),
     ];
   }
 
-  /** The leader: ticks each second, and as soon as a lease is over. */
+  /** Simulates the leader, which commits a tick every second and as soon as a lease expires. */
   #lead(count: number): void {
     const { world } = this;
     const row = world.log.state.leases.get(LEASE);
@@ -138,11 +139,13 @@ class Schedule {
     if (!this.world.isMember(node)) return;
     this.world.after(afterMs, () => {
       const next = new LeaseNode(this.world, node.replica).start();
-      next.behindUntilMs = this.#dice.pick([0, node.behindUntilMs]);
+      next.behindUntilMs = this.#random.pick([0, node.behindUntilMs]);
     });
   }
 
-  /** The node keeps running. With the built-in log, the operator stops it before removing the next one. */
+  /**
+   * Removes a node but leaves it running. With the built-in log, the operator stops it before removing the next one.
+   */
   #remove(node: LeaseNode): void {
     const { world } = this;
     if (!this.world.isMember(node)) return;
@@ -162,7 +165,10 @@ class Schedule {
     }
   }
 
-  /** Half of the voters vote, and are reachable again when the others stop hearing the holder. */
+  /**
+   * Partitions the holder from half of the voters until they vote, then reconnects them and partitions it from the
+   * other half.
+   */
   #stagger(holder: LeaseNode): void {
     const { world } = this;
     const others = world.running.filter((node) => node !== holder);
@@ -173,32 +179,32 @@ class Schedule {
     };
     cut(early, 1_900);
     world.run(1_850);
-    const between = this.#dice.pick(['nothing', 'restart', 'renewal']);
+    const between = this.#random.pick(['nothing', 'restart', 'renewal']);
     if (between === 'restart') for (const node of early) if (node.isRunning) this.#restart(node, 0);
     if (between === 'renewal') world.run(600);
     cut(others, 2_500);
     world.run(2_000);
   }
 
-  /** A long lease lives on keep-alives alone. Then short terms are committed, on time or as a late duplicate. */
+  /** Renews a long lease by keep-alives alone, then commits shorter terms, either normally or as a late duplicate. */
   #shorten(holder: LeaseNode): void {
     const { world } = this;
     this.#configure(LONG_LEASE_MS);
     world.run(600);
     holder.mutedUntilMs = Math.max(holder.mutedUntilMs, world.nowMs + 1_000);
     const late = world.proposedTerms.findLast(({ terms }) => terms.ttlMs === LEASE_MS);
-    if (late !== undefined && this.#dice.integer(0, 1) === 0) {
+    if (late !== undefined && this.#random.integer(0, 1) === 0) {
       holder.mutedUntilMs = holder.behindUntilMs = Math.max(holder.behindUntilMs, world.nowMs + 8_000);
       world.commit(late);
     } else {
       this.#configure(LEASE_MS);
     }
-    world.run(1_000 + this.#dice.integer(0, 300));
+    world.run(1_000 + this.#random.integer(0, 300));
     holder.pausedUntilMs = world.nowMs + LONG_LEASE_MS;
     world.run(LONG_LEASE_MS);
   }
 
-  /** All nodes lose the database, which a new machine reaches. */
+  /** Cuts all nodes off from the database, and adds a new node that can reach it. */
   #loseStore(): void {
     const { world } = this;
     for (const node of world.running) node.mutedUntilMs = node.behindUntilMs = world.nowMs + storeAbsentMaxMs + 3_000;
@@ -206,15 +212,15 @@ class Schedule {
     world.run(storeAbsentMaxMs + 3_000);
   }
 
-  /** The cluster grows, and the node stops following the log at about the time that it proposes new terms. */
+  /** Grows the cluster, and stops the node from applying the log at about the time that it proposes new terms. */
   #splitOff(node: LeaseNode, untilMs: number): void {
     const { world } = this;
     const others = world.running.filter((other) => other !== node);
     while (world.log.state.members.size < 5) this.#join(null, 5);
-    world.after(this.#dice.integer(0, 300), () => {
+    world.after(this.#random.integer(0, 300), () => {
       node.behindUntilMs = Math.max(node.behindUntilMs, untilMs);
       world.after(renewEveryMs, () => (node.mutedUntilMs = Math.max(node.mutedUntilMs, untilMs)));
-      const reachable = this.#dice.pick(others);
+      const reachable = this.#random.pick(others);
       for (const other of world.running)
         if (other !== reachable) world.cutUntilMs.set(`${node.replica} ${other.replica}`, untilMs);
     });
@@ -225,7 +231,7 @@ class Schedule {
 export function playSchedule(seed: number, hasStore: boolean): number {
   const schedule = new Schedule(seed, hasStore);
   const { world } = schedule;
-  schedule.disturb();
+  schedule.injectFaults();
   const holderCount = world.runs.filter(({ token }) => token !== 0).length;
   schedule.heal();
   const { holder } = world;

@@ -9,15 +9,15 @@ import { type TestCommand, TestLog } from '../../../state-machine/testing/log.ts
 export const ADDRESS = { name: 'web', address: '10.0.0.100/24' };
 export const LEASE = addressLease(ADDRESS.address);
 
-/** Repeats its choices for the same seed (mulberry32). */
-export class Dice {
+/** A seeded pseudorandom number generator (mulberry32). */
+export class SeededRandom {
   #state: number;
 
   constructor(seed: number) {
     this.#state = seed >>> 0;
   }
 
-  /** Both ends included. */
+  /** Returns an integer from `min` to `max`, inclusive. */
   integer(min: number, max: number): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1);
@@ -30,7 +30,7 @@ export class Dice {
   }
 }
 
-/** One run of a node, as far as the world knows it. */
+/** The part of a node's run that the simulation needs. */
 export interface NodeRun {
   readonly replica: string;
   readonly nodeId: string;
@@ -43,30 +43,30 @@ export interface NodeRun {
 }
 
 export class LeaseWorld<Run extends NodeRun> {
-  readonly dice: Dice;
+  readonly random: SeededRandom;
   readonly log: TestLog;
   readonly hasStore: boolean;
   /** Every run of every node, including those that have ended: their addresses stay until the kernel removes them. */
   readonly runs: Run[] = [];
-  /** Real time. */
+  /** The true time of the simulation, from which the nodes' clocks drift. */
   nowMs = 0;
   /** Nothing is committed before this time. */
   stalledUntilMs = 0;
   /** Speed of log time, as set by the leader's clock. */
   pace = 1;
-  /** Messages are lost, duplicated and delayed at random. */
-  isRough = false;
-  /** By `from to`: until when datagrams are dropped. */
+  /** If true, messages are lost, duplicated and delayed at random. */
+  isUnreliable = false;
+  /** The time until which datagrams are dropped, keyed by `from to`. */
   readonly cutUntilMs = new Map<string, number>();
-  /** For late duplicates. */
+  /** All terms proposed so far, for replay as late duplicates. */
   readonly proposedTerms: Extract<TestCommand, { type: 'lease.terms' }>[] = [];
-  /** Newest first. */
+  /** Scheduled events, latest first. */
   readonly #events: { readonly atMs: number; readonly run: () => void }[] = [];
-  /** The real time of the current log time. */
+  /** The simulation time that corresponds to the current log time. */
   #stampedMs = 0;
 
-  constructor(dice: Dice, { level, hasStore }: { readonly level: number; readonly hasStore: boolean }) {
-    this.dice = dice;
+  constructor(random: SeededRandom, { level, hasStore }: { readonly level: number; readonly hasStore: boolean }) {
+    this.random = random;
     this.log = new TestLog(level);
     this.log.isChecked = false;
     this.hasStore = hasStore;
@@ -81,7 +81,7 @@ export class LeaseWorld<Run extends NodeRun> {
     return this.runs.find((run) => run.reliesUntilMs > this.nowMs);
   }
 
-  /** The stamp that an entry would get now. */
+  /** The timestamp that a log entry would get now. */
   get logNowMs(): number {
     return this.log.nowMs + (this.nowMs - this.#stampedMs) * this.pace;
   }
@@ -95,7 +95,7 @@ export class LeaseWorld<Run extends NodeRun> {
     this.#events.splice(this.#events.findLastIndex((event) => event.atMs > atMs) + 1, 0, { atMs, run });
   }
 
-  /** Runs for this long, or until `isDone` is true; returns whether it was. */
+  /** Advances the simulation by `durationMs`, or until `isDone` returns true. Returns whether it did. */
   run(durationMs: number, isDone = (): boolean => false): boolean {
     const endMs = this.nowMs + durationMs;
     for (let next = this.#events.at(-1); next !== undefined && next.atMs <= endMs; next = this.#events.at(-1)) {
@@ -109,14 +109,14 @@ export class LeaseWorld<Run extends NodeRun> {
     return false;
   }
 
-  /** A typical delay of a message, or sometimes a long one. */
+  /** Returns a random message delay: usually short, but occasionally up to `longMs` if the network is unreliable. */
   delayMs(longMs: number): number {
-    return this.dice.integer(1, this.isRough && this.dice.integer(0, 9) === 0 ? longMs : 3);
+    return this.random.integer(1, this.isUnreliable && this.random.integer(0, 9) === 0 ? longMs : 3);
   }
 
   transmit(from: string, to: string, deliver: (node: Run) => void): void {
     if ((this.cutUntilMs.get(`${from} ${to}`) ?? 0) > this.nowMs) return;
-    for (let copies = this.isRough ? this.dice.pick([0, 1, 1, 1, 1, 1, 2]) : 1; copies > 0; copies--)
+    for (let copies = this.isUnreliable ? this.random.pick([0, 1, 1, 1, 1, 1, 2]) : 1; copies > 0; copies--)
       this.after(this.delayMs(2_000), () => {
         const node = this.runs.findLast(({ replica }) => replica === to);
         node?.whenAwake(() => deliver(node));
