@@ -1,15 +1,13 @@
-/**
- * What all kinds of probes share: how one ends, and which host it asks for.
- */
+/** Shared by all probe protocols: reporting the result, and choosing the Host header. */
 import { formatHostPort } from '@flotilla/shared';
 import type { ProbeTarget } from './target.ts';
 
 export interface Attempt {
-  /** Ends the probe: true is healthy. Later calls are ignored. */
+  /** Ends the probe with a result; `ok` means healthy. Only the first call has an effect. */
   settle(ok: boolean, detail: string): void;
 }
 
-/** The authority that the backend sees. */
+/** The value of the Host header or `:authority` in a probe request. */
 export function hostField(target: ProbeTarget): string {
   if (target.health.host !== null) return target.health.host;
   return formatHostPort(target);

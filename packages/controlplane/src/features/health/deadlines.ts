@@ -1,11 +1,11 @@
 /**
- * Many deadlines with few timers: each is rounded up, and those that then coincide share a timer and one wake-up of the thread.
+ * Coalesces many deadlines into few timers. Each deadline is rounded up, and those that then coincide share a timer.
  *
- * Items are not kept in a Map or Set. V8 links each outgrown hash table to the next one, so thousands of insertions per second would
- * move all those tables, and all that their keys refer to, into the old generation.
+ * Items are not stored in a Map or Set. V8 links each outgrown hash table to the next one, so thousands of insertions
+ * per second would promote all those tables, and everything they reference, to the old generation.
  */
 
-/** A deadline may be late by this share of its delay, and by at most so much. */
+/** A deadline may fire late by this fraction of its delay, up to `SLACK_MAX_MS`. */
 const SLACK_RATIO = 0.02;
 const SLACK_MAX_MS = 32;
 

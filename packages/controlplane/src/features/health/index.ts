@@ -37,7 +37,7 @@ export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
         prober,
         propose: (observations) =>
           host.proposeOwn({ type: 'observe', node: host.nodeId, incarnation: host.incarnation, observations }),
-        quiet: () => !member.opened || host.status().leader === null || !host.state.members.has(host.nodeId),
+        isPaused: () => !member.opened || host.status().leader === null || !host.state.members.has(host.nodeId),
       });
       return {
         start() {
@@ -48,7 +48,7 @@ export const health: Feature = ({ api, settings, publisher, metrics, log }) => {
           if (isProbing) prober.setTargets(probeTargets(pools, member.certificates), replaced);
         },
         onChange(changes) {
-          // The state has no observations from a node that was cut off, and none for a backend that was added again.
+          // The state has no observations from a node that was partitioned, or for a backend that was re-added.
           if (changes.forgotten.includes(host.nodeId)) observer?.repeatAll();
           else if (changes.config) observer?.repeat(changes.backends);
         },

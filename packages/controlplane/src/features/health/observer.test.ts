@@ -1,4 +1,4 @@
-/** Observations: batched, newest opinion wins, repeated until committed, heartbeats; and the overlay without a quorum. */
+/** Tests the batching and retrying of observations, and the local overlay that applies without a quorum. */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { HealthSpec } from '@flotilla/shared';
@@ -35,8 +35,8 @@ const HEALTH: HealthSpec = {
   observers: 'majority',
 };
 
-/** A backend with a switch, and what probes it. */
-async function probed(): Promise<{
+/** Starts a backend whose status code the test controls, and a prober for it. */
+async function startProbedBackend(): Promise<{
   prober: Prober;
   observer: (propose: Propose) => Observer;
   backend: { status: number };
@@ -63,7 +63,7 @@ async function probed(): Promise<{
     tls: null,
   });
   const observer = (propose: Propose): Observer => {
-    current = new Observer({ prober, propose, quiet: () => false });
+    current = new Observer({ prober, propose, isPaused: () => false });
     current.start();
     prober.setTargets([target('b1'), target('b2')]);
     return current;
@@ -72,65 +72,68 @@ async function probed(): Promise<{
 }
 
 type Propose = (observations: readonly ObservationInput[]) => Promise<unknown>;
-const facts = (batch: readonly ObservationInput[]): string[] =>
+const summarize = (batch: readonly ObservationInput[]): string[] =>
   batch.map(({ backend, ok }) => `${backend}:${ok}`).sort();
 
 describe('observer', () => {
-  it('proposes edges together, and says nothing while nothing changes', async () => {
-    const { observer, prober, backend } = await probed();
+  it('batches changed opinions and does not repeat unchanged ones', async () => {
+    const { observer, prober, backend } = await startProbedBackend();
     const batches: string[][] = [];
-    const own = observer((batch) => {
-      if (batch.length > 0) batches.push(facts(batch));
+    const running = observer((batch) => {
+      if (batch.length > 0) batches.push(summarize(batch));
       return Promise.resolve();
     });
     await waitFor('first opinions', () => batches.flat().length === 2);
     backend.status = 503;
-    await waitFor('the fall', () => batches.flat().includes('b1:false') && batches.flat().includes('b2:false'));
-    expect(batches.flat().filter((fact) => fact === 'b1:true')).toHaveLength(1);
+    await waitFor(
+      'both backends to be down',
+      () => batches.flat().includes('b1:false') && batches.flat().includes('b2:false'),
+    );
+    expect(batches.flat().filter((entry) => entry === 'b1:true')).toHaveLength(1);
 
     // Opinions noted in one turn of the event loop share a batch.
     batches.length = 0;
-    for (const opinion of prober.opinions()) own.note(opinion);
+    for (const opinion of prober.opinions()) running.note(opinion);
     await waitFor('the next batch', () => batches.length > 0);
     expect(batches).toEqual([['b1:false', 'b2:false']]);
   });
 
-  it('proposes while news goes on coming, instead of waiting for a pause', async () => {
-    const { observer, prober } = await probed();
+  it('keeps proposing observations during a continuous stream of changes', async () => {
+    const { observer, prober } = await startProbedBackend();
     let proposed = 0;
-    const own = observer((batch) => {
+    const running = observer((batch) => {
       proposed += batch.length;
       return Promise.resolve();
     });
     await waitFor('first opinions', () => proposed >= 2);
     const before = proposed;
     const opinion = prober.opinion('api', 'b1')!;
-    const news = setInterval(() => own.note(opinion), 1);
+    const changes = setInterval(() => running.note(opinion), 1);
     try {
-      await waitFor('proposals meanwhile', () => proposed > before + 3);
+      await waitFor('further proposals', () => proposed > before + 3);
     } finally {
-      clearInterval(news);
+      clearInterval(changes);
     }
   });
 
-  it('repeats what could not be committed, with the newest opinion', async () => {
-    const { observer, backend } = await probed();
+  it('retries a failed proposal with the latest opinion', async () => {
+    const { observer, backend } = await startProbedBackend();
     const attempts: string[][] = [];
-    let refuse = true;
+    let shouldFail = true;
     observer((batch) => {
-      if (batch.length > 0) attempts.push(facts(batch));
-      return refuse ? Promise.reject(new Error('no quorum')) : Promise.resolve();
+      if (batch.length > 0) attempts.push(summarize(batch));
+      return shouldFail ? Promise.reject(new Error('no quorum')) : Promise.resolve();
     });
     await waitFor('a first attempt', () => attempts.flat().includes('b1:true'));
     backend.status = 503;
-    refuse = false;
+    shouldFail = false;
     await waitFor('the newest opinion', () => attempts.at(-1)?.includes('b1:false'));
   });
 });
 
 describe('overlay', () => {
-  it('routes round what is down here only while there is no quorum', async () => {
-    const { prober, observer, backend } = await probed();
+  it('avoids locally failing backends only while there is no quorum', async () => {
+    const { prober, observer, backend } = await startProbedBackend();
     backend.status = 503;
     observer(() => Promise.resolve());
     await waitFor('opinions', () => [...prober.opinions()].length === 2);
@@ -149,7 +152,7 @@ describe('overlay', () => {
     overlay.update(false, 1_000);
     overlay.update(false, 1_000 + overlayAfterMs - 1);
     await publisher.collect(5_000);
-    // Said once: a control thread that died may have left it another.
+    // The empty overlay is sent once, to clear any overlay left by a previous control thread.
     expect(thread.messages.filter(({ type }) => type === 'overlay')).toEqual([{ type: 'overlay', down: [] }]);
     overlay.update(false, 1_000 + overlayAfterMs);
     await waitFor('the overlay', () => thread.overlay.length === 2);

@@ -1,6 +1,7 @@
 /**
- * Turns this node's opinions into observations that the cluster decides on: edges only, batched, repeated until they are
- * committed, with a heartbeat in between that says "all I said still holds". Local suspicion from traffic never gets here.
+ * Proposes this node's opinions to the cluster as observations. Only changes are sent; they are batched and retried
+ * until they are committed. Heartbeats in between confirm that the earlier observations still hold. Passive health
+ * checks do not use this path.
  */
 import { observeBatchMax, observeBatchMs, observeHeartbeatMs, observeRetryMs, observeSoonMs } from '../../limits.ts';
 import type { BackendKey, ObservationInput } from '../../state-machine/index.ts';
@@ -9,19 +10,19 @@ import { targetKey } from './target.ts';
 
 export interface ObserverOptions {
   readonly prober: Prober;
-  /** Commits the observations, or rejects. None: a heartbeat. */
+  /** Commits the observations, or rejects. An empty list is a heartbeat. */
   readonly propose: (observations: readonly ObservationInput[]) => Promise<unknown>;
-  /** Nothing can be committed now and trying would only add load. */
-  readonly quiet: () => boolean;
+  /** Returns true while nothing can be committed, so that proposing would only add load. */
+  readonly isPaused: () => boolean;
 }
 
 export class Observer {
   readonly #options: ObserverOptions;
-  /** Keys whose opinion the cluster does not have yet. */
+  /** Targets whose latest opinion has not been committed yet. */
   readonly #dirty = new Set<string>();
   readonly #opinions = new Map<string, Opinion>();
   #timer: NodeJS.Timeout | null = null;
-  /** When it is due. */
+  /** When `#timer` fires. */
   #dueMs = 0;
   #flushing = false;
   #closed = false;
@@ -31,16 +32,16 @@ export class Observer {
     this.#options = options;
   }
 
-  /** An opinion was formed or changed. */
+  /** Queues a new or changed opinion. */
   note(opinion: Opinion): void {
     const key = targetKey(opinion.pool, opinion.backend);
     this.#opinions.set(key, opinion);
     this.#dirty.add(key);
-    const isQuiet = performance.now() - this.#lastSentMs > observeBatchMs;
-    this.#schedule(isQuiet ? observeSoonMs : observeBatchMs);
+    const wasIdle = performance.now() - this.#lastSentMs > observeBatchMs;
+    this.#schedule(wasIdle ? observeSoonMs : observeBatchMs);
   }
 
-  /** Everything is to be said again: the cluster forgot it, or this node is new to it. */
+  /** Queues all opinions again, because the cluster has dropped them or never had them. */
   repeatAll(): void {
     for (const opinion of this.#options.prober.opinions()) this.note(opinion);
     this.#schedule(observeBatchMs);
@@ -66,7 +67,7 @@ export class Observer {
     if (this.#closed || this.#flushing) return;
     const dueMs = performance.now() + delayMs;
     if (this.#timer !== null) {
-      // A heartbeat that is due later must not hold back news, nor news the news before it.
+      // Only move the timer forward: a change must not wait for the next heartbeat, or delay an earlier change.
       if (dueMs >= this.#dueMs) return;
       clearTimeout(this.#timer);
     }
@@ -84,9 +85,9 @@ export class Observer {
     this.#schedule(delayMs);
   }
 
-  /** Answers after how long to look again. */
+  /** Proposes one batch or a heartbeat, if either is due. Returns the delay until the next attempt. */
   async #send(): Promise<number> {
-    if (this.#options.quiet()) return observeRetryMs;
+    if (this.#options.isPaused()) return observeRetryMs;
     const keys = this.#dirty.values().take(observeBatchMax).toArray();
     const due = performance.now() - this.#lastSentMs >= observeHeartbeatMs;
     if (keys.length > 0 || due) {
@@ -102,7 +103,7 @@ export class Observer {
     return this.#dirty.size > 0 ? observeBatchMs : observeHeartbeatMs;
   }
 
-  /** The newest opinion, not the one that was queued: it may have changed back meanwhile. */
+  /** Uses the latest opinion, because the queued one may have changed since. */
   #observation(key: string): ObservationInput[] {
     const queued = this.#opinions.get(key);
     if (queued === undefined) return [];

@@ -1,6 +1,6 @@
 /**
- * While the cluster cannot decide, a node routes round what its own probes cannot reach. Local only, and gone as soon as
- * there is a quorum again: verdicts are the cluster's.
+ * While the cluster cannot commit verdicts, a node avoids the backends that fail its own probes. This overlay is local,
+ * and is removed as soon as there is a quorum again.
  */
 import { overlayAfterMs } from '../../limits.ts';
 import type { BackendRef, Publisher } from '../../publish/publisher.ts';
@@ -9,9 +9,12 @@ import type { Prober } from './prober.ts';
 export class Overlay {
   readonly #prober: Prober;
   readonly #publisher: Publisher;
-  #withoutSinceMs: number | null = null;
-  /** What the threads were told last; null: nothing yet, and they may still follow a control thread that died. */
-  #shown: string | null = null;
+  #noQuorumSinceMs: number | null = null;
+  /**
+   * The overlay last sent to the proxy threads. While this is null, they may still have one from a previous control
+   * thread.
+   */
+  #published: string | null = null;
   #isActive = false;
 
   constructor(prober: Prober, publisher: Publisher) {
@@ -19,7 +22,7 @@ export class Overlay {
     this.#publisher = publisher;
   }
 
-  /** The cluster has been unable to decide for so long that local results count. */
+  /** True if the cluster has been unable to commit verdicts for so long that local probe results apply. */
   get isActive(): boolean {
     return this.#isActive;
   }
@@ -29,17 +32,17 @@ export class Overlay {
   }
 
   update(quorum: boolean, nowMs: number): void {
-    if (quorum) this.#withoutSinceMs = null;
-    else this.#withoutSinceMs ??= nowMs;
-    const stale = this.#withoutSinceMs !== null && nowMs - this.#withoutSinceMs >= overlayAfterMs;
+    if (quorum) this.#noQuorumSinceMs = null;
+    else this.#noQuorumSinceMs ??= nowMs;
+    const stale = this.#noQuorumSinceMs !== null && nowMs - this.#noQuorumSinceMs >= overlayAfterMs;
     this.#isActive = stale;
     const opinions = stale ? [...this.#prober.opinions()] : [];
-    // Whoever just started and has no quorum knows less than the threads were told before.
-    if (this.#shown === null && !quorum && (opinions.length === 0 || !this.#prober.settled)) return;
+    // After a restart without a quorum, keep the threads' previous overlay until all backends have been probed.
+    if (this.#published === null && !quorum && (opinions.length === 0 || !this.#prober.settled)) return;
     const down: BackendRef[] = opinions.flatMap(({ pool, backend, ok }) => (ok ? [] : [{ pool, id: backend }]));
-    const shown = JSON.stringify(down);
-    if (shown === this.#shown) return;
-    this.#shown = shown;
+    const serialized = JSON.stringify(down);
+    if (serialized === this.#published) return;
+    this.#published = serialized;
     this.#publisher.setOverlay(down);
   }
 }

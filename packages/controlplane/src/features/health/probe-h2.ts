@@ -1,6 +1,6 @@
 /**
- * Probes over HTTP/2: a plain request for pools that speak h2 or h2c, and the standard gRPC health check
- * (grpc.health.v1.Health/Check, the service name in the pool's health `path`).
+ * Probes over HTTP/2: a plain request for h2 and h2c pools, and the standard gRPC health check
+ * (grpc.health.v1.Health/Check), which takes the service name from the pool's health `path`.
  */
 import { connect as connectHttp2, constants, type ClientHttp2Session } from 'node:http2';
 import type { Socket } from 'node:net';
@@ -58,10 +58,10 @@ function settleServing(frame: Buffer, attempt: Attempt): void {
   attempt.settle(serving === SERVING, STATUS_NAMES[serving] ?? `serving status ${serving}`);
 }
 
-/** HealthCheckRequest in its gRPC frame. The default HTTP path stands for "the server as a whole". */
+/** Encodes a HealthCheckRequest as a gRPC frame. The paths `/ready` (the default) and `/` check the whole server. */
 function checkRequest(path: string): Buffer {
   const service = Buffer.from(path === '/ready' || path === '/' ? '' : path.replace(/^\//, ''));
-  // Field 1, a text: its length is a varint, of two bytes from 128 on.
+  // Field 1 is a string. Its length is a varint, which takes two bytes from 128 upward.
   const { length } = service;
   const field = length < 0x80 ? [0x0a, length] : [0x0a, (length & 0x7f) | 0x80, length >> 7];
   const message = length === 0 ? service : Buffer.concat([Buffer.from(field), service]);

@@ -1,27 +1,27 @@
-/** Checks that never end must not keep the checks of other pools from starting. */
+/** Tests that hanging health checks of one pool do not block those of other pools. */
 import { waitFor } from '@flotilla/shared/testing';
 import { expect, it } from 'vitest';
 import { ProbeQueue } from './probe-queue.ts';
 
 const OPEN_MAX_COUNT = 256;
 
-function queueOf(silentCount: number): { queue: ProbeQueue<string>; started: string[]; clear: () => void } {
+function queueOf(hangingCount: number): { queue: ProbeQueue<string>; started: string[]; clear: () => void } {
   const started: string[] = [];
   const queue = new ProbeQueue<string>((item) => void started.push(item), OPEN_MAX_COUNT);
-  const items = Array.from({ length: silentCount }, (_, at) => `silent ${at}`);
-  for (const item of items) queue.add('silent', item);
-  return { queue, started, clear: () => items.forEach((item) => queue.remove('silent', item)) };
+  const items = Array.from({ length: hangingCount }, (_, at) => `hanging ${at}`);
+  for (const item of items) queue.add('hanging', item);
+  return { queue, started, clear: () => items.forEach((item) => queue.remove('hanging', item)) };
 }
 
-it('lets pools take turns', () => {
+it('starts the checks of different pools in round-robin order', () => {
   const { queue, started, clear } = queueOf(3_000);
   queue.add('other', 'other');
   queue.run();
-  expect(started.slice(0, 3)).toEqual(['silent 0', 'other', 'silent 1']);
+  expect(started.slice(0, 3)).toEqual(['hanging 0', 'other', 'hanging 1']);
   clear();
 });
 
-it('keeps sockets free for other pools', async () => {
+it('reserves sockets for other pools when the checks of one pool hang', async () => {
   const { queue, started, clear } = queueOf(3_000);
   queue.run();
   await waitFor('the large pool to use its share', () => started.length >= OPEN_MAX_COUNT / 2);

@@ -1,11 +1,11 @@
 /**
- * Decides when a check that is due may start. Starts are paced, so that thousands of them do not stall the event loop. Pools take
- * turns, and backends that never respond cannot use up the sockets that other pools need.
+ * Decides when a due health check may start. Starts are paced, so that thousands of them do not stall the event loop.
+ * Pools are served round-robin, and unresponsive backends cannot use up the sockets that other pools need.
  */
 import { readFileSync } from 'node:fs';
 import { probeBurstCount, probeBurstEveryMs, probesOpenMaxCount, probesOpenPerPoolCount } from '../../limits.ts';
 
-/** Traffic needs most of the file descriptors. */
+/** The fraction of the file descriptor limit that probes may use. The rest is left for traffic. */
 const DESCRIPTORS_RATIO = 0.25;
 
 function openMaxCount(): number {
@@ -29,7 +29,7 @@ export class ProbeQueue<T> {
   readonly #openMaxCount: number;
   /** Entries stay until `forget`: adding and deleting one for each check would fill the old generation, see `deadlines.ts`. */
   readonly #pools = new Map<string, PoolState<T>>();
-  /** The pools that may have waiting checks; the one whose turn it is comes first. */
+  /** Round-robin queue of the pools that may have waiting checks. */
   readonly #turns: PoolState<T>[] = [];
   #openCount = 0;
   #timer: NodeJS.Timeout | null = null;
@@ -67,7 +67,7 @@ export class ProbeQueue<T> {
     if (this.#timer !== null) return;
     let passedCount = 0;
     let turnsLeft = probeBurstCount;
-    // A pool that is put back at the end comes up again in this loop.
+    // The loop also visits pools that it appends to the queue.
     for (const state of this.#turns) {
       if (state.waiting.size > 0) {
         if (turnsLeft-- === 0 || this.#openCount >= this.#openMaxCount) break;

@@ -1,7 +1,8 @@
 /**
- * One probe: a fresh connection, one question, one verdict, never a throw. Raw sockets for TCP and HTTP/1.1, because a
- * probe needs the status line only and ten thousand backends should not cost ten thousand HTTP clients; HTTP/2 and gRPC
- * are in probe-h2.ts.
+ * Runs a single probe on a new connection. Failures are reported as results and never thrown.
+ *
+ * TCP and HTTP/1.1 probes use raw sockets, because only the status line is needed and an HTTP client per backend would
+ * be too expensive. HTTP/2 and gRPC are in probe-h2.ts.
  */
 import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
@@ -15,22 +16,25 @@ import { probeGrpc, probeHttp2 } from './probe-h2.ts';
 import type { ProbeResult, ProbeTarget, ProbeTls } from './target.ts';
 
 const CLOSED = 'connection closed without a response';
-/** PROXY v2 header with the LOCAL command: "this connection is the balancer's own". */
+/** PROXY v2 header with the LOCAL command, which marks a connection as originating from the proxy itself. */
 const PROXY_V2_LOCAL = Buffer.from('0d0a0d0a000d0a515549540a20000000', 'hex');
 
 const hasHandles = hasKnownSocketHandles();
-// After a stall of our own the answer may be there, unread: sockets get their turn before the verdict.
-const timeouts = new Deadlines<Probe>((due) => void setImmediate(() => due.forEach((one) => one.expire())));
+// After an event loop stall, a response may be waiting unread. `setImmediate` lets sockets be read before timing out.
+const timeouts = new Deadlines<Probe>((due) => void setImmediate(() => due.forEach((pending) => pending.expire())));
 
-/** Runs one probe, and calls `done` once within the target's timeout. The returned function ends it early, without a call. */
+/**
+ * Runs one probe and calls `done` once, within the target's timeout. The returned function cancels the probe without
+ * calling `done`.
+ */
 export function probe(target: ProbeTarget, done: (result: ProbeResult) => void): () => void {
   const started = new Probe(target, done);
   return () => started.cancel();
 }
 
 /**
- * This and `PlainProbe` are classes on purpose. After the first burst of probes, V8 would allocate object literals directly in the old
- * generation, where they keep all that they refer to alive until a full collection.
+ * `Probe` and `PlainProbe` are classes on purpose. After the first burst of probes, V8 would allocate object literals
+ * directly in the old generation, where they keep everything they reference alive until a full collection.
  */
 class Probe implements Attempt {
   readonly #startedMs = performance.now();
@@ -98,15 +102,15 @@ class PlainProbe implements TcpExchangeEvents {
 
 function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
   let socket: Socket;
-  const follow = (next: Socket): void => {
+  const watchSocket = (next: Socket): void => {
     socket = next;
     next.on('error', (error) => attempt.settle(false, networkFault(error)));
-    // A connection that TLS took over closes first, and does not know why.
+    // A TCP socket that is wrapped in TLS closes first, without the cause. Wait for the TLS socket's error instead.
     next.on('close', () => {
       if (socket === next) attempt.settle(false, CLOSED);
     });
   };
-  // A host or method that the protocol cannot say: thrown out of a socket's event it would end the thread, on every node.
+  // An invalid host or method throws. Uncaught in a socket event, that would crash the control thread on every node.
   const guarded = (step: () => void): void => {
     try {
       step();
@@ -118,15 +122,16 @@ function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
   const { host, port, tls, proxyProtocol } = target;
   const tcp = connectTcp({ host, port, noDelay: true }, () => {
     if (proxyProtocol !== 'none') tcp.write(proxyProtocol === 'v1' ? proxyV1(tcp) : PROXY_V2_LOCAL);
-    // Not before: while Node tries the addresses of a name it replaces the handle, and TLS over a replaced one ends the process.
+    // Start TLS only after connecting. Node replaces the socket's handle while it tries the addresses of a host name,
+    // and TLS on a replaced handle crashes the process.
     if (tls === null) ready(tcp);
-    else guarded(() => follow(secure(target, tls, tcp, ready)));
+    else guarded(() => watchSocket(secure(target, tls, tcp, ready)));
   });
-  follow(tcp);
+  watchSocket(tcp);
   return () => void socket.destroy();
 }
 
-/** Its own two ends, as LOCAL says in version 2. Some servers refuse UNKNOWN. */
+/** Builds a PROXY v1 header with the probe connection's own addresses, because some servers reject UNKNOWN. */
 function proxyV1({ localAddress = '', remoteAddress = '', localPort, remotePort }: Socket): string {
   const family = isIPv4(remoteAddress) ? 'TCP4' : 'TCP6';
   const [source, destination] = [localAddress, remoteAddress].map((address) => address.split('%', 1)[0]);
@@ -155,7 +160,7 @@ function start(target: ProbeTarget, socket: Socket, attempt: Attempt): void {
     case 'http':
       return target.http2 ? probeHttp2(target, socket, attempt) : probeHttp1(target, socket, attempt);
     case 'none':
-      // No target has it.
+      // Unreachable: pools without health checks have no targets.
       return attempt.settle(true, 'not probed');
     default:
       return protocol satisfies never;
@@ -191,7 +196,7 @@ function http1Reader({ health }: ProbeTarget, attempt: Attempt): (latin1: string
   };
 }
 
-/** Status of the first answer that is not interim (1xx); null while more bytes are needed. */
+/** Returns the status of the first non-interim response, or null if more bytes are needed. */
 function finalStatus(head: string): number | 'garbage' | null {
   let rest = head;
   for (;;) {

@@ -1,10 +1,11 @@
 /**
- * This node's own opinion of every backend: when to probe, and what a run of results means. Nothing here is shared;
- * opinions leave through `onOpinion` and become observations (observer.ts).
+ * Schedules the probes of all backends and derives this node's own opinion of each. Opinions are local. They are
+ * reported through `onOpinion`, and observer.ts turns them into observations.
  *
- * The first probe runs at once and its result is the first opinion, so that a new node or backend is known within one
- * probe; from then on the pool's thresholds hold. A result that contradicts the opinion is checked again after a fifth
- * of the interval (Nagios calls it a soft state): detection costs one interval, not several. Jitter keeps nodes apart.
+ * The first probe runs immediately and sets the initial opinion, so that a new node or backend needs only one probe.
+ * After that, the pool's thresholds apply. A result that contradicts the opinion is rechecked after a fifth of the
+ * interval (a soft state, in Nagios terms), so detection takes about one interval instead of several. Jitter keeps the
+ * nodes from probing in lockstep.
  */
 import { probeJitterRatio } from '../../limits.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
@@ -19,30 +20,30 @@ export interface Opinion {
   readonly latencyMs: number;
   readonly detail: string;
   readonly intervalMs: number;
-  /** Wall clock of the last probe, for people. */
+  /** Wall-clock time of the last probe, for display only. */
   readonly atMs: number;
 }
 
 export interface ProberOptions {
-  /** The opinion of a backend was formed or changed, or has another reason. */
+  /** Called when an opinion is first formed, when it changes, and when the reason for a failure changes. */
   readonly onOpinion: (opinion: Opinion) => void;
   readonly onProbe?: (pool: string, seconds: number) => void;
-  /** A pool has no backend to probe any more. */
+  /** Called when a pool has no backends left to probe. */
   readonly onPoolRemoved?: (pool: string) => void;
   /** Uniform in [0, 1). */
   readonly random?: () => number;
 }
 
-interface Watched {
+interface TargetState {
   target: ProbeTarget;
   opinion: Opinion | null;
-  /** Detail of the opinion that left last. */
-  told: string;
-  /** Results in a row that contradict the opinion. */
+  /** The `detail` last passed to `onOpinion`. */
+  reportedDetail: string;
+  /** Number of consecutive results that contradict the opinion. */
   streak: number;
   /** When the next probe is due; null before the first one has ended. */
-  next: Deadline<Watched> | null;
-  /** Ends the probe that is under way, if there is one. */
+  next: Deadline<TargetState> | null;
+  /** Cancels the running probe, if there is one. */
   cancel: (() => void) | null;
 }
 
@@ -52,10 +53,10 @@ export class Prober {
   readonly #options: ProberOptions;
   readonly #random: () => number;
   /** By pool, then by backend. */
-  readonly #pools = new Map<string, Map<string, Watched>>();
-  readonly #queue = new ProbeQueue<Watched>((watched) => this.#start(watched));
-  readonly #intervals = new Deadlines<Watched>((due) => {
-    for (const watched of due) this.#queue.add(watched.target.pool, watched);
+  readonly #pools = new Map<string, Map<string, TargetState>>();
+  readonly #queue = new ProbeQueue<TargetState>((entry) => this.#start(entry));
+  readonly #intervals = new Deadlines<TargetState>((due) => {
+    for (const entry of due) this.#queue.add(entry.target.pool, entry);
     this.#queue.run();
   });
   #unsettled = 0;
@@ -66,18 +67,18 @@ export class Prober {
   }
 
   /**
-   * Replaces the targets of `pools`, or all targets. Unchanged ones keep their schedule and opinion. Changed ones are probed at once,
-   * and keep the opinion if the address is the same.
+   * Replaces the targets of `pools` (by default, all). Unchanged targets keep their schedule and opinion. Changed
+   * targets are probed immediately, and keep their opinion if the address is the same.
    */
   setTargets(targets: readonly ProbeTarget[], pools: readonly string[] = [...this.#pools.keys()]): void {
     const wanted = new Set(targets.map((target) => this.#watch(target)));
     for (const pool of pools) {
       const backends = this.#pools.get(pool);
-      for (const [id, watched] of backends ?? []) {
-        if (wanted.has(watched)) continue;
+      for (const [id, entry] of backends ?? []) {
+        if (wanted.has(entry)) continue;
         backends?.delete(id);
-        this.#stop(watched);
-        if (watched.opinion === null) this.#unsettled -= 1;
+        this.#stop(entry);
+        if (entry.opinion === null) this.#unsettled -= 1;
       }
       if (backends?.size !== 0) continue;
       this.#pools.delete(pool);
@@ -87,7 +88,7 @@ export class Prober {
     this.#queue.run();
   }
 
-  /** Every target has been probed at least once. */
+  /** True once every target has been probed at least once. */
   get settled(): boolean {
     return this.#unsettled === 0;
   }
@@ -105,71 +106,71 @@ export class Prober {
     this.setTargets([]);
   }
 
-  #watch(target: ProbeTarget): Watched {
-    const backends = this.#pools.get(target.pool) ?? new Map<string, Watched>();
+  #watch(target: ProbeTarget): TargetState {
+    const backends = this.#pools.get(target.pool) ?? new Map<string, TargetState>();
     this.#pools.set(target.pool, backends);
-    let watched = backends.get(target.backend);
-    if (watched === undefined) {
-      watched = { target, opinion: null, told: '', streak: 0, next: null, cancel: null };
-      backends.set(target.backend, watched);
+    let entry = backends.get(target.backend);
+    if (entry === undefined) {
+      entry = { target, opinion: null, reportedDetail: '', streak: 0, next: null, cancel: null };
+      backends.set(target.backend, entry);
       this.#unsettled += 1;
     } else {
-      if (JSON.stringify(watched.target) === JSON.stringify(target)) return watched;
-      const hasMoved = watched.target.host !== target.host || watched.target.port !== target.port;
-      if (hasMoved && watched.opinion !== null) {
-        watched.opinion = null;
+      if (JSON.stringify(entry.target) === JSON.stringify(target)) return entry;
+      const hasMoved = entry.target.host !== target.host || entry.target.port !== target.port;
+      if (hasMoved && entry.opinion !== null) {
+        entry.opinion = null;
         this.#unsettled += 1;
       }
-      this.#stop(watched);
-      watched.target = target;
-      watched.streak = 0;
+      this.#stop(entry);
+      entry.target = target;
+      entry.streak = 0;
     }
-    this.#queue.add(target.pool, watched);
-    return watched;
+    this.#queue.add(target.pool, entry);
+    return entry;
   }
 
-  #stop(watched: Watched): void {
-    const { pool } = watched.target;
-    if (watched.next !== null) this.#intervals.cancel(watched.next);
-    this.#queue.remove(pool, watched);
-    if (watched.cancel === null) return;
-    watched.cancel();
-    watched.cancel = null;
+  #stop(entry: TargetState): void {
+    const { pool } = entry.target;
+    if (entry.next !== null) this.#intervals.cancel(entry.next);
+    this.#queue.remove(pool, entry);
+    if (entry.cancel === null) return;
+    entry.cancel();
+    entry.cancel = null;
     this.#queue.finished(pool);
   }
 
-  #start(watched: Watched): void {
-    watched.cancel = probe(watched.target, (result) => {
-      watched.cancel = null;
-      this.#queue.finished(watched.target.pool);
-      this.#digest(watched, result);
+  #start(entry: TargetState): void {
+    entry.cancel = probe(entry.target, (result) => {
+      entry.cancel = null;
+      this.#queue.finished(entry.target.pool);
+      this.#recordResult(entry, result);
     });
   }
 
-  #digest(watched: Watched, result: ProbeResult): void {
-    const { health, pool, backend } = watched.target;
+  #recordResult(entry: TargetState, result: ProbeResult): void {
+    const { health, pool, backend } = entry.target;
     this.#options.onProbe?.(pool, result.latencyMs / 1000);
-    const before = watched.opinion;
+    const before = entry.opinion;
     const { intervalMs } = health;
     const { ok, latencyMs, detail } = result;
     const opinion: Opinion = { pool, backend, ok, latencyMs, detail, intervalMs, atMs: Date.now() };
     const contradicts = before !== null && before.ok !== result.ok;
-    watched.streak = contradicts ? watched.streak + 1 : 0;
+    entry.streak = contradicts ? entry.streak + 1 : 0;
     const needed = result.ok ? health.healthyAfter : health.unhealthyAfter;
-    const decided = before === null || (contradicts && watched.streak >= needed);
-    if (decided || !contradicts) watched.opinion = opinion;
+    const decided = before === null || (contradicts && entry.streak >= needed);
+    if (decided || !contradicts) entry.opinion = opinion;
     if (before === null) this.#unsettled -= 1;
-    if (decided) watched.streak = 0;
-    this.#schedule(watched, contradicts && !decided ? intervalMs * softIntervalRatio : intervalMs);
-    // Still down, but for another reason: told when it was the same twice, so that one that alternates stays quiet.
-    const isOtherFault = !result.ok && before?.detail === result.detail && result.detail !== watched.told;
-    if (!decided && !isOtherFault) return;
-    watched.told = result.detail;
+    if (decided) entry.streak = 0;
+    this.#schedule(entry, contradicts && !decided ? intervalMs * softIntervalRatio : intervalMs);
+    // Report a new failure reason only after it occurs twice in a row, so that alternating reasons cause no reports.
+    const hasNewReason = !result.ok && before?.detail === result.detail && result.detail !== entry.reportedDetail;
+    if (!decided && !hasNewReason) return;
+    entry.reportedDetail = result.detail;
     this.#options.onOpinion(opinion);
   }
 
-  #schedule(watched: Watched, intervalMs: number): void {
+  #schedule(entry: TargetState, intervalMs: number): void {
     const jitter = 1 + (this.#random() * 2 - 1) * probeJitterRatio;
-    watched.next = this.#intervals.add(watched, Math.max(10, intervalMs * jitter));
+    entry.next = this.#intervals.add(entry, Math.max(10, intervalMs * jitter));
   }
 }

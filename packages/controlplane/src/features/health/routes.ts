@@ -8,7 +8,7 @@ import { addRoute } from '../../api/route.ts';
 import { readHealthNow } from '../../state-machine/index.ts';
 
 export interface HealthContext extends ApiContext {
-  /** Whether this node avoids the backend because of its own checks, while there is no quorum. */
+  /** Whether this node avoids the backend because of its own checks. This happens only without a quorum. */
   avoids(pool: string, backend: string): boolean;
 }
 
@@ -48,12 +48,12 @@ export function healthRoutes(app: FastifyInstance, context: HealthContext): void
       const items = readHealthNow(host.state).filter(
         (item) => (pool === undefined || item.pool === pool) && (backend === undefined || item.backend === backend),
       );
-      const shown = items.map((item) => ({
+      const results = items.map((item) => ({
         ...item,
         observers: observers === 'failing' ? item.observers.filter(({ ok }) => !ok) : item.observers,
         avoidedHere: context.avoids(item.pool, item.backend),
       }));
-      return watchedList(host, { request, reply }, shown);
+      return watchedList(host, { request, reply }, results);
     },
   );
 }

@@ -1,6 +1,6 @@
 /**
- * What is probed: one entry per backend of every pool, taken from the routing snapshot with everything that a probe
- * needs, so that the prober knows neither pools nor certificates.
+ * Derives one probe target per backend from the routing snapshot. A target is self-contained, so that the prober does
+ * not depend on pools or certificates.
  */
 import type { SecureContext } from 'node:tls';
 import type { CertificateSpec, HealthSpec, PoolSpec, UpstreamSpec } from '@flotilla/shared';
@@ -20,18 +20,18 @@ export interface ProbeTarget {
 export interface ProbeTls {
   readonly verify: boolean;
   readonly serverName: string | null;
-  /** With the certificates as they are at the time of the call. */
+  /** Returns a TLS context with the current certificates. */
   context(): SecureContext;
 }
 
 export interface ProbeResult {
   readonly ok: boolean;
   readonly latencyMs: number;
-  /** A few words for people: `200`, `connection refused`, `no answer within 2000 ms`. */
+  /** A short description, such as `status 200`, `connection refused` or `no response within 2000 ms`. */
   readonly detail: string;
 }
 
-/** `pool/backend`: unique, since names have no slash. */
+/** Returns `pool/backend`, which is unique because names cannot contain a slash. */
 export function targetKey(pool: string, backend: string): string {
   return `${pool}/${backend}`;
 }
@@ -52,7 +52,7 @@ function poolTargets(pool: PoolSpec, certificates: CertificateSource): ProbeTarg
     context: () =>
       backendTlsContext({ ca: certificates.get(options.ca), client: certificates.get(options.clientCertificate) }),
   };
-  // Without TLS nobody can agree on h2: what answers there is taken for HTTP/1.1.
+  // h2 is negotiated through TLS, so a plaintext check of an h2 pool uses HTTP/1.1.
   const http2 = upstream.protocol === (tls === null ? 'h2c' : 'h2');
   return pool.backends.map((backend) => ({
     pool: pool.name,

@@ -1,4 +1,4 @@
-/** HTTPS health checks of a pool that passes TLS through, and so has no `upstream.tls`. */
+/** Tests HTTPS health checks for a TLS passthrough pool, which has no `upstream.tls`. */
 import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
@@ -6,7 +6,7 @@ import { CERTIFICATE_ONE as ONE, CERTIFICATE_TWO as TWO, waitFor } from '@flotil
 import { expect, it, onTestFinished } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
 
-it('checks with TLS and verifies the certificate', async () => {
+it('runs health checks with their own TLS options and verifies the certificate', async () => {
   await using server = createServer({ cert: ONE.certPem, key: ONE.keyPem }, (_request, response) => response.end());
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const backends = [{ id: 'b1', address: `127.0.0.1:${(server.address() as AddressInfo).port}` }];

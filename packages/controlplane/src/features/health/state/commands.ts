@@ -7,20 +7,26 @@ export interface ObservationInput {
   readonly ok: boolean;
   readonly latencyMs: number;
   readonly detail: string;
-  /** By the observer's clock. */
+  /** Time of the probe, by the observer's clock. */
   readonly atMs: number;
 }
 
-/** What a node's probes found. None: a heartbeat, which says that all it said before still holds (at least every 5 s). */
+/**
+ * The results of a node's probes. An empty list is a heartbeat, which confirms the node's earlier observations and is
+ * sent every 5 s.
+ */
 export interface Observe extends Envelope {
   readonly type: 'observe';
   readonly node: string;
-  /** Of the replica that announced itself (the part after `#`); another one's reports are refused. */
+  /** The part of the node's replica id after `#`. The command is rejected unless it matches the announced replica. */
   readonly incarnation: string;
   readonly observations: readonly ObservationInput[];
 }
 
-/** A node saw a backend fail its traffic. Committed only under the pool's cap, never for the last backend that serves. */
+/**
+ * Proposes to eject a backend that failed requests on a node. Rejected if the pool's ejection limit is reached or the
+ * backend is its last available one.
+ */
 export interface OutlierPropose extends Envelope {
   readonly type: 'outlier.propose';
   readonly pool: string;

@@ -1,6 +1,6 @@
 /**
- * Health as it is now. The reason that is stored with a verdict is that of the moment in which it changed: a backend that refused
- * connections then may be answering 404 by now.
+ * Reads backend health with up-to-date reasons. The reason stored with a verdict dates from the verdict's last change:
+ * a backend that refused connections then may be returning 404 now.
  */
 import type { BackendHealth } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
@@ -9,17 +9,17 @@ import { reasonFor, tally } from './verdict-rule.ts';
 
 export type HealthNow = Omit<BackendHealth, 'avoidedHere'>;
 
-/** In the order of the document. */
+/** Returns the health of all backends, in configuration order. */
 export function readHealthNow(state: ReadonlyState): HealthNow[] {
   const voters = new Set([...state.members.keys()].filter((node) => noVoteReason(state, node) === ''));
   return readHealth(state).map((item) => ({
     ...item,
-    reason: presentReason(state, item, voters),
+    reason: currentReason(state, item, voters),
     state: state.backends.get(backendKey(item.pool, item.backend))?.config.state ?? 'enabled',
   }));
 }
 
-function presentReason(
+function currentReason(
   state: ReadonlyState,
   { pool, backend, reason }: HealthItem,
   voters: ReadonlySet<string>,
@@ -29,7 +29,7 @@ function presentReason(
   if (row === undefined || state.pools.get(pool)?.health.protocol === 'none') return reason;
   const votes = tally(state.observations.get(key) ?? [], voters);
   const isHeld = row.verdict === 'down' && row.probe === 'up';
-  // Without votes for it, as without a quorum, the verdict stands as it was given.
-  const isBacked = isHeld || (row.verdict === 'down' ? votes.down > 0 : row.verdict === 'up' && votes.up > 0);
-  return isBacked ? reasonFor(row, votes, Math.min(state.meta.logTimeMs, row.holdUntilMs || Infinity)) : reason;
+  // If no current vote supports the verdict, for example after a loss of quorum, keep the stored reason.
+  const isSupported = isHeld || (row.verdict === 'down' ? votes.down > 0 : row.verdict === 'up' && votes.up > 0);
+  return isSupported ? reasonFor(row, votes, Math.min(state.meta.logTimeMs, row.holdUntilMs || Infinity)) : reason;
 }

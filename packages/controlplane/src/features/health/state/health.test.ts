@@ -1,4 +1,6 @@
-/** Verdicts as the log brings them about: quorum, silence, death, drain, isolation, flapping, ejection. */
+/**
+ * Tests how the state machine derives verdicts: voting, observer timeouts, drains, isolation, flapping and ejection.
+ */
 import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
 import { isIsolated, readHealth } from '../../../state-machine/index.ts';
@@ -19,15 +21,15 @@ function allUp(log: TestLog, nodes = 3): TestLog {
   return log;
 }
 
-/** Waits while every node goes on sending heartbeats. */
-function live(log: TestLog, ms: number, ...nodes: string[]): void {
+/** Advances log time by `ms` while `nodes` keep sending heartbeats. */
+function waitWithHeartbeats(log: TestLog, ms: number, ...nodes: string[]): void {
   for (let left = ms; left > 0; left -= 5_000) {
     log.wait(Math.min(left, 5_000));
     for (const node of nodes) log.observe(node, true);
   }
 }
 
-describe('a verdict by quorum', () => {
+describe('verdicts', () => {
   it.each([
     ['majority', 'uuu', 'up'],
     ['majority', 'uud', 'up'],
@@ -45,13 +47,16 @@ describe('a verdict by quorum', () => {
     ['all', 'dd', 'unknown'],
     ['all', 'ddd', 'down'],
     ['all', 'u', 'up'],
-  ])('%s of three, %s: %s', (observers, votes, verdict) => {
-    const log = cluster({ pool: { health: { observers } } });
-    for (const [at, vote] of votes.split('').entries()) log.observe(`n${at + 1}`, vote === 'u', 'api/b1');
-    expect(log.verdict('api/b1')).toBe(verdict);
-  });
+  ])(
+    'applies policy %s to the votes %s (u: up, d: down) of three nodes and decides %s',
+    (observers, votes, verdict) => {
+      const log = cluster({ pool: { health: { observers } } });
+      for (const [at, vote] of votes.split('').entries()) log.observe(`n${at + 1}`, vote === 'u', 'api/b1');
+      expect(log.verdict('api/b1')).toBe(verdict);
+    },
+  );
 
-  it('is told with its reason and as a delta', () => {
+  it('reports a changed verdict in the change set and records its reason', () => {
     const log = allUp(cluster());
     log.observe('n1', false, 'api/b1');
     expect(log.applied.at(-1)?.changes.verdicts).toEqual([]);
@@ -76,12 +81,12 @@ describe('a verdict by quorum', () => {
     });
   });
 
-  it('is up without probes where there are none', () => {
+  it('marks a backend up if its pool has no health checks', () => {
     const log = cluster({ pool: { health: { protocol: 'none' } } });
     expect(log.verdict('api/b1')).toBe('up');
   });
 
-  it('begins anew where the address changes, and stays where anything else does', () => {
+  it('resets the verdict when the address of a backend changes, but not on other changes', () => {
     const log = allUp(cluster());
     const patch = (fields: object) =>
       log.run({ type: 'resource.patch', kind: 'backend', pool: 'api', name: 'b1', patch: fields });
@@ -92,7 +97,7 @@ describe('a verdict by quorum', () => {
     expect(log.state.observations.has('api/b1')).toBe(false);
   });
 
-  it('no longer hangs on what a node said on its former disk', () => {
+  it('re-evaluates verdicts when an observer returns as a new replica', () => {
     const log = allUp(cluster({ pool: { health: { observers: 'any' } } }));
     log.observe('n1', false, 'api/b1');
     expect(log.verdict('api/b1')).toBe('down');
@@ -101,7 +106,7 @@ describe('a verdict by quorum', () => {
     expect(log.verdict('api/b1')).toBe('up');
   });
 
-  it('follows a change of policy at once', () => {
+  it('re-evaluates verdicts immediately when the observer policy changes', () => {
     const log = allUp(cluster());
     log.observe('n1', false, 'api/b1');
     log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { health: { observers: 'any' } } });
@@ -109,14 +114,14 @@ describe('a verdict by quorum', () => {
   });
 });
 
-describe('whose observations count', () => {
-  it('not those of the dead, which expire', () => {
+describe('voting rights', () => {
+  it('drops the observations of dead members', () => {
     const log = allUp(cluster());
     log.observe('n1', false, 'api/b1');
     log.run({ type: 'member.liveness', items: [{ id: 'n2', alive: false }] });
     expect(log.applied.at(-1)?.changes.forgotten).toEqual(['n2']);
-    expect(readHealth(log.state)[0]?.observers.map((one) => one.node)).toEqual(['n1', 'n3']);
-    // One to one among the two that live: the last verdict stands.
+    expect(readHealth(log.state)[0]?.observers.map((observer) => observer.node)).toEqual(['n1', 'n3']);
+    // The two live nodes are tied, so the previous verdict stands.
     expect(log.verdict('api/b1')).toBe('up');
     log.observe('n3', false, 'api/b1');
     expect(log.verdict('api/b1')).toBe('down');
@@ -125,53 +130,53 @@ describe('whose observations count', () => {
     expect(log.verdict('api/b1')).toBe('up');
   });
 
-  it('not those of the silent, who are told to say everything again', () => {
+  it('drops the observations of a node that stops sending heartbeats until it resends them', () => {
     const log = allUp(cluster());
     log.observe('n1', false, 'api/b1');
-    live(log, 20_000, 'n1');
-    // n2 and n3 said nothing for longer than 15 s: n1 decides alone.
+    waitWithHeartbeats(log, 20_000, 'n1');
+    // n2 and n3 have not reported for more than 15 s, so n1 decides alone.
     expect(log.verdict('api/b1')).toBe('down');
     expect(log.applied.flatMap(({ changes }) => changes.forgotten)).toEqual(['n2', 'n3']);
-    // A heartbeat alone does not bring back what they said before.
+    // A heartbeat does not restore their dropped observations.
     for (const node of ['n2', 'n3']) log.observe(node, true);
     expect(log.verdict('api/b1')).toBe('down');
     for (const node of ['n2', 'n3']) log.observe(node, true, ...ALL);
     expect(log.verdict('api/b1')).toBe('up');
   });
 
-  it('those of everybody after a time when nobody could be heard', () => {
+  it('keeps the votes of all nodes after a gap in log time', () => {
     const log = allUp(cluster());
     log.leap(3_600_000);
-    // Whoever speaks first does not decide alone.
+    // The first node to report after the gap must not decide alone.
     log.observe('n1', false, ...ALL);
     expect(log.verdict('api/b1')).toBe('up');
-    live(log, 20_000, 'n1');
+    waitWithHeartbeats(log, 20_000, 'n1');
     expect(log.verdict('api/b1')).toBe('down');
   });
 
-  it('not those of a node that is being drained', () => {
+  it('ignores the observations of a draining node', () => {
     const log = allUp(cluster());
     log.run({ type: 'drain.set', id: 'n2' });
     for (const node of ['n1', 'n2']) log.observe(node, false, 'api/b1');
-    // One to one among those that count.
+    // The two remaining voters are tied.
     expect(log.verdict('api/b1')).toBe('up');
     expect(readHealth(log.state)[0]?.observers[1]).toMatchObject({ node: 'n2', counts: false, why: 'draining' });
     log.run({ type: 'drain.cancel', id: 'n2' });
     expect(log.verdict('api/b1')).toBe('down');
   });
 
-  it('not those of strangers and former incarnations', () => {
+  it('discards observations from unknown nodes and previous incarnations', () => {
     const log = allUp(cluster());
     const report = { type: 'observe', node: 'n1', incarnation: '0', observations: [] } as const;
     expect(log.run(report)).toMatchObject({ ok: false, code: 'CONFLICT' });
     expect(log.run({ ...report, node: 'n9' })).toMatchObject({ ok: false, code: 'NOT_FOUND' });
     log.observe('n1', false, 'api/b1');
-    const reborn = { replica: 'n1#2', raft: 'a', api: 'b', version: '1', featureLevel };
-    log.run({ type: 'member.announce', id: 'n1', ...reborn });
-    expect(readHealth(log.state)[0]?.observers.map((one) => one.node)).toEqual(['n2', 'n3']);
+    const newReplica = { replica: 'n1#2', raft: 'a', api: 'b', version: '1', featureLevel };
+    log.run({ type: 'member.announce', id: 'n1', ...newReplica });
+    expect(readHealth(log.state)[0]?.observers.map((observer) => observer.node)).toEqual(['n2', 'n3']);
   });
 
-  it('not those of members that left', () => {
+  it('ignores the observations of removed members', () => {
     const log = allUp(cluster());
     log.observe('n1', false, 'api/b1');
     log.run({ type: 'member.remove', id: 'n2' });
@@ -180,14 +185,14 @@ describe('whose observations count', () => {
   });
 });
 
-describe('an observer that alone sees most backends down', () => {
-  it('loses its vote once the others had time to agree, and gets it back when it agrees', () => {
+describe('observer isolation', () => {
+  it('isolates the only node that sees most backends down, and restores its vote when it agrees again', () => {
     const log = allUp(cluster({ pool: { health: { observers: 'any' } } }));
     log.observe('n1', false, 'api/b1', 'api/b2');
     expect(log.verdict('api/b1')).toBe('down');
-    live(log, 5_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 5_000, 'n1', 'n2', 'n3');
     expect(isIsolated(log.state, 'n1')).toBe(false);
-    live(log, 5_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 5_000, 'n1', 'n2', 'n3');
     expect(isIsolated(log.state, 'n1')).toBe(true);
     expect(log.applied.some(({ changes }) => changes.isolated.includes('n1'))).toBe(true);
     expect(log.verdict('api/b1')).toBe('up');
@@ -195,114 +200,114 @@ describe('an observer that alone sees most backends down', () => {
     expect(isIsolated(log.state, 'n1')).toBe(false);
   });
 
-  it('is not suspect where others confirm, however late within their interval', () => {
+  it('does not isolate a node if another confirms its observations within a probe interval', () => {
     const log = allUp(cluster());
     log.observe('n1', false, ...ALL);
-    live(log, 6_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 6_000, 'n1', 'n2', 'n3');
     log.observe('n2', false, ...ALL);
-    live(log, 30_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 30_000, 'n1', 'n2', 'n3');
     expect(['n1', 'n2', 'n3'].filter((node) => isIsolated(log.state, node))).toEqual([]);
     expect(log.verdict('api/b1')).toBe('down');
   });
 
-  it('is believed where it is one backend of several', () => {
+  it('does not isolate a node that sees only one of several backends down', () => {
     const log = allUp(cluster());
     log.observe('n1', false, 'api/b1');
-    live(log, 60_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 60_000, 'n1', 'n2', 'n3');
     expect(isIsolated(log.state, 'n1')).toBe(false);
   });
 
-  it('is believed where there is one backend only: too little to tell who is cut off', () => {
+  it('does not isolate a node if there is only one backend', () => {
     const log = allUp(cluster());
     for (const name of ['b2', 'b3']) log.run({ type: 'resource.delete', kind: 'backend', pool: 'api', name });
     log.observe('n1', false, 'api/b1');
-    live(log, 60_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 60_000, 'n1', 'n2', 'n3');
     expect(isIsolated(log.state, 'n1')).toBe(false);
   });
 
-  it('of two, is the one that cannot reach what the other can', () => {
+  it('isolates the node that cannot reach the backends in a cluster of two', () => {
     const log = allUp(cluster({ nodes: 2 }), 2);
     log.observe('n2', false, ...ALL);
     expect(log.verdict('api/b1')).toBe('up');
-    live(log, 10_000, 'n1', 'n2');
+    waitWithHeartbeats(log, 10_000, 'n1', 'n2');
     expect([isIsolated(log.state, 'n1'), isIsolated(log.state, 'n2')]).toEqual([false, true]);
     log.observe('n1', false, 'api/b1');
     expect(log.verdict('api/b1')).toBe('down');
   });
 });
 
-describe('a backend that flaps', () => {
+describe('flap damping', () => {
   function flap(log: TestLog): void {
     for (const ok of [false, true]) for (const node of ['n1', 'n2', 'n3']) log.observe(node, ok, 'api/b1');
   }
 
-  it('is held down for longer each time, visibly, and forgiven after a quiet while', () => {
+  it('holds a flapping backend down for longer each time, and resets the count once it is stable', () => {
     const log = allUp(cluster());
-    for (let fall = 1; fall <= 3; fall++) {
+    for (let flapCount = 1; flapCount <= 3; flapCount++) {
       flap(log);
       expect(log.verdict('api/b1')).toBe('up');
     }
     flap(log);
     expect(readHealth(log.state)[0]).toMatchObject({ verdict: 'down', flapCount: 4, holdUntilMs: log.nowMs + 30_000 });
-    live(log, 29_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 29_000, 'n1', 'n2', 'n3');
     expect(log.verdict('api/b1')).toBe('down');
-    live(log, 2_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 2_000, 'n1', 'n2', 'n3');
     expect(log.verdict('api/b1')).toBe('up');
     flap(log);
     expect(readHealth(log.state)[0]).toMatchObject({ verdict: 'down', flapCount: 5, holdUntilMs: log.nowMs + 60_000 });
-    live(log, 400_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 400_000, 'n1', 'n2', 'n3');
     expect(readHealth(log.state)[0]).toMatchObject({ verdict: 'up', flapCount: 0, holdUntilMs: 0 });
   });
 });
 
-describe('the longest times', () => {
-  it('a backend that never stops flapping is held down for five minutes at most', () => {
+describe('duration limits', () => {
+  it('holds a constantly flapping backend down for at most five minutes', () => {
     const log = allUp(cluster());
-    for (let fall = 1; fall <= 30; fall++)
+    for (let flapCount = 1; flapCount <= 30; flapCount++)
       for (const ok of [false, true]) for (const node of ['n1', 'n2', 'n3']) log.observe(node, ok, 'api/b1');
     expect(readHealth(log.state)[0]).toMatchObject({ flapCount: 30, holdUntilMs: log.nowMs + 300_000 });
   });
 
-  it('one that fails its traffic each time it is back is ejected for five minutes at most', () => {
+  it('ejects a repeatedly failing backend for at most five minutes', () => {
     const log = allUp(cluster({ pool: { outlier: { baseEjectionMs: 200_000 } } }));
     const propose = () => log.run({ type: 'outlier.propose', pool: 'api', backend: 'b1', node: 'n1' });
     propose();
-    live(log, 210_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 210_000, 'n1', 'n2', 'n3');
     expect(log.verdict('api/b1')).toBe('up');
     propose();
     expect(readHealth(log.state)[0]?.ejectedUntilMs).toBe(log.nowMs + 300_000);
   });
 });
 
-describe('an ejection', () => {
+describe('outlier ejection', () => {
   const outlier = { outlier: { baseEjectionMs: 10_000 } };
   const propose = (log: TestLog, backend: string) =>
     log.run({ type: 'outlier.propose', pool: 'api', backend, node: 'n1' });
 
-  it('is committed under the cap of the pool and lifted on evidence', () => {
+  it('ejects backends up to the limit of the pool and restores them when the ejection expires', () => {
     const log = allUp(cluster({ pool: outlier }));
     expect(propose(log, 'b1')).toMatchObject({ ok: true, changed: true });
     expect(log.verdict('api/b1')).toBe('ejected');
     expect(propose(log, 'b2')).toMatchObject({ ok: false, code: 'CONFLICT' });
-    live(log, 9_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 9_000, 'n1', 'n2', 'n3');
     expect(log.verdict('api/b1')).toBe('ejected');
-    live(log, 2_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 2_000, 'n1', 'n2', 'n3');
     expect(log.verdict('api/b1')).toBe('up');
     propose(log, 'b1');
-    live(log, 11_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 11_000, 'n1', 'n2', 'n3');
     expect(log.verdict('api/b1')).toBe('ejected');
   });
 
-  it('gives way to probes that see it down', () => {
+  it('marks an ejected backend down when its probes fail', () => {
     const log = allUp(cluster({ pool: outlier }));
     propose(log, 'b1');
     for (const node of ['n1', 'n2']) log.observe(node, false, 'api/b1');
     expect(log.verdict('api/b1')).toBe('down');
-    live(log, 60_000, 'n1', 'n2', 'n3');
+    waitWithHeartbeats(log, 60_000, 'n1', 'n2', 'n3');
     expect(log.verdict('api/b1')).toBe('down');
   });
 
-  it('is not lifted by time alone, where nobody can say that the backend is up', () => {
+  it('keeps a backend ejected past the ejection time until an observer sees it up', () => {
     const log = allUp(cluster({ pool: outlier }));
     propose(log, 'b1');
     log.run({ type: 'member.liveness', items: ['n1', 'n2', 'n3'].map((id) => ({ id, alive: false })) });
@@ -313,7 +318,7 @@ describe('an ejection', () => {
     expect(log.verdict('api/b1')).toBe('up');
   });
 
-  it('is never that of the last that serves, of a pool without ejection, or proposed by who has no vote', () => {
+  it('rejects an ejection of the last available backend, without outlier detection, or from a non-voter', () => {
     const last = allUp(cluster({ pool: outlier }));
     for (const id of ['b2', 'b3']) last.run({ type: 'backend.set', pool: 'api', id, state: 'maintenance' });
     expect(propose(last, 'b1')).toMatchObject({ ok: false, code: 'CONFLICT' });

@@ -1,4 +1,4 @@
-/** What health checking adds to the replicated state machine. */
+/** Registers the tables and commands of health checking with the replicated state machine. */
 import { closed, id } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';

@@ -1,4 +1,4 @@
-/** Commands about health: what probes found, and ejections that nodes propose after failing traffic. */
+/** Applies the health commands: probe observations, and outlier ejections that nodes propose after failed requests. */
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { EJECTION_FORGET_MS, EJECTION_MAX_MS } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
@@ -17,9 +17,9 @@ export function applyObserve(context: Context, command: Observe): CommandResult 
     const message = `${command.node} is now ${member.replica}: reports of ${command.incarnation} no longer count`;
     return refuse(context, 'CONFLICT', message);
   }
-  hear(context, command.node, command.incarnation);
+  recordHeartbeat(context, command.node, command.incarnation);
   let edges = 0;
-  for (const input of command.observations) edges += takeObservation(context, command.node, input) ? 1 : 0;
+  for (const input of command.observations) edges += storeObservation(context, command.node, input) ? 1 : 0;
   if (edges > 0) reviewSuspects(context);
   return ok(context, edges > 0);
 }
@@ -29,8 +29,8 @@ export function incarnationOf(replica: string): string {
   return replica.slice(replica.indexOf('#') + 1);
 }
 
-/** Notes a sign of life of an observer; one that had been silent gets its vote back. */
-export function hear(context: Context, node: string, incarnation: string): void {
+/** Records a heartbeat from an observer. An observer that had timed out regains its vote. */
+export function recordHeartbeat(context: Context, node: string, incarnation: string): void {
   const { state, timeMs } = context;
   const row = state.observers.get(node);
   const next: ObserverRow =
@@ -41,18 +41,23 @@ export function hear(context: Context, node: string, incarnation: string): void 
   if (row?.fresh !== true) reviewVoters(context);
 }
 
-/** True where the node now says something else than before. Reports on backends that are gone are passed over. */
-function takeObservation(context: Context, node: string, input: ObservationInput): boolean {
+/**
+ * Stores an observation. Returns true if it is the node's first for the backend or if `ok` changed. Unknown backends
+ * are ignored.
+ */
+function storeObservation(context: Context, node: string, input: ObservationInput): boolean {
   const { state, timeMs } = context;
   const key = backendKey(input.pool, input.backend);
   if (!state.backends.has(key)) return false;
   const row = state.observations.get(key) ?? [];
-  const before = row.find((one) => one.node === node);
+  const before = row.find((existing) => existing.node === node);
   const edge = before?.ok !== input.ok;
   const { ok: isUp, latencyMs, detail, atMs } = input;
   const sinceMs = edge || before === undefined ? timeMs : before.sinceMs;
   const observation: Observation = { node, ok: isUp, latencyMs, detail, atMs, sinceMs };
-  const next = [...row.filter((one) => one.node !== node), observation].sort((a, b) => byCodeUnit(a.node, b.node));
+  const next = [...row.filter((existing) => existing.node !== node), observation].sort((a, b) =>
+    byCodeUnit(a.node, b.node),
+  );
   replaceRow(state, key, row, next);
   if (edge) reviewBackend(context, key);
   return edge;
@@ -66,20 +71,20 @@ function replaceRow(state: State, key: string, before: ObservationsRow, after: O
 }
 
 /**
- * What a node said expires when it dies or falls silent: it may come back with nothing of it true any more. It is told, so
- * that one that was only cut off says everything again.
+ * Drops the observations of a node that died or timed out, because they may be stale when it returns. The node is
+ * listed in `changes.forgotten`, so that it resends them if it was only partitioned.
  */
 export function dropObservations(context: Context, node: string): void {
   const { state, changes } = context;
   for (const key of state.observations.sortedKeys()) {
     const row = state.observations.get(key) ?? [];
-    const rest = row.filter((one) => one.node !== node);
+    const rest = row.filter((existing) => existing.node !== node);
     if (rest.length < row.length) replaceRow(state, key, row, rest);
   }
   changes.forgotten.add(node);
 }
 
-/** The observer itself is gone, or is another one now. */
+/** Removes an observer whose member was removed or has returned as a new replica. */
 export function forgetObserver(context: Context, node: string): void {
   const { state } = context;
   dropObservations(context, node);
@@ -88,7 +93,7 @@ export function forgetObserver(context: Context, node: string): void {
   state.derived.observed.delete(node);
 }
 
-/** Nobody's observations of this backend hold any longer: it is gone, or is somewhere else now. */
+/** Drops all observations of a backend that was removed or has a new address. */
 export function forgetBackend(state: State, key: string): void {
   replaceRow(state, key, state.observations.get(key) ?? [], []);
 }
@@ -100,8 +105,8 @@ export function applyOutlier(context: Context, command: OutlierPropose): Command
   const verdict = state.verdicts.get(key);
   if (pool === undefined || verdict === undefined) return refuse(context, 'NOT_FOUND', `there is no backend ${key}`);
   if (pool.outlier === null) return refuse(context, 'CONFLICT', `pool ${pool.name} ejects no outliers`);
-  const why = noVoteReason(state, command.node);
-  if (why !== '') return refuse(context, 'CONFLICT', `${command.node} has no vote: ${why}`);
+  const reason = noVoteReason(state, command.node);
+  if (reason !== '') return refuse(context, 'CONFLICT', `${command.node} has no vote: ${reason}`);
   if (verdict.verdict !== 'up') return ok(context, false);
   const cap = ejectionCap(backendIds(state, pool).length, pool.outlier.maxEjectedRatio);
   const ejected = countBackends(state, command.pool, (row) => row.verdict === 'ejected');
@@ -111,22 +116,22 @@ export function applyOutlier(context: Context, command: OutlierPropose): Command
   const others = countBackends(state, command.pool, (row, serving) => serving && row.verdict === 'up');
   const self = isServing(state, key) ? 1 : 0;
   if (others - self < 1) return refuse(context, 'CONFLICT', `${key} is the last that serves in its pool`);
-  const again = verdict.lastEjectedMs > 0 && timeMs - verdict.lastEjectedMs <= EJECTION_FORGET_MS;
-  const ejectionCount = again ? verdict.ejectionCount + 1 : 1;
-  const forMs = Math.min(pool.outlier.baseEjectionMs * ejectionCount, EJECTION_MAX_MS);
+  const isRepeat = verdict.lastEjectedMs > 0 && timeMs - verdict.lastEjectedMs <= EJECTION_FORGET_MS;
+  const ejectionCount = isRepeat ? verdict.ejectionCount + 1 : 1;
+  const durationMs = Math.min(pool.outlier.baseEjectionMs * ejectionCount, EJECTION_MAX_MS);
   const next: VerdictRow = {
     ...verdict,
     ejectionCount,
     ejectedBy: command.node,
     lastEjectedMs: timeMs,
-    ejectedUntilMs: timeMs + forMs,
+    ejectedUntilMs: timeMs + durationMs,
   };
   state.verdicts.set(key, next);
   reviewBackend(context, key);
   return ok(context, true);
 }
 
-/** A share of the pool, but at least one where any share is allowed: a third of three is one, not none. */
+/** The maximum number of ejected backends in a pool. It is at least one, unless the ratio is zero. */
 function ejectionCap(backends: number, ratio: number): number {
   return ratio === 0 ? 0 : Math.max(1, Math.floor(backends * ratio));
 }
@@ -136,13 +141,13 @@ function isServing(state: State, key: string): boolean {
   return backend !== undefined && backend.config.state === 'enabled' && backend.config.weight > 0;
 }
 
-function countBackends(state: State, pool: string, holds: (row: VerdictRow, serving: boolean) => boolean): number {
+function countBackends(state: State, pool: string, predicate: (row: VerdictRow, serving: boolean) => boolean): number {
   let count = 0;
-  const pooled = state.pools.get(pool);
-  for (const id of pooled === undefined ? [] : backendIds(state, pooled)) {
+  const poolRow = state.pools.get(pool);
+  for (const id of poolRow === undefined ? [] : backendIds(state, poolRow)) {
     const key = backendKey(pool, id);
     const row = state.verdicts.get(key);
-    if (row !== undefined && holds(row, isServing(state, key))) count++;
+    if (row !== undefined && predicate(row, isServing(state, key))) count++;
   }
   return count;
 }

@@ -5,7 +5,7 @@ import type { Observation, VerdictRow } from './tables.ts';
 
 export type HealthItem = Omit<BackendHealth, 'state' | 'avoidedHere'>;
 
-/** For GET /v1/health, in the order of the document. */
+/** Returns the stored health of all backends, in configuration order. */
 export function readHealth(state: ReadonlyState): HealthItem[] {
   const items: HealthItem[] = [];
   for (const pool of state.order.get('pools') ?? []) {
@@ -43,7 +43,7 @@ function observerItem(state: ReadonlyState, observation: Observation): HealthIte
   return { node, ok, at: atMs, latencyMs, detail, counts: why === '', why };
 }
 
-/** Why a node has no vote on health; '' where it has one. */
+/** Returns the reason why a node cannot vote on health, or '' if it can. */
 export function noVoteReason(state: ReadonlyState, node: string): string {
   const member = state.members.get(node);
   if (member === undefined) return 'not a member';
@@ -55,7 +55,7 @@ export function noVoteReason(state: ReadonlyState, node: string): string {
   return '';
 }
 
-/** Is this node an isolated observer, which must take itself out of rotation? */
+/** Whether the node is an isolated observer. Such a node must take itself out of rotation. */
 export function isIsolated(state: ReadonlyState, node: string): boolean {
   return state.observers.get(node)?.isolated === true;
 }

@@ -2,15 +2,15 @@
 import type { Verdict } from '@flotilla/shared';
 import type { Table } from '../../../state/table.ts';
 
-/** What one node's probes last said of a backend. */
+/** One node's latest probe result for a backend. */
 export interface Observation {
   readonly node: string;
   readonly ok: boolean;
   readonly latencyMs: number;
   readonly detail: string;
-  /** By the observer's own clock. */
+  /** Time of the probe, by the observer's clock. */
   readonly atMs: number;
-  /** Log time since which it says the same. */
+  /** Log time at which `ok` last changed. */
   readonly sinceMs: number;
 }
 
@@ -18,21 +18,24 @@ export interface Observation {
 export type ObservationsRow = readonly Observation[];
 
 export interface VerdictRow {
-  /** What counts: probes, hold-down and ejection together. */
+  /** The effective verdict, which combines probes, hold-down and ejection. */
   readonly verdict: Verdict;
-  /** What the observers last agreed on. */
+  /** The last decision of the observers, before hold-down and ejection are applied. */
   readonly probe: 'up' | 'down' | 'unknown';
   /** Log time of the last change of `verdict`. */
   readonly sinceMs: number;
   readonly reason: string;
-  /** Log time at which it last became up. */
+  /** Log time at which the backend last came up. */
   readonly upSinceMs: number;
-  /** Falls within the flap window; 0 once it was up for a whole window. */
+  /**
+   * Number of times the backend went down, each within the flap window of the last. Reset after it is up for a whole
+   * window.
+   */
   readonly flapCount: number;
   readonly lastDownMs: number;
-  /** Stays down until this log time, whatever the observers say; 0: not held. */
+  /** Log time until which the backend stays down regardless of observations, or 0 if it is not held down. */
   readonly holdUntilMs: number;
-  /** Ejected until this log time; 0: not ejected. */
+  /** Log time until which the backend is ejected, or 0 if it is not ejected. */
   readonly ejectedUntilMs: number;
   readonly ejectionCount: number;
   readonly lastEjectedMs: number;
@@ -41,20 +44,20 @@ export interface VerdictRow {
 
 export interface ObserverRow {
   readonly incarnation: string;
-  /** Log time of its last report or heartbeat. */
+  /** Log time of the observer's last report or heartbeat. */
   readonly heardMs: number;
-  /** Log time since which it is alone in seeing most backends down; 0: it is not. */
+  /** Log time since which only this observer sees most backends down, or 0 if that is not the case. */
   readonly suspectSinceMs: number;
-  /** Suspect for longer than probes of others can lag behind: has no vote. */
+  /** True if the observer has been suspect for longer than other nodes' probes can lag behind. It then has no vote. */
   readonly isolated: boolean;
-  /** Fresh when last looked at; a silent observer loses this at a tick. */
+  /** False once a tick finds that the observer's heartbeat has timed out. */
   readonly fresh: boolean;
 }
 
 export interface HealthTables {
   /** By `pool/id`. */
   readonly observations: Table<ObservationsRow>;
-  /** By `pool/id`; every backend has one. */
+  /** By `pool/id`. Every backend has a verdict. */
   readonly verdicts: Table<VerdictRow>;
   /** By node id. */
   readonly observers: Table<ObserverRow>;

@@ -1,21 +1,21 @@
 /**
- * The rule of health: what a backend's verdict is, as a pure function of what it was, what the voters say, and log time.
+ * Computes a backend's verdict as a pure function of its previous verdict, the votes and log time.
  *
- * `observers` is how many voters it takes to bring a backend down. A verdict needs that many votes; until then the last one
- * stands (and the first is `unknown`), so that a tie, or silence, changes nothing.
+ * The pool's `observers` policy sets how many votes a decision needs. Without enough votes, the previous verdict
+ * (initially `unknown`) stands, so a tie or missing reports change nothing.
  */
 import type { HealthSpec } from '@flotilla/shared';
 import { FLAP_FREE_COUNT, FLAP_WINDOW_MS, HOLD_DOWN_MAX_MS, HOLD_DOWN_STEP_MS } from '../../../state/limits.ts';
 import type { Observation, ObservationsRow, VerdictRow } from './tables.ts';
 
 export interface Tally {
-  /** Voters that see it up, and down. */
+  /** Number of voters that see the backend up; `down` counts those that see it down. */
   readonly up: number;
   readonly down: number;
-  /** All that could vote, whether they did or not. */
+  /** Number of eligible voters, including those without an observation. */
   readonly voters: number;
-  /** The first, by node id, that sees it down. */
-  readonly witness: Observation | null;
+  /** The failing observation with the lowest node id. */
+  readonly firstFailure: Observation | null;
 }
 
 export const UNKNOWN_VERDICT: Omit<VerdictRow, 'sinceMs' | 'reason'> = {
@@ -34,20 +34,20 @@ export const UNKNOWN_VERDICT: Omit<VerdictRow, 'sinceMs' | 'reason'> = {
 export function tally(observations: ObservationsRow, voters: ReadonlySet<string>): Tally {
   let up = 0;
   let down = 0;
-  let witness: Observation | null = null;
+  let firstFailure: Observation | null = null;
   for (const observation of observations) {
     if (!voters.has(observation.node)) continue;
     if (observation.ok) {
       up++;
     } else {
       down++;
-      witness ??= observation;
+      firstFailure ??= observation;
     }
   }
-  return { up, down, voters: voters.size, witness };
+  return { up, down, voters: voters.size, firstFailure };
 }
 
-/** What the votes decide; null: not enough of them, the last decision stands. */
+/** Applies the policy to the votes. Returns null if there are too few for a decision. */
 function decide(policy: HealthSpec['observers'], votes: Tally): 'up' | 'down' | null {
   const { up, down, voters } = votes;
   const majority = Math.floor(voters / 2) + 1;
@@ -61,8 +61,8 @@ function decide(policy: HealthSpec['observers'], votes: Tally): 'up' | 'down' | 
   }
 }
 
-/** The next verdict row; the same object where nothing changed. */
-export function judge(
+/** Returns the next verdict row, or `previous` itself if nothing changed. */
+export function nextVerdict(
   previous: VerdictRow,
   health: Pick<HealthSpec, 'protocol' | 'observers'>,
   votes: Tally,
@@ -71,12 +71,12 @@ export function judge(
   const unprobed = health.protocol === 'none';
   const decision = unprobed ? 'up' : decide(health.observers, votes);
   const probe = decision ?? previous.probe;
-  const fell = previous.probe === 'up' && probe === 'down' ? fall(previous, timeMs) : null;
-  const row = fell === null ? previous : { ...previous, ...fell };
-  const verdict = visible(row, probe, decision, timeMs);
-  const rested = row.flapCount > 0 && verdict === 'up' && isRested(row, timeMs);
-  if (verdict === previous.verdict && probe === previous.probe && fell === null && !rested) return previous;
-  const next = { ...row, probe, verdict, ...(rested ? { flapCount: 0, holdUntilMs: 0 } : {}) };
+  const flap = previous.probe === 'up' && probe === 'down' ? recordFlap(previous, timeMs) : null;
+  const row = flap === null ? previous : { ...previous, ...flap };
+  const verdict = effectiveVerdict(row, probe, decision, timeMs);
+  const stable = row.flapCount > 0 && verdict === 'up' && isStable(row, timeMs);
+  if (verdict === previous.verdict && probe === previous.probe && flap === null && !stable) return previous;
+  const next = { ...row, probe, verdict, ...(stable ? { flapCount: 0, holdUntilMs: 0 } : {}) };
   if (verdict === previous.verdict) return next;
   return {
     ...next,
@@ -87,20 +87,26 @@ export function judge(
   };
 }
 
-/** Each fall within the window of the one before counts; beyond the free ones it costs a growing time down. */
-function fall(previous: VerdictRow, timeMs: number): Pick<VerdictRow, 'flapCount' | 'lastDownMs' | 'holdUntilMs'> {
-  const again = previous.lastDownMs > 0 && timeMs - previous.lastDownMs <= FLAP_WINDOW_MS;
-  const flapCount = again ? previous.flapCount + 1 : 1;
-  const beyond = flapCount - FLAP_FREE_COUNT;
-  const holdMs = beyond > 0 ? Math.min(beyond * HOLD_DOWN_STEP_MS, HOLD_DOWN_MAX_MS) : 0;
+/**
+ * Counts a transition to down. After `FLAP_FREE_COUNT` of them, each within the flap window of the last, the backend is
+ * held down for increasingly long.
+ */
+function recordFlap(
+  previous: VerdictRow,
+  timeMs: number,
+): Pick<VerdictRow, 'flapCount' | 'lastDownMs' | 'holdUntilMs'> {
+  const isRepeat = previous.lastDownMs > 0 && timeMs - previous.lastDownMs <= FLAP_WINDOW_MS;
+  const flapCount = isRepeat ? previous.flapCount + 1 : 1;
+  const excess = flapCount - FLAP_FREE_COUNT;
+  const holdMs = excess > 0 ? Math.min(excess * HOLD_DOWN_STEP_MS, HOLD_DOWN_MAX_MS) : 0;
   return { flapCount, lastDownMs: timeMs, holdUntilMs: holdMs > 0 ? timeMs + holdMs : 0 };
 }
 
-function isRested(row: VerdictRow, timeMs: number): boolean {
+function isStable(row: VerdictRow, timeMs: number): boolean {
   return timeMs - Math.max(row.lastDownMs, row.upSinceMs) > FLAP_WINDOW_MS;
 }
 
-function visible(
+function effectiveVerdict(
   row: VerdictRow,
   probe: VerdictRow['probe'],
   decision: 'up' | 'down' | null,
@@ -109,13 +115,13 @@ function visible(
   if (probe !== 'up') return probe;
   if (row.holdUntilMs > timeMs) return 'down';
   if (row.ejectedUntilMs > timeMs) return 'ejected';
-  // An ejection is lifted by evidence, not by time alone: probes must say up at that moment.
+  // An expired ejection ends only if the observers currently see the backend up.
   if (row.verdict === 'ejected' && decision !== 'up') return 'ejected';
   return 'up';
 }
 
 export function reasonFor(row: VerdictRow, votes: Tally, timeMs: number): string {
-  const { up, down, voters, witness } = votes;
+  const { up, down, voters, firstFailure } = votes;
   switch (row.verdict) {
     case 'up':
       return `${up} of ${voters} observers see it up`;
@@ -126,11 +132,11 @@ export function reasonFor(row: VerdictRow, votes: Tally, timeMs: number): string
     case 'down':
       if (row.probe === 'up')
         return `held down for ${row.holdUntilMs - timeMs} ms more: ${row.flapCount} falls in a row`;
-      return `${down} of ${voters} observers see it down${witness === null ? '' : `; ${witness.node}: ${witness.detail}`}`;
+      return `${down} of ${voters} observers see it down${firstFailure === null ? '' : `; ${firstFailure.node}: ${firstFailure.detail}`}`;
   }
 }
 
-/** Can its verdict change by the passing of time alone? */
+/** Whether the row can change through the passage of time alone. */
 export function isTimed(row: VerdictRow): boolean {
   return row.flapCount > 0 || row.holdUntilMs > 0 || row.ejectedUntilMs > 0;
 }

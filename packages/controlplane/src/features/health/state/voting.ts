@@ -1,8 +1,8 @@
 /**
- * Whose observations count, and what follows for all verdicts when that changes.
+ * Tracks which observers may vote, and re-evaluates the verdicts when that changes.
  *
- * An observer has a vote while it is a member, alive, not draining, not silent and not isolated. Isolated is who alone sees
- * most backends down while others see them up, for longer than their probes can lag behind its own.
+ * An observer may vote if it is a live member that is not draining, has not timed out and is not isolated. An observer
+ * becomes isolated if it alone sees most backends down, for longer than the probes of the other nodes can lag behind.
  */
 import type { Context } from '../../../state/context.ts';
 import {
@@ -13,9 +13,9 @@ import {
 } from '../../../state/limits.ts';
 import type { State } from '../../../state/state.ts';
 import type { ObservationsRow } from './tables.ts';
-import { isTimed, judge, tally } from './verdict-rule.ts';
+import { isTimed, nextVerdict, tally } from './verdict-rule.ts';
 
-/** Judges one backend anew. */
+/** Re-evaluates the verdict of one backend. */
 export function reviewBackend(context: Context, key: string): void {
   const { state, index, timeMs, changes } = context;
   const backend = state.backends.get(key);
@@ -23,7 +23,7 @@ export function reviewBackend(context: Context, key: string): void {
   const pool = backend === undefined ? undefined : state.pools.get(backend.pool);
   if (backend === undefined || previous === undefined || pool === undefined) return;
   const votes = tally(state.observations.get(key) ?? [], state.derived.voters);
-  const next = judge(previous, pool.health, votes, timeMs);
+  const next = nextVerdict(previous, pool.health, votes, timeMs);
   if (next === previous) return;
   state.verdicts.set(key, next);
   if (isTimed(next)) state.derived.timed.add(key);
@@ -32,7 +32,7 @@ export function reviewBackend(context: Context, key: string): void {
     const { reason, verdict: to } = next;
     const { pool: poolName, config } = backend;
     changes.verdict(key, { pool: poolName, id: config.id, from: previous.verdict, to, reason });
-    // Of a backend that is new it is no news that it is there.
+    // A new backend coming up is not worth an event.
     if (previous.verdict !== 'unknown' || to !== 'up')
       changes.happened.push({
         index,
@@ -48,7 +48,10 @@ export function reviewAll(context: Context): void {
   for (const key of context.state.verdicts.sortedKeys()) reviewBackend(context, key);
 }
 
-/** Finds out anew who may vote; where that changed, everything that hangs on it. Call after any change to members, drains or observers. */
+/**
+ * Recomputes the voters and, if they changed, suspects and verdicts. Call this after any change to members, drains or
+ * observers.
+ */
 export function reviewVoters(context: Context): void {
   const { derived } = context.state;
   const before = derived.voters;
@@ -61,7 +64,7 @@ export function reviewVoters(context: Context): void {
   reviewAll(context);
 }
 
-/** Sets who may vote and who takes part, from the tables alone. */
+/** Derives the voters and the participants (voters plus isolated observers) from the tables. */
 function refreshVoters(state: State): void {
   const voters = new Set<string>();
   const participants = new Set<string>();
@@ -79,7 +82,9 @@ function sameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
   return a.size === b.size && [...a].every((item) => b.has(item));
 }
 
-/** Adds (1) or takes away (-1) what one backend's observations say about the observers. */
+/**
+ * Adds (1) or subtracts (-1) one backend's observations in the per-observer counts of observed and disputed backends.
+ */
 export function countRow(state: State, row: ObservationsRow, sign: 1 | -1): void {
   const { derived } = state;
   let up = 0;
@@ -103,17 +108,17 @@ function add(map: Map<string, number>, node: string, by: number): void {
   map.set(node, (map.get(node) ?? 0) + by);
 }
 
-/** Counts from nothing: who takes part has changed. */
+/** Rebuilds the per-observer counts after the participants have changed. */
 function recount(state: State): void {
   state.derived.disputed.clear();
   state.derived.observed.clear();
   for (const [, row] of state.observations.entries()) countRow(state, row, 1);
 }
 
-/** Marks who has become suspect, and takes suspicion and isolation from those who agree with the others again. */
+/** Marks observers that alone see most backends down as suspect, and clears suspicion and isolation for the rest. */
 export function reviewSuspects(context: Context): void {
   const { state, timeMs, changes } = context;
-  let returned = false;
+  let hasRegainedVote = false;
   for (const node of state.observers.sortedKeys()) {
     const row = state.observers.get(node);
     if (row === undefined) continue;
@@ -122,10 +127,10 @@ export function reviewSuspects(context: Context): void {
     state.observers.set(node, { ...row, suspectSinceMs: suspect ? timeMs : 0, isolated: false });
     if (row.isolated) {
       changes.isolated.add(node);
-      returned = true;
+      hasRegainedVote = true;
     }
   }
-  if (!returned) return;
+  if (!hasRegainedVote) return;
   refreshVoters(state);
   recount(state);
   reviewAll(context);
@@ -138,7 +143,7 @@ function isAlone(state: State, node: string): boolean {
   return disputed >= ISOLATION_MIN_COUNT && disputed * 2 >= (derived.observed.get(node) ?? 0);
 }
 
-/** Declares those isolated whose suspicion has lasted. True where anybody was. */
+/** Isolates observers that have been suspect for long enough. Returns true if there were any. */
 export function isolateSuspects(context: Context): boolean {
   const { state, timeMs, changes } = context;
   let isolated = false;
@@ -153,7 +158,7 @@ export function isolateSuspects(context: Context): boolean {
   return isolated;
 }
 
-/** How long the slowest probes of others may take to notice what this observer noticed first. */
+/** The longest time that other nodes may need to detect a failure that one observer has already seen. */
 function isolationDelayMs(state: State): number {
   let longest = 0;
   for (const [, pool] of state.pools.entries()) {
