@@ -1,7 +1,8 @@
 /**
- * A node that has a cluster but heard of no leader since it started: it may have moved, or the others have. Says why it
- * cannot find them, in the log and to whoever asks whether it is ready, and asks the member that FLOTILLA_JOIN names where
- * they are. Only places come of that: who answers there still has to prove in the handshake which replica it is.
+ * Helps a member that has not reached a leader since it started, for example because its own or its peers' addresses
+ * changed. Reports why the peers are unreachable, in the log and in the readiness reasons, and fetches their addresses
+ * from the member in FLOTILLA_JOIN. These addresses are only hints: each peer must still prove its identity in the
+ * handshake.
  */
 import type { PeerContact } from '@flotilla/raft';
 import { errorText, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
@@ -13,15 +14,15 @@ import type { NodeTls } from '../../rpc/node-tls.ts';
 
 export interface ClusterSearchOptions {
   readonly contacts: () => readonly PeerContact[];
-  /** False once this node was in touch with a quorum, or as long as it is with a leader. */
+  /** Returns false while a leader is known, and permanently once this node has reached a quorum. */
   readonly isLost: () => boolean;
-  /** Where others are told to reach this node. */
+  /** The Raft address that this node advertises. */
   readonly ownAddress: string;
-  /** A member's API, where the settings name one. */
+  /** The API address of a member, if one is configured. */
   readonly join: HostPort | null;
   readonly joinToken: string | null;
   readonly tls: () => NodeTls | null;
-  readonly onFound: (places: ReadonlyMap<string, HostPort>) => void;
+  readonly onFound: (addresses: ReadonlyMap<string, HostPort>) => void;
   readonly log: Logger;
 }
 
@@ -29,38 +30,38 @@ export class ClusterSearch {
   readonly #options: ClusterSearchOptions;
   readonly #startedMs = performance.now();
   readonly #timer: NodeJS.Timeout;
-  #askFault = '';
-  #asking = false;
+  #queryError = '';
+  #isQuerying = false;
   #loggedMs = -Infinity;
 
   constructor(options: ClusterSearchOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => this.#look(), searchEveryMs);
+    this.#timer = setInterval(() => this.#check(), searchEveryMs);
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  /** Why the others cannot be found; empty where they were, or where it is too early to tell. */
+  /** Explains why the peers are unreachable. Empty if they were found, or during the grace period after startup. */
   reasons(): string[] {
     const { contacts, isLost, ownAddress } = this.#options;
     if (performance.now() - this.#startedMs < searchPatienceMs || !isLost()) return [];
     const known = contacts();
     const missing = known.filter(({ reached }) => !reached).map(describe);
-    const mute = known.filter(({ reached, heard }) => reached && !heard).map(({ replica }) => nameOf(replica));
-    if (mute.length > 0)
+    const oneWay = known.filter(({ reached, heard }) => reached && !heard).map(({ replica }) => nameOf(replica));
+    if (oneWay.length > 0)
       missing.push(
-        `${mute.join(', ')} can be reached, but cannot connect to this node at ${ownAddress}; check raftAdvertise`,
+        `${oneWay.join(', ')} can be reached, but cannot connect to this node at ${ownAddress}; check raftAdvertise`,
       );
-    if (this.#askFault !== '') missing.push(this.#askFault);
+    if (this.#queryError !== '') missing.push(this.#queryError);
     return missing;
   }
 
-  #look(): void {
+  #check(): void {
     const { isLost, join, log } = this.#options;
     if (!isLost()) {
-      this.#askFault = '';
+      this.#queryError = '';
       return;
     }
     const reasons = this.reasons();
@@ -69,21 +70,21 @@ export class ClusterSearch {
       this.#loggedMs = nowMs;
       log.warn({ reasons, hint: HINT }, 'cannot find the other members');
     }
-    if (join !== null && !this.#asking) void this.#ask(join);
+    if (join !== null && !this.#isQuerying) void this.#queryMembers(join);
   }
 
-  async #ask(join: HostPort): Promise<void> {
+  async #queryMembers(join: HostPort): Promise<void> {
     const { joinToken, tls, onFound } = this.#options;
     const authorization = joinToken === null ? null : `Bearer ${joinToken}`;
     const call = { api: join, id: null, method: 'GET', path: '/v1/members', authorization, body: null } as const;
-    this.#asking = true;
+    this.#isQuerying = true;
     try {
-      onFound(placesIn(await callNode({ ...call, tls: tls() })));
-      this.#askFault = '';
+      onFound(parseMemberAddresses(await callNode({ ...call, tls: tls() })));
+      this.#queryError = '';
     } catch (error) {
-      this.#askFault = `${formatHostPort(join)} (join) did not list the members: ${errorText(error)}`;
+      this.#queryError = `${formatHostPort(join)} (join) did not list the members: ${errorText(error)}`;
     } finally {
-      this.#asking = false;
+      this.#isQuerying = false;
     }
   }
 }
@@ -92,11 +93,11 @@ const HINT =
   'If the nodes have new addresses, restart this node with FLOTILLA_PEERS=<new addresses> or FLOTILLA_JOIN=<API address of a member>';
 
 function describe({ replica, faults }: PeerContact): string {
-  const tried = faults.map(({ place, why }) => `${WORDS[why]} at ${formatHostPort(place)}`);
+  const tried = faults.map(({ place: address, why }) => `${FAILURE_TEXTS[why]} at ${formatHostPort(address)}`);
   return `${nameOf(replica)}: ${tried.length === 0 ? 'no response yet' : tried.join(', ')}`;
 }
 
-const WORDS: Record<PeerContact['faults'][number]['why'], string> = {
+const FAILURE_TEXTS: Record<PeerContact['faults'][number]['why'], string> = {
   WRONG_CLUSTER: 'a node of another cluster responds',
   BAD_SECRET: 'a node with another cluster secret responds',
   BAD_CERTIFICATE: 'a certificate was rejected',
@@ -115,14 +116,14 @@ const WORDS: Record<PeerContact['faults'][number]['why'], string> = {
   local: 'connection aborted',
 };
 
-/** By replica, out of the answer of `GET /v1/members`. What has another shape is left out. */
-function placesIn(answer: unknown): Map<string, HostPort> {
-  const { items } = answer as { readonly items?: unknown };
+/** Extracts the Raft address of each replica from a `GET /v1/members` response. Malformed items are skipped. */
+function parseMemberAddresses(response: unknown): Map<string, HostPort> {
+  const { items } = response as { readonly items?: unknown };
   const found = new Map<string, HostPort>();
   if (!Array.isArray(items)) return found;
   for (const item of items as readonly Partial<Record<'id' | 'incarnation' | 'raft', unknown>>[]) {
-    const place = typeof item?.raft === 'string' ? parseHostPort(item.raft) : null;
-    if (place !== null) found.set(`${String(item.id)}#${String(item.incarnation)}`, place);
+    const address = typeof item?.raft === 'string' ? parseHostPort(item.raft) : null;
+    if (address !== null) found.set(`${String(item.id)}#${String(item.incarnation)}`, address);
   }
   return found;
 }

@@ -1,35 +1,38 @@
 /**
- * Planned drain of a node: what the leader decides next. `publish/local-drain.ts` applies each phase on the node.
+ * Decides the next step of a planned node drain on the leader. `publish/local-drain.ts` applies each phase on the node.
  *
- * The order is the mission's: readiness down first (the committed drain alone does that), a wait for whatever distributes
- * traffic to notice, then connections are drained to a deadline, then it stands by. Phases are in the log, so whoever
- * leads goes on where the last leader stopped; times are log time, so all leaders count alike.
+ * Committing the drain makes the node unready. After a delay for upstream routers and resolvers to notice, its
+ * connections are drained up to a deadline, and then it stands by. Phases are stored in the log and timed in log time,
+ * so a new leader resumes where the previous one stopped.
  */
 import { addressesMoveMaxMs } from '../../limits.ts';
 import type { DrainPhase, DrainRow } from '../../state-machine/index.ts';
 
 export interface DrainView {
   readonly alive: boolean;
-  /** As the node last said; null where it does not answer, or was not asked yet by who leads now: not the same as none. */
+  /**
+   * The node's last reported connection count. Null (unknown, not zero) if it is unreachable or this leader has not
+   * polled it yet.
+   */
   readonly connections: number | null;
   readonly drained: boolean;
-  /** Virtual addresses that it still holds. */
+  /** Number of virtual addresses that the node still holds. */
   readonly addressCount: number;
 }
 
 export interface DrainStep {
   readonly phase: DrainPhase;
-  /** Where they are known. */
+  /** Omitted if the count is unknown. */
   readonly connections?: number;
 }
 
-/** The next thing to commit about a drain, or null. */
+/** Returns the next drain update to commit, or null if there is none. */
 export function drainStep(row: DrainRow, logTimeMs: number, view: DrainView): DrainStep | null {
   const inPhaseMs = logTimeMs - row.phaseSinceMs;
   const connections = view.alive ? view.connections : 0;
   const known = connections === null ? {} : { connections };
   if (row.phase === 'withdrawing') {
-    // An address that nobody takes must not keep the node for ever.
+    // An address that no other node takes over must not block the drain forever.
     const isMoved = view.addressCount === 0 || inPhaseMs >= row.propagationMs + addressesMoveMaxMs;
     return !view.alive || (isMoved && inPhaseMs >= row.propagationMs) ? { phase: 'draining', ...known } : null;
   }

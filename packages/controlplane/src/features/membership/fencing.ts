@@ -2,7 +2,7 @@
 import type { Divergence } from '@flotilla/raft';
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import type { ClusterHost} from '../../host/cluster-host.ts';
+import type { ClusterHost } from '../../host/cluster-host.ts';
 import { nameOf } from '../../host/cluster-host.ts';
 import { transferTimeoutMs } from '../../limits.ts';
 import { clusterLevel, commandLevel, differences, type Inspection, readFence } from '../../state-machine/index.ts';
@@ -35,7 +35,10 @@ export class Fencing {
     });
   }
 
-  /** A fenced leader also transfers its leadership, because it would serve reads and snapshots from a wrong state. */
+  /**
+   * Fences the diverged replicas. A fenced leader also transfers leadership, because it would serve reads and snapshots
+   * from a wrong state.
+   */
   async run(): Promise<void> {
     const { host, log } = this.#options;
     const { state, raft, nodeId } = host;

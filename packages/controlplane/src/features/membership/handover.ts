@@ -1,23 +1,23 @@
 /** Transfers leadership away from a node whose disk is nearly full, because such a leader rejects all writes of the cluster. */
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import type { ClusterHost} from '../../host/cluster-host.ts';
+import type { ClusterHost } from '../../host/cluster-host.ts';
 import { nameOf } from '../../host/cluster-host.ts';
 import { transferTimeoutMs } from '../../limits.ts';
 import type { Peers } from '../../rpc/peers.ts';
-import { heirs } from './replacement.ts';
+import { leaderCandidates } from './replacement.ts';
 
-/** A voter that can lead at once and has space on its disk, as far as it has said; null where there is none. */
+/** Returns an up-to-date voter that has not reported a full disk, or null if there is none. */
 export function successorWithSpace(host: ClusterHost, peers: Peers): string | null {
   return (
-    heirs(host).find((replica) => {
+    leaderCandidates(host).find((replica) => {
       const { reachable, diskFull } = peers.view(nameOf(replica));
       return reachable && !diskFull;
     }) ?? null
   );
 }
 
-/** Hands leadership over for want of space, one attempt at a time. */
+/** Transfers leadership because of low disk space, one attempt at a time. */
 export class LeaderHandover {
   readonly #host: ClusterHost;
   readonly #peers: Peers;
@@ -30,7 +30,7 @@ export class LeaderHandover {
     this.#log = log;
   }
 
-  /** To be called while this node leads and its disk is nearly full. */
+  /** Call this while this node is the leader and its disk is nearly full. */
   async run(): Promise<void> {
     const successor = this.#busy ? null : successorWithSpace(this.#host, this.#peers);
     if (successor === null) return;
@@ -39,7 +39,7 @@ export class LeaderHandover {
       const leader = await this.#host.raft.transferLeadership(successor, { timeoutMs: transferTimeoutMs });
       this.#log.warn({ leader }, 'the disk is nearly full; another node leads now');
     } catch (error) {
-      this.#log.debug({ heir: successor, reason: errorText(error) }, 'cannot hand leadership over yet');
+      this.#log.debug({ heir: successor, reason: errorText(error) }, 'cannot transfer leadership yet');
     } finally {
       this.#busy = false;
     }

@@ -1,7 +1,7 @@
 /**
- * What a fenced node does to come back by itself: it tells what its state looks like, waits until its traffic is drained,
- * announces a new replica of its name, and restarts as that one when the group has taken it. Each step is in the log or on
- * disk before the next one, so that any of them may be the last of a process.
+ * Heals a fenced node without an operator. The node reports the digests of its state, waits until its traffic is
+ * drained, announces a successor replica, and restarts as that replica once the Raft group has accepted it. Each step
+ * is persisted in the log or on disk before the next one, so the process may crash at any point.
  */
 import { randomBytes } from 'node:crypto';
 import type { ConfState } from '@flotilla/raft';
@@ -22,7 +22,7 @@ import {
 } from '../../state-machine/index.ts';
 import { awaitedNodes, isUndecided } from './replacement.ts';
 
-/** For a day: what a node should be looked at for, though all is well again. */
+/** Returns a warning for one day after a node has healed itself, so that an operator investigates the cause. */
 export function healedWarnings(state: ReadonlyState, id: string): string[] {
   const healed = recentlyHealed(state, id);
   if (healed === null) return [];
@@ -35,15 +35,15 @@ export function healedWarnings(state: ReadonlyState, id: string): string[] {
 export interface HealingOptions {
   readonly host: ClusterHost;
   readonly dataDir: string;
-  /** First membership of the cluster. */
+  /** The initial Raft configuration of the cluster. */
   readonly initialConf: ConfState;
-  /** Who this node became at its start. */
+  /** The successor record, if this process started as the successor of a fenced replica. */
   readonly successor: Successor | null;
-  /** The replicas that whoever is there knows as members; none where it is of another cluster. */
+  /** Asks the node at `address` for the replicas in its configuration. Empty if it belongs to another cluster. */
   readonly membersBy: (address: HostPort) => Promise<readonly string[]>;
-  /** The state is whole. By half of it this node could take itself for fenced, or the others for there. */
+  /** Whether the state is fully loaded. A partial state could show an outdated fence or outdated members. */
   readonly isOpen: () => boolean;
-  /** Ends all threads of this node and starts them again. */
+  /** Restarts all threads of this node. */
   readonly restart: () => void;
   readonly log: Logger;
 }
@@ -52,18 +52,18 @@ export class Healing {
   readonly #options: HealingOptions;
   readonly #timer: NodeJS.Timeout;
   #busy = false;
-  #isReturning: boolean;
-  /** What it waits for; '' where it does not heal itself. */
+  #isCatchingUp: boolean;
+  /** Describes the current healing step. Empty if the node is not healing. */
   #step = '';
-  /** Why it does not. */
-  #fault = '';
+  /** The reason why the node cannot heal itself, or ''. */
+  #obstacle = '';
   #sentCount = 0;
   #sentMs = -Infinity;
-  #isExplained = false;
+  #hasLoggedDifferences = false;
 
   constructor(options: HealingOptions) {
     this.#options = options;
-    this.#isReturning = options.successor !== null;
+    this.#isCatchingUp = options.successor !== null;
     this.#timer = setInterval(() => this.run(), healingCheckMs);
   }
 
@@ -71,18 +71,18 @@ export class Healing {
     clearInterval(this.#timer);
   }
 
-  /** This node's state differs from that of the others: it must not be believed. Null where it does not. */
+  /** The fence on this replica, or null. The state of a fenced replica has diverged and must not be trusted. */
   get fence(): FenceRow | null {
     const { state, nodeId, raft } = this.#options.host;
     const fence = readFence(state, nodeId);
     return fence?.replica === raft.replica ? fence : null;
   }
 
-  /** What is wrong with this node's state and what becomes of it; '' where nothing is. */
+  /** Describes the divergence and the progress of healing. Empty if the node is neither fenced nor healing. */
   get text(): string {
     const { fence } = this;
-    if (fence !== null) return fenceText(fence, { step: this.#step, fault: this.#fault });
-    return this.#isReturning ? 'healing: copying the state of the other nodes' : '';
+    if (fence !== null) return fenceText(fence, { step: this.#step, obstacle: this.#obstacle });
+    return this.#isCatchingUp ? 'healing: copying the state of the other nodes' : '';
   }
 
   run(): void {
@@ -94,39 +94,42 @@ export class Healing {
   }
 
   async #round(): Promise<void> {
-    if (this.#isReturning) return this.#return();
-    const announced = await this.#takenIn();
-    if (announced !== null) return this.#become(announced);
+    if (this.#isCatchingUp) return this.#finish();
+    const announced = await this.#acceptedSuccessor();
+    if (announced !== null) return this.#restartAsSuccessor(announced);
     const { fence } = this;
     if (fence === null || clusterLevel(this.#options.host.state) < commandLevel('fence.heal')) return undefined;
     if (fence.differs === undefined) await this.#inspect(fence);
-    else this.#explained(fence.differs);
+    else this.#logDifferences(fence.differs);
     if (fence.successor === undefined) return this.#announce(fence);
-    return this.#exchange(fence);
+    return this.#awaitReplacement(fence);
   }
 
   /**
-   * The others took in the announced replica while this node was down: nobody tells it, and its own state may end before the
-   * announcement, or before the fence.
+   * Returns the successor record if the cluster accepted the successor while this node was down. The node is not
+   * notified of that, and its own log may end before the announcement or even before the fence.
    */
-  async #takenIn(): Promise<Successor | null> {
+  async #acceptedSuccessor(): Promise<Successor | null> {
     const { host, dataDir } = this.#options;
     if (host.status().leader !== null) return null;
     const record = readSuccessor(dataDir);
     if (record?.replica !== host.raft.replica) return null;
-    return (await this.#isExchanged(record.replica, record.successor)) ? record : null;
+    return (await this.#isReplaced(record.replica, record.successor)) ? record : null;
   }
 
-  /** The announcement of the new replica ended the fence. */
-  #return(): void {
+  /** Finishes healing once the new replica has announced itself, which lifts the fence. */
+  #finish(): void {
     const { host, dataDir, log } = this.#options;
     if (host.state.members.get(host.nodeId)?.replica !== host.raft.replica) return;
-    this.#isReturning = false;
+    this.#isCatchingUp = false;
     forgetSuccessor(dataDir);
     log.warn({ replica: host.raft.replica }, 'healed: using the state of the other nodes');
   }
 
-  /** Repeated, since whoever led then may not have been able to compare. */
+  /**
+   * Reports the digests of the state. This is repeated because the leader at the time may have been unable to compare
+   * them.
+   */
   async #inspect({ replica }: FenceRow): Promise<void> {
     const { host } = this.#options;
     const sections = host.machine.inspection(host.nodeId);
@@ -138,9 +141,9 @@ export class Healing {
     await host.proposeOwn({ type: 'fence.inspect', id: host.nodeId, replica, sections });
   }
 
-  #explained(differs: string): void {
-    if (this.#isExplained) return;
-    this.#isExplained = true;
+  #logDifferences(differs: string): void {
+    if (this.#hasLoggedDifferences) return;
+    this.#hasLoggedDifferences = true;
     const where = differs === '' ? 'nothing any more' : differs;
     this.#options.log.error({ where }, 'differences between the state of this node and the leader');
   }
@@ -149,12 +152,12 @@ export class Healing {
     const { host, dataDir, log } = this.#options;
     const { nodeId: id, state, raft } = host;
     const { disk, leader } = host.status();
-    this.#fault = healFault(state, id) ?? (disk.full || disk.stalled ? 'its disk is full or does not respond' : '');
-    this.#step = this.#fault === '' ? 'draining its traffic first' : '';
-    if (this.#fault !== '' || state.drains.get(id)?.phase !== 'drained' || leader === raft.replica) return;
+    this.#obstacle = healFault(state, id) ?? (disk.full || disk.stalled ? 'its disk is full or does not respond' : '');
+    this.#step = this.#obstacle === '' ? 'draining its traffic first' : '';
+    if (this.#obstacle !== '' || state.drains.get(id)?.phase !== 'drained' || leader === raft.replica) return;
     const before = readSuccessor(dataDir);
-    const drawn = `${id}#${randomBytes(incarnationBytes).toString('hex')}`;
-    const successor = before?.replica === replica ? before.successor : drawn;
+    const generated = `${id}#${randomBytes(incarnationBytes).toString('hex')}`;
+    const successor = before?.replica === replica ? before.successor : generated;
     const rows = [...state.members.entries()].map(([, row]) => row).filter((row) => row.id !== id);
     const members = rows.map((row) => ({ replica: row.replica, raft: row.raft }));
     const record = { clusterId: raft.clusterId, conf: this.#options.initialConf, replica, successor, members };
@@ -162,30 +165,30 @@ export class Healing {
       await writeSuccessor(dataDir, { ...record, isMember: false });
     } catch (error) {
       this.#step = '';
-      this.#fault = `its disk failed: ${errorText(error)}`;
+      this.#obstacle = `its disk failed: ${errorText(error)}`;
       return;
     }
     await host.proposeOwn({ type: 'fence.heal', id, replica, successor });
     log.warn({ successor }, 'healing: this node rejoins as a new replica with the state of the other nodes');
   }
 
-  async #exchange({ replica, successor = '' }: FenceRow): Promise<void> {
+  async #awaitReplacement({ replica, successor = '' }: FenceRow): Promise<void> {
     const { host, dataDir } = this.#options;
     const record = readSuccessor(dataDir);
     if (record?.replica !== replica || record.successor !== successor) {
       this.#step = '';
-      this.#fault = `its disk lacks the announced replica (${successor})`;
+      this.#obstacle = `its disk lacks the announced replica (${successor})`;
       return;
     }
     const { conf } = host.status();
     const nodes = awaitedNodes(host.state, conf, replica);
-    this.#fault = isUndecided(host.state, conf) ? 'no majority of the nodes has the same state' : '';
+    this.#obstacle = isUndecided(host.state, conf) ? 'no majority of the nodes has the same state' : '';
     this.#step = nodes.length === 0 ? 'rejoining as a new replica' : `waiting for ${nodes.join(', ')}`;
-    if (this.#fault !== '') this.#step = '';
-    if (await this.#isExchanged(replica, successor)) await this.#become(record);
+    if (this.#obstacle !== '') this.#step = '';
+    if (await this.#isReplaced(replica, successor)) await this.#restartAsSuccessor(record);
   }
 
-  async #become(record: Successor): Promise<void> {
+  async #restartAsSuccessor(record: Successor): Promise<void> {
     const { dataDir, log, restart } = this.#options;
     await writeSuccessor(dataDir, { ...record, isMember: true });
     this.#step = 'restarting as a new replica';
@@ -195,11 +198,12 @@ export class Healing {
   }
 
   /**
-   * Nobody may need this replica's vote any more. So whoever answers must know that the exchange is done: one that did not
-   * would ask it for its vote if the leader died now, and would wait for ever where it is gone. Asking also helps where this
-   * replica itself was not told: nobody talks to one that is no member.
+   * Whether the replacement is complete, so that no node needs this replica's vote any more. Every peer that responds
+   * must know of it: one that does not would wait forever for the old replica's vote if the leader died now. Querying
+   * the peers also covers the case that this replica missed the change, because removed replicas receive no more
+   * messages.
    */
-  async #isExchanged(replica: string, successor: string): Promise<boolean> {
+  async #isReplaced(replica: string, successor: string): Promise<boolean> {
     const { host, membersBy } = this.#options;
     const { conf, leader } = host.status();
     if (replicasOf(conf).includes(replica) && leader !== null) return false;
@@ -207,9 +211,9 @@ export class Healing {
       const address = id === host.nodeId ? null : parseHostPort(raft);
       return address === null ? [] : [address];
     });
-    const answers = await Promise.all(others.map((address) => membersBy(address).catch((): readonly string[] => [])));
-    // Of another cluster, or of none: nobody who counts.
-    const known = answers.filter((members) => members.length > 0);
+    const responses = await Promise.all(others.map((address) => membersBy(address).catch((): readonly string[] => [])));
+    // Ignore nodes that are unreachable, or belong to another cluster or to none.
+    const known = responses.filter((members) => members.length > 0);
     return known.length > 0 && known.every((members) => members.includes(successor) && !members.includes(replica));
   }
 }

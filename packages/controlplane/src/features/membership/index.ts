@@ -54,7 +54,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     contacts,
     membersBy,
     caughtUp: () => member.tasks.caughtUp,
-    isBetween: () => member.blank || healing.text !== '',
+    isJoining: () => member.blank || healing.text !== '',
     drained: () => publisher.drained,
     onChange: (accepts) => {
       member.reconcileDrain();
@@ -72,7 +72,7 @@ function attach(node: NodeServices, member: Member): MemberHooks {
     nodeTasks: [() => announceMember(node, member), () => reportReadiness(host, status.ready())],
     leaderTasks: membershipLeaderTasks({ host, peers, fencing, self, forgetAfterMs: settings.forgetAfterMs ?? 0, log }),
     async onNotMember() {
-      if (await rejoin(host)) log.info({}, 'a member again: it was away for long');
+      if (await rejoin(host)) log.info({}, 'rejoined the cluster after being removed for a long absence');
     },
     onLeaderRound() {
       // This cannot be a leader task: those propose commands, which a leader with a full disk rejects.

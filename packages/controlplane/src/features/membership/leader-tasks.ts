@@ -17,7 +17,7 @@ export interface MembershipTaskOptions {
   readonly fencing: Fencing;
   /** The drain progress of this node, which `peers` does not cover. */
   readonly self: () => { readonly connections: number; readonly drained: boolean };
-  /** If the log is in an external database, members that are down for longer are removed. 0 disables this. */
+  /** With an external log store, members that are down for longer than this are removed. 0 disables the removal. */
   readonly forgetAfterMs: number;
   readonly log: Logger;
 }
@@ -35,7 +35,7 @@ export function membershipLeaderTasks(options: MembershipTaskOptions): LeaderTas
   };
   const expire = async (): Promise<void> => {
     const id = await expiry.run();
-    if (id !== null) log.info({ id }, 'removed a member that was away for long');
+    if (id !== null) log.info({ id }, 'removed a member that was down for too long');
   };
   return [
     { order: 30, run: () => fencing.run() },
@@ -56,7 +56,7 @@ async function updateLiveness(host: ClusterHost, leaderSinceMs: number): Promise
       wasAlive: row.alive,
       silentMs: silentMs.get(row.replica) ?? Infinity,
       linked: linked.includes(row.replica),
-      leadsMs: performance.now() - leaderSinceMs,
+      leaderForMs: performance.now() - leaderSinceMs,
     };
     const alive = id === host.nodeId || countsAsAlive(facts);
     if (alive !== row.alive) items.push({ id, alive });

@@ -1,20 +1,23 @@
 /**
- * Who is there, asked now. What the log says of liveness is up to three seconds old, long enough for a second node to be taken
- * away within a second of another one's death; before anything is taken away for good, everybody is asked.
+ * Polls all members for their current status before a drain or removal. Liveness in the log can be three seconds old,
+ * which would allow a node to be removed just after another one has died.
  */
 import { FlotillaError } from '@flotilla/shared';
 import { interlock, type MemberRow } from '../../state-machine/index.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Peers } from '../../rpc/peers.ts';
 
-export interface RollCall {
-  /** Nodes that answered, this one included. */
+export interface LivenessPoll {
+  /** The nodes that responded, including this one. */
   readonly present: ReadonlySet<string>;
   readonly ready: ReadonlySet<string>;
 }
 
-/** Takes as long as the slowest answer, twice `peerPollTimeoutMs` at most. */
-export async function callRoll(peers: Peers, own: { readonly id: string; readonly ready: boolean }): Promise<RollCall> {
+/** Polls all peers and waits for the slowest, for at most twice `peerPollTimeoutMs`. */
+export async function pollLiveness(
+  peers: Peers,
+  own: { readonly id: string; readonly ready: boolean },
+): Promise<LivenessPoll> {
   const present = new Set([own.id]);
   const ready = new Set(own.ready ? [own.id] : []);
   for (const [id, view] of await peers.callRoll()) {
@@ -24,14 +27,17 @@ export async function callRoll(peers: Peers, own: { readonly id: string; readonl
   return { present, ready };
 }
 
-/** Throws CONFLICT where a drain of this node would be dangerous as things are now. The log has the last word after it. */
-export function refuseUnsafeDrain({ state }: ClusterHost, id: string, { present, ready }: RollCall): void {
+/**
+ * Throws CONFLICT if the poll shows that draining the node is unsafe. The state machine checks again when it applies
+ * the drain.
+ */
+export function assertSafeDrain({ state }: ClusterHost, id: string, { present, ready }: LivenessPoll): void {
   if (!state.members.has(id) || state.drains.has(id)) return;
   const seen = [...state.members.entries()].map(([name, row]): [string, MemberRow] => [
     name,
     { ...row, alive: row.alive && present.has(name), ready: row.ready && ready.has(name) },
   ]);
-  const why = interlock({ members: new Map(seen), drains: state.drains }, id);
-  if (why === null) return;
-  throw new FlotillaError('CONFLICT', `${id} is not drained: ${why}; force=true does it nevertheless`);
+  const reason = interlock({ members: new Map(seen), drains: state.drains }, id);
+  if (reason === null) return;
+  throw new FlotillaError('CONFLICT', `${id} is not drained: ${reason}; force=true does it nevertheless`);
 }

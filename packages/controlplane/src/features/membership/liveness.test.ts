@@ -1,19 +1,19 @@
-/** Who counts as alive, over changes of leaders. */
+/** Tests when the leader considers a member alive, including after a leader change. */
 import { expect, it } from 'vitest';
 import { livenessTimeoutMs, livenessUnlinkedMs } from '../../limits.ts';
 import { countsAsAlive } from './liveness.ts';
 
-it('is patient with a silent member, less so where its connection is broken', () => {
-  const alive = { wasAlive: true, leadsMs: 60_000 };
+it('declares an unresponsive member dead after a timeout, which is shorter if it is disconnected', () => {
+  const alive = { wasAlive: true, leaderForMs: 60_000 };
   expect(countsAsAlive({ ...alive, silentMs: livenessTimeoutMs - 1, linked: true })).toBe(true);
   expect(countsAsAlive({ ...alive, silentMs: livenessTimeoutMs, linked: true })).toBe(false);
   expect(countsAsAlive({ ...alive, silentMs: livenessUnlinkedMs - 1, linked: false })).toBe(true);
   expect(countsAsAlive({ ...alive, silentMs: livenessUnlinkedMs, linked: false })).toBe(false);
 });
 
-it('does not bring the dead to life where a new leader has heard of nobody yet', () => {
+it('keeps a dead member dead after a leader change until it responds to the new leader', () => {
   const dead = { wasAlive: false, linked: false };
-  expect(countsAsAlive({ ...dead, silentMs: 5, leadsMs: 5 })).toBe(false);
-  expect(countsAsAlive({ ...dead, silentMs: 500, leadsMs: 500 })).toBe(false);
-  expect(countsAsAlive({ ...dead, silentMs: 20, leadsMs: 500 })).toBe(true);
+  expect(countsAsAlive({ ...dead, silentMs: 5, leaderForMs: 5 })).toBe(false);
+  expect(countsAsAlive({ ...dead, silentMs: 500, leaderForMs: 500 })).toBe(false);
+  expect(countsAsAlive({ ...dead, silentMs: 20, leaderForMs: 500 })).toBe(true);
 });

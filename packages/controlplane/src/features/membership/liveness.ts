@@ -1,22 +1,22 @@
 /**
- * Whether the leader counts a member as alive. A new leader has heard of nobody yet: it takes over what was known, declares dead
- * who stays silent from then on, and alive again only who was really heard. Otherwise each change of leaders would bring the
- * dead to life for a moment, and a moment is enough to remove a member that is needed for the quorum.
+ * Decides whether the leader considers a member alive. A new leader starts from the committed liveness: it declares
+ * members dead when they time out, and alive again only after they have responded. Otherwise every leader change would
+ * briefly revive dead members, which is long enough to remove a member that the quorum needs.
  */
 import { livenessTimeoutMs, livenessUnlinkedMs } from '../../limits.ts';
 
 export interface LivenessFacts {
-  /** As committed. */
+  /** The member's committed liveness. */
   readonly wasAlive: boolean;
-  /** Since it answered the leader, counted from the start of the leadership where it never did. */
+  /** Time since the member last responded to this leader, or since the election if it never has. */
   readonly silentMs: number;
-  /** Whether its connection stands: one that is broken is a sign of its own, what is silent besides is dead sooner. */
+  /** Whether the member is connected. A shorter timeout applies if it is not. */
   readonly linked: boolean;
-  /** How long this leader leads. */
-  readonly leadsMs: number;
+  /** Time since this node became the leader. */
+  readonly leaderForMs: number;
 }
 
-export function countsAsAlive({ wasAlive, silentMs, linked, leadsMs }: LivenessFacts): boolean {
+export function countsAsAlive({ wasAlive, silentMs, linked, leaderForMs }: LivenessFacts): boolean {
   const inTime = silentMs < (linked ? livenessTimeoutMs : livenessUnlinkedMs);
-  return wasAlive ? inTime : inTime && silentMs < leadsMs;
+  return wasAlive ? inTime : inTime && silentMs < leaderForMs;
 }

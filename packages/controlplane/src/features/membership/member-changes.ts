@@ -1,5 +1,6 @@
 /**
- * Members coming, going and leading, on behalf of a caller: what needs to be asked of the others first is asked here.
+ * Handles API requests to add, remove and drain members and to transfer leadership, including the checks and forwarding
+ * that involve other nodes.
  */
 import { FlotillaError, formatHostPort, type HostPort, type JoinResponse, parseHostPort } from '@flotilla/shared';
 import { type ClusterHost, nameOf } from '../../host/cluster-host.ts';
@@ -11,8 +12,8 @@ import type { CallAs, Caller } from '../../rpc/delegated-call.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 import { successorWithSpace } from './handover.ts';
-import { callRoll, refuseUnsafeDrain, type RollCall } from './liveness-probe.ts';
-import { type By, join, remove } from './membership.ts';
+import { pollLiveness, assertSafeDrain, type LivenessPoll } from './liveness-probe.ts';
+import { type RequestOrigin, join, remove } from './membership.ts';
 
 export interface MemberChangesOptions {
   readonly settings: ControlSettings;
@@ -29,15 +30,15 @@ export class MemberChanges {
     this.#options = options;
   }
 
-  join(request: JoinRequest, by: By): Promise<JoinResponse> {
+  join(request: JoinRequest, by: RequestOrigin): Promise<JoinResponse> {
     return join(this.#options.gate.host(), request, this.#options.settings.clusterName, by);
   }
 
-  /** A node cannot see its own removal through: another one does that, asked on the caller's behalf. */
-  async remove(id: string, force: boolean, by: By, caller: Caller): Promise<void> {
+  /** Removes a member. A node cannot complete its own removal, so it forwards that request to another voter. */
+  async remove(id: string, force: boolean, by: RequestOrigin, caller: Caller): Promise<void> {
     const host = this.#options.gate.host();
     const other = id === host.nodeId ? await this.#otherVoter(host) : null;
-    if (other === null) return remove(host, id, { force, callRoll: () => this.#callRoll(), by });
+    if (other === null) return remove(host, id, { force, pollLiveness: () => this.#pollLiveness(), by });
     const { api } = other;
     const path = `/v1/members/${id}${force ? '?force=true' : ''}`;
     const call = { api, id: other.id, method: 'DELETE', path, tls: this.#options.tls(), body: null } as const;
@@ -50,9 +51,9 @@ export class MemberChanges {
     });
   }
 
-  /** One that answers now, so that a dead node is not asked. */
+  /** Picks another voter that is currently responding, or returns null. */
   async #otherVoter(host: ClusterHost): Promise<{ readonly id: string; readonly api: HostPort } | null> {
-    const { present } = await this.#callRoll();
+    const { present } = await this.#pollLiveness();
     for (const id of host.status().conf.voters.map(nameOf)) {
       const api = parseHostPort(host.state.members.get(id)?.api ?? '');
       if (id !== host.nodeId && present.has(id) && api !== null) return { id, api };
@@ -60,23 +61,23 @@ export class MemberChanges {
     return null;
   }
 
-  /** Throws CONFLICT if draining the node would be unsafe, judged by the current status of all members. */
-  async refuseUnsafeDrain(id: string, caller: Caller): Promise<void> {
-    const roll = await this.#callRoll();
+  /** Throws CONFLICT if draining the node would be unsafe, given the current status of all members. */
+  async assertSafeDrain(id: string, caller: Caller): Promise<void> {
+    const poll = await this.#pollLiveness();
     const host = this.#options.gate.host();
-    // This node may not have heard yet of who came back.
+    // Catch up first: this node may not know yet that a member has returned.
     await host.read('linearizable');
-    refuseUnsafeDrain(host, id, roll);
+    assertSafeDrain(host, id, poll);
     for (const hooks of this.#options.gate.member?.hooks ?? []) await hooks.checkDrain?.(id, caller);
   }
 
-  /** Only the leader can: another node passes the question on. */
+  /** Transfers leadership and returns the id of the new leader. A follower forwards the request to the leader. */
   async transferLeadership(to: string | null, caller: Caller): Promise<string> {
     const host = this.#options.gate.host();
     const { leader } = host.status();
     if (leader === null) throw new FlotillaError('NO_LEADER', 'there is currently no leader');
     if (leader === host.raft.replica) {
-      const target = await this.#heir(host, to);
+      const target = await this.#transferTarget(host, to);
       if (target !== leader && host.status().conf.voters.length < 2)
         throw new FlotillaError('CONFLICT', 'no other node can become the leader');
       return nameOf(await host.raft.transferLeadership(target, { timeoutMs: transferTimeoutMs }));
@@ -85,20 +86,20 @@ export class MemberChanges {
     if (api === null) throw new FlotillaError('NO_LEADER', 'this node does not know the address of the leader yet');
     const body = to === null ? {} : { to };
     const call = { api, id: nameOf(leader), method: 'POST', path: '/v1/leader/transfer', body } as const;
-    const answer = await this.#options.callAs({ ...call, tls: this.#options.tls() }, caller);
-    return (answer as { id: string }).id;
+    const response = await this.#options.callAs({ ...call, tls: this.#options.tls() }, caller);
+    return (response as { id: string }).id;
   }
 
-  /** Who has no space left would refuse every write of the cluster. */
-  async #heir(host: ClusterHost, to: string | null): Promise<string | null> {
+  /** Chooses the target of a transfer. Avoids nodes with a full disk, which as the leader would reject all writes. */
+  async #transferTarget(host: ClusterHost, to: string | null): Promise<string | null> {
     const peers = this.#options.gate.member?.peers;
-    // What was heard last may be from before the disk was full.
+    // Poll again, because the cached status may predate a full disk.
     await peers?.callRoll();
-    const roomy = peers === undefined ? null : successorWithSpace(host, peers);
-    if (to === null) return roomy;
+    const withSpace = peers === undefined ? null : successorWithSpace(host, peers);
+    if (to === null) return withSpace;
     const target = replicaOf(host, to);
     const isFull = to !== host.nodeId && peers?.view(to).diskFull === true;
-    if (isFull && (roomy !== null || !host.status().disk.full))
+    if (isFull && (withSpace !== null || !host.status().disk.full))
       throw new FlotillaError(
         'CONFLICT',
         `the disk of ${to} is nearly full; as the leader it would refuse all writes`,
@@ -109,17 +110,17 @@ export class MemberChanges {
     return target;
   }
 
-  async #callRoll(): Promise<RollCall> {
+  async #pollLiveness(): Promise<LivenessPoll> {
     const { settings, gate, views } = this.#options;
     const id = settings.nodeId;
     const peers = gate.member?.peers;
     return peers === undefined
       ? { present: new Set([id]), ready: new Set() }
-      : callRoll(peers, { id, ready: views.ready().ready });
+      : pollLiveness(peers, { id, ready: views.ready().ready });
   }
 }
 
-/** By the membership rather than by the list of members: a node that has just come may not have announced itself yet. */
+/** Uses the Raft configuration instead of the member table, because a new node may not have announced itself yet. */
 function replicaOf(host: ClusterHost, id: string): string {
   const { conf } = host.status();
   const replica = conf.voters.find((voter) => nameOf(voter) === id);

@@ -1,6 +1,7 @@
 /**
- * Where the log is in a database outside, no majority of the nodes is needed, and machines come and go: members that are away for long
- * leave the list by themselves. One that comes back takes part again, unless somebody removed it.
+ * Removes members that have been down for a long time. This applies only with an external log store, which needs no
+ * majority of the nodes, so machines can come and go. An expired member rejoins when it returns, unlike one that an
+ * operator removed.
  */
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { ReadonlyState } from '../../state-machine/index.ts';
@@ -14,35 +15,42 @@ export class MemberExpiry {
   readonly #afterMs: number;
   readonly #durations = new Durations();
 
-  /** `afterMs`: 0 for never. */
+  /** An `afterMs` of 0 disables expiry. */
   constructor(host: ClusterHost, afterMs: number) {
     this.#host = host;
     this.#afterMs = afterMs;
   }
 
-  /** A task of the leader. Answers who was forgotten, null where nobody was. */
+  /** Leader task that removes at most one expired member. Returns its id, or null. */
   async run(): Promise<string | null> {
     const { state, nodeId } = this.#host;
     if (this.#afterMs === 0 || this.#host.status().store === undefined) return null;
-    const away = [...state.members.entries()].filter(([id, row]) => !row.alive && !state.drains.has(id));
-    const replicas = new Map(away.map(([, { replica }]) => [replica, this.#afterMs]));
+    const down = [...state.members.entries()].filter(([id, row]) => !row.alive && !state.drains.has(id));
+    const replicas = new Map(down.map(([, { replica }]) => [replica, this.#afterMs]));
     const overdue = this.#durations.overdue(replicas, this.#host.status().term, performance.now());
-    const gone = away.find(([, { replica }]) => overdue.includes(replica));
-    if (gone === undefined) return null;
+    const expired = down.find(([, { replica }]) => overdue.includes(replica));
+    if (expired === undefined) return null;
     const by = { author: `${NODE_AUTHOR}${nodeId}`, source: '' };
-    await remove(this.#host, gone[0], { force: true, callRoll: () => Promise.reject(new Error('not needed')), by });
-    return gone[0];
+    await remove(this.#host, expired[0], {
+      force: true,
+      pollLiveness: () => Promise.reject(new Error('not needed')),
+      by,
+    });
+    return expired[0];
   }
 }
 
-/** To be called by a node that is no member. Its state must be the newest. */
+/**
+ * Rejoins the cluster if this node's membership had expired, and returns true in that case. The local state must be up
+ * to date.
+ */
 export async function rejoin(host: ClusterHost): Promise<boolean> {
-  if (!wasForgotten(host.state, host.nodeId)) return false;
+  if (!wasExpired(host.state, host.nodeId)) return false;
   await changeMembers(host, [{ op: 'add-voter', id: host.raft.replica }]);
   return true;
 }
 
-function wasForgotten(state: ReadonlyState, id: string): boolean {
+function wasExpired(state: ReadonlyState, id: string): boolean {
   if (state.members.has(id)) return false;
   const removals = [...state.audit.entries()].filter(
     ([, { action, target }]) => action === 'member.remove' && target === id,

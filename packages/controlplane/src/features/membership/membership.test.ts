@@ -1,4 +1,4 @@
-/** Several who come and go at the same moment, through different nodes: each gets an answer that holds. */
+/** Tests concurrent joins and removals through different nodes. */
 import { afterEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
 import { type Answer, TestCluster, type TestNode } from '../../testing/index.ts';
@@ -9,7 +9,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-async function started(): Promise<readonly [leader: TestNode, second: TestNode, third: TestNode]> {
+async function startCluster(): Promise<readonly [leader: TestNode, second: TestNode, third: TestNode]> {
   cluster = new TestCluster();
   const nodes = await cluster.start(3);
   await Promise.all(nodes.map((node) => node.whenReady()));
@@ -18,9 +18,9 @@ async function started(): Promise<readonly [leader: TestNode, second: TestNode, 
   return [leader, second!, third!];
 }
 
-/** Asks as a node does that joins; nobody listens at its addresses. */
-const join = (through: TestNode, id: string, incarnation: string, port: number): Promise<Answer> =>
-  through.ask('/v1/members', {
+/** Sends a join request for a node that does not exist. */
+const join = (via: TestNode, id: string, incarnation: string, port: number): Promise<Answer> =>
+  via.ask('/v1/members', {
     method: 'POST',
     body: {
       id,
@@ -31,16 +31,16 @@ const join = (through: TestNode, id: string, incarnation: string, port: number):
     },
   });
 
-const statuses = (answers: readonly Answer[]): number[] => answers.map(({ status }) => status);
+const statuses = (responses: readonly Answer[]): number[] => responses.map(({ status }) => status);
 
-it('two disks of one name that join at the same time: one is taken in, the other is told so', async () => {
-  const [leader, second, third] = await started();
+it('accepts one of two replicas that join concurrently with the same node id and rejects the other', async () => {
+  const [leader, second, third] = await startCluster();
   for (const [at, id] of ['n4', 'n5', 'n6'].entries()) {
     const port = 10 + at * 10;
-    const answers = await Promise.all([join(second, id, 'aaaa', port), join(third, id, 'bbbb', port + 2)]);
-    expect(statuses(answers).sort((a, b) => a - b)).toEqual([200, 409]);
-    const winner = answers.findIndex(({ status }) => status === 200);
-    const refused = answers[1 - winner]?.body.error;
+    const responses = await Promise.all([join(second, id, 'aaaa', port), join(third, id, 'bbbb', port + 2)]);
+    expect(statuses(responses).sort((a, b) => a - b)).toEqual([200, 409]);
+    const winner = responses.findIndex(({ status }) => status === 200);
+    const refused = responses[1 - winner]?.body.error;
     expect(refused).toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining(`flotilla members remove ${id}`) });
     const { body } = await leader.ask('/v1/members');
     expect(body.items.filter((row: { id: string }) => row.id === id)).toEqual([
@@ -53,15 +53,15 @@ it('two disks of one name that join at the same time: one is taken in, the other
   }
 });
 
-it('members that come and go right after one another wait for each other, also through followers', async () => {
-  const [leader, second, third] = await started();
+it('serializes concurrent joins and removals, including those sent to followers', async () => {
+  const [leader, second, third] = await startCluster();
   const ids = ['n4', 'n5', 'n6', 'n7'];
-  const through = [leader, second, third, second];
-  expect(statuses(await Promise.all(ids.map((id, at) => join(through[at]!, id, 'aaaa', 10 + at * 10))))).toEqual([
+  const via = [leader, second, third, second];
+  expect(statuses(await Promise.all(ids.map((id, at) => join(via[at]!, id, 'aaaa', 10 + at * 10))))).toEqual([
     200, 200, 200, 200,
   ]);
-  const gone = ids.map((id, at) => through[at]!.ask(`/v1/members/${id}`, { method: 'DELETE' }));
-  expect(statuses(await Promise.all(gone))).toEqual([200, 200, 200, 200]);
+  const removals = ids.map((id, at) => via[at]!.ask(`/v1/members/${id}`, { method: 'DELETE' }));
+  expect(statuses(await Promise.all(removals))).toEqual([200, 200, 200, 200]);
   const { body } = await leader.ask('/v1/members');
   expect(body.items.map(({ id }: { id: string }) => id).sort()).toEqual(['n1', 'n2', 'n3']);
 });

@@ -1,7 +1,9 @@
 /**
- * Members coming and going: joining as a learner, promotion when caught up, removal with the interlock on quorum. The
- * order of the two records matters. A learner, on which nobody counts, enters the consensus group before its address is
- * announced: only the group refuses a second disk of the same name for certain. An address is forgotten after its member left.
+ * Adds members as learners, promotes them once they have caught up, and removes them if the quorum allows it.
+ *
+ * The order of the updates matters. A learner enters the Raft configuration before the member table, because only Raft
+ * reliably rejects a second replica with the same node id. On removal, a member also leaves the Raft configuration
+ * first, so that its address is known for as long as it is needed.
  */
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -17,27 +19,27 @@ import {
 } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
 import { announceFault } from '../../state-machine/index.ts';
-import type { RollCall } from './liveness-probe.ts';
+import type { LivenessPoll } from './liveness-probe.ts';
 
 const NO_CONTEXT = new Uint8Array(0);
 
-/** A fresh identity for a node on a fresh disk. */
+/** Generates a replica id for a node with an empty data directory. */
 function newReplicaId(id: string): string {
   return `${id}#${randomBytes(incarnationBytes).toString('hex')}`;
 }
 
-/** Who asked, for the audit trail. */
-export interface By {
+/** The origin of a request, for the audit log. */
+export interface RequestOrigin {
   readonly author: string;
   readonly source: string;
 }
 
-/** Takes a node in as a learner. Safe to repeat with the same replica. */
+/** Adds a node as a learner. Idempotent for the same replica. */
 export async function join(
   host: ClusterHost,
   request: JoinRequest,
   clusterName: string,
-  by: By,
+  by: RequestOrigin,
 ): Promise<JoinResponse> {
   if (request.clusterName !== undefined && request.clusterName !== clusterName)
     throw new FlotillaError('CONFLICT', `this is cluster ${clusterName}, not ${request.clusterName}`, {
@@ -47,9 +49,9 @@ export async function join(
   if (nameOf(replica) !== request.id)
     throw new FlotillaError('BAD_REQUEST', `replica ${replica} does not belong to ${request.id}`);
   const { raft, api, id, version = '', featureLevel = 1 } = request;
-  const fault = announceFault(host.state, { id, featureLevel });
-  if (fault !== null) throw new FlotillaError('CONFLICT', fault);
-  await whenNonePending(() => addLearner(host, replica));
+  const rejection = announceFault(host.state, { id, featureLevel });
+  if (rejection !== null) throw new FlotillaError('CONFLICT', rejection);
+  await retryWhilePending(() => addLearner(host, replica));
   await host.propose({ type: 'member.announce', id, replica, raft, api, version, featureLevel, ...by });
   const members = [...host.state.members.entries()].map(([, row]) => ({
     id: row.id,
@@ -61,59 +63,66 @@ export async function join(
 
 async function addLearner(host: ClusterHost, replica: string): Promise<void> {
   const id = nameOf(replica);
-  const namesake = () => replicasOf(host.status().conf).find((other) => nameOf(other) === id);
+  const findSameId = () => replicasOf(host.status().conf).find((other) => nameOf(other) === id);
   const refuse = (other: string): never => {
     throw new FlotillaError('CONFLICT', `${id} is already a member, with another data directory (${other})`, {
       hint: `If that data directory is lost, remove the member first: flotilla members remove ${id}. Otherwise choose another id.`,
     });
   };
-  const known = namesake();
+  const known = findSameId();
   if (known === replica) return;
   if (known !== undefined) refuse(known);
   await changeMembers(host, [{ op: 'add-learner', id: replica }]).catch((error: unknown) => {
-    // Another disk was taken in by this name in the same moment; this node may not have heard of it yet.
-    if (error instanceof RaftError && error.code === 'CONF_INVALID') refuse(namesake() ?? 'joining at the same time');
+    // Another replica with this node id joined concurrently, and this node may not have seen that change yet.
+    if (error instanceof RaftError && error.code === 'CONF_INVALID') refuse(findSameId() ?? 'joining at the same time');
     throw error;
   });
 }
 
-/** Removes a member from the group, then from the list. */
+/** Removes a member from the Raft configuration, and then from the member table. */
 export async function remove(
   host: ClusterHost,
   id: string,
-  { force, callRoll, by }: { readonly force: boolean; readonly callRoll: () => Promise<RollCall>; readonly by: By },
+  {
+    force,
+    pollLiveness,
+    by,
+  }: { readonly force: boolean; readonly pollLiveness: () => Promise<LivenessPoll>; readonly by: RequestOrigin },
 ): Promise<void> {
-  await whenNonePending(async () => {
+  await retryWhilePending(async () => {
     const { conf, store } = host.status();
     const replicas = replicasOf(conf).filter((replica) => nameOf(replica) === id);
     if (replicas.length === 0 && !host.state.members.has(id))
       throw new FlotillaError('NOT_FOUND', `${id} is not a member`);
-    // A database outside needs no majority of nodes.
-    if (!force && store === undefined) refuseQuorumLoss(host, { conf, id, present: (await callRoll()).present });
+    // An external log store does not need a majority of the nodes.
+    if (!force && store === undefined) assertQuorumRemains(host, { conf, id, present: (await pollLiveness()).present });
     const steps = replicas.map((replica) => ({ op: 'remove' as const, id: replica }));
     if (steps.length > 0) await changeMembers(host, steps);
   });
   if (host.state.members.has(id)) await host.propose({ type: 'member.remove', id, ...by });
 }
 
-/** Leader's duty: learners that caught up get their vote. One at a time. */
+/** Leader task that promotes at most one caught-up learner to a voter. Returns its replica id, or null. */
 export async function promoteReady(host: ClusterHost): Promise<string | null> {
   const { conf, confPending, peers, lastIndex } = host.status();
   if (confPending || conf.learners.length === 0) return null;
   const ready = peers.find((peer) => !peer.voter && conf.learners.includes(peer.id) && isCurrent(peer, lastIndex));
   if (ready === undefined) return null;
-  // Tried again under another leader, it could give a vote to a replica that was removed meanwhile.
+  // Do not retry under another leader, which could promote a replica that has been removed in the meantime.
   await changeMembers(host, [{ op: 'add-voter', id: ready.id }], true);
   return ready.id;
 }
 
-/** It answers, and has nearly all of the log. */
+/** Whether the peer is responsive and has nearly all of the log. */
 export function isCurrent({ state, match, silentMs }: RaftStatus['peers'][number], lastIndex: number): boolean {
   return state === 'replicate' && silentMs < promotionSilenceMs && lastIndex - match <= promotionLagMax;
 }
 
-/** Counted are those who answer now: the log may not know yet who died a moment ago. */
-function refuseQuorumLoss(
+/**
+ * Throws CONFLICT if the removal would leave no quorum. Counts only voters that respond now, because the log lags
+ * behind failures.
+ */
+function assertQuorumRemains(
   host: ClusterHost,
   { conf, id, present }: { readonly conf: ConfState; readonly id: string; readonly present: ReadonlySet<string> },
 ): void {
@@ -134,10 +143,10 @@ function refuseQuorumLoss(
 }
 
 /**
- * The group takes one change after the other, and each is over after a round trip or two: whoever comes meanwhile waits, and
- * looks anew at what the one before has made of the group. Throws CONF_PENDING where it takes longer than a proposal may.
+ * Retries `attempt` while another configuration change is pending. Raft allows one change at a time, and each takes a
+ * round trip or two. Throws CONF_PENDING after the proposal timeout.
  */
-async function whenNonePending(attempt: () => Promise<void>): Promise<void> {
+async function retryWhilePending(attempt: () => Promise<void>): Promise<void> {
   const deadlineMs = performance.now() + proposalTimeoutMs;
   for (;;) {
     try {
@@ -150,7 +159,7 @@ async function whenNonePending(attempt: () => Promise<void>): Promise<void> {
   }
 }
 
-/** `once`: what asks for it holds under this leader only. */
+/** Changes the Raft configuration. With `once`, the change is not retried under another leader. */
 export async function changeMembers(
   host: ClusterHost,
   steps: readonly { readonly op: 'add-voter' | 'add-learner' | 'remove'; readonly id: string }[],

@@ -13,8 +13,8 @@ export async function announceMember({ settings, identity }: NodeServices, membe
   const { raftAddress: raft, api } = member.options;
   const facts = { raft, api, version: settings.version, featureLevel: settings.featureLevel ?? featureLevel };
   const hasCallKeys = clusterLevel(host.state) >= CALL_KEY_LEVEL;
-  const later = hasCallKeys ? { callKey: identity.publicKey, publicAddresses: servedAddresses(settings) } : {};
-  const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...later };
+  const newerFields = hasCallKeys ? { callKey: identity.publicKey, publicAddresses: servedAddresses(settings) } : {};
+  const wanted = { id: host.nodeId, replica: host.raft.replica, ...facts, ...newerFields };
   const row = host.state.members.get(host.nodeId);
   if (row !== undefined && sameFacts(row, wanted)) return;
   await host.proposeOwn({ type: 'member.announce', ...wanted });

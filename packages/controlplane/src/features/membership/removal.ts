@@ -1,6 +1,7 @@
 /**
- * Whether this node was removed from its cluster, and how it leaves the traffic then. One that was away learns it from the others:
- * they refuse it, and whoever is asked has a membership without it. Should that turn out to be wrong, it serves again.
+ * Detects that this node was removed from its cluster, and then drains its traffic. A node that was down during its
+ * removal finds out when its peers reject it and report a configuration without it. If that turns out to be wrong, the
+ * node serves again.
  */
 import type { PeerContact } from '@flotilla/raft';
 import type { HostPort } from '@flotilla/shared';
@@ -13,15 +14,17 @@ import { REMOVED } from '../../views/readiness.ts';
 export interface RemovalOptions {
   readonly host: ClusterHost;
   readonly contacts: () => readonly PeerContact[];
-  /** The replicas that whoever is there knows as members; none where it is of another cluster. */
+  /** Asks the node at `address` for the replicas in its configuration. Empty if it belongs to another cluster. */
   readonly membersBy: (address: HostPort) => Promise<readonly string[]>;
-  /** Linearizable once since the start: what it knows of the membership is no old log. */
+  /**
+   * Whether a linearizable read has succeeded since startup, so that the local configuration is not from an old log.
+   */
   readonly caughtUp: () => boolean;
-  /** It is new, or about to come back as another replica: the others need not know it yet, or no longer. */
-  readonly isBetween: () => boolean;
-  /** Every connection is gone, or was cut. */
+  /** Whether this node is joining or healing, in which case its peers may legitimately not list it. */
+  readonly isJoining: () => boolean;
+  /** Whether all connections have ended or been closed. */
   readonly drained: () => boolean;
-  /** `accepts`: false once nobody should use it any more. */
+  /** `accepts` becomes false once the removed node has drained and must stop accepting traffic. */
   readonly onChange: (accepts: boolean) => void;
   readonly log: Logger;
 }
@@ -29,14 +32,14 @@ export interface RemovalOptions {
 export class Removal {
   readonly #options: RemovalOptions;
   readonly #timer: NodeJS.Timeout;
-  #told = false;
-  #asking = false;
+  #isConfirmed = false;
+  #isQuerying = false;
   #sinceMs: number | null = null;
   #accepts = true;
 
   constructor(options: RemovalOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#look(), searchEveryMs);
+    this.#timer = setInterval(() => void this.#check(), searchEveryMs);
   }
 
   close(): void {
@@ -44,10 +47,10 @@ export class Removal {
   }
 
   get isKnown(): boolean {
-    return this.#told || this.#isInLog();
+    return this.#isConfirmed || this.#isInLog();
   }
 
-  /** What the proxy threads follow as if the cluster had drained this node; null where it is a member. */
+  /** A local drain that the proxy threads apply like a committed one. Null while this node is a member. */
   get drain(): Pick<DrainRow, 'phase' | 'phaseSinceMs' | 'deadlineMs'> | null {
     if (this.#sinceMs === null) return null;
     const { state } = this.#options.host;
@@ -62,13 +65,13 @@ export class Removal {
     return caughtUp() && !replicasOf(conf).includes(self);
   }
 
-  async #look(): Promise<void> {
-    if (this.#asking) return;
-    this.#asking = true;
+  async #check(): Promise<void> {
+    if (this.#isQuerying) return;
+    this.#isQuerying = true;
     try {
-      this.#told = await this.#isTold();
+      this.#isConfirmed = await this.#confirmWithPeers();
     } finally {
-      this.#asking = false;
+      this.#isQuerying = false;
     }
     const { drained, onChange, log } = this.#options;
     const { isKnown } = this;
@@ -82,16 +85,19 @@ export class Removal {
     onChange(this.#accepts);
   }
 
-  /** Whoever refuses it knows of a membership that is as new as its own; who only has not heard of it yet takes it in. */
-  async #isTold(): Promise<boolean> {
-    const { host, contacts, membersBy, isBetween } = this.#options;
+  /**
+   * Whether the peers confirm the removal. A peer rejects this node only if its configuration is at least as new as
+   * this node's; one that merely lags behind accepts it.
+   */
+  async #confirmWithPeers(): Promise<boolean> {
+    const { host, contacts, membersBy, isJoining } = this.#options;
     const { leader, self } = host.status();
-    if (leader !== null || isBetween()) return false;
-    const places = contacts().flatMap(({ faults }) => faults.filter(({ why }) => why === 'NOT_MEMBER'));
-    const asked = places
+    if (leader !== null || isJoining()) return false;
+    const rejections = contacts().flatMap(({ faults }) => faults.filter(({ why }) => why === 'NOT_MEMBER'));
+    const requests = rejections
       .slice(0, removalAskedCount)
       .map(({ place }) => membersBy(place).catch((): readonly string[] => []));
-    const answers = (await Promise.all(asked)).filter((members) => members.length > 0);
-    return answers.length > 0 && answers.every((members) => !members.includes(self));
+    const responses = (await Promise.all(requests)).filter((members) => members.length > 0);
+    return responses.length > 0 && responses.every((members) => !members.includes(self));
   }
 }

@@ -1,6 +1,4 @@
-/**
- * The members: who they are, joining, leaving, leadership, planned drains.
- */
+/** API routes for listing, adding, removing and draining members, and for transferring leadership. */
 import { FlotillaError, parseHostPort } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
@@ -24,7 +22,7 @@ import type { JoinRequest } from '../../rpc/node-call.ts';
 import { DRAIN_MAX_MS } from '../../state-machine/index.ts';
 import { drainView } from '../../views/status.ts';
 import type { MemberChanges } from './member-changes.ts';
-import type { By } from './membership.ts';
+import type { RequestOrigin } from './membership.ts';
 
 export interface MembershipContext extends ApiContext {
   readonly members: MemberChanges;
@@ -72,12 +70,12 @@ export function membershipRoutes(app: FastifyInstance, context: MembershipContex
   );
 }
 
-function by(request: FastifyRequest): By {
+function originOf(request: FastifyRequest): RequestOrigin {
   return { author: request.caller?.actor ?? '', source: request.ip };
 }
 
-/** All nodes would dial it. */
-function refuseNoAddress(field: string, text: string): void {
+/** Throws BAD_REQUEST for an invalid address, which every node would otherwise try to connect to. */
+function assertValidAddress(field: string, text: string): void {
   const { port } = parseHostPort(text) ?? { port: 0 };
   if (port === 0 || !URL.canParse(`http://${text}/`) || /[?#@\\]/.test(text))
     throw new FlotillaError('BAD_REQUEST', `${field}: "${text}" is not a valid address`, {
@@ -101,8 +99,8 @@ function memberRoutes(app: FastifyInstance, context: MembershipContext): void {
     },
     (request) => {
       const join = request.body as JoinRequest;
-      for (const field of ['raft', 'api'] as const) refuseNoAddress(field, join[field]);
-      return context.members.join(join, by(request));
+      for (const field of ['raft', 'api'] as const) assertValidAddress(field, join[field]);
+      return context.members.join(join, originOf(request));
     },
   );
   addRoute(
@@ -115,13 +113,13 @@ function memberRoutes(app: FastifyInstance, context: MembershipContext): void {
     async (request) => {
       const { id } = request.params as { id: string };
       const force = (request.query as { force?: boolean }).force === true;
-      await context.members.remove(id, force, by(request), callerOf(request));
+      await context.members.remove(id, force, originOf(request), callerOf(request));
       return { id, removed: true, revision: context.host().revision };
     },
   );
 }
 
-interface DrainTerms {
+interface DrainOptions {
   readonly deadlineMs?: number;
   readonly propagationMs?: number;
   readonly reason?: string;
@@ -159,9 +157,9 @@ function drainRoutes(app: FastifyInstance, context: MembershipContext): void {
     async (request, reply) => {
       const host = context.host();
       const { id } = request.params as { id: string };
-      const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainTerms;
+      const { deadlineMs, propagationMs, reason } = (request.body ?? {}) as DrainOptions;
       const force = (request.query as { force?: boolean }).force === true;
-      if (!force) await context.members.refuseUnsafeDrain(id, callerOf(request));
+      if (!force) await context.members.assertSafeDrain(id, callerOf(request));
       return commit(context, request, reply, {
         type: 'drain.set',
         id,

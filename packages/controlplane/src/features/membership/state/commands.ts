@@ -3,7 +3,7 @@ import type { Envelope } from '../../../state/commands.ts';
 import type { Inspection } from '../../../state/result.ts';
 import type { DrainPhase, FenceRow } from './tables.ts';
 
-/** A node is there, under this replica id. Repeated at each start and where anything changes. */
+/** Registers a node with its replica id and addresses. Proposed again whenever any of these fields changes. */
 export interface MemberAnnounce extends Envelope {
   readonly type: 'member.announce';
   readonly id: string;
@@ -12,9 +12,9 @@ export interface MemberAnnounce extends Envelope {
   readonly api: string;
   readonly version: string;
   readonly featureLevel: number;
-  /** By which its calls to other nodes are known; since level 4. */
+  /** The public key that authenticates the node's calls to other nodes. Since feature level 4. */
   readonly callKey?: string;
-  /** By which clients reach it; since level 4. */
+  /** The addresses at which clients reach the node. Since feature level 4. */
   readonly publicAddresses?: readonly string[];
 }
 
@@ -25,7 +25,7 @@ export interface MemberStatus extends Envelope {
   readonly reasons: readonly string[];
 }
 
-/** Proposed by the leader: who it hears of. Members that are not listed stay as they are. */
+/** The leader's view of which members are alive. Members that are not listed are unchanged. */
 export interface MemberLiveness extends Envelope {
   readonly type: 'member.liveness';
   readonly items: readonly { readonly id: string; readonly alive: boolean }[];
@@ -37,20 +37,23 @@ export interface MemberRemove extends Envelope {
 }
 
 /**
- * A replica's state was found to differ from that of the majority at the same index: it is drained and must not be believed
- * until it comes back with another disk.
+ * Fences a replica whose state differs from the majority's at the same index. The node is drained, and is not trusted
+ * until it returns with a new store.
  */
 export interface MemberFence extends Envelope, Pick<FenceRow, 'replica' | 'index' | 'digest' | 'itsDigest'> {
   readonly type: 'member.fence';
   readonly id: string;
 }
 
-/** What the state of a fenced replica looks like at the entry that fenced it. Changes nothing: the others compare. */
+/**
+ * The digests of a fenced replica's state at the entry that fenced it, for the leader to compare. Does not change the
+ * state.
+ */
 export interface FenceInspect extends Envelope, Inspection {
   readonly type: 'fence.inspect';
 }
 
-/** Where it differs from the leader's at that entry. */
+/** Records how a fenced replica's state differs from the leader's at the entry that fenced it. */
 export interface FenceExplain extends Envelope {
   readonly type: 'fence.explain';
   readonly id: string;
@@ -58,7 +61,10 @@ export interface FenceExplain extends Envelope {
   readonly differs: string;
 }
 
-/** A fenced replica will come back on an empty store, as this one. Proposed by itself; the leader exchanges the two. */
+/**
+ * Proposed by a fenced replica to announce that it will return as `successor`, with an empty store. The leader then
+ * replaces it.
+ */
 export interface FenceHeal extends Envelope {
   readonly type: 'fence.heal';
   readonly id: string;
@@ -66,18 +72,18 @@ export interface FenceHeal extends Envelope {
   readonly successor: string;
 }
 
-/** Starts a drain of a node, or changes the terms of one. Interlocks are checked here unless `force`. */
+/** Starts or updates the drain of a node. Safety checks apply to a new drain unless `force` is set. */
 export interface DrainSet extends Envelope {
   readonly type: 'drain.set';
   readonly id: string;
   readonly deadlineMs?: number;
-  /** Wait before connections are touched; the configuration's `settings.drainPropagationMs` where it is not given. */
+  /** The delay before connections are drained. Defaults to `settings.drainPropagationMs` of the configuration. */
   readonly propagationMs?: number;
   readonly reason?: string;
   readonly force?: boolean;
 }
 
-/** The next phase, or what is left in this one. Phases only go forward. */
+/** Advances a drain to a later phase, or updates its connection count. Phases never go back. */
 export interface DrainProgress extends Envelope {
   readonly type: 'drain.phase';
   readonly id: string;

@@ -1,4 +1,4 @@
-/** The fence of a replica whose state differs: a drain that only another disk ends. */
+/** Tests fencing: a drain of a diverged replica that ends only when the replica is replaced. */
 import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
 import { TestLog } from '../../../state-machine/testing/log.ts';
@@ -13,8 +13,8 @@ function cluster(...ids: string[]): TestLog {
   return log;
 }
 
-describe('a fence', () => {
-  it('drains the node, takes its vote on health, and cannot be undone', () => {
+describe('fencing', () => {
+  it('drains a fenced node, removes its health vote and rejects canceling the drain', () => {
     const log = cluster('n1', 'n2', 'n3');
     log.observe('n2', true);
     expect(log.run(FENCE)).toMatchObject({ ok: true, changed: true });
@@ -27,7 +27,7 @@ describe('a fence', () => {
     expect([...log.state.audit.entries()].at(-2)?.[1].summary).toBe('fenced: its digest at index 7 is bb, not aa');
   });
 
-  it('makes a drain under way one of its own, without beginning anew', () => {
+  it('turns a running drain into a fence without restarting it', () => {
     const log = cluster('n1', 'n2', 'n3');
     log.run({ type: 'drain.set', id: 'n2' });
     log.run({ type: 'drain.phase', id: 'n2', phase: 'draining', connections: 3 });
@@ -35,7 +35,7 @@ describe('a fence', () => {
     expect(log.state.drains.get('n2')).toMatchObject({ phase: 'draining', connections: 3, fence: { replica: 'n2#1' } });
   });
 
-  it('stays over a restart, and ends with another disk or with the member', () => {
+  it('keeps a fence across restarts and lifts it when the replica is replaced or the member is removed', () => {
     const log = cluster('n1', 'n2', 'n3');
     log.run(FENCE);
     const announce = { type: 'member.announce', id: 'n2', raft: 'r', api: 'a', version: '1', featureLevel } as const;
@@ -50,7 +50,7 @@ describe('a fence', () => {
     expect(log.state.drains.has('n2')).toBe(false);
   });
 
-  it('never takes the last ready node away', () => {
+  it('refuses to fence the last ready node', () => {
     const log = cluster('n1', 'n2', 'n3');
     for (const id of ['n1', 'n3']) log.run({ type: 'member.status', id, ready: false, reasons: ['starting'] });
     expect(log.run(FENCE)).toMatchObject({ ok: false, code: 'CONFLICT' });

@@ -1,7 +1,7 @@
 /**
- * A replica whose state differs from that of the majority at the same index is fenced: a drain that nobody can undo, because
- * what it would serve and answer cannot be believed. Its log is right (Raft sees to that), so it goes on voting until
- * another one takes its place: by itself (healing.ts), or by a hand where its disk may be at fault.
+ * Fences a replica whose state differs from the majority's at the same index. A fence is a drain that cannot be
+ * canceled, because the replica's routing and responses cannot be trusted. Its Raft log is still correct, so it keeps
+ * voting until it is replaced: automatically (healing.ts), or by an operator if its disk may be faulty.
  */
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel, HEALING_LEVEL } from '../../../state/feature-level.ts';
@@ -35,7 +35,7 @@ export function applyFence(context: Context, command: MemberFence): CommandResul
     id,
     reason: 'fenced: its state differs from that of the other nodes',
     forced: true,
-    fence: alsoDrained(state, { replica, index, digest, itsDigest }, before?.reason),
+    fence: withOperatorDrain(state, { replica, index, digest, itsDigest }, before?.reason),
   };
   state.drains.set(id, row);
   changes.drains.add(id);
@@ -46,13 +46,13 @@ export function applyFence(context: Context, command: MemberFence): CommandResul
   return ok(context, true);
 }
 
-/** Remembers that somebody has the node drained, for this reason; undefined where nobody has. */
-export function alsoDrained(state: ReadonlyState, fence: FenceRow, reason: string | undefined): FenceRow {
+/** Records in the fence that an operator has also drained the node. `reason` is undefined if there is no such drain. */
+export function withOperatorDrain(state: ReadonlyState, fence: FenceRow, reason: string | undefined): FenceRow {
   const isKept = reason !== undefined && clusterLevel(state) >= HEALING_LEVEL;
   return isKept ? { ...fence, drainedFor: reason } : fence;
 }
 
-/** The node has another store now. True where it had been fenced. */
+/** Lifts the fence of a node that announced a new replica. Returns true if the node was fenced. */
 export function liftFence({ state }: Context, id: string, replica: string): boolean {
   const drain = state.drains.get(id);
   if (drain?.fence === undefined) return false;
@@ -67,17 +67,17 @@ export function readFence(state: Pick<ReadonlyState, 'drains'>, id: string): Fen
   return state.drains.get(id)?.fence ?? null;
 }
 
-/** What happened, and what to do about it: nothing where the node heals itself, else why not, and how it is replaced. */
+/** Describes a fence and what happens next: either the current healing step, or how to replace the node manually. */
 export function fenceText(
   { replica, index, successor }: FenceRow,
-  { step, fault } = { step: successor === undefined ? '' : 'it takes over their state', fault: '' },
+  { step, obstacle } = { step: successor === undefined ? '' : 'it takes over their state', obstacle: '' },
 ): string {
   const id = replica.slice(0, replica.indexOf('#'));
   const what = `quarantined: the state of ${id} differs from that of the other nodes since index ${index} at the latest. `;
   if (step !== '') return `${what}It heals itself: ${step}`;
   return (
     what +
-    (fault === '' ? '' : `It does not heal itself: ${fault}. `) +
+    (obstacle === '' ? '' : `It does not heal itself: ${obstacle}. `) +
     `Stop it, move its data directory away, remove it (flotilla members remove ${id}) and let it join again (FLOTILLA_JOIN)`
   );
 }

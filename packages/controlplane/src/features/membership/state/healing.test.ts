@@ -1,4 +1,4 @@
-/** A fenced replica that comes back by itself, as the log tells it. */
+/** Tests the state machine commands with which a fenced replica heals itself. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
@@ -19,8 +19,8 @@ beforeEach(() => {
   log.join('n1', 'n2', 'n3');
 });
 
-describe('a fenced replica', () => {
-  it('announces who takes its place; the fence ends with that one, and the member remembers it', () => {
+describe('healing', () => {
+  it('lifts the fence when the announced successor joins, and records the healing on the member', () => {
     expect(log.run(HEAL)).toMatchObject({ ok: false, code: 'CONFLICT' });
     log.run(FENCE);
     expect(log.run({ ...HEAL, successor: 'n3#2' })).toMatchObject({ ok: false, code: 'BAD_REQUEST' });
@@ -36,7 +36,7 @@ describe('a fenced replica', () => {
     expect(log.state.members.get('n2')?.healed?.index).toBe(7);
   });
 
-  it('is not healed a second time within a day, and is after it', () => {
+  it('rejects a second healing within a day and allows it afterward', () => {
     log.run(FENCE);
     log.run(HEAL);
     log.run({ ...ANNOUNCE, replica: NEW });
@@ -50,7 +50,7 @@ describe('a fenced replica', () => {
     expect(log.run(again)).toMatchObject({ ok: true, changed: true });
   });
 
-  it('that somebody has drained, before or after, stays drained', () => {
+  it('keeps an operator drain after healing, whether it started before or after the fence', () => {
     const drain = { type: 'drain.set', id: 'n2', reason: 'new memory', force: true } as const;
     log.run(drain);
     log.run(FENCE);
@@ -67,7 +67,7 @@ describe('a fenced replica', () => {
     expect(log.state.drains.get('n2')?.reason).toBe('new memory');
   });
 
-  it('of which an operator took the disk away has no such past', () => {
+  it('does not record a healing if an operator replaced the data directory', () => {
     log.run(FENCE);
     log.run(HEAL);
     log.run({ ...ANNOUNCE, replica: 'n2#9' });
@@ -75,16 +75,16 @@ describe('a fenced replica', () => {
   });
 });
 
-describe('what differs', () => {
-  it('is named by table and key at the entry of the fence, whatever came after it', () => {
+describe('state inspection', () => {
+  it('reports the differing tables and keys as of the fence entry, ignoring later entries', () => {
     log.run({ type: 'config.replace', document: sampleDocument(2) });
-    const odd = new ClusterStateMachine();
-    odd.apply(log.entries);
-    odd.diverge();
+    const diverged = new ClusterStateMachine();
+    diverged.apply(log.entries);
+    diverged.diverge();
     log.run(FENCE);
     log.run({ type: 'backend.set', pool: 'api', id: 'b2', weight: 7 });
-    odd.apply(log.entries.slice(-2, -1));
-    const [ours, theirs] = [log.machine.inspection('n2') ?? [], odd.inspection('n2') ?? []];
+    diverged.apply(log.entries.slice(-2, -1));
+    const [ours, theirs] = [log.machine.inspection('n2') ?? [], diverged.inspection('n2') ?? []];
     expect(differences(ours, theirs)).toBe('backends (api/b1)');
     expect(differences(ours, ours)).toBe('');
     expect(log.run({ type: 'fence.inspect', id: 'n2', replica: OLD, sections: theirs })).toMatchObject({ ok: true });

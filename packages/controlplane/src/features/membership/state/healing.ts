@@ -1,7 +1,8 @@
 /**
- * How a fenced replica comes back by itself: it tells what its state looks like, is told where that differs, and announces
- * the identity under which it will return on an empty store. The log carries all of it, so that whoever leads goes on. Who
- * is fenced again soon after is not healed a second time: then it is more than one wrong state.
+ * Applies the commands with which a fenced replica heals itself. The replica reports its digests, the leader records
+ * the differences, and the replica announces the id under which it will return with an empty store. All steps are in
+ * the log, so a new leader can continue. A node that diverges again within a day is not healed, because that suggests a
+ * persistent problem.
  */
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { recordAudit } from '../../../state/journal.ts';
@@ -13,7 +14,7 @@ import type { DrainRow, FenceRow, HealedRow, MemberRow } from './tables.ts';
 
 type Fenced = DrainRow & { readonly fence: FenceRow };
 
-/** Changes nothing: it is for those who compare. */
+/** Passes the digests on to the leader for comparison, without changing the state. */
 export function applyInspect(context: Context, command: FenceInspect): CommandResult {
   if (fenced(context, command) === null) return refuse(context, 'CONFLICT', `${command.replica} is not fenced`);
   context.changes.inspections.push(command);
@@ -39,29 +40,32 @@ export function applyHeal(context: Context, command: FenceHeal): CommandResult {
     return refuse(context, 'CONFLICT', `${id} is to come back as ${drain.fence.successor} already`);
   if (!successor.startsWith(`${id}#`) || successor.length === id.length + 1 || successor === replica)
     return refuse(context, 'BAD_REQUEST', `"${successor}" is no new replica of ${id}`);
-  const fault = healFault(context.state, id);
-  if (fault !== null) return refuse(context, 'CONFLICT', fault);
+  const obstacle = healFault(context.state, id);
+  if (obstacle !== null) return refuse(context, 'CONFLICT', obstacle);
   const reason = 'fenced: its state differs from that of the other nodes; it heals itself and comes back';
   setFence(context, { ...drain, reason }, { ...drain.fence, successor });
   recordAudit(context, id, `heals itself: comes back as ${successor} with the state of the other nodes`);
   return ok(context, true);
 }
 
-/** What a member went through within the last day, which is more than can happen by itself; null where nothing. */
+/** Returns the member's healing record if it is less than a day old, or null. */
 export function recentlyHealed(state: Pick<ReadonlyState, 'members' | 'meta'>, id: string): HealedRow | null {
   const healed = state.members.get(id)?.healed;
   return healed === undefined || state.meta.logTimeMs - healed.atMs >= HEAL_AGAIN_MS ? null : healed;
 }
 
-/** Why a fenced node may not heal itself; null where it may. */
+/** Returns the reason why a fenced node may not heal itself, or null if it may. */
 export function healFault(state: Pick<ReadonlyState, 'members' | 'meta'>, id: string): string | null {
   const healed = recentlyHealed(state, id);
   if (healed === null) return null;
   return `its state had differed at index ${healed.index}, and does so again within a day: look at its memory and its disk`;
 }
 
-/** What the row of a member remembers when it announces another replica than before. */
-export function healedAs(context: Context, before: MemberRow | undefined, replica: string): HealedRow | undefined {
+/**
+ * Returns the healing record for a member that announces `replica`. A new replica gets one only if it is the announced
+ * successor.
+ */
+export function healingRecord(context: Context, before: MemberRow | undefined, replica: string): HealedRow | undefined {
   if (before === undefined || before.replica === replica) return before?.healed;
   const fence = context.state.drains.get(before.id)?.fence;
   return fence?.successor === replica ? { atMs: context.timeMs, index: fence.index } : undefined;

@@ -1,4 +1,4 @@
-/** What cluster membership adds to the replicated state machine. */
+/** Registers the tables and commands of cluster membership with the replicated state machine. */
 import { closed, oneOf, since } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, nodeIdField, textField } from '../../../state/command-schema.ts';

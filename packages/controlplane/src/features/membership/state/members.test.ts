@@ -1,4 +1,4 @@
-/** Commands about nodes: announcing, readiness, liveness, leaving, drains and what interlocks them. */
+/** Tests the member commands: announcements, readiness, liveness, removal, and drains with their safety checks. */
 import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
 import { TestLog } from '../../../state-machine/testing/log.ts';
@@ -10,7 +10,7 @@ function cluster(...ids: string[]): TestLog {
 }
 
 describe('members', () => {
-  it('announce themselves, are ready when they say so, and are dead when the leader says so', () => {
+  it('records the announcement, readiness and liveness of a member', () => {
     const log = cluster('n1');
     expect(log.state.members.get('n1')).toMatchObject({ replica: 'n1#1', ready: true, alive: true, reasons: [] });
     log.run({
@@ -25,7 +25,7 @@ describe('members', () => {
     expect(log.state.members.has('n9')).toBe(false);
   });
 
-  it('keep their readiness over a restart and lose it with their disk', () => {
+  it('keeps the readiness of a member across a restart and resets it for a new replica', () => {
     const log = cluster('n1');
     const again = { type: 'member.announce', id: 'n1', raft: 'a', api: 'b', version: '2', featureLevel } as const;
     log.run({ ...again, replica: 'n1#1' });
@@ -35,7 +35,7 @@ describe('members', () => {
     expect(log.run({ ...again, replica: 'n2#1' })).toMatchObject({ ok: false, code: 'BAD_REQUEST' });
   });
 
-  it('leave', () => {
+  it('removes a member together with its drain', () => {
     const log = cluster('n1', 'n2');
     log.run({ type: 'drain.set', id: 'n2', force: true });
     expect(log.run({ type: 'member.remove', id: 'n2' })).toMatchObject({ ok: true });
@@ -45,8 +45,8 @@ describe('members', () => {
   });
 });
 
-describe('a drain', () => {
-  it('goes through its phases, forward only, and can be undone in any', () => {
+describe('drains', () => {
+  it('advances a drain only forward and allows canceling it in any phase', () => {
     const log = cluster('n1', 'n2', 'n3');
     expect(log.run({ type: 'drain.set', id: 'n1', reason: 'kernel', author: 'alice' })).toMatchObject({
       created: true,
@@ -73,9 +73,9 @@ describe('a drain', () => {
 
   it.each([
     ['of the only node', ['n1'], () => {}, /no other node is ready/],
-    ['of one of two', ['n1', 'n2'], () => {}, /no quorum/],
+    ['of one of two nodes', ['n1', 'n2'], () => {}, /no quorum/],
     [
-      'where no other is ready',
+      'if no other node is ready',
       ['n1', 'n2', 'n3'],
       (log: TestLog): void => {
         for (const id of ['n2', 'n3']) log.run({ type: 'member.status', id, ready: false, reasons: ['starting'] });
@@ -83,19 +83,19 @@ describe('a drain', () => {
       /no other node is ready/,
     ],
     [
-      'where another is dead',
+      'if another of three nodes is dead',
       ['n1', 'n2', 'n3'],
       (log: TestLog): unknown => log.run({ type: 'member.liveness', items: [{ id: 'n2', alive: false }] }),
       /no quorum/,
     ],
     [
-      'while another is drained',
+      'while another node is withdrawing',
       ['n1', 'n2', 'n3', 'n4', 'n5'],
       (log: TestLog): unknown => log.run({ type: 'drain.set', id: 'n2' }),
       /n2 is being drained/,
     ],
     [
-      'where another stands by already, which may stop at any time',
+      'if another of three nodes is already drained',
       ['n1', 'n2', 'n3'],
       (log: TestLog): void => {
         log.run({ type: 'drain.set', id: 'n2' });
@@ -104,7 +104,7 @@ describe('a drain', () => {
       /no quorum/,
     ],
     [
-      'while the connections of another are drained',
+      'while another node is draining its connections',
       ['n1', 'n2', 'n3', 'n4', 'n5'],
       (log: TestLog): void => {
         log.run({ type: 'drain.set', id: 'n2' });
@@ -112,7 +112,7 @@ describe('a drain', () => {
       },
       /n2 is being drained/,
     ],
-  ] as const)('%s is refused unless forced', (_what, nodes, before, why) => {
+  ] as const)('rejects a drain %s, unless forced', (_what, nodes, before, why) => {
     const log = cluster(...nodes);
     before(log);
     const refused = log.run({ type: 'drain.set', id: 'n1' });
@@ -123,7 +123,7 @@ describe('a drain', () => {
   });
 });
 
-it('the first cluster secret wins', () => {
+it('keeps the first affinity key when the cluster is initialized twice', () => {
   const log = new TestLog();
   log.run({ type: 'cluster.init', affinityKey: 'a'.repeat(32) });
   expect(log.run({ type: 'cluster.init', affinityKey: 'b'.repeat(32) })).toMatchObject({ ok: true, changed: false });

@@ -1,11 +1,11 @@
-/** Commands about nodes: who is there, who is ready, who is alive, who is being emptied. */
+/** Applies the member commands: announcements, readiness, liveness, removal and drains. */
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel, HEALING_LEVEL } from '../../../state/feature-level.ts';
 import { recordAudit } from '../../../state/journal.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS, MEMBERS_MAX_COUNT } from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
-import { dropObservations, forgetObserver, hear, incarnationOf } from '../../health/state/observations.ts';
+import { dropObservations, forgetObserver, recordHeartbeat, incarnationOf } from '../../health/state/observations.ts';
 import { reviewAll, reviewVoters } from '../../health/state/voting.ts';
 import { propagationMs, resolversKeepMs } from '../../steering/state/dns.ts';
 import type {
@@ -17,8 +17,8 @@ import type {
   MemberRemove,
   MemberStatus,
 } from './commands.ts';
-import { alsoDrained, fenceText, liftFence } from './fence.ts';
-import { healedAs, healFault } from './healing.ts';
+import { withOperatorDrain, fenceText, liftFence } from './fence.ts';
+import { healingRecord, healFault } from './healing.ts';
 import type { DrainPhase, DrainRow, MemberRow } from './tables.ts';
 
 export function applyAnnounce(context: Context, command: MemberAnnounce): CommandResult {
@@ -27,11 +27,11 @@ export function applyAnnounce(context: Context, command: MemberAnnounce): Comman
   if (!replica.startsWith(`${id}#`) || replica.length === id.length + 1) {
     return refuse(context, 'BAD_REQUEST', `replica must be "${id}#" and an incarnation, is "${replica}"`);
   }
-  const fault = announceFault(state, command);
-  if (fault !== null) return refuse(context, 'CONFLICT', fault);
+  const rejection = announceFault(state, command);
+  if (rejection !== null) return refuse(context, 'CONFLICT', rejection);
   const before = state.members.get(id);
-  const reborn = before !== undefined && before.replica !== replica;
-  const healed = healedAs(context, before, replica);
+  const isNewReplica = before !== undefined && before.replica !== replica;
+  const healed = healingRecord(context, before, replica);
   const row: MemberRow = {
     id,
     replica,
@@ -42,25 +42,25 @@ export function applyAnnounce(context: Context, command: MemberAnnounce): Comman
     ...(callKey === undefined ? {} : { callKey }),
     ...(publicAddresses === undefined ? {} : { publicAddresses }),
     announcedMs: timeMs,
-    ready: before !== undefined && !reborn && before.ready,
-    reasons: before === undefined || reborn ? ['starting'] : before.reasons,
+    ready: before !== undefined && !isNewReplica && before.ready,
+    reasons: before === undefined || isNewReplica ? ['starting'] : before.reasons,
     alive: true,
-    aliveSinceMs: before?.alive === true && !reborn ? before.aliveSinceMs : timeMs,
+    aliveSinceMs: before?.alive === true && !isNewReplica ? before.aliveSinceMs : timeMs,
     ...(healed === undefined ? {} : { healed }),
   };
   state.members.set(id, row);
   context.changes.members.add(id);
-  if (reborn) forgetObserver(context, id);
-  if (reborn && liftFence(context, id, replica)) context.changes.drains.add(id);
-  hear(context, id, incarnationOf(replica));
+  if (isNewReplica) forgetObserver(context, id);
+  if (isNewReplica && liftFence(context, id, replica)) context.changes.drains.add(id);
+  recordHeartbeat(context, id, incarnationOf(replica));
   reviewVoters(context);
-  // As where it leaves: what it said on its former disk may have held a verdict.
-  if (reborn) reviewAll(context);
-  if (before === undefined || reborn) recordAudit(context, id, `${replica} is there: raft ${raft}, api ${api}`);
+  // As on removal, a verdict may have depended on the dropped observations of the previous replica.
+  if (isNewReplica) reviewAll(context);
+  if (before === undefined || isNewReplica) recordAudit(context, id, `${replica} is there: raft ${raft}, api ${api}`);
   return ok(context, true, before === undefined);
 }
 
-/** Why this node cannot be a member; null where it can. */
+/** Returns the reason why the node cannot be a member, or null if it can. */
 export function announceFault(
   state: ReadonlyState,
   { id, featureLevel }: Pick<MemberAnnounce, 'id' | 'featureLevel'>,
@@ -111,7 +111,7 @@ export function applyRemove(context: Context, command: MemberRemove): CommandRes
   if (state.steerers.delete(command.id)) changes.leases.add('');
   forgetObserver(context, command.id);
   reviewVoters(context);
-  // Its last vote may have been the one that held a verdict: judged again even where the others' right to vote is the same.
+  // A verdict may have depended on the removed node's observations, so re-evaluate even if the voters are unchanged.
   reviewAll(context);
   recordAudit(context, command.id, 'removed');
   return ok(context, true);
@@ -139,7 +139,7 @@ export function applyDrainSet(context: Context, command: DrainSet): CommandResul
     author: before?.author ?? author,
     forced: forced || before?.forced === true,
     connections: before?.connections ?? null,
-    ...(before?.fence === undefined ? {} : { fence: alsoDrained(state, before.fence, command.reason ?? '') }),
+    ...(before?.fence === undefined ? {} : { fence: withOperatorDrain(state, before.fence, command.reason ?? '') }),
   };
   state.drains.set(id, row);
   changes.drains.add(id);
@@ -149,14 +149,17 @@ export function applyDrainSet(context: Context, command: DrainSet): CommandResul
   return ok(context, true, before === undefined);
 }
 
-/** Clients come for as long as resolvers keep the node's addresses; only force makes it less. */
+/**
+ * The length of the withdrawing phase. Unless forced, it lasts at least as long as resolvers cache the node's
+ * addresses.
+ */
 function withdrawalMs(state: ReadonlyState, command: DrainSet, before: DrainRow | undefined): number {
-  const asked = command.propagationMs;
-  if (asked === undefined) return before?.propagationMs ?? propagationMs(state);
-  return command.force === true ? asked : Math.max(asked, resolversKeepMs(state));
+  const requested = command.propagationMs;
+  if (requested === undefined) return before?.propagationMs ?? propagationMs(state);
+  return command.force === true ? requested : Math.max(requested, resolversKeepMs(state));
 }
 
-/** Why draining this node would be dangerous; null where it is not. */
+/** Returns the reason why draining the node would be unsafe, or null if it is safe. */
 export function interlock(
   state: Pick<ReadonlyState, 'drains'> & { readonly members: Pick<ReadonlyState['members'], 'entries'> },
   id: string,
@@ -198,8 +201,8 @@ export function applyDrainCancel(context: Context, command: DrainCancel): Comman
   if (row === undefined) return refuse(context, 'NOT_FOUND', `${command.id} is not being drained`);
   if (row.fence !== undefined) {
     const heals = clusterLevel(state) >= HEALING_LEVEL && healFault(state, command.id) === null;
-    const told = heals ? { step: 'it is drained until then', fault: '' } : undefined;
-    return refuse(context, 'CONFLICT', fenceText(row.fence, told));
+    const progress = heals ? { step: 'it is drained until then', obstacle: '' } : undefined;
+    return refuse(context, 'CONFLICT', fenceText(row.fence, progress));
   }
   state.drains.delete(command.id);
   changes.drains.add(command.id);

@@ -9,24 +9,24 @@ export interface MemberRow {
   readonly api: string;
   readonly version: string;
   readonly featureLevel: number;
-  /** By which the calls of this node are known, as it announced it. Absent below feature level 4. */
+  /** The public key that authenticates the node's calls to other nodes. Absent below feature level 4. */
   readonly callKey?: string;
-  /** By which clients reach it. Absent below feature level 4. */
+  /** The addresses at which clients reach the node. Absent below feature level 4. */
   readonly publicAddresses?: readonly string[];
   readonly announcedMs: number;
   readonly ready: boolean;
   readonly reasons: readonly string[];
-  /** As the leader sees it. */
+  /** Whether the leader considers the member alive. */
   readonly alive: boolean;
   readonly aliveSinceMs: number;
-  /** It was fenced and came back by itself. Absent where it never did. */
+  /** Set if the current replica is the result of automatic healing. */
   readonly healed?: HealedRow;
 }
 
 export interface HealedRow {
-  /** Log time at which it was back. */
+  /** Log time at which the node finished healing. */
   readonly atMs: number;
-  /** Where its state was found to differ. */
+  /** The log index at which the divergence was detected. */
   readonly index: number;
 }
 
@@ -37,31 +37,31 @@ export interface DrainRow {
   readonly phase: DrainPhase;
   readonly phaseSinceMs: number;
   readonly startedMs: number;
-  /** Wait before connections are touched, from the start of `withdrawing`. */
+  /** The delay from the start of `withdrawing` until connections are drained. */
   readonly propagationMs: number;
-  /** Time that established work gets, from the start of `draining`. */
+  /** The time that open connections get to finish, from the start of `draining`. */
   readonly deadlineMs: number;
   readonly reason: string;
   readonly author: string;
   readonly forced: boolean;
-  /** Connections left, as the node last said; null: not said yet. */
+  /** The number of remaining connections that the node last reported, or null before its first report. */
   readonly connections: number | null;
-  /** The drain fences a replica whose state was found to differ: only another disk ends it. */
+  /** Set if the drain fences a diverged replica. Such a drain ends only when the replica is replaced. */
   readonly fence?: FenceRow;
 }
 
-/** At the same index, two states. */
+/** Describes a replica whose state digest differs from the majority's at the same log index. */
 export interface FenceRow {
   readonly replica: string;
   readonly index: number;
-  /** What the majority has there. */
+  /** The digest of the majority. */
   readonly digest: string;
   readonly itsDigest: string;
-  /** The tables that differ, once they were compared; '' where nothing did any more. */
+  /** The tables that differ, set after the comparison. Empty if the comparison found no difference. */
   readonly differs?: string;
-  /** The replica that will take its place. */
+  /** The replica that will replace the fenced one. */
   readonly successor?: string;
-  /** Why somebody has drained the node, too, which goes on when the successor is there. Absent where nobody has. */
+  /** Set to the reason if an operator has also drained the node. That drain continues after healing. */
   readonly drainedFor?: string;
 }
 
