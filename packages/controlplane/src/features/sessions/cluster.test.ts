@@ -1,4 +1,4 @@
-/** Pins of three control threads over real TCP and disks: one truth, in the memory that each node's proxy threads read. */
+/** Tests that three nodes with real sockets and disks agree on pins and publish them to their proxy threads. */
 import { encodeKey, newPinKey, PIN_NEEDED, PinReader } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
@@ -21,7 +21,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-async function started(): Promise<readonly [TestNode, TestNode, TestNode]> {
+async function startCluster(): Promise<readonly [TestNode, TestNode, TestNode]> {
   cluster = new TestCluster({ seedConfig: CONFIG });
   const nodes = await cluster.start(3);
   await Promise.all(nodes.map((node) => node.whenReady()));
@@ -29,7 +29,7 @@ async function started(): Promise<readonly [TestNode, TestNode, TestNode]> {
   return nodes as [TestNode, TestNode, TestNode];
 }
 
-/** A proxy thread of the node wants these sessions pinned to that slot. */
+/** Simulates a proxy thread of `node` that proposes to pin the sessions to `slot`. */
 function propose(node: TestNode, users: readonly string[], slot: number): void {
   const key = newPinKey();
   const words = users.flatMap((user) => {
@@ -39,7 +39,7 @@ function propose(node: TestNode, users: readonly string[], slot: number): void {
   node.thread.say({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
 }
 
-/** What the node's proxy threads read. */
+/** Returns the slot that the node's proxy threads see for a session, or null. */
 function pinned(node: TestNode, user: string): number | null {
   const { pins, snapshot } = node.thread;
   if (pins === null || snapshot === null) return null;
@@ -48,8 +48,8 @@ function pinned(node: TestNode, user: string): number | null {
 
 const users = Array.from({ length: 200 }, (_, at) => `user-${at}`);
 
-it('two nodes that propose different backends at once come to one of them, everywhere, for ever', async () => {
-  const nodes = await started();
+it('keeps the first committed pin on all nodes when two nodes propose different backends', async () => {
+  const nodes = await startCluster();
   propose(nodes[0], users, 0);
   propose(nodes[1], users, 1 | PIN_NEEDED);
   await waitFor('all pins everywhere', () => nodes.every((node) => users.every((user) => pinned(node, user) !== null)));
@@ -63,8 +63,8 @@ it('two nodes that propose different backends at once come to one of them, every
   expect(metrics.text).toContain('flotilla_pins_skipped_total 0');
 });
 
-it('the API lists, finds and takes away, through any node', async () => {
-  const nodes = await started();
+it('lists, gets and deletes sessions through the API of any node', async () => {
+  const nodes = await startCluster();
   propose(nodes[0], users, 0);
   const long = 'a session key of more than fifteen bytes / with a slash';
   propose(nodes[1], [long], 1);
@@ -95,17 +95,17 @@ it('the API lists, finds and takes away, through any node', async () => {
   expect((await nodes[0].ask('/v1/sessions?pool=none', { method: 'DELETE' })).status).toBe(404);
 });
 
-it('a node that starts again has the pins before it serves', async () => {
-  const nodes = await started();
+it('publishes the pins of a restarted node before its first routing snapshot', async () => {
+  const nodes = await startCluster();
   propose(nodes[0], users, 2);
   await waitFor('all pins everywhere', () => nodes.every((node) => users.every((user) => pinned(node, user) === 2)));
-  const again = await cluster!.restart(nodes[1]);
-  await again.whenReady();
+  const restarted = await cluster!.restart(nodes[1]);
+  await restarted.whenReady();
   const kinds = await waitFor('a snapshot', () => {
-    const types = again.thread.messages.map(({ type }) => type);
+    const types = restarted.thread.messages.map(({ type }) => type);
     return types.includes('snapshot') ? types : null;
   });
   expect(kinds).toContain('pins');
   expect(kinds.indexOf('pins')).toBeLessThan(kinds.indexOf('snapshot'));
-  expect(users.map((user) => pinned(again, user))).toEqual(users.map(() => 2));
+  expect(users.map((user) => pinned(restarted, user))).toEqual(users.map(() => 2));
 });

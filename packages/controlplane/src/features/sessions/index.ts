@@ -22,7 +22,7 @@ export const sessions: Feature = ({ api, publisher, metrics }) => {
     attach({ host }) {
       broker = new PinBroker({
         propose: (items) => host.propose({ type: 'pins.put', items }),
-        quiet: () => host.status().leader === null || clusterLevel(host.state) < commandLevel('pins.put'),
+        isPaused: () => host.status().leader === null || clusterLevel(host.state) < commandLevel('pins.put'),
         onSkipped: (count) => metrics.pinsSkipped(count),
       });
       return { close: () => broker?.close() };

@@ -1,4 +1,4 @@
-/** Proposals become few commands, wait for a leader, survive a failure, and are bounded under a flood. */
+/** Tests that the pin broker batches proposals, waits for a leader, retries, and bounds its queue under overload. */
 import { PIN_NEEDED, PIN_PROPOSAL_WORDS } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -8,8 +8,8 @@ import { PinBroker } from './pin-broker.ts';
 class Log {
   readonly slots: number[][] = [];
   skipped = 0;
-  quiet = false;
-  quietChecks = 0;
+  isPaused = false;
+  pauseChecks = 0;
   fails = 0;
   stuck: (() => void)[] | null = null;
   readonly broker = new PinBroker({
@@ -18,9 +18,9 @@ class Log {
       if (this.stuck !== null) await new Promise<void>((resolve) => this.stuck?.push(resolve));
       this.slots.push(slotsOf(items));
     },
-    quiet: () => {
-      this.quietChecks += 1;
-      return this.quiet;
+    isPaused: () => {
+      this.pauseChecks += 1;
+      return this.isPaused;
     },
     onSkipped: (count) => (this.skipped += count),
   });
@@ -43,8 +43,8 @@ const range = (from: number, count: number): number[] => Array.from({ length: co
 let log: Log;
 afterEach(() => log.broker.close());
 
-describe('proposed pins', () => {
-  it('of one moment are one command, in order, whoever needs them', async () => {
+describe('PinBroker', () => {
+  it('batches needed and optional pins into one command, in order', async () => {
     log = new Log();
     log.broker.offer(words([1, 2 | PIN_NEEDED]), 0);
     log.broker.offer(words([3]), 5);
@@ -52,24 +52,24 @@ describe('proposed pins', () => {
     expect([log.slots, log.skipped]).toEqual([[[1, 2, 3]], 5]);
   });
 
-  it('wait while there is no leader, and are proposed again where that failed', async () => {
+  it('queues pins while there is no leader and retries failed proposals', async () => {
     log = new Log();
-    log.quiet = true;
+    log.isPaused = true;
     log.fails = 2;
     log.broker.offer(words([1, 2]), 0);
-    await waitFor('two attempts to flush', () => log.quietChecks >= 2);
+    await waitFor('two attempts to flush', () => log.pauseChecks >= 2);
     expect(log.fails, 'nothing was proposed').toBe(2);
     expect(log.broker.waiting).toBe(2);
-    log.quiet = false;
+    log.isPaused = false;
     await waitFor('the command', () => log.committed.length === 2);
     expect([log.committed, log.skipped]).toEqual([[1, 2], 0]);
   });
 
-  it('under a flood are bounded, those first that are needed', async () => {
+  it('bounds the queue under overload and gives priority to needed pins', async () => {
     log = new Log();
     log.stuck = [];
     for (let from = 0; from < pinQueueMax; from += 1_024) log.broker.offer(words(range(from, 1_024)), 0);
-    await waitFor('all commands under way', () => log.stuck?.length === pinCommandsMax);
+    await waitFor('the maximum of commands in flight', () => log.stuck?.length === pinCommandsMax);
     const room = pinCommandsMax * pinBatchMax;
     expect(log.broker.waiting).toBe(pinQueueMax - room);
     log.broker.offer(words(range(0, room)), 0);
@@ -81,11 +81,11 @@ describe('proposed pins', () => {
     const held = log.stuck;
     log.stuck = null;
     for (const release of held) release();
-    await waitFor('all that was taken', () => log.committed.length === 2 * pinQueueMax + room);
+    await waitFor('all queued pins to be committed', () => log.committed.length === 2 * pinQueueMax + room);
     expect(log.broker.flooded).toBe(false);
   });
 
-  it('are worth nothing after the end', () => {
+  it('skips pins that are offered after the broker is closed', () => {
     log = new Log();
     log.broker.close();
     log.broker.offer(words([1]), 0);

@@ -1,10 +1,13 @@
 /**
- * Takes the pins that the proxy threads propose and commits them together: at most `pinBatchMs` later, a few commands under way
- * at a time, never more waiting than `pinQueueMax`.
+ * Batches the pins that the proxy threads propose and commits them. A batch is proposed after `pinBatchMs`, with at
+ * most `pinCommandsMax` commands in flight.
  *
- * Nobody waits for a pin. Without a leader they wait here, and what fails is proposed again: the first committed pin wins, so
- * nothing is done twice. Under a flood only those are committed that would be lost otherwise: of sessions whose first choice is
- * no longer what they have. All others get the same backend everywhere without a pin; they are skipped and counted.
+ * Requests never wait for a pin. Pins are queued while there is no leader, and failed proposals are retried, which is
+ * safe because the first committed pin wins.
+ *
+ * Under overload, only needed pins are queued, up to twice `pinQueueMax`. A pin is needed if the session's backend is
+ * not its first choice. Other sessions get the same backend on every node without a pin, so their pins are skipped and
+ * counted.
  */
 import { PIN_NEEDED, PIN_PROPOSAL_WORDS } from '@flotilla/shared';
 import { pinBatchMax, pinBatchMs, pinCommandsMax, pinLagMaxMs, pinQueueMax, pinRetryMs } from '../../limits.ts';
@@ -13,18 +16,18 @@ const SLOT = PIN_PROPOSAL_WORDS - 1;
 
 export interface PinBrokerOptions {
   readonly propose: (items: Int32Array) => Promise<unknown>;
-  /** Nobody could commit anything now: it has to wait. */
-  readonly quiet: () => boolean;
+  /** Returns true while nothing can be committed, so that pins must stay queued. */
+  readonly isPaused: () => boolean;
   readonly onSkipped: (count: number) => void;
 }
 
 export class PinBroker {
   readonly #options: PinBrokerOptions;
   readonly #queue = new Int32Array(2 * pinQueueMax * PIN_PROPOSAL_WORDS);
-  /** Words in use. */
+  /** Number of words in use in `#queue`. */
   #used = 0;
-  #underWay = 0;
-  /** When the oldest command under way was proposed. */
+  #inFlight = 0;
+  /** Start times of the commands in flight, oldest first. */
   readonly #startsMs: number[] = [];
   #timer: NodeJS.Timeout | null = null;
   #closed = false;
@@ -37,14 +40,14 @@ export class PinBroker {
     return this.#used / PIN_PROPOSAL_WORDS;
   }
 
-  /** The queue is full, or commits take too long to keep up. */
+  /** True if the queue has reached `pinQueueMax` or commits are lagging. */
   get flooded(): boolean {
     const oldestMs = this.#startsMs[0];
     const lags = oldestMs !== undefined && performance.now() - oldestMs > pinLagMaxMs;
     return lags || this.waiting >= pinQueueMax;
   }
 
-  /** `skipped`: what the thread did not even propose. */
+  /** Queues proposed pins. `skipped` is the number of pins that the proxy thread has already dropped. */
   offer(words: Int32Array, skipped: number): void {
     let dropped = skipped;
     for (let at = 0; at + PIN_PROPOSAL_WORDS <= words.length; at += PIN_PROPOSAL_WORDS) {
@@ -62,7 +65,7 @@ export class PinBroker {
     this.#used = 0;
   }
 
-  #takeBack(items: Int32Array): void {
+  #requeue(items: Int32Array): void {
     if (this.#closed || this.#used + items.length > this.#queue.length) {
       this.#options.onSkipped(items.length / PIN_PROPOSAL_WORDS);
       return;
@@ -84,8 +87,8 @@ export class PinBroker {
 
   #flush(): void {
     this.#timer = null;
-    if (this.#options.quiet()) return this.#flushIn(pinRetryMs);
-    while (this.#used > 0 && this.#underWay < pinCommandsMax && !this.#closed) {
+    if (this.#options.isPaused()) return this.#flushIn(pinRetryMs);
+    while (this.#used > 0 && this.#inFlight < pinCommandsMax && !this.#closed) {
       const length = Math.min(this.#used, pinBatchMax * PIN_PROPOSAL_WORDS);
       const items = this.#queue.slice(0, length);
       this.#queue.copyWithin(0, length, this.#used);
@@ -95,16 +98,16 @@ export class PinBroker {
   }
 
   async #commit(items: Int32Array): Promise<void> {
-    this.#underWay += 1;
+    this.#inFlight += 1;
     const startedMs = performance.now();
     this.#startsMs.push(startedMs);
     const committed = await this.#options.propose(items).then(
       () => true,
       () => false,
     );
-    this.#underWay -= 1;
+    this.#inFlight -= 1;
     this.#startsMs.splice(this.#startsMs.indexOf(startedMs), 1);
-    if (!committed) this.#takeBack(items);
+    if (!committed) this.#requeue(items);
     this.#flushIn(committed ? 0 : pinRetryMs);
   }
 }

@@ -1,7 +1,4 @@
-/**
- * The pin table: pages of sessions, one session, and taking pins away. Where a pin is taken away, the session's next request
- * is pinned anew.
- */
+/** API routes that list, get and delete sticky sessions. A deleted session is pinned again by its next request. */
 import { type ApiResponse, FlotillaError } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -90,7 +87,7 @@ export function sessionRoutes(app: FastifyInstance, context: ApiContext): void {
         return await commit(context, request, reply, { type: 'pins.delete', pool, session, ...caller(request) });
       } catch (error) {
         if (!(error instanceof FlotillaError) || error.code !== 'NOT_FOUND') throw error;
-        // By the name that the caller gave: the key behind it is not theirs to know.
+        // Report the name that the caller used, so as not to reveal the underlying session key.
         throw new FlotillaError('NOT_FOUND', `pool ${pool} has no session ${key}`);
       }
     },
@@ -115,29 +112,34 @@ async function page(
   const { state } = host;
   const after = cursor === '' ? '' : openCursor(state, cursor);
   if (after === null) throw new FlotillaError('BAD_REQUEST', 'invalid cursor');
-  const reading = readSessions(state, { limit, cursor: after, ...(pool === undefined ? {} : { pool }) });
-  const { items, cursor: next } = await inTurns(reading);
+  const scan = readSessions(state, { limit, cursor: after, ...(pool === undefined ? {} : { pool }) });
+  const { items, cursor: next } = await runCooperatively(scan);
   const shown = items.map((item) => ({ ...item, key: sessionName(state, item.pool, item.key) }));
   return { ...list(host, request, shown), cursor: next === null ? null : sealCursor(state, next) };
 }
 
-/** A million pins take a while to go through: others have their turns meanwhile. */
-async function inTurns(reading: Generator<undefined, SessionPage>): Promise<SessionPage> {
+/** Runs the scan and yields to the event loop between steps, because a million pins take a while. */
+async function runCooperatively(scan: Generator<undefined, SessionPage>): Promise<SessionPage> {
   for (;;) {
-    const step = reading.next();
+    const step = scan.next();
     if (step.done === true) return step.value;
     await new Promise((resolve) => void setImmediate(resolve));
   }
 }
 
-/** One small command per part of the table: none holds the log up. */
+/** Clears sessions with one command per partition of the table, so that no single command stalls the log. */
 async function clear(context: ApiContext, request: FastifyRequest): Promise<ApiResponse<'DELETE /v1/sessions'>> {
   const host = context.host();
   const { pool, backend } = request.query as { readonly pool: string; readonly backend?: string };
-  const what = { type: 'pins.clear', pool, ...(backend === undefined ? {} : { backend }), ...caller(request) } as const;
+  const command = {
+    type: 'pins.clear',
+    pool,
+    ...(backend === undefined ? {} : { backend }),
+    ...caller(request),
+  } as const;
   for (let partition = 0; partition < PIN_PARTITIONS_COUNT; partition += sessionClearsConcurrent) {
-    const some = Array.from({ length: sessionClearsConcurrent }, (_, at) => partition + at);
-    await Promise.all(some.map((each) => host.propose({ ...what, partition: each })));
+    const partitions = Array.from({ length: sessionClearsConcurrent }, (_, at) => partition + at);
+    await Promise.all(partitions.map((each) => host.propose({ ...command, partition: each })));
   }
   return { revision: host.revision, changed: true };
 }

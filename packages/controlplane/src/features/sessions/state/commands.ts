@@ -1,21 +1,24 @@
 /** The log commands of session affinity. Their schemas and handlers are listed in `index.ts`. */
 import type { Envelope } from '../../../state/commands.ts';
 
-/** Sessions and the backends that served them: the first committed pin of a session wins. Written in a form of its own. */
+/** Pins sessions to backends. The first committed pin of a session wins. Encoded by `pin-codec.ts`. */
 export interface PinsPut extends Envelope {
   readonly type: 'pins.put';
-  /** Six words each: hash of the pool's name, four words of the key, slot of the backend. */
+  /** Six words per pin: the hash of the pool name, four words of the key, and the slot of the backend. */
   readonly items: Int32Array;
 }
 
 export interface PinsDelete extends Envelope {
   readonly type: 'pins.delete';
   readonly pool: string;
-  /** The session's key as given, or `#` and its hash. */
+  /** The session key, or `#` followed by its hash. */
   readonly session: string;
 }
 
-/** All sessions of a pool, or of one of its backends, in one of `PIN_PARTITIONS_COUNT` parts of the key space: no entry is large. */
+/**
+ * Deletes the sessions of a pool or backend in one of the `PIN_PARTITIONS_COUNT` partitions, which bounds the work per
+ * log entry.
+ */
 export interface PinsClear extends Envelope {
   readonly type: 'pins.clear';
   readonly pool: string;

@@ -1,4 +1,4 @@
-/** What session affinity adds to the replicated state machine. */
+/** Registers the tables and commands of session affinity with the replicated state machine. */
 import { id } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema } from '../../../state/command-schema.ts';

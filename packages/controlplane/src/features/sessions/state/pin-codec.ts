@@ -1,20 +1,20 @@
 /**
- * `pins.put` as bytes: the one command that is written by hand, because a busy cluster commits tens of thousands of pins a second.
- * msgpackr takes more than 20 times as long for them (`bench/encoding.ts`).
+ * The binary encoding of `pins.put`. It is the only handwritten command codec: a busy cluster commits tens of thousands
+ * of pins per second, and msgpackr is more than 20 times slower (`bench/encoding.ts`).
  *
- * Two bytes that say what it is and its version, two of nothing, then six little-endian words per pin: hash of the pool's name,
- * four words of the key, slot of the backend. Total when reading.
+ * The format is a type byte, a version byte and two bytes of padding, followed by six little-endian words per pin: the
+ * hash of the pool name, four words of the key, and the slot of the backend. Decoding never throws.
  */
 import { PINS_PUT_MAX_COUNT } from '../../../state/limits.ts';
 import type { PinsPut } from './commands.ts';
 
-/** No other command begins with it, neither as JSON text nor packed. */
+/** The type byte. No other command starts with it, whether encoded as JSON or MessagePack. */
 export const PINS_PUT_BYTE = 0x50;
 const VERSION = 1;
 const HEAD_BYTES = 4;
 const WORD_BYTES = 4;
 
-/** Words of one pin in `PinsPut.items`. */
+/** Number of words per pin in `PinsPut.items`. */
 export const PIN_WORDS = 6;
 
 export function encodePinsPut({ items }: PinsPut): Uint8Array {
@@ -26,7 +26,7 @@ export function encodePinsPut({ items }: PinsPut): Uint8Array {
   return bytes;
 }
 
-/** A text where the bytes are no such command. */
+/** Returns the command, or an error message if the bytes are invalid. */
 export function decodePinsPut(bytes: Uint8Array): PinsPut | string {
   if (bytes[1] !== VERSION) return 'pins of a version that this one does not know';
   const body = bytes.length - HEAD_BYTES;

@@ -1,19 +1,21 @@
-/** The pin table as people see it: one session, or pages of them in an order that every node has and that changes do not disturb. */
+/**
+ * Reads sessions from the pin table. The page order is the same on every node and is stable under concurrent changes.
+ */
 import { encodeDisplayKey, keyText, newPinKey, type StickySession, type StoredPin } from '@flotilla/shared';
 import { ownerOf, pinSeconds } from './pinning.ts';
 import type { ReadonlyState, State } from '../../../state/state.ts';
 
 const SECOND_MS = 1_000;
 const REVISIONS = 4_294_967_296;
-/** Parts of the key space that are read and sorted as one. */
+/** The key space is divided into this many ranges, which are read and sorted one at a time. */
 const RANGES_COUNT = 4_096;
 const RANGE_WIDTH = REVISIONS / RANGES_COUNT;
-/** Ranges between two rests. */
+/** Number of ranges to scan before yielding. */
 const RANGES_PER_STEP = 32;
 const WORD_DIGITS = 8;
 const CURSOR = /^[0-9a-f]{48}$/;
 
-/** `session`: the key as given, or as shown. */
+/** Looks up a session by its key or by the hashed form of a long key. */
 export function readSession(state: ReadonlyState, pool: string, session: string): StickySession | null {
   const key = newPinKey();
   encodeDisplayKey(pool, session, key);
@@ -24,13 +26,13 @@ export function readSession(state: ReadonlyState, pool: string, session: string)
 export interface SessionQuery {
   readonly pool?: string;
   readonly limit: number;
-  /** Where the page before ended; '' for the first. */
+  /** The position at which the previous page ended, or '' for the first page. */
   readonly cursor: string;
 }
 
 export interface SessionPage {
   readonly items: readonly StickySession[];
-  /** Null: there are no more. */
+  /** The cursor for the next page, or null on the last page. */
   readonly cursor: string | null;
 }
 
@@ -38,18 +40,21 @@ export function isSessionCursor(text: string): boolean {
   return CURSOR.test(text);
 }
 
-/** Rests now and then: whoever drives it may let others have a turn, and must not let the state be replaced meanwhile. */
+/**
+ * Reads one page. Yields periodically so that the caller can run other work, but the state must not be replaced in
+ * between.
+ */
 export function* readSessions(state: ReadonlyState, query: SessionQuery): Generator<undefined, SessionPage> {
   const { cursor, limit } = query;
   const items: StickySession[] = [];
   let last = '';
   const start = cursor === '' ? 0 : Math.floor(Number.parseInt(cursor.slice(0, WORD_DIGITS), 16) / RANGE_WIDTH);
   for (let range = start; range < RANGES_COUNT && state.pins.size > 0; range++) {
-    for (const { place, item } of readRange(state, range, query.pool)) {
-      if (place <= cursor) continue;
+    for (const { position, item } of readRange(state, range, query.pool)) {
+      if (position <= cursor) continue;
       if (items.length === limit) return { items, cursor: last };
       items.push(item);
-      last = place;
+      last = position;
     }
     if (range % RANGES_PER_STEP === 0) yield;
   }
@@ -57,20 +62,20 @@ export function* readSessions(state: ReadonlyState, query: SessionQuery): Genera
 }
 
 function readRange(state: ReadonlyState, range: number, pool: string | undefined) {
-  const rows: { readonly place: string; readonly item: StickySession }[] = [];
+  const rows: { readonly position: string; readonly item: StickySession }[] = [];
   state.pins.range(range * RANGE_WIDTH, (range + 1) * RANGE_WIDTH, (pin, hash) => {
     const item = itemOf(state, pin);
     if (item === null || (pool !== undefined && item.pool !== pool)) return;
-    rows.push({ place: [hash, pin.pool, ...pin.words].map(hexWord).join(''), item });
+    rows.push({ position: [hash, pin.pool, ...pin.words].map(hexWord).join(''), item });
   });
-  return rows.sort((a, b) => (a.place < b.place ? -1 : 1));
+  return rows.sort((a, b) => (a.position < b.position ? -1 : 1));
 }
 
 function hexWord(word: number): string {
   return (word >>> 0).toString(16).padStart(WORD_DIGITS, '0');
 }
 
-/** Null where it is dead: expired, or of a backend that is gone. */
+/** Returns null if the pin has expired or its backend was removed. */
 function itemOf(readonly: ReadonlyState, pin: StoredPin): StickySession | null {
   const { index, logTimeMs } = readonly.meta;
   const owner = ownerOf(readonly as State, pin.backend, pin.pool);
@@ -80,7 +85,7 @@ function itemOf(readonly: ReadonlyState, pin: StoredPin): StickySession | null {
     key: keyText(pin.words),
     backend: owner.id,
     expiresAt: pin.expiresS * SECOND_MS,
-    // The table keeps the low 32 bits.
+    // The table stores only the low 32 bits of the revision.
     revision: index - ((index - pin.revision) % REVISIONS),
   };
 }

@@ -1,4 +1,4 @@
-/** The rules of pinning, in log time: first wins, who keeps a session, expiry, limits, slots, pages. */
+/** Tests the pin table in log time: conflicts, failover, expiry, limits, slot reuse and pagination. */
 import { encodeKey, newPinKey, PinReader, type StickySession } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
@@ -11,7 +11,7 @@ import { sampleDocument, TEST_PINS_MAX_COUNT, TestLog } from '../../../state-mac
 
 const MINUTE_MS = 60_000;
 
-function world(affinity: object = {}, pool: object = {}): TestLog {
+function createLog(affinity: object = {}, pool: object = {}): TestLog {
   const log = new TestLog();
   const settings = { type: 'source-ip', ttlMs: MINUTE_MS, ...affinity };
   const health = { observers: 'any' };
@@ -30,22 +30,22 @@ function pin(log: TestLog, client: number, backend: string): boolean {
 const session = (log: TestLog, client: number): StickySession | null =>
   readSession(log.state, 'api', `client-${client}`);
 
-/** All pages, of `limit` each. */
+/** Reads all sessions in pages of `limit`. */
 function pages(log: TestLog, limit: number, pool?: string): StickySession[][] {
   const all: StickySession[][] = [];
   for (let cursor: string | null = ''; cursor !== null; ) {
-    const reading = readSessions(log.state, { limit, cursor, ...(pool === undefined ? {} : { pool }) });
-    let step = reading.next();
-    while (step.done !== true) step = reading.next();
+    const scan = readSessions(log.state, { limit, cursor, ...(pool === undefined ? {} : { pool }) });
+    let step = scan.next();
+    while (step.done !== true) step = scan.next();
     all.push([...step.value.items]);
     cursor = step.value.cursor;
   }
   return all;
 }
 
-describe('a session', () => {
-  it('belongs to the first that was committed, while that one may serve it', () => {
-    const log = world();
+describe('pinning', () => {
+  it('keeps a session on its first backend until that backend is down or in maintenance', () => {
+    const log = createLog();
     expect(pin(log, 1, 'b1')).toBe(true);
     expect(pin(log, 1, 'b2')).toBe(false);
     log.run({ type: 'backend.set', pool: 'api', id: 'b1', weight: 0 });
@@ -59,8 +59,8 @@ describe('a session', () => {
     expect(pin(log, 1, 'b3')).toBe(true);
   });
 
-  it('of a strict pool goes to nobody else, whatever happens to its backend, until that is gone', () => {
-    const log = world({ strict: true });
+  it('keeps a session of a strict pool on its backend until the backend is removed', () => {
+    const log = createLog({ strict: true });
     pin(log, 1, 'b1');
     log.observe('n1', false, 'api/b1');
     expect(pin(log, 1, 'b2')).toBe(false);
@@ -69,8 +69,8 @@ describe('a session', () => {
     expect(pin(log, 1, 'b2')).toBe(true);
   });
 
-  it('stays with a backend that is down where the whole pool is and fails open', () => {
-    const log = world({}, { failOpen: true });
+  it('keeps a session on a down backend if the whole pool is down and fails open', () => {
+    const log = createLog({}, { failOpen: true });
     pin(log, 1, 'b1');
     log.observe('n1', false, 'api/b1');
     expect(pin(log, 1, 'b2')).toBe(true);
@@ -78,8 +78,8 @@ describe('a session', () => {
     expect(pin(log, 1, 'b3')).toBe(false);
   });
 
-  it('ends in log time, is prolonged no sooner than needed, and is swept', () => {
-    const log = world();
+  it('refreshes a pin only after a quarter of its TTL, expires it in log time and sweeps it', () => {
+    const log = createLog();
     pin(log, 1, 'b1');
     const first = session(log, 1);
     log.pass(14_000);
@@ -97,8 +97,8 @@ describe('a session', () => {
     expect(log.state.pinSweeps.size).toBe(0);
   });
 
-  it('is deleted by its key, given or shown, once', () => {
-    const log = world();
+  it('deletes a session by its hashed key and then no longer finds it by its full key', () => {
+    const log = createLog();
     const long = 'a session key of more than fifteen bytes';
     const key = newPinKey();
     encodeKey('api', long, key);
@@ -113,8 +113,8 @@ describe('a session', () => {
     expect(log.applied.flatMap(({ changes }) => changes.unpinned)).toEqual([{ pool: 'api', key: shown }]);
   });
 
-  it('needs a pool that pins and a backend of that pool', () => {
-    const log = world({ type: 'cookie' });
+  it('ignores pins for cookie pools, unknown backends and backends of another pool', () => {
+    const log = createLog({ type: 'cookie' });
     expect(pin(log, 1, 'b1')).toBe(false);
     expect(log.run(pinsPut([['api', 1, 99]]))).toMatchObject({ ok: true, changed: false });
     expect(log.run(pinsPut([['other', 1, slotOf(log, 'b1')]]))).toMatchObject({ ok: true, changed: false });
@@ -122,9 +122,9 @@ describe('a session', () => {
   });
 });
 
-describe('the table', () => {
-  it('takes no more than it holds, and says how many each pool has', () => {
-    const log = world();
+describe('pin table', () => {
+  it('stops adding pins when the table is full and counts the pins of each pool', () => {
+    const log = createLog();
     const all = Array.from({ length: TEST_PINS_MAX_COUNT + 5 }, (_, n) => ['api', n, slotOf(log, 'b1')] as const);
     log.run(pinsPut(all));
     expect([log.state.pins.size, log.state.pins.countOf('api')]).toEqual([TEST_PINS_MAX_COUNT, TEST_PINS_MAX_COUNT]);
@@ -132,8 +132,8 @@ describe('the table', () => {
     expect(pin(log, 3, 'b1')).toBe(false);
   });
 
-  it('gives a slot to another backend only when no pin can name it any more', () => {
-    const log = world();
+  it('frees the slot of a removed backend only after its pins have been swept', () => {
+    const log = createLog();
     const slot = slotOf(log, 'b1');
     pin(log, 1, 'b1');
     pin(log, 2, 'b2');
@@ -145,8 +145,8 @@ describe('the table', () => {
     expect([log.state.restingSlots.size, log.state.pins.size]).toEqual([0, 1]);
   });
 
-  it('is cleared of a backend, then of a pool, a part at a time', () => {
-    const log = world();
+  it('clears the sessions of a backend or a pool, one partition at a time', () => {
+    const log = createLog();
     for (let client = 0; client < 12; client++) pin(log, client, client % 2 === 0 ? 'b1' : 'b2');
     const clear = (backend?: string): void => {
       for (let partition = 0; partition < PIN_PARTITIONS_COUNT; partition++)
@@ -163,8 +163,8 @@ describe('the table', () => {
     expect([...log.state.audit.entries()].map(([, { target }]) => target)).toContain('sessions of api/b1');
   });
 
-  it('is listed in pages, in an order that a copy of the table has, too', async () => {
-    const log = world();
+  it('lists sessions in pages, in the same order after a snapshot is restored', async () => {
+    const log = createLog();
     for (let client = 0; client < 20; client++) pin(log, client, 'b1');
     for (let client = 0; client < 20; client += 3)
       log.run({ type: 'pins.delete', pool: 'api', session: `client-${client}` });
@@ -176,15 +176,15 @@ describe('the table', () => {
     const conf = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     const copy = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
     await copy.restore({ index: log.state.meta.index, term: 1, conf, digest, sizeBytes }, chunks);
-    const reading = readSessions(copy.state, { limit: 100, cursor: '' });
-    let step = reading.next();
-    while (step.done !== true) step = reading.next();
+    const scan = readSessions(copy.state, { limit: 100, cursor: '' });
+    let step = scan.next();
+    while (step.done !== true) step = scan.next();
     expect(step.value.items).toEqual(listed.flat());
     expect(checkState(copy.state)).toEqual([]);
   });
 
-  it('is what the proxy threads read', () => {
-    const log = world();
+  it('makes committed pins visible to the reader of the proxy threads', () => {
+    const log = createLog();
     pin(log, 7, 'b3');
     const reader = new PinReader(log.state.pins.memory ?? new SharedArrayBuffer(64));
     const nowS = Math.floor(log.nowMs / 1_000);
@@ -194,7 +194,7 @@ describe('the table', () => {
   });
 });
 
-it('pins travel in 24 bytes each, and come back as they were', () => {
+it('encodes pins in 24 bytes each, decodes them unchanged and rejects invalid input', () => {
   const command = {
     v: 1,
     ...pinsPut([
@@ -211,8 +211,8 @@ it('pins travel in 24 bytes each, and come back as they were', () => {
   expect(decodeCommand(new Uint8Array(4 + 24 * 5_000).fill(0x50, 0, 1).fill(1, 1, 2)).ok).toBe(false);
 });
 
-it('a large table is captured and restored in bounded slices while it is written, within its bytes', async () => {
-  const log = world();
+it('snapshots and restores a large pin table in bounded chunks during concurrent writes', async () => {
+  const log = createLog();
   let turns = 0;
   const large = new ClusterStateMachine({ pause: async () => void turns++ });
   large.apply(log.entries);

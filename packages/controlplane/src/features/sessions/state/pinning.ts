@@ -1,9 +1,9 @@
 /**
- * The rules of pinning: who gets a pin, who keeps it, when it goes.
+ * Creates, refreshes, moves and expires pins.
  *
- * The first committed pin wins. Another backend gets the session only where the pinned one may not serve it any more and the
- * pool is not strict. Expiry is in log time: an expired pin is dead for every reader at once, and is removed when a tick sweeps
- * its partition of the key space, so that no entry ever costs a walk through the whole table.
+ * The first committed pin wins. A session moves to another backend only if its current one can no longer serve it and
+ * the pool is not strict. Pins expire in log time. Readers ignore an expired pin immediately, and a later tick removes
+ * it when it sweeps the pin's partition, so that no tick has to scan the whole table.
  */
 import { encodeDisplayKey, hashWords, newPinKey, type StoredPin } from '@flotilla/shared';
 import { type Context, ok, refuse } from '../../../state/context.ts';
@@ -17,12 +17,12 @@ import type { PinsClear, PinsDelete, PinsPut } from './commands.ts';
 import { PIN_WORDS } from './pin-codec.ts';
 
 const SECOND_MS = 1_000;
-/** A pin is prolonged once this much of its time is gone. */
+/** A pin is refreshed once this fraction of its TTL has elapsed. */
 const REFRESH_RATIO = 0.25;
 const SWEPT = 'swept';
 const key = newPinKey();
 
-/** Log time as pins count it. */
+/** Converts log time to the whole seconds that the pin table stores. */
 export function pinSeconds(timeMs: number): number {
   return Math.floor(timeMs / SECOND_MS);
 }
@@ -38,7 +38,7 @@ export function applyPinsPut(context: Context, { items }: PinsPut): CommandResul
   return ok(context, changed);
 }
 
-/** Pins the session in `key`. */
+/** Pins the session in the module-level `key` to `slot`. Returns true if the table changed. */
 function pin({ state, timeMs, index }: Context, slot: number): boolean {
   const owner = ownerOf(state, slot, key.pool);
   const pool = owner === null ? undefined : state.pools.get(owner.pool);
@@ -49,7 +49,7 @@ function pin({ state, timeMs, index }: Context, slot: number): boolean {
   const before = state.pins.get(key);
   if (before === null || before.expiresS <= nowS) return state.pins.set(key, fresh);
   if (before.backend === slot) {
-    // Most only prolong: not worth a write until some of the time is gone.
+    // Most proposals only refresh a pin. Skip the write until enough of the TTL has elapsed.
     if ((before.expiresS - nowS) * SECOND_MS > ttlMs * (1 - REFRESH_RATIO)) return false;
     return state.pins.set(key, { ...fresh, revision: before.revision });
   }
@@ -58,7 +58,7 @@ function pin({ state, timeMs, index }: Context, slot: number): boolean {
   return state.pins.set(key, fresh);
 }
 
-/** One session, by the key as given or as shown. */
+/** Deletes one session, identified by its key or by the hashed form of a long key. */
 export function applyPinsDelete(context: Context, command: PinsDelete): CommandResult {
   encodeDisplayKey(command.pool, command.session, key);
   if (!context.state.pins.delete(key)) {
@@ -69,7 +69,7 @@ export function applyPinsDelete(context: Context, command: PinsDelete): CommandR
   return ok(context, true);
 }
 
-/** All of a pool, or of one of its backends, within one partition of the key space. */
+/** Deletes the sessions of a pool, or of one of its backends, in one partition of the key space. */
 export function applyPinsClear(context: Context, command: PinsClear): CommandResult {
   const { state } = context;
   const pool = state.pools.get(command.pool);
@@ -81,14 +81,16 @@ export function applyPinsClear(context: Context, command: PinsClear): CommandRes
   if (slot === undefined) return refuse(context, 'NOT_FOUND', `there is no backend ${command.pool}/${backend}`);
   const removed = state.pins.sweep(
     command.partition,
-    (one) => one.pool === hash && (slot === null || one.backend === slot),
+    (stored) => stored.pool === hash && (slot === null || stored.backend === slot),
   );
   if (command.partition === 0)
     recordAudit(context, `sessions of ${command.pool}${slot === null ? '' : `/${backend}`}`, 'unpinned');
   return ok(context, removed > 0);
 }
 
-/** At each tick: dead pins of the next partitions go, and slots that no pin can name any more are free again. */
+/**
+ * Runs on each tick. Removes dead pins from the next partitions, and frees the slots that no pin references any more.
+ */
 export function sweepPins({ state, timeMs }: Context): void {
   if (state.pins.size === 0) {
     state.pinSweeps.delete(SWEPT);
@@ -98,23 +100,26 @@ export function sweepPins({ state, timeMs }: Context): void {
   const swept = state.pinSweeps.get(SWEPT)?.count ?? 0;
   const next = swept + PIN_SWEEP_PARTITIONS_COUNT;
   for (let at = swept; at < next; at++) {
-    state.pins.sweep(at % PIN_PARTITIONS_COUNT, (one) => isDead(state, one, nowS));
+    state.pins.sweep(at % PIN_PARTITIONS_COUNT, (stored) => isDead(state, stored, nowS));
   }
   state.pinSweeps.set(SWEPT, { count: next });
   releaseSlots(state, next);
 }
 
-/** The backend is gone: its pins are dead from now on, and its slot rests until all of them are removed. */
+/**
+ * Retires the slot of a removed backend. Its pins become invalid, and the slot is not reused until they have been
+ * swept.
+ */
 export function restSlot(state: State, slot: number): void {
   state.derived.slotOwners[slot] = undefined;
   if (state.pins.size === 0) state.derived.usedSlots[slot] = 0;
   else state.restingSlots.set(String(slot), { slot, sweptCount: state.pinSweeps.get(SWEPT)?.count ?? 0 });
 }
 
-/** No slot is free: what rests is made free at once, at the price of a walk through the whole table. */
+/** Frees all retired slots at the cost of a full table scan. Used if no free slot is left. */
 export function releaseAllSlots(state: State, timeMs: number): void {
   const nowS = pinSeconds(timeMs);
-  for (let at = 0; at < PIN_PARTITIONS_COUNT; at++) state.pins.sweep(at, (one) => isDead(state, one, nowS));
+  for (let at = 0; at < PIN_PARTITIONS_COUNT; at++) state.pins.sweep(at, (stored) => isDead(state, stored, nowS));
   releaseSlots(state, Infinity);
 }
 
@@ -128,25 +133,25 @@ function releaseSlots(state: State, sweptCount: number): void {
   }
 }
 
-/** Null where the slot is nobody's, or another pool's. */
+/** Returns the backend in a slot, or null if the slot is unused or belongs to another pool. */
 export function ownerOf(state: Pick<State, 'derived'>, slot: number, pool: number): SlotOwner | null {
   const owner = state.derived.slotOwners[slot];
   return owner?.poolHash === pool ? owner : null;
 }
 
-/** How long a pin of the pool lasts; 0: the pool has no use for the table. */
+/** The TTL of the pool's pins, or 0 if the pool does not use the pin table. */
 function pinTtlMs({ affinity }: PoolRow): number {
   return affinity === null || affinity.type === 'cookie' ? 0 : affinity.ttlMs;
 }
 
-function isDead(state: State, one: StoredPin, nowS: number): boolean {
-  if (one.expiresS <= nowS) return true;
-  const owner = ownerOf(state, one.backend, one.pool);
+function isDead(state: State, stored: StoredPin, nowS: number): boolean {
+  if (stored.expiresS <= nowS) return true;
+  const owner = ownerOf(state, stored.backend, stored.pool);
   const pool = owner === null ? undefined : state.pools.get(owner.pool);
   return pool === undefined || pinTtlMs(pool) === 0;
 }
 
-/** Whether pinned sessions may go on with it; draining ones keep theirs. The same rule as in the proxy threads. */
+/** Whether a backend may keep its pinned sessions, as a draining one does. Must match the rule in the proxy threads. */
 function mayServe(state: ReadonlyState, owner: SlotOwner, pool: PoolRow): boolean {
   if (state.backends.get(owner.key)?.config.state === 'maintenance') return false;
   if (isUp(state, owner.key)) return true;

@@ -1,22 +1,22 @@
 /** The replicated tables of session affinity, and their rows. */
 import type { Table } from '../../../state/table.ts';
 
-/** A slot whose backend is gone, while pins may still name it. */
+/** The slot of a removed backend, which cannot be reused while pins may still reference it. */
 export interface RestingSlotRow {
   readonly slot: number;
-  /** Partitions of the pin table that had been swept when it was given back; one whole turn later no pin names it. */
+  /** The sweep count when the slot was retired. After one more full sweep, no pin references the slot. */
   readonly sweptCount: number;
 }
 
 export interface PinSweepRow {
-  /** Partitions swept so far. */
+  /** Number of partitions swept so far. */
   readonly count: number;
 }
 
 export interface SessionsTables {
-  /** By slot, in the order in which they were given back. */
+  /** By slot, in order of retirement. */
   readonly restingSlots: Table<RestingSlotRow>;
-  /** One row while there are pins. */
+  /** Has a single row while there are pins, and none otherwise. */
   readonly pinSweeps: Table<PinSweepRow>;
 }
 
