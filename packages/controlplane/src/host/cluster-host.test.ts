@@ -1,4 +1,4 @@
-/** The host over whole Raft nodes: what it tells of the quorum and what writes meet are one thing. */
+/** Tests the cluster host on real Raft nodes. */
 import { setImmediate as immediate } from 'node:timers/promises';
 import { TestCluster } from '@flotilla/raft/testing';
 import { afterEach, expect, test } from 'vitest';
@@ -13,10 +13,10 @@ afterEach(async () => {
   cluster = null;
 });
 
-test('a write that follows the word that there is no quorum is refused, however recently one was taken', async () => {
+test('rejects a write with NO_QUORUM once the status has reported quorum loss', async () => {
   cluster = await TestCluster.start({ names: ['n1', 'n2', 'n3'], machine: () => new ClusterStateMachine() });
   const { name, node, machine } = await cluster.leader();
-  // At first no time passes: whatever the host looked at last, it looked at just now.
+  // Freeze the clock, so that the host's cached quorum status always appears fresh.
   let stoppedMs: number | null = performance.now();
   const host = new ClusterHost(node, machine, name, () => stoppedMs ?? performance.now());
   const earlier = host.propose(WRITE).catch((error: unknown) => error);
@@ -30,7 +30,7 @@ test('a write that follows the word that there is no quorum is refused, however 
   await Promise.all([earlier, ...killed]);
 });
 
-test('overlapping long work is reported once, until the last of it has ended', async () => {
+test('reports overlapping long-running work once, until all of it has ended', async () => {
   cluster = await TestCluster.start({ names: ['n1'], machine: () => new ClusterStateMachine() });
   const { name, node, machine } = await cluster.leader();
   const host = new ClusterHost(node, machine, name);

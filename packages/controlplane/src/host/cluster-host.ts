@@ -1,6 +1,6 @@
 /**
- * The replicated state as the rest of the control thread uses it: commands in with bounded time, refusals as errors,
- * reads that say how fresh they are. Everything that must be agreed passes through here.
+ * The control thread's interface to the replicated state. It proposes commands with a timeout, turns rejections into
+ * errors, and offers linearizable and local reads. All writes go through it.
  */
 import { setImmediate as immediate } from 'node:timers/promises';
 import type { ConfState, RaftStatus, ReplicatedLog } from '@flotilla/raft';
@@ -31,7 +31,7 @@ const BUSY_LEVEL = 5;
 
 export type Consistency = 'linearizable' | 'local';
 
-/** A command without what every command carries. */
+/** A command without its version field. */
 export type Draft = Command extends infer C ? (C extends Command ? Omit<C, 'v'> : never) : never;
 
 export interface Checkpoint {
@@ -48,12 +48,12 @@ export class ClusterHost {
   readonly #longWork = new Set<object>();
   readonly #nowMs: () => number;
   readonly #checkpoints: Checkpoint[] = [];
-  #lookedMs = -Infinity;
-  /** When there was a quorum, as far as anybody looked. */
+  #statusCheckedMs = -Infinity;
+  /** The last time a quorum was observed. */
   #quorumMs = -Infinity;
   #withoutQuorum = false;
 
-  /** `nowMs`: a monotonic clock. */
+  /** `nowMs` must be a monotonic clock. */
   constructor(
     raft: ReplicatedLog,
     machine: ClusterStateMachine,
@@ -89,7 +89,7 @@ export class ClusterHost {
     return { appliedIndex: this.state.meta.index, digest: this.machine.digest(), recent: this.#checkpoints };
   }
 
-  /** To be called whenever raft has taken a digest to compare. */
+  /** Records a checkpoint. Call it whenever Raft computes a digest for comparison. */
   noteCheckpoint(checkpoint: Checkpoint): void {
     this.#checkpoints.push(checkpoint);
     if (this.#checkpoints.length > digestsKeptCount) this.#checkpoints.shift();
@@ -107,25 +107,31 @@ export class ClusterHost {
     return incarnationOf(this.raft.replica);
   }
 
-  /** What writes go by from here on: whoever was told that there is no quorum gets no unknown outcome from a write after it. */
+  /**
+   * Returns the Raft status and refreshes the cached quorum state. Once this reports quorum loss, later writes fail
+   * cleanly instead of with an unknown outcome.
+   */
   status(): RaftStatus {
     const status = this.raft.status();
-    this.#lookedMs = this.#nowMs();
+    this.#statusCheckedMs = this.#nowMs();
     this.#withoutQuorum = status.role === 'leader' && !status.quorum;
-    if (status.quorum) this.#quorumMs = this.#lookedMs;
+    if (status.quorum) this.#quorumMs = this.#statusCheckedMs;
     return status;
   }
 
-  /** Age of what this node knows, whole ms; null where it was never in touch with a quorum since it started. */
+  /**
+   * How stale this node's state may be, in whole milliseconds. Null if the node has not reached a quorum since it
+   * started.
+   */
   get staleMs(): number | null {
     const { role, quorum, staleMs } = this.status();
     if (quorum) return finite(staleMs);
-    // One that led until a moment ago never heard of a leader: its own last quorum is what it knows.
+    // A current or recent leader has no last contact with a leader, so use the last time it had a quorum.
     const ownMs = this.#nowMs() - this.#quorumMs;
     return finite(role === 'leader' ? ownMs : Math.min(staleMs, ownMs));
   }
 
-  /** Resolves when the command is committed and applied here. Throws what the state machine refused. */
+  /** Resolves when the command is committed and applied locally. Throws if the state machine rejects it. */
   async propose(draft: Draft, givenMs?: number): Promise<CommandOk> {
     const data = encodeCommand({ v: 1, ...draft } as Command, clusterLevel(this.state));
     if (data.length > commandMaxBytes)
@@ -146,15 +152,18 @@ export class ClusterHost {
     return proposalTimeoutMs + (bytes / 1_048_576) * proposalTimeoutPerMibMs + itemsCount * proposalTimeoutPerItemMs;
   }
 
-  /** False on a leader that lost it. Looked at every now and then only: this is the path of every write. */
+  /**
+   * False if this node is a leader that has lost its quorum. The status is cached briefly because every write calls
+   * this.
+   */
   #hasQuorum(): boolean {
-    if (this.#nowMs() - this.#lookedMs >= quorumLookMs) this.status();
+    if (this.#nowMs() - this.#statusCheckedMs >= quorumLookMs) this.status();
     return !this.#withoutQuorum;
   }
 
   /**
-   * A leader that lost its quorum would take the command and could not say later what became of it. It is held back here
-   * instead, where nothing has happened yet.
+   * Waits for a quorum until the deadline. A leader without one would accept the command with an unknown outcome,
+   * whereas failing here guarantees that nothing changed.
    */
   async #whenQuorum(deadlineMs: number): Promise<void> {
     while (!this.#hasQuorum()) {
@@ -164,28 +173,31 @@ export class ClusterHost {
     }
   }
 
-  /** As `propose`, for what a node does by itself: the author is the node. */
+  /** Like `propose`, with this node as the author. */
   proposeOwn(draft: Draft, timeoutMs?: number): Promise<CommandOk> {
     return this.propose({ ...draft, author: `node:${this.nodeId}` }, timeoutMs);
   }
 
-  /** After this resolves, `state` holds every write that was acknowledged before the call (or is simply what is here). */
+  /**
+   * For a linearizable read, waits until `state` includes every write acknowledged before the call. A local read does
+   * not wait.
+   */
   async read(consistency: Consistency): Promise<void> {
     if (consistency === 'linearizable') await this.raft.readIndex({ timeoutMs: proposalTimeoutMs });
   }
 }
 
-/** JSON has no Infinity. */
+/** Rounds a number, or returns null if it is missing or not finite, because JSON cannot represent Infinity. */
 export function finite(value: number | undefined): number | null {
   return value === undefined || !Number.isFinite(value) ? null : Math.round(value);
 }
 
-/** `n1#9f2c` → `n1`. */
+/** Returns the node name of a replica ID: `n1#9f2c` → `n1`. */
 export function nameOf(replica: string): string {
   return replica.split('#')[0] ?? replica;
 }
 
-/** `n1#9f2c` → `9f2c`. */
+/** Returns the incarnation of a replica ID: `n1#9f2c` → `9f2c`. */
 export function incarnationOf(replica: string): string {
   return replica.slice(replica.indexOf('#') + 1);
 }

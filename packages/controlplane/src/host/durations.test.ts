@@ -1,4 +1,4 @@
-/** Deadlines that the leader keeps by its own clock. */
+/** Tests the timeouts that the leader tracks with its local clock. */
 import { expect, it } from 'vitest';
 import { Durations } from './durations.ts';
 
@@ -7,7 +7,7 @@ const BOTH = new Map([
   ['b', 200],
 ]);
 
-it('gives each key its own time, from the beginning again after a break', () => {
+it('times each key separately and restarts its timer after an interruption', () => {
   const durations = new Durations();
   expect(durations.overdue(BOTH, 1, 0)).toEqual([]);
   expect(durations.overdue(BOTH, 1, 100)).toEqual(['a']);
@@ -15,7 +15,7 @@ it('gives each key its own time, from the beginning again after a break', () => 
   expect(durations.overdue(BOTH, 1, 200)).toEqual(['b']);
 });
 
-it('does not count the time in which another node led', () => {
+it('restarts all timers when the term changes', () => {
   const durations = new Durations();
   durations.overdue(BOTH, 1, 0);
   expect(durations.overdue(BOTH, 3, 10_000)).toEqual([]);

@@ -1,13 +1,16 @@
 /**
- * For how long the leader has seen something without a break. What it saw in an earlier term does not count: it has not looked since, so
- * after a change of leader a deadline comes late rather than early.
+ * Tracks how long the leader has continuously observed a condition. Timers restart in each term, so a leader change can
+ * delay a timeout but never makes it fire early.
  */
 
 export class Durations {
   #term = -1;
   #sinceMs = new Map<string, number>();
 
-  /** `keys`: all for which it is true now. Answers those that have lasted for as long as they are given, in milliseconds. */
+  /**
+   * `keys` maps each key whose condition currently holds to its timeout in milliseconds. Returns the keys that have
+   * timed out.
+   */
   overdue(keys: ReadonlyMap<string, number>, term: number, nowMs: number): string[] {
     if (term !== this.#term) this.#sinceMs.clear();
     this.#term = term;

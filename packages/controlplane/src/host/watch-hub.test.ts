@@ -1,4 +1,4 @@
-/** Watching: resume without a gap or a repetition, refuse what is forgotten. */
+/** Tests that watches resume without gaps or duplicates, and fail if the events are no longer buffered. */
 import type { WatchChange } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { watchBufferCount, watchClientsMax } from '../limits.ts';
@@ -11,7 +11,7 @@ interface Seen {
   readonly ids: string[];
 }
 
-/** Grows with what comes. */
+/** Subscribes to the hub and returns lists that grow as events arrive. */
 function collected(hub: WatchHub, lastId: string | null): Seen {
   const seen: Seen = { names: [], ids: [] };
   hub.subscribe(lastId, ({ id, data }) => {
@@ -21,60 +21,60 @@ function collected(hub: WatchHub, lastId: string | null): Seen {
   return seen;
 }
 
-/** Hubs of nodes that apply the same log, each in batches of its own. */
+/** Creates a hub whose history starts after index 10. */
 function hub(): WatchHub {
-  const made = new WatchHub();
-  made.reset(10);
-  return made;
+  const created = new WatchHub();
+  created.reset(10);
+  return created;
 }
 
 describe('watch hub', () => {
-  it('resumes after a revision and goes on', () => {
-    const one = hub();
-    for (const index of [11, 12, 13]) one.applied(index, [change(`${index}`)]);
-    const resumed = collected(one, '11');
-    const fresh = collected(one, null);
-    one.applied(14, [change('14')]);
+  it('replays events after a given revision and then delivers new ones', () => {
+    const first = hub();
+    for (const index of [11, 12, 13]) first.applied(index, [change(`${index}`)]);
+    const resumed = collected(first, '11');
+    const fresh = collected(first, null);
+    first.applied(14, [change('14')]);
     expect(resumed).toEqual({ names: ['12', '13', '14'], ids: ['12', '13', '14'] });
     expect(fresh.names).toEqual(['14']);
   });
 
-  it('resumes after every single event, with nothing lost or repeated', () => {
-    const one = hub();
-    const all = collected(one, null);
-    one.applied(11, [change('a'), change('b'), change('c')]);
-    one.noticed(change('d'), 11);
-    one.noticed(change('e'), 13);
-    one.applied(12, []);
-    one.applied(14, [change('f'), change('g')]);
+  it('resumes from any event ID without losing or repeating events', () => {
+    const first = hub();
+    const all = collected(first, null);
+    first.applied(11, [change('a'), change('b'), change('c')]);
+    first.noticed(change('d'), 11);
+    first.noticed(change('e'), 13);
+    first.applied(12, []);
+    first.applied(14, [change('f'), change('g')]);
     expect(all.names).toEqual(['a', 'b', 'c', 'd', 'e', 'f', 'g']);
     expect(new Set(all.ids).size).toBe(all.ids.length);
-    for (const [at, id] of all.ids.entries()) expect(collected(one, id).names).toEqual(all.names.slice(at + 1));
+    for (const [at, id] of all.ids.entries()) expect(collected(first, id).names).toEqual(all.names.slice(at + 1));
   });
 
-  it('has an id before the first event, and after what brought none', () => {
-    const one = hub();
-    const before = one.idAfter(null);
-    one.applied(11, [change('a')]);
-    one.applied(15, []);
-    const idle = one.idAfter(null);
-    one.applied(16, [change('b')]);
+  it('provides a resume ID before the first event and after entries without events', () => {
+    const first = hub();
+    const before = first.idAfter(null);
+    first.applied(11, [change('a')]);
+    first.applied(15, []);
+    const idle = first.idAfter(null);
+    first.applied(16, [change('b')]);
     expect([before, idle]).toEqual(['10', '15']);
-    expect(collected(one, before).names).toEqual(['a', 'b']);
-    expect(collected(one, idle).names).toEqual(['b']);
+    expect(collected(first, before).names).toEqual(['a', 'b']);
+    expect(collected(first, idle).names).toEqual(['b']);
   });
 
-  it('loses nothing on another node, and repeats at most what one index brought', () => {
-    const [one, other] = [hub(), hub()];
-    const seen = collected(one, null);
-    one.applied(12, [change('a'), change('b'), change('c')]);
+  it('resumes on another node without loss, repeating at most the events of one batch', () => {
+    const [first, other] = [hub(), hub()];
+    const seen = collected(first, null);
+    first.applied(12, [change('a'), change('b'), change('c')]);
     other.applied(11, [change('a')]);
     other.applied(12, [change('b'), change('c')]);
     expect(collected(other, seen.ids[1] ?? '').names).toEqual(['a', 'b', 'c']);
     expect(collected(other, seen.ids[2] ?? '').names).toEqual([]);
   });
 
-  it('waits for a node that is behind, without going back', () => {
+  it('skips events that the watcher has already seen when the node is behind', () => {
     const other = hub();
     const resumed = collected(other, '12');
     expect(other.idAfter('12')).toBe('12');
@@ -83,36 +83,36 @@ describe('watch hub', () => {
     expect(other.idAfter('12')).toBe('13');
   });
 
-  it('says GONE for what it does not remember: before the start, or pushed out', () => {
-    const one = hub();
-    expect(() => collected(one, '9')).toThrow(/no longer stored/);
-    expect(collected(one, '10').names).toEqual([]);
-    for (let index = 11; index <= 11 + watchBufferCount * 2; index += 1) one.applied(index, [change(`${index}`)]);
-    expect(() => collected(one, '10')).toThrow(/no longer stored/);
-    expect(collected(one, `${10 + watchBufferCount * 2}`).names).toEqual([`${11 + watchBufferCount * 2}`]);
+  it('rejects resuming from before the start or from evicted events', () => {
+    const first = hub();
+    expect(() => collected(first, '9')).toThrow(/no longer stored/);
+    expect(collected(first, '10').names).toEqual([]);
+    for (let index = 11; index <= 11 + watchBufferCount * 2; index += 1) first.applied(index, [change(`${index}`)]);
+    expect(() => collected(first, '10')).toThrow(/no longer stored/);
+    expect(collected(first, `${10 + watchBufferCount * 2}`).names).toEqual([`${11 + watchBufferCount * 2}`]);
   });
 
-  it('ends a watch that has a gap: a snapshot took the place of what happened', () => {
-    const one = hub();
+  it('ends a watch when a snapshot replaces the log', () => {
+    const first = hub();
     const seen: string[] = [];
     let gaps = 0;
-    one.subscribe(
+    first.subscribe(
       null,
       ({ id }) => seen.push(id),
       () => (gaps += 1),
     );
-    one.applied(11, [change('a')]);
-    one.reset(50);
-    one.applied(51, [change('b')]);
+    first.applied(11, [change('a')]);
+    first.reset(50);
+    first.applied(51, [change('b')]);
     expect([seen, gaps]).toEqual([['11'], 1]);
-    expect(() => collected(one, '11')).toThrow(/no longer stored/);
+    expect(() => collected(first, '11')).toThrow(/no longer stored/);
   });
 
-  it('has room for so many watchers and gives it back', () => {
-    const one = hub();
-    const stops = Array.from({ length: watchClientsMax }, () => one.subscribe(null, () => undefined));
-    expect(() => one.subscribe(null, () => undefined)).toThrow(/too many/);
+  it('limits the number of watchers and frees a slot on unsubscribe', () => {
+    const first = hub();
+    const stops = Array.from({ length: watchClientsMax }, () => first.subscribe(null, () => undefined));
+    expect(() => first.subscribe(null, () => undefined)).toThrow(/too many/);
     stops[0]?.();
-    one.subscribe(null, () => undefined);
+    first.subscribe(null, () => undefined);
   });
 });

@@ -1,10 +1,10 @@
 /**
- * The recent past as events, for `GET /v1/watch`: kept in a ring so that a watcher that lost its connection, or moved to
- * another node, resumes without a gap or is told that it cannot.
+ * Buffers recent events for `GET /v1/watch`, so that a watcher that reconnects to any node either resumes without a gap
+ * or gets an error.
  *
- * An event's id says what a watcher knows that has seen it: `12` is everything up to index 12 of the log, on every node.
- * `12.2.9f2c` is that and two events more, which only this hub can tell apart; any other goes on after 12, where it may repeat
- * them. Of the events of one index, or of several that a node applied at once, the last one has the plain id.
+ * An event ID is a resume position. `12` means everything up to log index 12, and is valid on every node. `12.2.9f2c`
+ * means index 12 plus two more events of the hub tagged `9f2c`. Any other hub resumes after index 12 and may repeat
+ * those two. In each applied batch, only the last event has a plain ID.
  */
 import { randomBytes } from 'node:crypto';
 import { FlotillaError, type WatchChange } from '@flotilla/shared';
@@ -12,23 +12,23 @@ import { watchBufferCount, watchClientsMax } from '../limits.ts';
 
 export type WatchEvent = WatchChange & {
   readonly id: string;
-  /** Whoever knows everything up to here has seen it. */
+  /** A watcher that is up to date with this log index has seen the event. */
   readonly index: number;
 };
 
 export type Watcher = (event: WatchEvent) => void;
 
-interface Watching {
-  /** How it is told that it missed something. */
+interface Subscription {
+  /** Called if the watcher has missed events. */
   readonly onGap: () => void;
-  /** What it had seen when it came. It may know more than this node does yet. */
+  /** The log index from which the watcher resumed. It may be ahead of this node. */
   readonly knownIndex: number;
 }
 
 const ID = /^(\d{1,16})(?:\.\d+\.[0-9a-f]+)?$/;
 const TAG_BYTES = 2;
 
-/** The index up to which whoever gives this id has seen everything; null where it is no id of ours. */
+/** Returns the log index in an event ID, or null if the ID is malformed. */
 export function watchIndex(id: string): number | null {
   const index = Number(ID.exec(id)?.[1] ?? Number.NaN);
   return Number.isSafeInteger(index) ? index : null;
@@ -37,72 +37,82 @@ export function watchIndex(id: string): number | null {
 const newTag = (): string => randomBytes(TAG_BYTES).toString('hex');
 
 export class WatchHub {
-  /** Drawn anew whenever the past is forgotten. */
+  /** Identifies this hub's event sequence. Regenerated on every reset. */
   #tag = newTag();
   readonly #ring: WatchEvent[] = [];
-  readonly #watchers = new Map<Watcher, Watching>();
-  /** Everything after this index is remembered. */
+  readonly #watchers = new Map<Watcher, Subscription>();
+  /** All events after this log index are still buffered. */
   #floor = 0;
-  /** Everything up to here was told, and so many events more. */
+  /** The current position: the last published log index, and the number of events published after it. */
   #index = 0;
-  #more = 0;
+  #extraCount = 0;
 
-  /** What happened up to here is not remembered (start, or a snapshot replaced the log): whoever watches has a gap. */
+  /**
+   * Discards the history up to `index`, at startup or after a snapshot is installed. All current watchers are notified
+   * of a gap and removed.
+   */
   reset(index: number): void {
     this.#tag = newTag();
     this.#ring.length = 0;
     this.#floor = index;
     this.#index = index;
-    this.#more = 0;
+    this.#extraCount = 0;
     const gaps = [...this.#watchers.values()];
     this.#watchers.clear();
     for (const { onGap } of gaps) onGap();
   }
 
-  /** For a watcher that came with `knownId`, null for none, and was told everything since: the id to come back with. */
+  /**
+   * Returns the resume ID for a watcher that subscribed with `knownId` (null if none) and has received all events
+   * since.
+   */
   idAfter(knownId: string | null): string {
     return knownId !== null && (watchIndex(knownId) ?? 0) > this.#index ? knownId : this.#id();
   }
 
   #id(): string {
-    return this.#more === 0 ? `${this.#index}` : `${this.#index}.${this.#more}.${this.#tag}`;
+    return this.#extraCount === 0 ? `${this.#index}` : `${this.#index}.${this.#extraCount}.${this.#tag}`;
   }
 
-  /** What the log changed up to this index since the last call; perhaps nothing. */
+  /** Publishes the changes, if any, made by the log entries up to `index`. */
   applied(index: number, changes: readonly WatchChange[]): void {
     for (const [at, change] of changes.entries()) {
-      if (at < changes.length - 1) this.#more += 1;
+      if (at < changes.length - 1) this.#extraCount += 1;
       else this.#moveTo(index);
       this.#publish({ ...change, id: this.#id(), index });
     }
     this.#moveTo(index);
   }
 
-  /** What this node noticed by itself. `logIndex`: the end of its log, so that whoever comes from a node that was ahead is told. */
+  /**
+   * Publishes a local event that is not in the log. `logIndex` is the end of this node's log, so that watchers resuming
+   * from a node that was ahead still receive it.
+   */
   noticed(change: WatchChange, logIndex: number): void {
-    this.#more += 1;
+    this.#extraCount += 1;
     this.#publish({ ...change, id: this.#id(), index: Math.max(logIndex, this.#index) + 1 }, true);
   }
 
   #moveTo(index: number): void {
     if (index === this.#index) return;
     this.#index = index;
-    this.#more = 0;
+    this.#extraCount = 0;
   }
 
   #publish(event: WatchEvent, isOwn = false): void {
     this.#ring.push(event);
     if (this.#ring.length > watchBufferCount * 2) {
       const dropped = this.#ring.splice(0, this.#ring.length - watchBufferCount);
-      // One that was noticed lies ahead of what was told.
+      // A local event's index can be ahead of the applied index, so cap the floor.
       this.#floor = Math.max(this.#floor, Math.min(this.#index, dropped.at(-1)?.index ?? 0));
     }
     for (const [watcher, { knownIndex }] of this.#watchers) if (isOwn || event.index > knownIndex) watcher(event);
   }
 
   /**
-   * Everything after the event with this id (null: from now on), then what comes, until `onGap`: events were missed, and none
-   * follow. Answers how to stop. Throws GONE where the past is forgotten and TOO_MANY where there are too many watchers.
+   * Delivers all events after `lastId` (null: only new ones). If events are missed, calls `onGap` and stops. Returns a
+   * function that unsubscribes. Throws GONE if the events are no longer buffered, and TOO_MANY if the watcher limit is
+   * reached.
    */
   subscribe(lastId: string | null, watcher: Watcher, onGap: () => void = () => undefined): () => void {
     if (this.#watchers.size >= watchClientsMax) throw new FlotillaError('TOO_MANY', 'too many watchers on this node');

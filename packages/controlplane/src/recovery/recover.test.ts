@@ -1,4 +1,4 @@
-/** What a recovery leaves where it breaks off: the former store, or the new one, never a directory that looks new. */
+/** Tests that an interrupted recovery leaves the old or the new store, never a directory that looks like a new node. */
 import { readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
@@ -11,8 +11,8 @@ afterEach(async () => {
   cluster = null;
 });
 
-/** A stopped node that held something, whose recovery broke off between its two renames. */
-async function brokenOff(): Promise<{ readonly node: TestNode; readonly clusterId: string }> {
+/** Returns a stopped node with data, whose recovery was interrupted between its two renames. */
+async function interruptedRecovery(): Promise<{ readonly node: TestNode; readonly clusterId: string }> {
   cluster = new TestCluster();
   const [node] = await cluster.start(1);
   await node!.whenReady();
@@ -25,25 +25,25 @@ async function brokenOff(): Promise<{ readonly node: TestNode; readonly clusterI
   return { node: node!, clusterId };
 }
 
-describe('a recovery that broke off after the former store was put aside', () => {
-  it('is ended by the node that starts', async () => {
-    const { node } = await brokenOff();
+describe('a recovery interrupted after the old store was moved aside', () => {
+  it('completes an interrupted recovery when the node starts', async () => {
+    const { node } = await interruptedRecovery();
     const again = await cluster!.restart(node);
     await again.whenReady();
     expect((await again.ask('/v1/pools/kept')).body.backends).toHaveLength(1);
     expect(readdirSync(node.settings.dataDir)).not.toContain('raft.recovering');
   });
 
-  it('may be asked for again', async () => {
-    const { node, clusterId } = await brokenOff();
+  it('allows running the recovery again after an interruption', async () => {
+    const { node, clusterId } = await interruptedRecovery();
     const { formerClusterId, revision } = await recoverDataDir(node.settings.dataDir);
     expect(formerClusterId).toBe(clusterId);
     expect(revision).toBeGreaterThan(0);
   });
 });
 
-it('a new store without a former one is nothing that broke off there', async () => {
-  const { node } = await brokenOff();
+it('does not adopt a temporary store if the old store is missing', async () => {
+  const { node } = await interruptedRecovery();
   const { dataDir } = node.settings;
   for (const name of readdirSync(dataDir)) {
     if (name.startsWith('raft.before-recovery')) renameSync(join(dataDir, name), `${dataDir}-moved-away`);

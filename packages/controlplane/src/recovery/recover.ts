@@ -1,10 +1,10 @@
 /**
- * Quorum-loss recovery: turns the data directory of one survivor into a cluster of one, under a new cluster id and a new
- * incarnation. An operator's last resort, never done by a node itself.
+ * Recovers from permanent quorum loss by turning one surviving data directory into a single-node cluster with a new
+ * cluster ID and incarnation. This is an operator's last resort and never runs automatically.
  *
- * Everything on this disk is kept, also what was not known to be committed: what was acknowledged to a client may be among
- * it, and nobody is left to ask. What only the lost disks held is lost. The former store stays beside the new one. The other
- * nodes of the former cluster are strangers to the new one (its id differs): they must be wiped and join.
+ * All entries on this disk are kept, even those not known to be committed, because they may have been acknowledged to a
+ * client. Entries that only the lost nodes had are lost. The old store is kept next to the new one. The other nodes
+ * have the old cluster ID, so they must be wiped before they rejoin.
  */
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
@@ -19,47 +19,48 @@ export interface Recovery {
   readonly clusterId: string;
   readonly formerClusterId: string;
   readonly replica: string;
-  /** Last index that the new cluster starts from. */
+  /** The log index at which the new cluster starts. */
   readonly index: number;
   readonly revision: number;
-  /** Entries on this disk that were not known to be committed; kept. */
+  /** The number of retained entries that were not known to be committed. */
   readonly uncommittedCount: number;
-  /** Members that were struck off. */
+  /** IDs of the members that were removed. */
   readonly removed: readonly string[];
-  /** Where the former store was put. */
+  /** The path to which the old store was moved. */
   readonly formerStore: string;
 }
 
 const STORE = 'raft';
-/** Becomes the store when it is whole. */
+/** Temporary directory that is renamed to `STORE` once it is complete. */
 const FRESH_STORE = 'raft.recovering';
-const FORMER_STORE = 'raft.before-recovery-';
+const PREVIOUS_STORE = 'raft.before-recovery-';
 
 /**
- * Ends a recovery that broke off after the former store was put aside: the new one was whole by then. To be called before the
- * store is looked for, since a node without one is a new node. True where there was something to do.
+ * Completes a recovery that was interrupted after the old store was moved aside, at which point the new store is
+ * complete. Call it before checking for a store, because a node without one starts as a new node. Returns true if it
+ * completed a recovery.
  */
 export function finishRecovery(dataDir: string): boolean {
   const [store, fresh] = [join(dataDir, STORE), join(dataDir, FRESH_STORE)];
   if (existsSync(store) || !existsSync(fresh)) return false;
-  if (!readdirSync(dataDir).some((name) => name.startsWith(FORMER_STORE))) return false;
+  if (!readdirSync(dataDir).some((name) => name.startsWith(PREVIOUS_STORE))) return false;
   renameSync(fresh, store);
   return true;
 }
 
-/** The node must not be running. Changes nothing where it throws. */
+/** Recovers a data directory. The node must be stopped. The old store is only moved once the new one is complete. */
 export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   const store = join(dataDir, STORE);
   finishRecovery(dataDir);
   if (!existsSync(store)) throw new RaftError('DAMAGED', `${dataDir} is not the data directory of a node`);
-  const former = new LevelStorage({ directory: store });
+  const previous = new LevelStorage({ directory: store });
   const machine = new ClusterStateMachine();
   let recovered: Recovered;
   try {
-    recovered = await former.open();
-    await replay(former, recovered, machine);
+    recovered = await previous.open();
+    await replay(previous, recovered, machine);
   } finally {
-    await former.close();
+    await previous.close();
   }
   const { identity, hard, entries, snapshot } = recovered;
   if (identity === null)
@@ -68,13 +69,13 @@ export async function recoverDataDir(dataDir: string): Promise<Recovery> {
   const end = entries.at(-1) ?? snapshot;
   const removed = [...machine.state.members.keys()].filter((id) => id !== nodeId).sort();
   const term = Math.max(hard.term, end?.term ?? 0) + 1;
-  const index = strikeOff(machine, { removed, term, index: end?.index ?? 0, author: 'flotilla recover' });
+  const index = removeMembers(machine, { removed, term, index: end?.index ?? 0, author: 'flotilla recover' });
   const replica = `${nodeId}#${randomBytes(incarnationBytes).toString('hex')}`;
   const clusterId = randomBytes(clusterIdBytes).toString('hex');
   const fresh = join(dataDir, FRESH_STORE);
   rmSync(fresh, { recursive: true, force: true });
   await writeStore(fresh, { clusterId, replica, term, index }, machine);
-  const formerStore = join(dataDir, `${FORMER_STORE}${Date.now()}`);
+  const formerStore = join(dataDir, `${PREVIOUS_STORE}${Date.now()}`);
   renameSync(store, formerStore);
   renameSync(fresh, store);
   const uncommittedCount = Math.max(0, (end?.index ?? 0) - hard.commit);
@@ -93,8 +94,8 @@ async function replay(store: LevelStorage, recovered: Recovered, machine: Cluste
   }
 }
 
-/** The other members leave the list, so that nobody waits for them. Answers the last index. */
-export function strikeOff(
+/** Removes the given members so that the new cluster does not wait for them. Returns the last applied index. */
+export function removeMembers(
   machine: ClusterStateMachine,
   {
     removed,
@@ -118,7 +119,7 @@ export function strikeOff(
   return index + removed.length;
 }
 
-/** A store that holds the state of the machine and one voter. */
+/** Writes a new store that contains a snapshot of `machine` and has a single voter. */
 export async function writeStore(
   directory: string,
   own: { readonly clusterId: string; readonly replica: string; readonly term: number; readonly index: number },

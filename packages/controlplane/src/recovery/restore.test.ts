@@ -1,4 +1,4 @@
-/** A data directory that was made from a backup: a node has the whole state of it, or does not start. */
+/** Tests that a node either starts with the complete restored state or refuses to start. */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { waitFor } from '@flotilla/shared/testing';
@@ -9,7 +9,7 @@ import { restoreInto } from './restore.ts';
 let cluster: TestCluster | null = null;
 afterEach(async () => cluster?.close());
 
-it('one whose restore broke off founds no cluster, neither an empty one nor half a one', async () => {
+it('refuses to start from a truncated restore file and starts from a complete one', async () => {
   cluster = new TestCluster();
   const [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
@@ -29,7 +29,7 @@ it('one whose restore broke off founds no cluster, neither an empty one nor half
     writeFileSync(join(dataDir, name), whole.subarray(0, length));
     const broken = (last = await cluster.restart(last, { dataDir }));
     await waitFor('the refusal', () => broken.fatal !== null);
-    expect(broken.fatal).toMatch(/is not whole: .*flotilla restore/s);
+    expect(broken.fatal).toMatch(/is incomplete: .*flotilla restore/s);
     expect(readdirSync(dataDir)).toEqual([name]);
   }
   const restored = await cluster.restart(last, { dataDir: made });

@@ -1,4 +1,4 @@
-/** The log of a stopped node on a real disk: entries of both forms, what is no command, ranges, snapshot, and a store that is held. */
+/** Tests reading the log and snapshot of a stopped node from disk. */
 import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ async function newStore(): Promise<LevelStorage> {
   return store;
 }
 
-it('shows commands of both forms, and whatever else is there', async () => {
+it('lists JSON, MessagePack and unreadable entries, and filters them by range', async () => {
   const log = new TestLog();
   const document = sampleDocument(1);
   log.run({ type: 'config.replace', document, author: 'alice' });
@@ -77,7 +77,7 @@ it('shows commands of both forms, and whatever else is there', async () => {
 it.each([
   [PACKED_LEVEL - 1, 1],
   [PACKED_LEVEL, 3],
-])('tells what the snapshot is: level %i, format %i', async (level, format) => {
+])('describes a snapshot written at level %i in format %i', async (level, format) => {
   const log = new TestLog(level);
   log.run({ type: 'config.replace', document: sampleDocument(5) });
   log.join('n1');
@@ -94,7 +94,7 @@ it.each([
   expect(snapshot?.rows).toMatchObject({ backends: 5, pools: 1, members: 1 });
 });
 
-it('shows what comes before the damage, and what is damaged', async () => {
+it('reports damage and lists the entries that precede it', async () => {
   const log = new TestLog();
   for (let at = 0; at < 40; at++) log.run({ type: 'tick' });
   const store = await newStore();
@@ -110,7 +110,7 @@ it('shows what comes before the damage, and what is damaged', async () => {
   expect(indexes).toEqual(log.entries.slice(0, indexes.length).map(({ index }) => index));
 });
 
-it('says why it cannot: nothing there, or the node runs', async () => {
+it('fails with advice if the store is missing or its node is running', async () => {
   await expect(readStoredLog(dataDir, ALL)).rejects.toThrow(/is not the data directory of a node; use the dataDir/);
   expect(existsSync(join(dataDir, 'raft'))).toBe(false);
   const store = await newStore();

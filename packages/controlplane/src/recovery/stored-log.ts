@@ -1,6 +1,6 @@
 /**
- * What a stopped node has on its disk, for people: its snapshot and the entries of its log, in whichever form they were written.
- * Applies nothing and changes nothing that the node would not change itself when it starts.
+ * Reads a stopped node's snapshot and log entries for display. It applies no entries, and modifies the store only as a
+ * normal startup would.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,25 +10,25 @@ import { logReadBatchCount } from '../limits.ts';
 import { withoutSecrets } from './without-secrets.ts';
 
 export interface LogRange {
-  /** First and last index wanted. */
+  /** The first and last index to read. */
   readonly from: number;
   readonly to: number;
-  /** Of these, so many of the newest. */
+  /** Limits the result to this many of the newest entries in the range. */
   readonly last: number;
 }
 
 export interface StoredEntry {
   readonly index: number;
   readonly term: number;
-  /** By the leader's stamp. */
+  /** The leader's timestamp. */
   readonly timeMs: number;
-  /** That of the command; or `term` (with it a leader begins), `members` (a change of the voters), `unreadable`. */
+  /** The command type, or `term` (a new leader's first entry), `members` (a membership change) or `unreadable`. */
   readonly type: string;
-  /** Replica that proposed it; '' for what raft writes itself. */
+  /** The replica that proposed the entry, or '' for entries that Raft generates. */
   readonly origin: string;
-  /** Known to this node to be committed. Others may be replaced when it starts. */
+  /** True if this node knows that the entry is committed. Other entries may be overwritten after a restart. */
   readonly committed: boolean;
-  /** The rest of the command, without secrets. */
+  /** The command's other fields, with secrets redacted. */
   readonly content: Readonly<Record<string, unknown>>;
 }
 
@@ -38,11 +38,11 @@ export interface StoredSnapshot {
   readonly sizeBytes: number;
   readonly digest: string;
   readonly voters: readonly string[];
-  /** What its rows are written as; see state-machine/snapshot.ts. */
+  /** The snapshot format version: see state-machine/snapshot.ts. */
   readonly format: number;
   readonly timeMs: number;
   readonly revision: number;
-  /** How many there are in each table. */
+  /** The number of rows in each table. */
   readonly rows: Readonly<Record<string, number>>;
 }
 
@@ -52,16 +52,16 @@ export interface StoredLog {
   readonly snapshot: StoredSnapshot | null;
   readonly firstIndex: number;
   readonly lastIndex: number;
-  /** Those of the range, made one after the other. */
+  /** The entries in the requested range, decoded lazily. */
   readonly entries: Iterable<StoredEntry>;
-  /** What is damaged. The entries end before it. */
+  /** Descriptions of any damage to the store. `entries` stops before the damage. */
   readonly faults: readonly string[];
 }
 
-/** Throws where there is no store, or where its node runs. */
+/** Reads the log in a data directory. Throws if there is no store or its node is running. */
 export async function readStoredLog(dataDir: string, range: LogRange): Promise<StoredLog> {
   const directory = join(dataDir, 'raft');
-  // LevelDB would make a new one.
+  // Check first, because LevelDB would create a missing database.
   if (!existsSync(join(directory, 'db', 'CURRENT'))) {
     const hint = 'use the dataDir of the node; it contains raft/db/CURRENT';
     throw new RaftError('DAMAGED', `${dataDir} is not the data directory of a node; ${hint}`);
@@ -69,7 +69,7 @@ export async function readStoredLog(dataDir: string, range: LogRange): Promise<S
   const store = new LevelStorage({ directory });
   try {
     const recovered = await store.open().catch((error: unknown) => {
-      if (!isHeld(error)) throw error;
+      if (!isLocked(error)) throw error;
       const hint = 'stop the node first, or use `flotilla audit` and `flotilla history`';
       throw new RaftError('DISK', `${dataDir} is in use by a running node; ${hint}`, { cause: error });
     });
@@ -88,8 +88,8 @@ export async function readStoredLog(dataDir: string, range: LogRange): Promise<S
   }
 }
 
-/** LevelDB's own error stands two causes deep. */
-function isHeld(error: unknown): boolean {
+/** True if another process has locked the store. The LevelDB error is nested two causes deep. */
+function isLocked(error: unknown): boolean {
   const { cause } = error as { readonly cause?: { readonly cause?: { readonly code?: string } } };
   return cause?.cause?.code === 'LEVEL_LOCKED';
 }

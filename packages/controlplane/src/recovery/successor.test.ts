@@ -1,4 +1,6 @@
-/** Whenever the process is killed while a fenced replica makes room for its successor, the directory starts as one of the two. */
+/**
+ * Tests that a crash while a fenced replica is being replaced leaves the node as either that replica or its successor.
+ */
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -39,17 +41,17 @@ async function replicaNow(): Promise<string | undefined> {
 
 const aside = (): string[] => readdirSync(dataDir).filter((name) => name.startsWith('raft.fenced-'));
 
-it('before the exchange is committed it is the fenced replica', async () => {
+it('stays the fenced replica until the replacement is committed', async () => {
   await storeOf('n2#1');
   await writeSuccessor(dataDir, { ...RECORD, isMember: false });
   expect(await becomeSuccessor(dataDir, log)).toBeNull();
   expect([await replicaNow(), readSuccessor(dataDir)?.successor]).toEqual(['n2#1', 'n2#2']);
 });
 
-it('after it, it is the successor, wherever the change of stores broke off', async () => {
+it('becomes the successor after the replacement is committed, even if the store swap was interrupted', async () => {
   await storeOf('n2#1');
   await writeSuccessor(dataDir, RECORD);
-  const breaks: (() => void | Promise<void>)[] = [
+  const interruptions: (() => void | Promise<void>)[] = [
     () => undefined,
     () => rmSync(join(dataDir, 'raft'), { recursive: true }),
     async () => {
@@ -61,21 +63,21 @@ it('after it, it is the successor, wherever the change of stores broke off', asy
       mkdirSync(join(dataDir, 'raft'));
     },
   ];
-  for (const breakOff of breaks) {
-    await breakOff();
+  for (const interrupt of interruptions) {
+    await interrupt();
     expect(await becomeSuccessor(dataDir, log)).toEqual(RECORD);
     expect([await replicaNow(), aside().length]).toEqual(['n2#2', 1]);
   }
 });
 
-it('a store that an operator put there since counts, and stays where it is', async () => {
+it('keeps a store that an operator installed in the meantime', async () => {
   await storeOf('n2#9');
   await writeSuccessor(dataDir, RECORD);
   expect(await becomeSuccessor(dataDir, log)).toBeNull();
   expect([await replicaNow(), readSuccessor(dataDir), aside()]).toEqual(['n2#9', null, []]);
 });
 
-it('a bounded number of former stores is kept', async () => {
+it('retains a limited number of fenced stores', async () => {
   for (let time = 0; time <= fencedStoresKeptCount; time++) {
     await storeOf('n2#1');
     await writeSuccessor(dataDir, RECORD);

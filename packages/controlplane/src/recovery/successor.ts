@@ -1,7 +1,7 @@
 /**
- * How a fenced replica becomes another one on the same disk: the identity under which it will come back is on disk before
- * anybody hears of it, and its store is put aside only once the group has the new replica in its place. Whenever the process
- * is killed, the directory therefore starts as one of the two, never as both, and never as nobody.
+ * Replaces a fenced replica with a successor in the same data directory. The successor's identity is persisted before
+ * it is announced, and the old store is moved aside only after the membership change commits. After a crash at any
+ * point, the node therefore starts as exactly one of the two.
  */
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
@@ -13,15 +13,15 @@ import { fencedStoresKeptCount } from '../limits.ts';
 
 export interface Successor {
   readonly clusterId: string;
-  /** The first membership of the cluster, as every store has it. */
+  /** The cluster's initial membership, which every store records. */
   readonly conf: ConfState;
-  /** The fenced replica, whose store this is now. */
+  /** The fenced replica that is being replaced. */
   readonly replica: string;
-  /** Who takes its place. Drawn once. */
+  /** The ID of the new replica. It is generated only once. */
   readonly successor: string;
-  /** Where the others are: the new store knows nobody. */
+  /** Peer addresses, needed because the new store is empty. */
   readonly members: readonly { readonly replica: string; readonly raft: string }[];
-  /** The exchange is committed: the former replica is no member any more. */
+  /** True once the membership change that replaces the fenced replica is committed. */
   readonly isMember: boolean;
 }
 
@@ -40,7 +40,7 @@ export function readSuccessor(dataDir: string): Successor | null {
   }
 }
 
-/** Atomic and durable. */
+/** Writes the successor record atomically and durably. */
 export async function writeSuccessor(dataDir: string, successor: Successor): Promise<void> {
   const fresh = join(dataDir, `${FILE}.new`);
   const file = await open(fresh, 'w', 0o600);
@@ -59,8 +59,8 @@ export function forgetSuccessor(dataDir: string): void {
 }
 
 /**
- * To be called before the store is opened. Where the exchange is committed, the store of the fenced replica is put aside and
- * the one of its successor begun; safe to break off anywhere. Answers who this node is becoming, null where nobody.
+ * If the replacement is committed, moves the fenced store aside and initializes the successor's store. Call it before
+ * opening the store. Safe to interrupt. Returns the successor record, or null if no replacement is committed.
  */
 export async function becomeSuccessor(dataDir: string, log: Logger): Promise<Successor | null> {
   const record = readSuccessor(dataDir);
@@ -68,16 +68,19 @@ export async function becomeSuccessor(dataDir: string, log: Logger): Promise<Suc
   const store = join(dataDir, STORE);
   const identity = existsSync(store) ? await identityOf(store) : null;
   if (identity?.replica === record.successor) return record;
-  // Another store was put there since, or this one was taken away: that is what counts.
+  // If an operator has replaced or removed the store, the record is obsolete.
   const isOther = identity === null ? !record.isMember : identity.replica !== record.replica;
   if (isOther) forgetSuccessor(dataDir);
   if (isOther || !record.isMember) return null;
-  if (identity !== null) await putAside(dataDir, log);
+  if (identity !== null) await moveAside(dataDir, log);
   await begin(store, record);
   return record;
 }
 
-/** Reads all of it: a disk that damages what it holds is no place for a new replica. */
+/**
+ * Reads a store's identity and verifies the whole store, so that a new replica is not created on a disk that corrupts
+ * data.
+ */
 async function identityOf(directory: string): Promise<Identity | null> {
   const storage = new LevelStorage({ directory });
   try {
@@ -89,7 +92,7 @@ async function identityOf(directory: string): Promise<Identity | null> {
   }
 }
 
-async function putAside(dataDir: string, log: Logger): Promise<void> {
+async function moveAside(dataDir: string, log: Logger): Promise<void> {
   const aside = join(dataDir, `${FENCED_STORE}${Date.now()}`);
   renameSync(join(dataDir, STORE), aside);
   await syncDirectory(dataDir);

@@ -1,38 +1,41 @@
 /**
- * Certificates as the proxy threads need them: with their keys in the clear. One whose key this node cannot decrypt is left
- * out, which takes away what would use it, and named as a fault.
+ * Decrypts certificate keys for the proxy threads. A certificate whose key this node cannot decrypt is omitted and
+ * reported as an error, so anything that depends on it stops working.
  */
 import type { CertificateSpec } from '@flotilla/shared';
 import { type Keyring, isSealed } from './keyring.ts';
 
 export class CertificateOpener {
   readonly #keyring: Keyring;
-  readonly #onFault: (fault: string) => void;
+  readonly #onError: (error: string) => void;
   #opened = new Map<string, { readonly stored: CertificateSpec; readonly opened: CertificateSpec }>();
-  #faults = new Map<string, string>();
+  #errors = new Map<string, string>();
 
-  constructor(keyring: Keyring, onFault: (fault: string) => void) {
+  constructor(keyring: Keyring, onError: (error: string) => void) {
     this.#keyring = keyring;
-    this.#onFault = onFault;
+    this.#onError = onError;
   }
 
-  /** For people: what cannot be decrypted. */
+  /** An error message for each certificate that cannot be decrypted. */
   get faults(): readonly string[] {
-    return [...this.#faults.values()];
+    return [...this.#errors.values()];
   }
 
-  /** The same object until the certificate changes. */
+  /** Returns a decrypted certificate. The object's identity is stable until the certificate changes. */
   get(name: string | null): CertificateSpec | undefined {
     return this.#opened.get(name ?? '')?.opened;
   }
 
-  /** `changed`: the names that `certificates` replace. If it is absent, they replace all. */
+  /**
+   * Decrypts `certificates` and caches them. They replace the cached entries named in `changed`, or all entries if it
+   * is absent.
+   */
   open(certificates: readonly CertificateSpec[], changed?: Iterable<string>): readonly CertificateSpec[] {
     const present = new Set(certificates.map(({ name }) => name));
-    for (const name of changed ?? [...this.#opened.keys(), ...this.#faults.keys()]) {
+    for (const name of changed ?? [...this.#opened.keys(), ...this.#errors.keys()]) {
       if (present.has(name)) continue;
       this.#opened.delete(name);
-      this.#faults.delete(name);
+      this.#errors.delete(name);
     }
     return certificates.flatMap((stored) => this.#openOne(stored) ?? []);
   }
@@ -43,12 +46,12 @@ export class CertificateOpener {
     if (known?.stored.certPem === certPem && known.stored.keyPem === keyPem) return known.opened;
     const result = isSealed(keyPem) ? this.#keyring.open(name, keyPem) : ({ ok: true, text: keyPem } as const);
     if (result.ok) {
-      this.#faults.delete(name);
+      this.#errors.delete(name);
       this.#opened.set(name, { stored, opened: { ...stored, keyPem: result.text } });
     } else {
-      const fault = `cannot use certificate ${name}: its private key ${result.reason}`;
-      if (this.#faults.get(name) !== fault) this.#onFault(fault);
-      this.#faults.set(name, fault);
+      const error = `cannot use certificate ${name}: its private key ${result.reason}`;
+      if (this.#errors.get(name) !== error) this.#onError(error);
+      this.#errors.set(name, error);
       this.#opened.delete(name);
     }
     return this.get(name);

@@ -1,13 +1,13 @@
 /**
- * What this node is known by at the moment: the tokens of its API, its certificates towards nodes and callers; and until when the
- * certificates are good, those of the configuration included. Who may use them is decided elsewhere.
+ * Holds this node's current API tokens and TLS certificates, and reports when those and the configured certificates
+ * expire. Authorization is handled elsewhere.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { CertificateAge } from '@flotilla/shared';
 import { CERTIFICATE_WARN_MS, certificatesOf, chainAdvice, chainEndMs, missingIssuer } from '@flotilla/shared/runtime';
 import type { Credentials } from '../ports.ts';
 
-interface Span {
+interface Validity {
   readonly subject: string;
   readonly endMs: number;
 }
@@ -15,7 +15,7 @@ interface Span {
 interface Configured {
   readonly name: string;
   readonly certPem: string;
-  /** '' where it is an authority: nobody shows it. */
+  /** Empty for a CA certificate, which is never presented to clients. */
   readonly keyPem: string;
 }
 
@@ -25,15 +25,18 @@ const CHAIN_CHECKS_PER_CALL_COUNT = 32;
 export class CredentialStore {
   #current: Credentials;
   readonly #configured: () => Iterable<Configured>;
-  /** By PEM text: status is asked for often, certificates change seldom. */
-  #spans = new Map<string, readonly Span[]>();
-  /** By row of the configuration. `among`: the authorities that were configured when `missingIssuer` was checked. */
+  /** Caches parsed certificates by PEM text, because status requests are frequent and certificates rarely change. */
+  #spans = new Map<string, readonly Validity[]>();
+  /**
+   * Caches checks by configuration row. `among` is the set of CA certificates against which `missingIssuer` was
+   * computed.
+   */
   readonly #facts = new WeakMap<
     Configured,
     { readonly endMs: number; readonly validTo: string; missingIssuer: string | null; among: string | null }
   >();
 
-  /** `configured`: the certificates of the replicated configuration. */
+  /** `configured` returns the certificates in the replicated configuration. */
   constructor(credentials: Credentials, configured: () => Iterable<Configured>) {
     this.#current = credentials;
     this.#configured = configured;
@@ -47,17 +50,17 @@ export class CredentialStore {
     this.#current = credentials;
   }
 
-  /** The node's own first. */
+  /** Returns the expiry of every certificate, starting with the node's own. */
   ages(nowMs: number): CertificateAge[] {
     const { raftTls, apiTls } = this.#current;
-    const spans = new Map<string, readonly Span[]>();
-    const read = (pem: string): readonly Span[] => {
-      const known = this.#spans.get(pem) ?? certificatesOf(pem).map(spanOf);
+    const spans = new Map<string, readonly Validity[]>();
+    const read = (pem: string): readonly Validity[] => {
+      const known = this.#spans.get(pem) ?? certificatesOf(pem).map(validityOf);
       spans.set(pem, known);
       return known;
     };
     const ages: CertificateAge[] = [];
-    const add = (use: CertificateAge['use'], name: string, { endMs }: Span): void => {
+    const add = (use: CertificateAge['use'], name: string, { endMs }: Validity): void => {
       const daysLeft = Math.floor((endMs - nowMs) / DAY_MS);
       ages.push({ use, name, validTo: new Date(endMs).toISOString(), daysLeft });
     };
@@ -68,12 +71,15 @@ export class CredentialStore {
     };
     if (raftTls !== null) addChain('node', raftTls.certPem);
     if (apiTls !== null) addChain('api', apiTls.certPem);
-    for (const one of raftTls === null ? [] : read(raftTls.caPem)) add('authority', one.subject, one);
+    for (const authority of raftTls === null ? [] : read(raftTls.caPem)) add('authority', authority.subject, authority);
     this.#spans = spans;
     return [...ages, ...this.#configuredAges(nowMs)];
   }
 
-  /** Chains take a millisecond each to verify. Of thousands, each call verifies a few more. */
+  /**
+   * Returns the expiry of the configured certificates. Verifying a chain takes about a millisecond, so each call
+   * verifies only a limited number.
+   */
   #configuredAges(nowMs: number): CertificateAge[] {
     const configured = [...this.#configured()];
     const among = configured.reduce((all, { certPem, keyPem }) => (keyPem === '' ? all + certPem : all), '');
@@ -108,12 +114,12 @@ const REMEDY: Readonly<Record<CertificateAge['use'], string>> = {
   listener: 'upload a new one (flotilla certs put)',
 };
 
-/** What status shows: the node's own certificates, and of the configured ones those that are to be replaced. */
+/** True for certificates that the status lists: the node's own, and configured ones that have warnings. */
 export function worthShowing(age: CertificateAge): boolean {
   return age.use !== 'listener' || certificateWarnings(age).length > 0;
 }
 
-/** For people; empty where there is nothing to do. */
+/** Returns warnings about expiry and incomplete chains, if any. */
 export function certificateWarnings(age: CertificateAge): string[] {
   const { use, name, missingIssuer: missing = null } = age;
   return [
@@ -122,13 +128,13 @@ export function certificateWarnings(age: CertificateAge): string[] {
   ].filter((text) => text !== null);
 }
 
-/** For people; null while there is time enough. */
+/** Returns a warning if the certificate has expired or expires soon, otherwise null. */
 function expiryWarning({ use, name, validTo, daysLeft }: CertificateAge): string | null {
   if (daysLeft * DAY_MS >= CERTIFICATE_WARN_MS) return null;
   const when = daysLeft < 0 ? 'expired on' : `expires in ${daysLeft} days, on`;
   return `the ${use} certificate ${name} ${when} ${validTo}: ${REMEDY[use]}`;
 }
 
-function spanOf(certificate: X509Certificate): Span {
+function validityOf(certificate: X509Certificate): Validity {
   return { subject: certificate.subject.replaceAll('\n', ', '), endMs: Date.parse(certificate.validTo) };
 }

@@ -1,4 +1,4 @@
-/** Encryption at rest: round trips, the same result each time, rotation, and everything that must not open. */
+/** Tests the encryption of private keys at rest, including key rotation and tampering. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Draft } from '../host/cluster-host.ts';
@@ -12,7 +12,7 @@ const PEM = '-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----\n';
 const ring = (keys: readonly string[], clusterSecret = '') => new Keyring({ keys, clusterSecret, clusterName: 'test' });
 
 describe('keyring', () => {
-  it('gives back what it was given, under the same name only, and always writes the same', () => {
+  it('encrypts deterministically and decrypts only under the same certificate name', () => {
     fc.assert(
       fc.property(
         fc.string({ unit: 'binary', maxLength: 500 }),
@@ -27,7 +27,7 @@ describe('keyring', () => {
     );
   });
 
-  it('hides the text and says which key it needs', () => {
+  it('hides the plaintext and records the ID of the encryption key', () => {
     const sealed = ring([NEW]).seal('site', PEM);
     expect(sealed).not.toContain('hush');
     expect(Buffer.from(sealed.split('\n').slice(3, -2).join(''), 'base64').toString('latin1')).not.toContain('hush');
@@ -35,7 +35,7 @@ describe('keyring', () => {
     expect(sealedWith(PEM)).toBeNull();
   });
 
-  it('reads what older keys wrote, and writes with the newest', () => {
+  it('decrypts with older keys and encrypts with the newest', () => {
     const before = ring([OLD]).seal('site', PEM);
     const rotated = ring([NEW, OLD]);
     expect(rotated.open('site', before)).toEqual({ ok: true, text: PEM });
@@ -44,25 +44,25 @@ describe('keyring', () => {
     expect(refused).toMatchObject({ ok: false, reason: expect.stringContaining(`key ${ring([OLD]).currentId}`) });
   });
 
-  it('derives a key from the secret of the cluster, and still reads it beside a key of its own', () => {
+  it('derives a key from the cluster secret and still decrypts with it after a key is configured', () => {
     const sealed = ring([], 'between us').seal('site', PEM);
     expect(ring([NEW], 'between us').open('site', sealed)).toEqual({ ok: true, text: PEM });
     expect(ring([NEW], 'between them').open('site', sealed).ok).toBe(false);
   });
 
-  it('opens nothing that was changed', () => {
+  it('does not decrypt a modified ciphertext', () => {
     const sealed = ring([NEW]).seal('site', PEM);
     fc.assert(
       fc.property(fc.nat(sealed.length - 1), fc.stringMatching(/^[A-Za-z0-9]$/), (at, char) => {
         fc.pre(sealed[at] !== char && sealed[at] !== '\n');
         const opened = ring([NEW]).open('site', sealed.slice(0, at) + char + sealed.slice(at + 1));
-        // One whose first line was changed is no encrypted text any more, and stays what it is.
+        // A text with a modified first line is not recognized as sealed and is returned unchanged.
         expect(opened.ok ? opened.text.includes('hush') : false).toBe(false);
       }),
     );
   });
 
-  it('keeps nothing in the clear but what was given so, where there is no key', () => {
+  it('returns the plaintext unchanged when there is no key', () => {
     expect(ring([]).currentId).toBeNull();
     expect(ring([]).seal('site', PEM)).toBe(PEM);
   });
@@ -83,7 +83,7 @@ describe('a change with private keys', () => {
     },
   };
 
-  it('leaves with all of them encrypted and nothing else changed', () => {
+  it('encrypts every private key in a command and changes nothing else', () => {
     for (const draft of [put, replace, patch]) {
       const sealed = sealDraft({ keyring: ring([NEW]), required: true }, draft);
       expect(JSON.stringify(sealed)).not.toContain('hush');
@@ -96,12 +96,12 @@ describe('a change with private keys', () => {
     }
   });
 
-  it('is refused where a key would be stored in the clear without being asked to', () => {
+  it('rejects a private key if encryption is required and there is no encryption key', () => {
     expect(() => sealDraft({ keyring: ring([]), required: true }, put)).toThrow('a private key cannot be stored');
     expect(sealDraft({ keyring: ring([]), required: false }, put)).toEqual(put);
   });
 
-  it('takes what a backup holds, under the newest key, and refuses what it cannot read', () => {
+  it('re-encrypts keys from a backup with the newest key and rejects those it cannot decrypt', () => {
     const backup = { ...put, value: { certPem: 'c', keyPem: ring([OLD]).seal('site', PEM) } } as Draft;
     expect(sealDraft({ keyring: ring([NEW, OLD]), required: true }, backup)).toEqual(
       sealDraft({ keyring: ring([NEW]), required: true }, put),
@@ -111,9 +111,9 @@ describe('a change with private keys', () => {
 });
 
 describe('certificates for the proxy threads', () => {
-  it('have their keys; one that cannot be decrypted is left out and named, once', () => {
-    const faults: string[] = [];
-    const opener = new CertificateOpener(ring([NEW]), (fault) => faults.push(fault));
+  it('decrypts certificates, omits those it cannot decrypt and reports each error once', () => {
+    const errors: string[] = [];
+    const opener = new CertificateOpener(ring([NEW]), (error) => errors.push(error));
     const certificates = [
       { name: 'ca', certPem: 'c', keyPem: '' },
       { name: 'site', certPem: 'c', keyPem: ring([NEW]).seal('site', PEM) },
@@ -125,8 +125,8 @@ describe('certificates for the proxy threads', () => {
         ['site', PEM],
       ]);
     }
-    expect(faults).toEqual(opener.faults);
-    expect(faults.join()).toContain('cannot use certificate old');
+    expect(errors).toEqual(opener.faults);
+    expect(errors.join()).toContain('cannot use certificate old');
     opener.open(certificates.slice(0, 2));
     expect(opener.faults).toEqual([]);
   });

@@ -1,10 +1,10 @@
 /**
- * Private keys of certificates, encrypted before they enter the log and decrypted where they are used: AES-256-GCM with keys
- * that no store of ours ever sees. The newest key encrypts, all of them decrypt.
+ * Encrypts the private keys of certificates with AES-256-GCM before they enter the log. The encryption keys are never
+ * written to a store. The newest key encrypts, and all keys decrypt.
  *
- * The same text under the same key and name always gives the same result (the nonce is a keyed hash of what is encrypted), so
- * that repeating a request is recognised and putting the same certificate again changes nothing. The name is authenticated
- * with it: an encrypted key cannot be moved to another certificate.
+ * Encryption is deterministic (the nonce is an HMAC of the plaintext), so a repeated request is recognized and
+ * uploading the same certificate again is a no-op. The certificate name is authenticated, so an encrypted key cannot be
+ * moved to another certificate.
  */
 import { createCipheriv, createDecipheriv, createHmac, hkdfSync } from 'node:crypto';
 
@@ -20,9 +20,9 @@ const SEALED =
   /^-----BEGIN SEALED PRIVATE KEY-----\nKey-Id: ([0-9a-f]{8})\n\n([A-Za-z0-9+/=\n]+)-----END SEALED PRIVATE KEY-----\n?$/;
 
 export interface KeySources {
-  /** 32 bytes each as hex, the newest first. */
+  /** Hex-encoded 32-byte keys, newest first. */
   readonly keys: readonly string[];
-  /** A key is derived from it where none is given; it still decrypts where some are. '' for none. */
+  /** Source of a derived fallback key, which encrypts only if `keys` is empty but can always decrypt. '' if unset. */
   readonly clusterSecret: string;
   readonly clusterName: string;
 }
@@ -50,12 +50,12 @@ export class Keyring {
     }));
   }
 
-  /** Id of the key that encrypts; null where there is none. */
+  /** The ID of the key used for encryption, or null if there is none. */
   get currentId(): string | null {
     return this.#keys[0]?.id ?? null;
   }
 
-  /** The text itself where there is no key. */
+  /** Encrypts `text` for the named certificate. Returns it unchanged if there is no key. */
   seal(name: string, text: string): string {
     const key = this.#keys[0];
     if (key === undefined) return text;
@@ -72,13 +72,13 @@ export class Keyring {
     return `${BEGIN}\nKey-Id: ${key.id}\n\n${lines.join('\n')}\n${END}\n`;
   }
 
-  /** A text that is not encrypted is itself. */
+  /** Decrypts `text` for the named certificate. Unencrypted text is returned unchanged. */
   open(name: string, text: string): Opened {
     if (!isSealed(text)) return { ok: true, text };
     const [, id = '', body = ''] = SEALED.exec(text) ?? [];
     if (id === '') return { ok: false, reason: 'is damaged: unknown format' };
-    const key = this.#keys.find((one) => one.id === id);
-    if (key === undefined) return { ok: false, reason: `is encrypted with key ${id}; ${this.#whatIsHere()}` };
+    const key = this.#keys.find((candidate) => candidate.id === id);
+    if (key === undefined) return { ok: false, reason: `is encrypted with key ${id}; ${this.#describeKeys()}` };
     const text64 = body.replaceAll('\n', '');
     const bytes = Buffer.from(text64, 'base64');
     if (bytes.length < NONCE_BYTES + TAG_BYTES || bytes.toString('base64') !== text64)
@@ -90,18 +90,18 @@ export class Keyring {
       const plain = cipher.update(bytes.subarray(NONCE_BYTES, bytes.length - TAG_BYTES));
       return { ok: true, text: Buffer.concat([plain, cipher.final()]).toString('utf8') };
     } catch {
-      // The library says no more than this either.
+      // GCM cannot distinguish a damaged ciphertext from a wrong name.
       return { ok: false, reason: `is damaged, or was not encrypted for certificate ${name}` };
     }
   }
 
-  #whatIsHere(): string {
+  #describeKeys(): string {
     if (this.#keys.length === 0) return 'this node has no key; set FLOTILLA_KEY_FILE';
     return `this node has ${this.#keys.map(({ id }) => id).join(', ')}; use the same FLOTILLA_KEY_FILE on all nodes`;
   }
 }
 
-/** Key that a sealed text needs; null where it is not sealed. */
+/** Returns the ID of the key that sealed `text`, or null if it is not sealed. */
 export function sealedWith(text: string): string | null {
   return SEALED.exec(text)?.[1] ?? null;
 }

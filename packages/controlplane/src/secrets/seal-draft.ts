@@ -1,6 +1,6 @@
 /**
- * The private keys of a change before it is proposed: encrypted here, once, by whoever proposes. The replicated state knows
- * nothing of it and stays a pure function of the log.
+ * Encrypts the private keys in a command before it is proposed. The state machine never decrypts them, so it remains a
+ * pure function of the log.
  */
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { KEPT_KEY } from '@flotilla/shared/schema';
@@ -12,7 +12,10 @@ const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----/;
 
 export interface Sealing {
   readonly keyring: Keyring;
-  /** Nodes are authenticated without a secret that keys could be derived from: storing keys in the clear would be a surprise. */
+  /**
+   * Forbids storing keys unencrypted. Set if nodes authenticate with TLS, in which case there may be no cluster secret
+   * to derive a key from.
+   */
   readonly required: boolean;
 }
 
@@ -22,13 +25,13 @@ export function sealingOf(settings: ControlSettings): Sealing {
   return { keyring, required: raftTls !== null };
 }
 
-/** Throws INVALID_CONFIG where a key cannot be encrypted, or was encrypted with one that is not here. */
+/** Throws INVALID_CONFIG if a private key cannot be encrypted, or was encrypted with a key that this node lacks. */
 export function sealDraft(sealing: Sealing, draft: Draft): Draft {
-  const faults: ErrorDetail[] = [];
-  const sealed = sealAny(sealing, draft, faults);
-  if (faults.length === 0 && sealing.keyring.currentId !== null) findStrayKeys(contentOf(sealed), '', faults);
-  if (faults.length > 0)
-    throw new FlotillaError('INVALID_CONFIG', 'a private key cannot be stored', { details: faults });
+  const errors: ErrorDetail[] = [];
+  const sealed = sealAny(sealing, draft, errors);
+  if (errors.length === 0 && sealing.keyring.currentId !== null) findStrayKeys(contentOf(sealed), '', errors);
+  if (errors.length > 0)
+    throw new FlotillaError('INVALID_CONFIG', 'a private key cannot be stored', { details: errors });
   return sealed;
 }
 
@@ -39,60 +42,64 @@ const contentOf = (draft: Draft): unknown => {
 };
 
 /**
- * Private keys where none belongs, e.g. a key and its certificate mixed up. Refused before they are proposed: the log would keep
- * them in the clear even where the change is refused later.
+ * Finds private keys in the wrong field, for example a key swapped with its certificate. They must be rejected before
+ * the proposal, because the log would retain them unencrypted even if the command fails.
  */
-export function findStrayKeys(value: unknown, path: string, faults: ErrorDetail[]): void {
+export function findStrayKeys(value: unknown, path: string, errors: ErrorDetail[]): void {
   if (typeof value === 'string') {
     if (PRIVATE_KEY.test(value) && !isSealed(value))
-      faults.push({ path, message: 'contains a private key; put it in keyPem' });
+      errors.push({ path, message: 'contains a private key; put it in keyPem' });
   } else if (Array.isArray(value)) {
-    for (const [at, one] of value.entries()) findStrayKeys(one, `${path}[${at}]`, faults);
+    for (const [at, item] of value.entries()) findStrayKeys(item, `${path}[${at}]`, errors);
   } else if (isObject(value)) {
-    for (const [name, one] of Object.entries(value)) {
+    for (const [name, item] of Object.entries(value)) {
       const isKey = PRIVATE_KEY.test(name);
-      if (isKey) faults.push({ path, message: 'has a private key as a field name' });
-      findStrayKeys(one, isKey ? path : `${path}${path === '' ? '' : '.'}${name}`, faults);
+      if (isKey) errors.push({ path, message: 'has a private key as a field name' });
+      findStrayKeys(item, isKey ? path : `${path}${path === '' ? '' : '.'}${name}`, errors);
     }
   }
 }
 
-function sealAny(sealing: Sealing, draft: Draft, faults: ErrorDetail[]): Draft {
+function sealAny(sealing: Sealing, draft: Draft, errors: ErrorDetail[]): Draft {
   if (draft.type === 'config.replace') {
     const { document } = draft;
     const list: unknown = isObject(document) ? document['certificates'] : undefined;
     if (!isObject(document) || !Array.isArray(list)) return draft;
-    const certificates = list.map((one: unknown, at) =>
-      sealOne(sealing, one, { name: isObject(one) ? one['name'] : null, path: `certificates[${at}].keyPem`, faults }),
+    const certificates = list.map((item: unknown, at) =>
+      sealOne(sealing, item, {
+        name: isObject(item) ? item['name'] : null,
+        path: `certificates[${at}].keyPem`,
+        errors,
+      }),
     );
     return { ...draft, document: { ...document, certificates } };
   }
   if (draft.type === 'resource.put' && draft.kind === 'certificate')
-    return { ...draft, value: sealOne(sealing, draft.value, { name: draft.name, path: 'keyPem', faults }) };
+    return { ...draft, value: sealOne(sealing, draft.value, { name: draft.name, path: 'keyPem', errors }) };
   if (draft.type === 'resource.patch' && draft.kind === 'certificate')
-    return { ...draft, patch: sealOne(sealing, draft.patch, { name: draft.name, path: 'keyPem', faults }) };
+    return { ...draft, patch: sealOne(sealing, draft.patch, { name: draft.name, path: 'keyPem', errors }) };
   return draft;
 }
 
-interface Place {
+interface KeyContext {
   readonly name: unknown;
   readonly path: string;
-  readonly faults: ErrorDetail[];
+  readonly errors: ErrorDetail[];
 }
 
-/** What is no certificate with a key is left as it is: its faults are found by the rules of the configuration. */
-function sealOne({ keyring, required }: Sealing, value: unknown, { name, path, faults }: Place): unknown {
+/** Encrypts a certificate's key. Any other value is returned unchanged and left to configuration validation. */
+function sealOne({ keyring, required }: Sealing, value: unknown, { name, path, errors }: KeyContext): unknown {
   if (!isObject(value) || typeof name !== 'string') return value;
   const { keyPem } = value;
   if (typeof keyPem !== 'string' || keyPem === KEPT_KEY || !PRIVATE_KEY.test(keyPem)) return value;
-  // One that comes back from a backup. Under an older key it gets the newest one on this occasion.
+  // A key from a backup may already be sealed. Decrypt it so that it is re-encrypted with the newest key.
   const opened = keyring.open(name, keyPem);
   if (!opened.ok) {
-    faults.push({ path, message: opened.reason });
+    errors.push({ path, message: opened.reason });
     return value;
   }
   if (keyring.currentId === null && required && !isSealed(keyPem)) {
-    faults.push({
+    errors.push({
       path,
       message: 'would be stored in plain text; set the same FLOTILLA_KEY_FILE on every node (flotilla certs key)',
     });

@@ -1,61 +1,69 @@
 /**
- * What sessions are called towards people. The key of a learned cookie may be a login, and whoever has it has the session:
- * it is never shown. In its place stands the pin's key under a secret of the cluster, which is the same on every node, tells
- * nothing and cannot be guessed at, but leads a node back to the pin, so that it can be asked for and taken away by it.
+ * Maps session keys to display names. A learned cookie may be a login credential, so its value is never shown. Its
+ * display name is the pin key encrypted with a cluster secret. The name is the same on every node and reveals nothing,
+ * but any node can map it back to look up or delete the pin.
  */
 import { createCipheriv, createDecipheriv, createHash } from 'node:crypto';
 import { encodeDisplayKey, keyText, LITERAL_KEY_MAX_BYTES, newPinKey } from '@flotilla/shared';
 import { isSessionCursor, type ReadonlyState } from '../state-machine/index.ts';
 
-/** A pin's key is one block: equal keys are to have equal names, so there is nothing to chain. */
+/** ECB is adequate: a pin key is a single block, and equal keys must have equal names. */
 const CIPHER = 'aes-128-ecb';
 const BLOCK_BYTES = 16;
-const SHOWN = /^#[0-9a-f]{32}$/;
-/** As the audit trail names a session. */
+const DISPLAY_NAME = /^#[0-9a-f]{32}$/;
+/** Matches an audit log target that names a session. */
 const TARGET = /^session ([^/]+)\/(.*)$/s;
-/** Begins a cursor. */
+/** Prefix of an encrypted cursor. */
 const SEALED = 's';
 const scratch = newPinKey();
 
-type Known = Pick<ReadonlyState, 'pools' | 'meta'>;
+type SessionState = Pick<ReadonlyState, 'pools' | 'meta'>;
 
-/** `key` as it may be shown: of learned cookies, and where the pool is gone so that nobody can tell, a name instead. */
-export function sessionName(state: Known, pool: string, key: string): string {
+/**
+ * Returns the display name of a session key. The key is hidden unless the pool exists and uses source IP or header
+ * affinity.
+ */
+export function sessionName(state: SessionState, pool: string, key: string): string {
   const type = state.pools.get(pool)?.affinity?.type;
   if (key === '' || type === 'source-ip' || type === 'header') return key;
-  if (SHOWN.test(key)) return key;
+  if (DISPLAY_NAME.test(key)) return key;
   encodeDisplayKey(pool, key, scratch);
-  // Long ones are kept as their hash only.
+  // Long keys are stored only as a hash, which is safe to show.
   if ((scratch.bytes[BLOCK_BYTES - 1] ?? 0) > LITERAL_KEY_MAX_BYTES) return keyText(scratch.words);
   return `#${encrypted(state, scratch.bytes).toString('hex')}`;
 }
 
-/** The inverse: what the log knows the session by. Any other text is the key as the client gives it. */
-export function sessionKeyOf(state: Known, name: string): string {
-  if (!SHOWN.test(name)) return name;
+/** The inverse of `sessionName`. Any text that is not a display name is treated as a raw session key. */
+export function sessionKeyOf(state: SessionState, name: string): string {
+  if (!DISPLAY_NAME.test(name)) return name;
   const bytes = decrypted(state, Buffer.from(name.slice(1), 'hex'));
   const length = bytes[BLOCK_BYTES - 1] ?? 0;
-  // Nothing of ours: zeros fill what a key leaves free.
+  // A real key is padded with zeros, so anything else was not produced by `sessionName`.
   if (length > LITERAL_KEY_MAX_BYTES || bytes.subarray(length, BLOCK_BYTES - 1).some((byte) => byte !== 0)) return name;
   return bytes.toString('utf8', 0, length);
 }
 
-/** An entry of the audit trail that names a session. */
-export function auditTarget(state: Known, target: string): string {
+/** Replaces the session key in an audit log target with its display name. */
+export function auditTarget(state: SessionState, target: string): string {
   const [, pool, key] = TARGET.exec(target) ?? [];
   return pool === undefined || key === undefined ? target : `session ${pool}/${sessionName(state, pool, key)}`;
 }
 
-/** A place in the list of sessions is made of a key, too. Two blocks overlap, since it is one and a half of them long. */
-export function sealCursor(state: Known, cursor: string): string {
+/**
+ * Encrypts a pagination cursor, which contains a session key. The cursor is one and a half blocks long, so two
+ * overlapping blocks are encrypted.
+ */
+export function sealCursor(state: SessionState, cursor: string): string {
   const bytes = Buffer.from(cursor, 'hex');
   encrypted(state, bytes.subarray(0, BLOCK_BYTES)).copy(bytes);
   encrypted(state, bytes.subarray(-BLOCK_BYTES)).copy(bytes, bytes.length - BLOCK_BYTES);
   return `${SEALED}${bytes.toString('hex')}`;
 }
 
-/** Also takes those of earlier versions, which are as the state knows them. Null: no cursor. */
-export function openCursor(state: Known, text: string): string | null {
+/**
+ * Decrypts a cursor. Also accepts the unencrypted cursors of earlier versions. Returns null if the cursor is invalid.
+ */
+export function openCursor(state: SessionState, text: string): string | null {
   const cursor = text.replace(SEALED, '');
   if (!isSessionCursor(cursor)) return null;
   if (cursor === text) return text;
@@ -65,17 +73,17 @@ export function openCursor(state: Known, text: string): string | null {
   return bytes.toString('hex');
 }
 
-function encrypted(state: Known, block: Uint8Array): Buffer {
+function encrypted(state: SessionState, block: Uint8Array): Buffer {
   return createCipheriv(CIPHER, secretOf(state), null).setAutoPadding(false).update(block);
 }
 
-function decrypted(state: Known, block: Uint8Array): Buffer {
+function decrypted(state: SessionState, block: Uint8Array): Buffer {
   return createDecipheriv(CIPHER, secretOf(state), null).setAutoPadding(false).update(block);
 }
 
 let last = { of: '', secret: Buffer.alloc(0) };
 
-function secretOf({ meta: { affinityKey } }: Known): Buffer {
+function secretOf({ meta: { affinityKey } }: SessionState): Buffer {
   if (last.of !== affinityKey || last.secret.length === 0) {
     const secret = createHash('sha256').update(`flotilla names of sessions\n${affinityKey}`).digest();
     last = { of: affinityKey, secret: secret.subarray(0, BLOCK_BYTES) };

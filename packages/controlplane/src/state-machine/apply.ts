@@ -1,6 +1,6 @@
 /**
- * Applies one log entry to the state: total and deterministic. Whatever the bytes, it answers a result, and a refused command
- * changes nothing but the index and the time that every entry brings.
+ * Applies one log entry to the state. This is deterministic and returns a result for any input. A rejected command
+ * changes only the index and log time, and its result is stored if it has an idempotency key.
  */
 import type { Entry } from '@flotilla/raft';
 import { STATE_FEATURES } from '../features/state.ts';
@@ -17,19 +17,20 @@ import { commandLevel, COMMANDS } from './registry.ts';
 const TIME_HOOKS = STATE_FEATURES.flatMap((feature) => feature.beforeTimeAdvances ?? []);
 const COMMAND_HOOKS = STATE_FEATURES.flatMap((feature) => feature.afterCommand ?? []);
 
-/** Every entry moves the index and the time, also those that carry no command. */
+/** Advances the index and log time. Called for every entry, including those without a command. */
 export function advance(state: State, entry: Pick<Entry, 'index' | 'stampMs'>): void {
   state.meta.index = entry.index;
   for (const hook of TIME_HOOKS) hook(state, entry.stampMs);
   if (entry.stampMs > state.meta.logTimeMs) state.meta.logTimeMs = entry.stampMs;
 }
 
-/** The command in an entry of kind `normal`, after `advance`. */
+/** Decodes and applies the command in a `normal` entry. Call `advance` first. */
 export function applyCommandBytes(state: State, data: Uint8Array, changes: ChangeSet): CommandResult {
   const decoded = decodeCommand(data, clusterLevel(state));
   const { index } = state.meta;
   if (!decoded.ok) return refuse({ state, index }, 'BAD_REQUEST', decoded.message, decoded.details);
-  const result = heldBack({ state, index }, decoded.command.type) ?? applyCommand(state, decoded.command, changes);
+  const result =
+    checkFeatureLevel({ state, index }, decoded.command.type) ?? applyCommand(state, decoded.command, changes);
   for (const hook of COMMAND_HOOKS) hook(state, changes);
   return result;
 }
@@ -46,8 +47,11 @@ function applyCommand(state: State, command: Command, changes: ChangeSet): Comma
   return result;
 }
 
-/** Rejects a command that needs a higher feature level. The rejection is not stored, because older versions would not store it. */
-function heldBack(context: Pick<Context, 'state' | 'index'>, type: CommandType): CommandRefused | null {
+/**
+ * Rejects a command that needs a higher feature level. The rejection is not stored, because older versions would not
+ * store it.
+ */
+function checkFeatureLevel(context: Pick<Context, 'state' | 'index'>, type: CommandType): CommandRefused | null {
   const level = clusterLevel(context.state);
   if (commandLevel(type) <= level) return null;
   const message = `${type} needs feature level ${commandLevel(type)}, the cluster has ${level} until every member runs a version that knows it`;

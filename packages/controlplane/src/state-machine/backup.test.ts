@@ -1,4 +1,4 @@
-/** Backups: everything comes back, secrets only where asked for, and a file that was changed is refused. */
+/** Tests backup and restore, secret redaction and corruption detection. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Backup, captureBackup, restoreBackup } from './backup.ts';
@@ -9,9 +9,9 @@ import { sampleDocument, TestLog } from './testing/log.ts';
 
 const pem = (kind: string, text: string) => `-----BEGIN ${kind}-----\n${text}\n-----END ${kind}-----`;
 const KEY = pem('PRIVATE KEY', 'QUFB');
-const FORMER_KEY = pem('PRIVATE KEY', 'QkJC');
+const PREVIOUS_KEY = pem('PRIVATE KEY', 'QkJC');
 
-/** The file as the API writes it. */
+/** Serializes a backup as the API does. */
 function file(log: TestLog, secrets: boolean): string {
   const parts = captureBackup(log.state, secrets);
   return [...parts].map((part) => (typeof part === 'string' ? part : Buffer.from(part).toString('base64'))).join('');
@@ -25,12 +25,12 @@ function restored(text: string) {
   );
 }
 
-function world(): TestLog {
+function populatedLog(): TestLog {
   const log = new TestLog();
   log.join('n1', 'n2', 'n3');
   log.run({ type: 'cluster.init', affinityKey: 'signs affinity cookies' });
   const affinity = { type: 'source-ip', ttlMs: 60_000 };
-  for (const keyPem of [FORMER_KEY, KEY]) {
+  for (const keyPem of [PREVIOUS_KEY, KEY]) {
     const certificates = [{ name: 'site', certPem: pem('CERTIFICATE', 'AA=='), keyPem }];
     log.run({ type: 'config.replace', document: { ...sampleDocument(3, { affinity }), certificates } });
   }
@@ -40,8 +40,8 @@ function world(): TestLog {
 }
 
 describe('a backup with secrets', () => {
-  it('is the state, digest and all', () => {
-    const log = world();
+  it('restores the full state with the same digest', () => {
+    const log = populatedLog();
     const again = restored(file(log, true));
     expect(stateDigest(again)).toBe(log.machine.digest());
     expect(checkState(again)).toEqual([]);
@@ -49,8 +49,8 @@ describe('a backup with secrets', () => {
     expect(again.certificates.get('site')?.keyPem).toBe(KEY);
   });
 
-  it('is of the moment when it was begun, whatever is written while it is read', () => {
-    const log = world();
+  it('captures a consistent backup while writes continue', () => {
+    const log = populatedLog();
     const { digest } = JSON.parse(file(log, true)) as Backup;
     const texts: string[] = [];
     for (const part of captureBackup(log.state, true)) {
@@ -61,7 +61,7 @@ describe('a backup with secrets', () => {
     expect(stateDigest(restored(texts.join('')))).toBe(digest);
   });
 
-  it('comes back from any state', () => {
+  it('restores any generated state from its backup', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
         const log = new TestLog();
@@ -78,9 +78,9 @@ describe('a backup with secrets', () => {
   });
 });
 
-describe('a backup without them', () => {
-  it('has no key, former ones included, says how many are missing, and has a digest of its own', () => {
-    const log = world();
+describe('a backup without secrets', () => {
+  it('omits current and historical keys, counts the omitted keys and still restores', () => {
+    const log = populatedLog();
     const text = file(log, false);
     for (const secret of ['QUFB', 'QkJC', 'signs affinity cookies']) expect(text).not.toContain(secret);
     expect((JSON.parse(text) as Backup).keysLeftOut).toBe(1);
@@ -90,8 +90,8 @@ describe('a backup without them', () => {
   });
 });
 
-it('a file that was changed anywhere is refused', () => {
-  const backup = JSON.parse(file(world(), true)) as Backup;
+it('rejects a backup file that was modified', () => {
+  const backup = JSON.parse(file(populatedLog(), true)) as Backup;
   const { meta, tables, pins } = backup;
   const changed: readonly Partial<Backup>[] = [
     { meta: { ...meta, revision: meta.revision + 1 } },
@@ -99,5 +99,5 @@ it('a file that was changed anywhere is refused', () => {
     { pins: pins.slice(1) },
     { tables: { ...tables, unheard: [] } as Backup['tables'] },
   ];
-  for (const change of changed) expect(() => restored(JSON.stringify({ ...backup, ...change }))).toThrow(/^it/);
+  for (const change of changed) expect(() => restored(JSON.stringify({ ...backup, ...change }))).toThrow(/^the backup/);
 });

@@ -1,8 +1,9 @@
 /**
- * The whole state as a backup: JSON text in pieces, of one moment, read while the state goes on. Rows as they are, pins as
- * records, and the digest of exactly what is in it, so that a file that was cut or changed is known.
+ * Streams a point-in-time backup of the state as JSON while writes continue. The file contains table rows, pin records,
+ * and a digest that detects truncation or modification.
  *
- * Secrets (private keys, the key that signs cookies) are left out unless asked for; the digest is then that of the rest.
+ * Secrets (private keys and the cookie signing key) are omitted unless requested. The digest always covers exactly what
+ * the file contains.
  */
 import { readConfig, redactConfig } from '../features/configuration/state/reads.ts';
 import { hex } from '../state/hash.ts';
@@ -16,33 +17,33 @@ import { emptyState, rebuildDerived, TABLE_NAMES } from './registry.ts';
 export const BACKUP_KIND = 'flotilla-backup';
 export const BACKUP_VERSION = 2;
 
-/** A backup file, read whole. */
+/** A parsed backup file. */
 export interface Backup {
   readonly kind: typeof BACKUP_KIND;
   readonly version: typeof BACKUP_VERSION;
   readonly index: number;
   readonly revision: number;
-  /** Log time. */
+  /** Log time at which the backup was taken. */
   readonly at: number;
   readonly secrets: boolean;
-  /** Private keys that were left out. */
+  /** The number of private keys that were omitted. */
   readonly keysLeftOut: number;
-  /** The document, for people and scripts; what is restored is in `tables`. */
+  /** The configuration document, for reference only. A restore uses `tables`. */
   readonly config: unknown;
   readonly meta: Meta;
   readonly tables: Readonly<Partial<Record<TableName, readonly (readonly [key: string, row: unknown])[]>>>;
-  /** Records of pins, base64. */
+  /** Base64-encoded pin records. */
   readonly pins: readonly string[];
-  /** Of what is in the file. */
+  /** The digest of the state in this file. */
   readonly digest: string;
 }
 
-/** JSON text, or records of pins that are to be written as one JSON string in base64. */
+/** A piece of JSON text, or raw pin records that the caller must write as base64. */
 export type BackupPart = string | Uint8Array;
 
-/** Reads the state of this moment; each step is one slice of work. */
+/** Captures the current state and serializes it lazily, one bounded slice per iteration. */
 export function captureBackup(readonly: ReadonlyState, secrets: boolean): Iterable<BackupPart> {
-  // Inside this folder a state that is handed out for reading is still the whole state.
+  // The cast is safe: `ReadonlyState` is only a narrower view of `State`.
   const state = readonly as State;
   const meta: Meta = { ...state.meta, ...(secrets ? {} : { affinityKey: '' }) };
   const tables = TABLE_NAMES.map((name) => {
@@ -82,7 +83,7 @@ function* write(head: object, captured: Captured, secrets: boolean): Generator<B
   let first = true;
   for (const { name, keys, values, lo, hi } of tables) {
     const redact = secrets ? undefined : REDACTED[name];
-    // What is left out changes the digest: that of the rest is found on the way.
+    // Redaction changes the digest, so recompute it from the redacted rows.
     const rest = redact === undefined ? { lo, hi } : new Table<unknown>(name);
     let text = `${first ? '' : ','}"${name}":[`;
     first = false;
@@ -113,7 +114,10 @@ const REDACTED: Readonly<Partial<Record<TableName, (row: unknown) => unknown>>> 
     const { undo, ...rest } = row as HistoryRow;
     const { certificates } = undo;
     if (certificates === undefined) return row;
-    const kept = Object.entries(certificates).map(([name, one]) => [name, one === null ? null : withoutKey(one)]);
+    const kept = Object.entries(certificates).map(([name, certificate]) => [
+      name,
+      certificate === null ? null : withoutKey(certificate),
+    ]);
     return { ...rest, undo: { ...undo, certificates: Object.fromEntries(kept) } };
   },
 };
@@ -122,19 +126,19 @@ function withoutKey<T extends { readonly keyPem: string }>(certificate: T): T {
   return certificate.keyPem === '' ? certificate : { ...certificate, keyPem: '' };
 }
 
-/** A state as the backup has it. `pins`: their records. Throws where the file is not exactly what was written. */
+/** Rebuilds the state from a backup and its decoded pin records. Throws if the digest does not match. */
 export function restoreBackup(backup: Backup, pins: Iterable<Uint8Array>): State {
   const state = emptyState();
   Object.assign(state.meta, backup.meta);
   for (const name of Object.keys(backup.tables))
     if (!TABLE_NAMES.includes(name as TableName))
-      throw new Error(`it has a table "${name}", which this version does not know; made by a newer one?`);
+      throw new Error(`the backup has an unknown table "${name}"; it may be from a newer version`);
   for (const name of TABLE_NAMES)
     for (const [key, row] of backup.tables[name] ?? []) state[name].set(key, row as never);
   for (const records of pins) state.pins.addRecords(records);
   const digest = stateDigest(state);
   if (digest !== backup.digest)
-    throw new Error(`its digest is ${digest}, it says ${backup.digest}: cut short or changed?`);
+    throw new Error(`the backup was truncated or modified: its digest is ${digest}, expected ${backup.digest}`);
   rebuildDerived(state);
   return state;
 }

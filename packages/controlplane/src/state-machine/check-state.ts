@@ -1,6 +1,6 @@
 /**
- * What must hold of every state, whatever led to it. Checked after every step in property tests and by a simulator; too
- * slow for production, where the digest does the watching.
+ * Checks the invariants of the state. Property tests and the simulator run it after every step. It is too slow for a
+ * running node, which relies on digests instead.
  */
 import { validateConfig } from '@flotilla/shared/schema';
 import { readConfig } from '../features/configuration/state/reads.ts';
@@ -11,24 +11,25 @@ import { byCodeUnit, Table } from '../state/table.ts';
 import { stateDigest } from './digest.ts';
 import { rebuildDerived, TABLE_NAMES } from './registry.ts';
 
-/** Everything that is wrong with a state; empty where nothing is. */
+/** Returns a message for each violated invariant. */
 export function checkState(readonly: ReadonlyState): string[] {
-  // Inside this folder a state that is handed out for reading is still the whole state.
+  // The cast is safe: `ReadonlyState` is only a narrower view of `State`.
   const state = readonly as State;
-  const faults: string[] = [];
-  if (recomputeDigest(state) !== stateDigest(state)) faults.push('the digest is not that of the rows');
+  const violations: string[] = [];
+  if (recomputeDigest(state) !== stateDigest(state)) violations.push('the digest does not match the rows');
   const { lo, hi } = state.pins.recomputed();
-  if (lo !== state.pins.lo || hi !== state.pins.hi) faults.push('the digest of the pins is not theirs');
+  if (lo !== state.pins.lo || hi !== state.pins.hi) violations.push('the pin digest does not match the pins');
   const validated = validateConfig(readConfig(state));
-  if (!validated.ok) faults.push(`the configuration is not valid: ${JSON.stringify(validated.errors)}`);
-  else if (JSON.stringify(validated.config) !== JSON.stringify(readConfig(state))) faults.push('it is not normalised');
-  checkBackends(state, faults);
-  checkNodes(state, faults);
-  checkDerived(state, faults);
-  return faults;
+  if (!validated.ok) violations.push(`the configuration is not valid: ${JSON.stringify(validated.errors)}`);
+  else if (JSON.stringify(validated.config) !== JSON.stringify(readConfig(state)))
+    violations.push('the configuration is not normalized');
+  checkBackends(state, violations);
+  checkNodes(state, violations);
+  checkDerived(state, violations);
+  return violations;
 }
 
-/** The digest from the rows alone, as a restored state would have it. */
+/** Recomputes the digest from the rows, as a restore would. */
 function recomputeDigest(state: State): string {
   return stateDigest(copyState(state));
 }
@@ -44,44 +45,47 @@ function copyTable(state: State, name: TableName): Table<unknown> {
   return table;
 }
 
-function checkBackends(state: State, faults: string[]): void {
+function checkBackends(state: State, violations: string[]): void {
   const listed = new Set<string>();
   for (const [name, pool] of state.pools.entries())
     for (const id of backendIds(state, pool)) listed.add(backendKey(name, id));
   for (const [name, { backends }] of state.discoveries.entries())
     for (const id of backends)
-      if (!isDiscovered(state, backendKey(name, id))) faults.push(`${name}/${id} is not discovered`);
+      if (!isDiscovered(state, backendKey(name, id))) violations.push(`${name}/${id} is not discovered`);
   const slots = new Set<number>();
   for (const [key, row] of state.backends.entries()) {
-    if (!listed.has(key)) faults.push(`backend ${key} is in no pool`);
-    if (!state.verdicts.has(key)) faults.push(`backend ${key} has no verdict`);
-    if (slots.has(row.slot)) faults.push(`slot ${row.slot} is taken twice`);
-    if (state.restingSlots.has(String(row.slot))) faults.push(`slot ${row.slot} is taken while it rests`);
+    if (!listed.has(key)) violations.push(`backend ${key} is in no pool`);
+    if (!state.verdicts.has(key)) violations.push(`backend ${key} has no verdict`);
+    if (slots.has(row.slot)) violations.push(`slot ${row.slot} is used twice`);
+    if (state.restingSlots.has(String(row.slot)))
+      violations.push(`slot ${row.slot} is both in use and waiting for reuse`);
     slots.add(row.slot);
   }
-  if (listed.size !== state.backends.size) faults.push('a pool lists a backend that is not there');
+  if (listed.size !== state.backends.size) violations.push('a pool lists a backend that does not exist');
   for (const table of [state.verdicts, state.observations]) {
     for (const key of table.keys())
-      if (!state.backends.has(key)) faults.push(`${table.name}: there is no backend ${key}`);
+      if (!state.backends.has(key)) violations.push(`${table.name}: there is no backend ${key}`);
   }
 }
 
-function checkNodes(state: State, faults: string[]): void {
+function checkNodes(state: State, violations: string[]): void {
   for (const table of [state.observers, state.drains, state.steerers]) {
-    for (const id of table.keys()) if (!state.members.has(id)) faults.push(`${table.name}: there is no member ${id}`);
+    for (const id of table.keys())
+      if (!state.members.has(id)) violations.push(`${table.name}: there is no member ${id}`);
   }
   for (const [key, row] of state.observations.entries()) {
-    const nodes = row.map((one) => one.node);
-    if ([...nodes].sort(byCodeUnit).join() !== nodes.join()) faults.push(`observations of ${key} are not in order`);
-    for (const node of nodes) if (!state.members.has(node)) faults.push(`${key} is observed by a stranger, ${node}`);
+    const nodes = row.map((observation) => observation.node);
+    if ([...nodes].sort(byCodeUnit).join() !== nodes.join()) violations.push(`observations of ${key} are not in order`);
+    for (const node of nodes)
+      if (!state.members.has(node)) violations.push(`${key} is observed by unknown node ${node}`);
   }
 }
 
-/** What is kept beside the tables is what would be made of them anew. */
-function checkDerived(state: State, faults: string[]): void {
-  const again: State = { ...copyState(state), derived: emptyDerived() };
-  rebuildDerived(again);
-  const picture = ({ derived }: State) =>
+/** Checks that the incrementally maintained derived state equals a full rebuild. */
+function checkDerived(state: State, violations: string[]): void {
+  const rebuilt: State = { ...copyState(state), derived: emptyDerived() };
+  rebuildDerived(rebuilt);
+  const serialize = ({ derived }: State) =>
     JSON.stringify({
       slots: countOf(derived.usedSlots),
       owners: derived.slotOwners.flatMap((owner, slot) => (owner === undefined ? [] : `${slot} ${owner.key}`)),
@@ -91,10 +95,11 @@ function checkDerived(state: State, faults: string[]): void {
       observed: counts(derived.observed),
       timed: [...derived.timed].sort(byCodeUnit),
     });
-  if (picture(again) !== picture(state)) faults.push(`derived: ${picture(state)}, anew: ${picture(again)}`);
+  if (serialize(rebuilt) !== serialize(state))
+    violations.push(`derived: ${serialize(state)}, rebuilt: ${serialize(rebuilt)}`);
 }
 
-/** A loop, since this is asked for after every entry of a test: a function for each of so many slots takes milliseconds. */
+/** Sums with a plain loop: this runs after every entry in tests, and a callback per slot takes milliseconds. */
 function countOf(usedSlots: Uint8Array): number {
   let count = 0;
   for (let slot = 0; slot < usedSlots.length; slot++) count += usedSlots[slot] ?? 0;

@@ -1,4 +1,4 @@
-/** Commands in both forms: the same results everywhere, and before its time a form is what it is to those who do not know it. */
+/** Tests the JSON and MessagePack command encodings and their dependence on the feature level. */
 import { pack } from '@flotilla/shared/packed';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -11,15 +11,15 @@ import { sampleDocument, TestLog } from './testing/log.ts';
 const OLD = PACKED_LEVEL - 1;
 const REPLACE: Command = { v: 1, type: 'config.replace', document: sampleDocument(3), author: 'admin' };
 
-describe('a command', () => {
-  it('is JSON text up to the level before, and packed from there on', () => {
+describe('command encoding', () => {
+  it('encodes commands as JSON below the MessagePack feature level and as MessagePack from that level on', () => {
     expect(encodeCommand(REPLACE, OLD)[0]).toBe('{'.charCodeAt(0));
     const packed = encodeCommand(REPLACE, PACKED_LEVEL);
     expect(packed[0]).toBe(0x84);
     expect(packed.length).toBeLessThan(encodeCommand(REPLACE, OLD).length);
   });
 
-  it('is read the same from both forms, whatever is in it', () => {
+  it('decodes any command identically from JSON and MessagePack', () => {
     fc.assert(
       fc.property(step, ({ command }) => {
         const whole = { v: 1, ...command } as Command;
@@ -29,7 +29,7 @@ describe('a command', () => {
     );
   });
 
-  it('stays JSON text where MessagePack would change it', () => {
+  it('falls back to JSON for strings that MessagePack would alter', () => {
     for (const odd of ['\ud800', `\uFEFF${'a'.repeat(99)}`]) {
       const command: Command = { v: 1, type: 'member.status', id: 'n1', ready: false, reasons: [odd] };
       const bytes = encodeCommand(command, PACKED_LEVEL);
@@ -38,7 +38,7 @@ describe('a command', () => {
     }
   });
 
-  it('is refused with the reason where it is packed wrongly', () => {
+  it('rejects malformed MessagePack commands with a reason', () => {
     const packed = encodeCommand(REPLACE, PACKED_LEVEL);
     const message = (bytes: Uint8Array): string => {
       const decoded = decodeCommand(bytes);
@@ -62,7 +62,7 @@ describe('a command', () => {
   });
 });
 
-it('a packed command that comes too early is refused in the words of the version that does not know it', () => {
+it('rejects a MessagePack command below its feature level with the same error as older versions', () => {
   const log = new TestLog(OLD);
   log.join('n1');
   const digest = log.machine.digest();

@@ -1,8 +1,10 @@
 /**
- * Commands as bytes: MessagePack once the cluster has the feature level for it, UTF-8 JSON text before. Pure, and total when reading.
+ * Encodes and decodes commands: as MessagePack once the cluster has the required feature level, and as UTF-8 JSON
+ * before. Decoding never throws.
  *
- * The first byte tells which: a packed map begins with no character that JSON text could begin with. So one log holds both, and
- * `flotilla log` shows both. What MessagePack cannot hold exactly stays JSON text for good; pins have a form of their own.
+ * The first byte identifies the format, because no JSON text starts with a MessagePack map header. One log can
+ * therefore hold both. Values that MessagePack cannot represent exactly always use JSON. `pins.put` has its own binary
+ * format.
  */
 import type { ErrorDetail } from '@flotilla/shared';
 import { isPacked, pack, unpack } from '@flotilla/shared/packed';
@@ -20,13 +22,16 @@ export type Decoded =
   | { readonly ok: true; readonly command: Command }
   | { readonly ok: false; readonly message: string; readonly details: readonly ErrorDetail[] };
 
-/** `level`: that of the cluster. Members that do not know a form must never get it. */
+/** `level` is the cluster's feature level, which ensures that every member can decode the result. */
 export function encodeCommand(command: Command, level = 0): Uint8Array {
   if (command.type === 'pins.put') return encodePinsPut(command);
   return (level >= PACKED_LEVEL ? pack(command) : null) ?? Buffer.from(JSON.stringify(command));
 }
 
-/** `level`: that of the cluster. Before its time a form, or a field, is refused in the words of those who do not know it. */
+/**
+ * `level` is the cluster's feature level. Newer formats and fields are rejected with the same error that older versions
+ * return.
+ */
 export function decodeCommand(bytes: Uint8Array, level = NEWEST_LEVEL): Decoded {
   if (bytes[0] === PINS_PUT_BYTE) {
     const command = decodePinsPut(bytes);
@@ -61,10 +66,10 @@ function checked(value: unknown, level: number): Decoded {
   if (!within(value, COMMAND_DEPTH_MAX_COUNT)) {
     return refused(`the command is nested deeper than ${COMMAND_DEPTH_MAX_COUNT} levels`);
   }
-  const faults = new ErrorCollector();
-  const command = checkShape(schemaAt(schema, level), value, faults);
-  if (faults.any)
-    return { ok: false, message: `the command "${String(type)}" has wrong fields`, details: faults.all() };
+  const errors = new ErrorCollector();
+  const command = checkShape(schemaAt(schema, level), value, errors);
+  if (errors.any)
+    return { ok: false, message: `the command "${String(type)}" has wrong fields`, details: errors.all() };
   return { ok: true, command: command as Command };
 }
 

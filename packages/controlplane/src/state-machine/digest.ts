@@ -6,8 +6,8 @@ import { TABLE_NAMES } from './registry.ts';
 const scratch = newLanes();
 
 /**
- * Hex digest of the whole state. Costs the scalars only: the tables keep theirs up to date. A table without rows adds
- * nothing, so that a version which has one more agrees with those that do not know it yet.
+ * Returns the hex digest of the whole state. This is cheap because tables maintain their hashes incrementally. An empty
+ * table contributes nothing, so a version with a new table agrees with versions that lack it.
  */
 export function stateDigest(state: State): string {
   const meta = metaLanes(state.meta);
@@ -20,7 +20,7 @@ export function stateDigest(state: State): string {
   return hex(lo, hi);
 }
 
-/** The scalars' part of the digest. Reused by the next call. */
+/** Hashes the state's scalar fields. The next call overwrites the returned object. */
 export function metaLanes(meta: Meta): { readonly lo: number; readonly hi: number } {
   hashText(JSON.stringify(meta), 7, scratch);
   return scratch;

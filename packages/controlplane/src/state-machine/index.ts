@@ -1,4 +1,4 @@
-/** The replicated state of the cluster: commands in, results and changes out. Entry for the cluster host and the simulator. */
+/** Public interface of the replicated state machine, used by the cluster host and the simulator. */
 export type * from '../features/configuration/state/commands.ts';
 export { planConfigCommand } from '../features/configuration/state/config-commands.ts';
 export type { ConfigPlan } from '../features/configuration/state/config-plan.ts';
@@ -12,7 +12,7 @@ export * from '../features/configuration/state/reads.ts';
 export { readRollback } from '../features/configuration/state/rollback.ts';
 export { backendDelta, compileRouting } from '../features/configuration/state/routing.ts';
 export type * from '../features/configuration/state/tables.ts';
-export { type Ahead, findAhead } from '../features/configuration/state/unsupported-fields.ts';
+export { type UnsupportedFields, findAhead } from '../features/configuration/state/unsupported-fields.ts';
 export type * from '../features/discovery/state/commands.ts';
 export { discoveredId, discoverySource, readDiscover } from '../features/discovery/state/discovery.ts';
 export type * from '../features/discovery/state/tables.ts';

@@ -1,6 +1,6 @@
 /**
- * What a state looks like at one index, small enough to be sent: a digest of each table, and of each row where they are few.
- * Taken by every node at the entry that fences a replica, so that both sides are compared at the same place in the log.
+ * Summarizes the state as a digest per table, plus a digest per row for small tables. Every node computes this at the
+ * entry that fences a replica, so that the states are compared at the same log index.
  */
 import { hashRow, hex, newLanes } from '../state/hash.ts';
 import { DIFFERING_KEYS_MAX_COUNT, INSPECTED_ROWS_MAX_COUNT, TEXT_MAX_CHARS } from '../state/limits.ts';
@@ -11,7 +11,7 @@ import { metaLanes } from './digest.ts';
 import { TABLE_NAMES } from './registry.ts';
 
 const scratch = newLanes();
-/** Its keys are the idempotency keys of clients. */
+/** Tables whose keys must not be disclosed, because they are clients' idempotency keys. */
 const WITHOUT_KEYS: ReadonlySet<TableName> = new Set(['outcomes']);
 
 export function inspect(state: State): readonly SectionDigest[] {
@@ -32,7 +32,7 @@ function rowsOf(entries: Iterable<readonly [string, unknown]>): SectionDigest['r
   });
 }
 
-/** Names what differs, e.g. `backends (api/b1), pins`; '' where nothing does. Says nothing of the values. */
+/** Lists the tables and keys that differ, e.g. `backends (api/b1), pins`, or returns ''. Values are never included. */
 export function differences(ours: readonly SectionDigest[], theirs: readonly SectionDigest[]): string {
   const others = new Map(theirs.map((section) => [section.name, section]));
   const named = ours.flatMap((section) => {
@@ -47,7 +47,7 @@ export function differences(ours: readonly SectionDigest[], theirs: readonly Sec
 }
 
 function differingKeys(ours: SectionDigest['rows'], theirs: SectionDigest['rows']): string[] {
-  // One side has too many to be told: its missing rows are no difference.
+  // Without row digests from both sides, as for a large table, keys cannot be compared.
   if (ours.length === 0 || theirs.length === 0) return [];
   const digests = new Map(theirs.map(({ key, digest }) => [key, digest]));
   const keys = new Set(ours.filter(({ key, digest }) => digests.get(key) !== digest).map(({ key }) => key));

@@ -1,15 +1,15 @@
-/** A leader is listed once, at its first tick; the last tick of the one before it is no leadership. */
+/** Tests how leader changes are derived from ticks in the log. */
 import { expect, it } from 'vitest';
 import { Leadership } from './leadership.ts';
 
-function told(leadership: Leadership, ticks: readonly (readonly [term: number, node: string])[]): string[] {
+function reportedLeaders(leadership: Leadership, ticks: readonly (readonly [term: number, node: string])[]): string[] {
   return ticks.flatMap(([term, node], at) => {
     const led = leadership.ticked({ index: at + 1, timeMs: at, term, author: `node:${node}` });
     return led === null ? [] : [`${led.index} ${led.target}`];
   });
 }
 
-it('lists each leader once, from its first tick on', () => {
+it('reports each leader once, at the index of its first tick', () => {
   const ticks = [
     [1, 'n1'],
     [1, 'n1'],
@@ -18,10 +18,10 @@ it('lists each leader once, from its first tick on', () => {
     [3, 'n2'],
     [3, 'n2'],
   ] as const;
-  expect(told(new Leadership(), ticks)).toEqual(['1 n1', '4 n2']);
+  expect(reportedLeaders(new Leadership(), ticks)).toEqual(['1 n1', '4 n2']);
 });
 
-it('takes no tick that was passed on for a leader', () => {
+it('ignores a tick that was forwarded from the previous leader', () => {
   const ticks = [
     [1, 'n1'],
     [1, 'n1'],
@@ -29,14 +29,14 @@ it('takes no tick that was passed on for a leader', () => {
     [2, 'n2'],
     [2, 'n2'],
   ] as const;
-  expect(told(new Leadership(), ticks)).toEqual(['1 n1', '4 n2']);
+  expect(reportedLeaders(new Leadership(), ticks)).toEqual(['1 n1', '4 n2']);
 });
 
-it('does not know since when the leader leads whose term began before a snapshot', () => {
+it('does not report a leader whose term may have started before a snapshot', () => {
   const leadership = new Leadership();
   leadership.forget();
   expect(
-    told(leadership, [
+    reportedLeaders(leadership, [
       [5, 'n1'],
       [5, 'n1'],
       [6, 'n3'],

@@ -1,12 +1,14 @@
 /**
- * Who leads, as the log tells it, so that every node lists the same leaders in the same places, also those that it learns of later.
+ * Derives leader changes from the log, so that every node reports the same changes at the same indexes, even when
+ * catching up.
  *
- * Only leaders tick. But the last tick of a former leader may be passed on to the next one, so it takes two in a row.
+ * Only leaders propose ticks, but a previous leader's last tick may be forwarded to its successor. A leader is
+ * therefore recognized after two consecutive ticks.
  */
 import type { Happening } from '../state/result.ts';
 
-/** What names a node as the author of a command. */
-const OWN = 'node:';
+/** The author prefix of commands proposed by a node. */
+const NODE_AUTHOR_PREFIX = 'node:';
 
 interface Tick {
   readonly index: number;
@@ -17,30 +19,35 @@ interface Tick {
 
 export class Leadership {
   #last: Tick | null = null;
-  /** Null: the log began before what is known, and so may have this leader. */
-  #toldTerm: number | null = 0;
+  /**
+   * The term of the last reported leader. Null after a snapshot restore, when the start of the current term is unknown.
+   */
+  #reportedTerm: number | null = 0;
 
-  /** The state came from a snapshot. */
+  /** Resets the tracker after a snapshot restore. */
   forget(): void {
     this.#last = null;
-    this.#toldTerm = null;
+    this.#reportedTerm = null;
   }
 
-  /** A new leader, at its first tick; null where there is none. */
+  /**
+   * Records a tick. If it confirms a new leader, returns an event dated at that leader's first tick, otherwise null.
+   */
   ticked(tick: Tick): Happening | null {
     const first = this.#last;
-    if (tick.term === this.#toldTerm) return null;
+    if (tick.term === this.#reportedTerm) return null;
     this.#last = tick;
-    if (first?.term !== tick.term || first.author !== tick.author || !tick.author.startsWith(OWN)) return null;
-    const isKnown = this.#toldTerm !== null;
-    this.#toldTerm = tick.term;
+    if (first?.term !== tick.term || first.author !== tick.author || !tick.author.startsWith(NODE_AUTHOR_PREFIX))
+      return null;
+    const isKnown = this.#reportedTerm !== null;
+    this.#reportedTerm = tick.term;
     if (!isKnown) return null;
     const { index, timeMs, term } = first;
     return {
       index,
       timeMs,
       kind: 'leader',
-      target: tick.author.slice(OWN.length),
+      target: tick.author.slice(NODE_AUTHOR_PREFIX.length),
       summary: `leads since term ${term}`,
     };
   }

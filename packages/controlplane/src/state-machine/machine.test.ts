@@ -1,7 +1,4 @@
-/**
- * Snapshots: exact in size, untouched by what comes later, refused where a bit is wrong. Entries: taken one after the other, and
- * no other way.
- */
+/** Tests snapshot capture and restore, and that entries are applied strictly in order. */
 import { RaftNode } from '@flotilla/raft';
 import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flotilla/raft/testing';
 import { waitFor } from '@flotilla/shared/testing';
@@ -12,7 +9,7 @@ import { sampleDocument, TestLog } from './testing/log.ts';
 
 const CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
-function world(level = PACKED_LEVEL): TestLog {
+function populatedLog(level = PACKED_LEVEL): TestLog {
   const log = new TestLog(level);
   log.run({ type: 'config.replace', document: sampleDocument(200, { backends: undefined }), author: 'zoë 🚢 \ud800' });
   const document = sampleDocument(200);
@@ -37,15 +34,15 @@ function meta(log: TestLog, sizeBytes: number) {
   return { index: log.state.meta.index, term: 1, conf: CONF, digest: log.machine.digest(), sizeBytes };
 }
 
-/** The last level whose snapshots are lines of text, and the first whose rows are packed. */
+/** The last feature level with text snapshots, and the first with MessagePack snapshots. */
 const LEVELS = [PACKED_LEVEL - 1, PACKED_LEVEL];
 
-describe('a snapshot', () => {
-  it.each(LEVELS)('is about as long as was said, and comes back from pieces of any size: level %i', async (level) => {
-    const log = world(level);
+describe('snapshots', () => {
+  it.each(LEVELS)('estimates the snapshot size and restores from chunks of any size at level %i', async (level) => {
+    const log = populatedLog(level);
     const { sizeBytes, digest, chunks } = log.machine.capture();
     const bytes = Buffer.concat(await collect(chunks));
-    // Text is exactly so long, whatever is in it.
+    // The size of a text snapshot is exact, even with non-ASCII content.
     expect(bytes.length / sizeBytes).toBeGreaterThan(level === PACKED_LEVEL ? 0.6 : 1 - 1e-9);
     expect(bytes.length).toBeLessThanOrEqual(sizeBytes);
     expect(JSON.parse(bytes.toString('utf8', 0, bytes.indexOf('\n')))).toMatchObject({
@@ -53,17 +50,17 @@ describe('a snapshot', () => {
     });
     for (const size of [7, 1_000, 1_000_000]) {
       const copy = new ClusterStateMachine();
-      const told: boolean[] = [];
-      copy.onApplied(({ restored }) => told.push(restored));
+      const notifications: boolean[] = [];
+      copy.onApplied(({ restored }) => notifications.push(restored));
       await copy.restore(meta(log, sizeBytes), stream(bytes, size));
       expect(copy.digest()).toBe(digest);
-      expect(told).toEqual([true]);
+      expect(notifications).toEqual([true]);
       expect(copy.capture().sizeBytes).toBe(sizeBytes);
     }
   });
 
-  it('is of the moment when it was captured, also where it is read later', async () => {
-    const log = world();
+  it('excludes writes made after a snapshot was captured', async () => {
+    const log = populatedLog();
     const at = meta(log, 0);
     const { digest, chunks } = log.machine.capture();
     log.run({ type: 'config.replace', document: sampleDocument(3) });
@@ -75,7 +72,7 @@ describe('a snapshot', () => {
     expect(copy.state.backends.size).toBe(200);
   });
 
-  it('gives others a turn between its slices', async () => {
+  it('yields to the event loop between snapshot chunks', async () => {
     const log = new TestLog();
     const backends = Array.from({ length: 5_000 }, (_, at) => ({
       id: `b${at}`,
@@ -91,8 +88,8 @@ describe('a snapshot', () => {
     expect(turns).toBeGreaterThanOrEqual(chunks.length - 2);
   });
 
-  it('has the same state in both forms', async () => {
-    const log = world(PACKED_LEVEL - 1);
+  it('restores the same state from text and MessagePack snapshots', async () => {
+    const log = populatedLog(PACKED_LEVEL - 1);
     const [old, raised] = [new ClusterStateMachine(), new ClusterStateMachine()];
     await old.restore(meta(log, 0), log.machine.capture().chunks);
     for (const id of ['n1', 'n2', 'n3']) log.announce(id, PACKED_LEVEL);
@@ -104,7 +101,7 @@ describe('a snapshot', () => {
     expect(tables(raised)).toEqual(tables(old));
   });
 
-  it('has no place for tables without rows, and refuses those of newer versions', async () => {
+  it('omits empty tables from a snapshot and rejects unknown tables', async () => {
     const log = new TestLog();
     log.run({ type: 'tick' });
     const { sizeBytes, chunks } = log.machine.capture();
@@ -115,33 +112,30 @@ describe('a snapshot', () => {
     await expect(restoring).rejects.toThrow(/newer/);
   });
 
-  it.each(LEVELS)(
-    'is refused where anything in it is wrong, and the state stays as it was: level %i',
-    async (level) => {
-      const log = world(level);
-      const { sizeBytes, chunks } = log.machine.capture();
-      const bytes = Buffer.concat(await collect(chunks));
-      const copy = new ClusterStateMachine();
-      const before = copy.digest();
-      for (let at = 40; at < bytes.length; at += Math.ceil(bytes.length / 50)) {
-        const broken = Uint8Array.from(bytes);
-        broken[at] = (broken[at] ?? 0) ^ 1;
-        await expect(copy.restore(meta(log, sizeBytes), stream(broken, 10_000)), `byte ${at}`).rejects.toThrow();
-      }
-      for (const end of [0, 10, bytes.length - 1]) {
-        await expect(copy.restore(meta(log, sizeBytes), stream(bytes.subarray(0, end), 10_000))).rejects.toThrow();
-      }
-      const twice = Buffer.concat([bytes, bytes]);
-      await expect(copy.restore(meta(log, sizeBytes), stream(twice, 10_000))).rejects.toThrow(/more rows/);
-      await expect(copy.restore({ ...meta(log, sizeBytes), index: 1 }, stream(bytes, 10_000))).rejects.toThrow(/index/);
-      expect(copy.digest()).toBe(before);
-    },
-  );
+  it.each(LEVELS)('rejects a corrupt snapshot and keeps the current state at level %i', async (level) => {
+    const log = populatedLog(level);
+    const { sizeBytes, chunks } = log.machine.capture();
+    const bytes = Buffer.concat(await collect(chunks));
+    const copy = new ClusterStateMachine();
+    const before = copy.digest();
+    for (let at = 40; at < bytes.length; at += Math.ceil(bytes.length / 50)) {
+      const broken = Uint8Array.from(bytes);
+      broken[at] = (broken[at] ?? 0) ^ 1;
+      await expect(copy.restore(meta(log, sizeBytes), stream(broken, 10_000)), `byte ${at}`).rejects.toThrow();
+    }
+    for (const end of [0, 10, bytes.length - 1]) {
+      await expect(copy.restore(meta(log, sizeBytes), stream(bytes.subarray(0, end), 10_000))).rejects.toThrow();
+    }
+    const twice = Buffer.concat([bytes, bytes]);
+    await expect(copy.restore(meta(log, sizeBytes), stream(twice, 10_000))).rejects.toThrow(/more rows/);
+    await expect(copy.restore({ ...meta(log, sizeBytes), index: 1 }, stream(bytes, 10_000))).rejects.toThrow(/index/);
+    expect(copy.digest()).toBe(before);
+  });
 });
 
-describe('an entry that does not follow the state', () => {
-  it('is not applied: neither one too many, nor one again, nor one out of a later state', async () => {
-    const log = world();
+describe('out-of-order entries', () => {
+  it('rejects skipped and repeated entries without changing the state', async () => {
+    const log = populatedLog();
     const [{ machine }, next] = [log, log.entries.length + 1];
     const before = machine.digest();
     const tick = { term: 1, kind: 0, stampMs: 0, origin: '', seq: 0, data: new Uint8Array(0) } as const;
@@ -156,13 +150,13 @@ describe('an entry that does not follow the state', () => {
     expect(restored.digest()).toBe(before);
   });
 
-  it('ends the node', async () => {
+  it('halts the node on an out-of-order entry', async () => {
     const storage = new MemoryStorage(new MemoryDisk());
     await storage.open();
     const replica = 'n1#a';
     await storage.initialise({ clusterId: 'c', replica, format: 1, createdMs: 0 }, { ...CONF, voters: [replica] });
-    // The state of another log, as it would be if something had been applied too early.
-    const { machine } = world();
+    // Use a state built from another log, as if entries had been applied prematurely.
+    const { machine } = populatedLog();
     const before = machine.digest();
     const transport = new MemoryTransport(new MemoryNetwork(), replica);
     const node = new RaftNode({ storage, recovered: await storage.open(), transport, stateMachine: machine });

@@ -1,6 +1,6 @@
 /**
- * The replicated state machine behind raft's port: applies committed entries, answers digests, is captured and restored, and
- * tells its listeners once per batch what changed. The one place around the pure state that awaits anything.
+ * Implements Raft's state machine interface: applies committed entries, computes digests, captures and restores
+ * snapshots, and notifies listeners after each batch. This is the only asynchronous code around the pure state.
  */
 import type { Entry, EntryKind, SnapshotMeta, StateMachine } from '@flotilla/raft';
 import { featureLevel } from '../limits.ts';
@@ -16,10 +16,13 @@ import { Leadership } from './leadership.ts';
 import { emptyState } from './registry.ts';
 import { captureState, SnapshotReader } from './snapshot.ts';
 
-/** Kind of an entry that carries a command. Spelled here so that the simulator's imports stay free of sockets and disks. */
+/**
+ * The kind of an entry that carries a command. Duplicated here so that the simulator does not import network and disk
+ * code.
+ */
 const NORMAL: typeof EntryKind.normal = 0;
 
-/** What one batch of entries did. */
+/** The outcome of applying one batch of entries. */
 export interface Applied {
   /** The last index applied. */
   readonly index: number;
@@ -37,9 +40,12 @@ const LONG_COMMAND_BYTES = 65_536;
 export interface MachineOptions {
   /** Awaited between slices of snapshot work: gives the event loop a turn. */
   readonly pause?: () => Promise<void>;
-  /** The same on every node, and a million where it is not given. Less for small worlds of tests. */
+  /**
+   * The capacity of the pin table, one million by default. It must be the same on every node. Tests use a smaller
+   * value.
+   */
   readonly pinsMaxCount?: number;
-  /** What this version speaks. Less only where an older one is played. */
+  /** The highest supported feature level. Tests lower it to simulate an older version. */
   readonly featureLevel?: number;
 }
 
@@ -50,7 +56,10 @@ export class ClusterStateMachine implements StateMachine {
   readonly #pause: () => Promise<void>;
   readonly #inspections = new Map<string, readonly SectionDigest[]>();
   readonly #listeners = new Set<(applied: Applied) => void>();
-  /** Called before a command that is large, with its size, or that works on the whole configuration, with 0. */
+  /**
+   * Called before potentially slow work: with the size of a large command, or with 0 for a command that processes the
+   * whole configuration.
+   */
   beforeLongStep: (commandBytes: number) => void = () => undefined;
   readonly #leadership = new Leadership();
 
@@ -61,12 +70,12 @@ export class ClusterStateMachine implements StateMachine {
     this.#pause = options.pause ?? (() => Promise.resolve());
   }
 
-  /** The state now. A restore replaces it: ask anew rather than keep it. */
+  /** The current state. A restore replaces the object, so callers must not cache it. */
   get state(): ReadonlyState {
     return this.#state;
   }
 
-  /** Calls `listener` after every batch and restore, synchronously. Returns what stops it. */
+  /** Calls `listener` synchronously after every batch and restore. Returns a function that unsubscribes. */
   onApplied(listener: (applied: Applied) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -76,7 +85,7 @@ export class ClusterStateMachine implements StateMachine {
     const changes = new ChangeSet();
     changes.beforeLongStep = () => this.beforeLongStep(0);
     const results = entries.map((entry) => {
-      this.#demandNext(entry.index);
+      this.#assertNextIndex(entry.index);
       advance(this.#state, entry);
       if (entry.kind !== NORMAL) return undefined;
       if (entry.data.length >= LONG_COMMAND_BYTES) this.beforeLongStep(entry.data.length);
@@ -86,8 +95,8 @@ export class ClusterStateMachine implements StateMachine {
       if (changes.tickedBy !== '') this.#noteLeader(entry, changes);
       return result;
     });
-    this.#demandLevel();
-    if (entries.length > 0) this.#tell(results, changes, false);
+    this.#assertLevelSupported();
+    if (entries.length > 0) this.#notify(results, changes, false);
     return results;
   }
 
@@ -98,8 +107,10 @@ export class ClusterStateMachine implements StateMachine {
     changes.tickedBy = '';
   }
 
-  /** An entry on a state that is not its own would give another state than that of the others, for good. Ends the node. */
-  #demandNext(index: number): void {
+  /**
+   * Throws, halting the node, if the entry is out of order. Applying it would make this replica diverge permanently.
+   */
+  #assertNextIndex(index: number): void {
     const applied = this.#state.meta.index;
     if (index === applied + 1) return;
     throw new Error(
@@ -107,15 +118,18 @@ export class ClusterStateMachine implements StateMachine {
     );
   }
 
-  /** The log has left this version behind: to go on would mean to refuse what the others take. Ends the node. */
-  #demandLevel(): void {
+  /**
+   * Throws, halting the node, if the cluster's feature level is too high. This version would otherwise reject commands
+   * that its peers accept.
+   */
+  #assertLevelSupported(): void {
     const level = clusterLevel(this.#state);
     if (level <= this.#featureLevel) return;
-    const speaks = `this version supports only level ${this.#featureLevel}`;
-    throw new Error(`the cluster uses feature level ${level}, ${speaks}: install the version of the other members`);
+    const supported = `this version supports only level ${this.#featureLevel}`;
+    throw new Error(`the cluster uses feature level ${level}, ${supported}: install the version of the other members`);
   }
 
-  /** What this state looked like at the entry that fenced the node; undefined where that was too long ago. */
+  /** Returns this replica's digests at the entry that fenced node `id`, or undefined if they are no longer retained. */
   inspection(id: string): readonly SectionDigest[] | undefined {
     return this.#inspections.get(id);
   }
@@ -131,7 +145,7 @@ export class ClusterStateMachine implements StateMachine {
     return stateDigest(this.#state);
   }
 
-  /** Debug only: one number of this replica's state becomes another one, as a bug or a faulty memory could do it. */
+  /** For debugging only: corrupts one number in this replica's state to simulate a bug or a memory error. */
   diverge(by = 1): void {
     const [first] = this.#state.backends.entries();
     if (first === undefined) this.#state.meta.slotCursor += by;
@@ -143,10 +157,10 @@ export class ClusterStateMachine implements StateMachine {
 
   capture(): { readonly sizeBytes: number; readonly digest: string; readonly chunks: AsyncIterable<Uint8Array> } {
     const { sizeBytes, digest, slices } = captureState(this.#state);
-    return { sizeBytes, digest, chunks: this.#inTurns(slices) };
+    return { sizeBytes, digest, chunks: this.#withPauses(slices) };
   }
 
-  async *#inTurns(slices: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  async *#withPauses(slices: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
     for (const slice of slices) {
       yield slice;
       await this.#pause();
@@ -163,15 +177,15 @@ export class ClusterStateMachine implements StateMachine {
     }
     const state = reader.finish();
     if (state.meta.index !== meta.index) {
-      throw new Error(`snapshot: it is of index ${state.meta.index}, not ${meta.index}`);
+      throw new Error(`snapshot: it is at index ${state.meta.index}, not ${meta.index}`);
     }
     this.#state = state;
     this.#leadership.forget();
-    this.#demandLevel();
-    this.#tell([], new ChangeSet(), true);
+    this.#assertLevelSupported();
+    this.#notify([], new ChangeSet(), true);
   }
 
-  #tell(results: readonly (CommandResult | undefined)[], changes: ChangeSet, restored: boolean): void {
+  #notify(results: readonly (CommandResult | undefined)[], changes: ChangeSet, restored: boolean): void {
     const { index, revision, logTimeMs } = this.#state.meta;
     const applied: Applied = { index, revision, logTimeMs, results, changes: changes.toChanges(), restored };
     for (const listener of this.#listeners) listener(applied);

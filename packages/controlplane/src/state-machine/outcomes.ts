@@ -1,21 +1,27 @@
-/** Idempotency: the answer of a command that carried a key is kept for a day of log time and given again to whoever repeats it. */
+/**
+ * Implements idempotency keys. A command's result is stored for a day of log time and replayed if the command is
+ * repeated.
+ */
 import type { Command } from '../state/commands.ts';
 import { type Context, refuse } from '../state/context.ts';
 import { hashHex } from '../state/hash.ts';
 import { OUTCOME_TTL_MS, OUTCOMES_MAX_BYTES, OUTCOMES_MAX_COUNT } from '../state/limits.ts';
 import type { CommandResult } from '../state/result.ts';
 
-/** Authors have their own keys: nobody can read another's answer by guessing. */
+/** Scopes keys by author, so that a client cannot read another client's result by guessing its key. */
 function outcomeKey(author: string, key: string): string {
   return `${author.length}:${author}:${key}`;
 }
 
-/** What was asked, whoever asked from wherever. */
+/** Hashes the command, ignoring its author, source and idempotency key. */
 function fingerprint(command: Command): string {
   return hashHex(JSON.stringify({ ...command, author: '', source: '', key: '' }));
 }
 
-/** The stored answer; a refusal where the key was used for something else; null where it is new. */
+/**
+ * Returns the stored result, a conflict if the key was used for a different command, or null if the key is unused or
+ * expired.
+ */
 export function findOutcome(context: Context, key: string, command: Command): CommandResult | null {
   const { state, timeMs, author } = context;
   const row = state.outcomes.get(outcomeKey(author, key));
@@ -27,7 +33,7 @@ export function findOutcome(context: Context, key: string, command: Command): Co
 export function keepOutcome(context: Context, key: string, command: Command, result: CommandResult): void {
   const { state, timeMs, author, index } = context;
   const at = outcomeKey(author, key);
-  // Deleted first, so that the place in the order of dropping is that of the new answer.
+  // Delete first so that the row moves to the end of the eviction order.
   state.outcomes.delete(at);
   state.outcomes.set(at, { index, timeMs, fingerprint: fingerprint(command), result });
   while (state.outcomes.size > OUTCOMES_MAX_COUNT || state.outcomes.bytes > OUTCOMES_MAX_BYTES)

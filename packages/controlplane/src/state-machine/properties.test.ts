@@ -1,4 +1,4 @@
-/** What must hold for every log: total, deterministic, all or nothing, and the same through a snapshot. */
+/** Property tests: applying any log is total, deterministic and atomic, and is unaffected by snapshots. */
 import { pack } from '@flotilla/shared/packed';
 import { rounds } from '@flotilla/shared/testing';
 import fc from 'fast-check';
@@ -11,7 +11,7 @@ import { TEST_PINS_MAX_COUNT, TestLog } from './testing/log.ts';
 
 const RUNS = rounds(20, 200);
 const EMPTY_CONF = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-/** Long enough for commands to meet; by itself the library would try a handful at a time. */
+/** Forces long sequences so that commands interact. By default fast-check generates only short arrays. */
 const steps = fc.array(step, { maxLength: 60, size: 'max' });
 
 type Steps = typeof steps extends fc.Arbitrary<infer T> ? T : never;
@@ -27,7 +27,7 @@ function play(list: Steps, after: (log: TestLog) => void = () => {}): TestLog {
   return log;
 }
 
-/** Everything that a reader can see, but the index and time that every entry brings, which leases move with. */
+/** Serializes the visible state, except for the index, log time and lease renewal times, which any entry can change. */
 function contents(log: TestLog): string {
   const { meta, pins, derived: _derived, ...tables } = log.state as typeof log.state & { readonly derived: unknown };
   const { index: _index, logTimeMs: _logTimeMs, ...rest } = meta;
@@ -46,17 +46,17 @@ async function restored(machine: ClusterStateMachine): Promise<ClusterStateMachi
 }
 
 describe('every log', () => {
-  it('keeps the invariants of the state after each entry', () => {
+  it('preserves the state invariants after each entry', () => {
     fc.assert(
       fc.property(steps, (list) => {
-        // TestLog throws at the first entry that breaks one.
+        // TestLog throws at the first entry that violates an invariant.
         expect(play(list).entries).toHaveLength(WORLD.length + list.length);
       }),
       { numRuns: RUNS },
     );
   });
 
-  it('leaves the state as it was where a command is refused', () => {
+  it('leaves the state unchanged when a command is rejected', () => {
     const touched: string[] = [];
     let refusals = 0;
     fc.assert(
@@ -65,7 +65,7 @@ describe('every log', () => {
         play(list, (log) => {
           const after = contents(log);
           const result = log.applied.at(-1)?.results[0];
-          // A key keeps the answer of the refusal, which is all that may change.
+          // Skip commands with an idempotency key, because their rejection is stored.
           if (result?.ok === false && before !== '' && !lastHasKey(log)) {
             refusals++;
             if (after !== before) touched.push(result.message);
@@ -79,7 +79,7 @@ describe('every log', () => {
     expect(refusals).toBeGreaterThan(50);
   });
 
-  it('leads to the same state, digest and routing in batches of any size', () => {
+  it('produces the same digest and routing for any batch size', () => {
     fc.assert(
       fc.property(steps, fc.array(fc.integer({ min: 1, max: 7 }), { minLength: 1 }), (list, sizes) => {
         const log = play(list);
@@ -96,7 +96,7 @@ describe('every log', () => {
     );
   });
 
-  it('leads there whether its commands are JSON text or MessagePack', () => {
+  it('produces the same results and digest from JSON and MessagePack commands', () => {
     fc.assert(
       fc.property(steps, (list) => {
         const log = play(list);
@@ -112,7 +112,7 @@ describe('every log', () => {
     );
   });
 
-  it('leads there by way of a snapshot taken anywhere', async () => {
+  it('produces the same state when restored from a snapshot at any index', async () => {
     await fc.assert(
       fc.asyncProperty(steps, fc.nat(), async (list, cut) => {
         const log = play(list);
@@ -130,7 +130,7 @@ describe('every log', () => {
     );
   });
 
-  it('answers any bytes, and changes nothing for bytes that are no command', () => {
+  it('rejects arbitrary bytes without changing the state', () => {
     const bytes = fc.oneof(
       fc.uint8Array({ maxLength: 200 }),
       fc.json().map((text) => new TextEncoder().encode(text)),
@@ -156,7 +156,7 @@ describe('every log', () => {
 });
 
 function stringify(value: unknown): string {
-  return JSON.stringify(value, (_key, one: unknown) => (typeof one === 'bigint' ? one.toString() : one)) ?? '';
+  return JSON.stringify(value, (_key, item: unknown) => (typeof item === 'bigint' ? item.toString() : item)) ?? '';
 }
 
 function lastHasKey(log: TestLog): boolean {
@@ -165,7 +165,7 @@ function lastHasKey(log: TestLog): boolean {
   return decoded?.ok === true && decoded.command.key !== undefined;
 }
 
-it('takes a command of any depth without a stack overflow', () => {
+it('rejects deeply nested commands without a stack overflow', () => {
   const log = new TestLog();
   for (const text of [
     `{"v":1,"type":"config.replace","document":${'['.repeat(200_000)}${']'.repeat(200_000)}}`,
@@ -175,7 +175,7 @@ it('takes a command of any depth without a stack overflow', () => {
   }
 });
 
-it('counts entries that carry no command', () => {
+it('advances the index for entries without a command', () => {
   const log = play([]);
   const digest = log.machine.digest();
   const kinds: Entry['kind'][] = [1, 2];

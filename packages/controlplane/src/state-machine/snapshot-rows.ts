@@ -1,6 +1,6 @@
 /**
- * Rows of a snapshot as MessagePack, each behind its length (32 bits, big-endian) as a list of key and row. One that MessagePack cannot
- * hold exactly is JSON text, which begins with another byte.
+ * Encodes snapshot rows as MessagePack `[key, value]` arrays, each prefixed with a 32-bit big-endian length. A row that
+ * MessagePack cannot represent exactly is written as JSON, which is recognized by its first byte.
  */
 import { isPacked, pack, unpack } from '@flotilla/shared/packed';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_ROW_DEPTH_MAX_COUNT, SNAPSHOT_ROW_MAX_BYTES } from '../state/limits.ts';
@@ -8,12 +8,12 @@ import { rowText } from '../state/table.ts';
 
 const LENGTH_BYTES = 4;
 
-/** Takes rows and answers them in slices of at most `SNAPSHOT_CHUNK_BYTES`, or of one row that is larger. */
+/** Packs rows into slices of at most `SNAPSHOT_CHUNK_BYTES`. A larger row gets its own slice. */
 export class RowWriter {
   #slice = Buffer.allocUnsafe(SNAPSHOT_CHUNK_BYTES);
   #used = 0;
 
-  /** A slice that is full, where there is one now. */
+  /** Appends a row. Returns the previous slice if the row did not fit into it, otherwise null. */
   add(key: string, value: unknown): Uint8Array | null {
     const row = pack([key, value]) ?? Buffer.from(rowText(key, value));
     const needed = LENGTH_BYTES + row.length;
@@ -24,7 +24,7 @@ export class RowWriter {
     return full;
   }
 
-  /** What has not been answered yet; null where there is nothing. */
+  /** Returns the buffered rows, or null if there are none, and starts a new slice of `nextBytes`. */
   rest(nextBytes = 0): Uint8Array | null {
     const rest = this.#used === 0 ? null : this.#slice.subarray(0, this.#used);
     this.#slice = Buffer.allocUnsafe(nextBytes);
@@ -33,16 +33,16 @@ export class RowWriter {
   }
 }
 
-/** Cuts a stream into rows. */
+/** Splits a byte stream into rows. */
 export class RowReader {
-  /** Rows that are still to come. */
+  /** The number of rows still expected. */
   left = 0;
   #parts: Uint8Array[] = [];
   #held = 0;
-  /** Bytes that the row under way needs before another look is worth while. */
+  /** The number of bytes that must be buffered before parsing can continue. */
   #needed = LENGTH_BYTES;
 
-  /** Calls `take` for each whole row; answers what follows the last one. */
+  /** Calls `take` for each complete row. Returns any bytes that follow the last expected row. */
   push(chunk: Uint8Array, take: (row: unknown) => void): Uint8Array {
     this.#parts.push(chunk);
     this.#held += chunk.length;
@@ -52,7 +52,7 @@ export class RowReader {
     this.#needed = LENGTH_BYTES;
     while (this.left > 0 && bytes.length - at >= LENGTH_BYTES) {
       const length = bytes.readUInt32BE(at);
-      if (length > SNAPSHOT_ROW_MAX_BYTES) throw new Error('snapshot: a row is longer than any can be');
+      if (length > SNAPSHOT_ROW_MAX_BYTES) throw new Error('snapshot: a row exceeds the size limit');
       const end = at + LENGTH_BYTES + length;
       if (end > bytes.length) {
         this.#needed = end - at;
@@ -80,6 +80,6 @@ export function parseLine(line: string): unknown {
   try {
     return JSON.parse(line);
   } catch {
-    throw new Error('snapshot: a line is not JSON text');
+    throw new Error('snapshot: a line is not valid JSON');
   }
 }

@@ -1,11 +1,11 @@
 /**
- * The state as bytes and back. A header, which is a line of JSON text in every format: the scalars, the sizes of the tables and the
- * digest. Then the rows of each table, table by table in the order of the header, then the records of pins. Formats 1 and 2
- * (with pins) have rows as lines of JSON text, `[key,value]`; they are written until the cluster has the feature level for format 3,
- * which has them as MessagePack. All are read for ever.
+ * Serializes and restores snapshots. A snapshot starts with a one-line JSON header (scalars, table sizes and digest),
+ * followed by each table's rows in header order, and then the pin records. Formats 1 and 2 (with pins) write rows as
+ * `[key,value]` JSON lines. Format 3 uses MessagePack, and is written once the cluster has the required feature level.
+ * All formats must remain readable.
  *
- * Capturing copies references to rows, which never change, and nothing else; bytes are made later, slice by slice. Both ways
- * are synchronous here; `machine.ts` gives the event loop its turns in between.
+ * Capturing only copies references to the immutable rows, which are serialized later in slices. This module is
+ * synchronous. `machine.ts` yields to the event loop between slices.
  */
 import { PIN_RECORD_BYTES } from '@flotilla/shared';
 import { clusterLevel, PACKED_LEVEL } from '../state/feature-level.ts';
@@ -25,17 +25,17 @@ export interface SnapshotHeader {
   readonly format: number;
   readonly digest: string;
   readonly meta: Meta;
-  /** Those that have rows: one that a version does not know is missing like one that is empty. */
+  /** Row counts of the non-empty tables. Omitting empty ones keeps the snapshot readable by versions that lack them. */
   readonly tables: readonly (readonly [name: TableName, rows: number])[];
-  /** Where there are any. */
+  /** The number of pins. Absent if there are none. */
   readonly pins?: number;
 }
 
 export interface Captured {
-  /** Of rows that will be packed: what their JSON text would take, which is about a quarter more. */
+  /** The size with JSON rows. For a MessagePack snapshot this overestimates by about a quarter. */
   readonly sizeBytes: number;
   readonly digest: string;
-  /** The bytes, about `SNAPSHOT_CHUNK_BYTES` at a time: each step is one slice of work. */
+  /** The snapshot bytes, serialized lazily in slices of about `SNAPSHOT_CHUNK_BYTES`. */
   readonly slices: Iterable<Uint8Array>;
 }
 
@@ -90,16 +90,16 @@ function* writeLines(tables: Rows): Generator<Uint8Array> {
   if (text !== '') yield encoder.encode(text);
 }
 
-/** Takes the bytes of a snapshot piece by piece and makes a new state of them. Throws where they are not exactly what was written. */
+/** Builds a new state from a stream of snapshot chunks. Throws if the snapshot is corrupt. */
 export class SnapshotReader {
   readonly #state: State;
   readonly #decoder = new TextDecoder('utf-8', { fatal: true });
   #rest = '';
   #header: SnapshotHeader | null = null;
   #table = 0;
-  /** Rows of the present table that are still to come. */
+  /** The number of rows still expected for the current table. */
   #left = 0;
-  /** Lines that are still to come: the header, and rows of the old formats. */
+  /** The number of text lines still expected: the header and, in formats 1 and 2, the rows. */
   #lines = 1;
   readonly #packed = new RowReader();
   #pins = 0;
@@ -111,7 +111,7 @@ export class SnapshotReader {
 
   push(chunk: Uint8Array): void {
     let rest = chunk;
-    // The header says how many rows follow: they may be in the same chunk.
+    // Parsing the header raises the expected line count, and those rows may be in the same chunk.
     while (this.#lines > 0 && rest.length > 0) {
       const end = this.#endOfText(rest);
       this.#pushText(rest.subarray(0, end));
@@ -121,7 +121,7 @@ export class SnapshotReader {
     if (rest.length > 0) this.#pushPins(rest);
   }
 
-  /** How much of a chunk is lines that are still to come. */
+  /** Returns the length of the chunk's prefix that belongs to expected text lines. */
   #endOfText(chunk: Uint8Array): number {
     let at = 0;
     for (let lines = this.#lines; lines > 0; lines--) {
@@ -135,7 +135,7 @@ export class SnapshotReader {
   #pushText(chunk: Uint8Array): void {
     const complete = chunk.includes(NEWLINE);
     this.#rest += this.#decoder.decode(chunk, { stream: true });
-    if (this.#rest.length > SNAPSHOT_ROW_MAX_BYTES) throw new Error('snapshot: a line is longer than any can be');
+    if (this.#rest.length > SNAPSHOT_ROW_MAX_BYTES) throw new Error('snapshot: a line exceeds the size limit');
     if (!complete) return;
     const lines = this.#rest.split('\n');
     this.#rest = lines.pop() ?? '';
@@ -157,7 +157,7 @@ export class SnapshotReader {
     if (this.#header === null) throw new Error('snapshot: it is empty');
     if (this.#lines + this.#packed.left > 0) throw new Error('snapshot: it has fewer rows than its header says');
     if (this.#record.length > 0 || this.#pins !== (this.#header.pins ?? 0)) {
-      throw new Error('snapshot: its pins are not as many as its header says');
+      throw new Error('snapshot: the number of pins does not match the header');
     }
     const digest = stateDigest(this.#state);
     if (digest !== this.#header.digest) {
@@ -182,7 +182,7 @@ export class SnapshotReader {
     const name = tables[this.#table]?.[0];
     if (name === undefined) throw new Error('snapshot: it has more rows than its header says');
     if (!Array.isArray(value) || value.length !== 2 || typeof value[0] !== 'string')
-      throw new Error('snapshot: a row is not a key and its value');
+      throw new Error('snapshot: a row is not a key-value pair');
     this.#state[name].set(value[0], value[1] as never);
     this.#left--;
   }
@@ -195,7 +195,7 @@ function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
   return both;
 }
 
-/** Of the first bytes of a snapshot, in which it always fits. */
+/** Parses the header from a snapshot's first chunk, which always contains all of it. */
 export function readSnapshotHeader(bytes: Uint8Array): SnapshotHeader {
   const end = bytes.indexOf(NEWLINE);
   return readHeader(parseLine(new TextDecoder().decode(bytes.subarray(0, Math.max(0, end)))));
@@ -205,12 +205,12 @@ function readHeader(value: unknown): SnapshotHeader {
   const header = value as Partial<SnapshotHeader> | null;
   if (![FORMAT, FORMAT_WITH_PINS, FORMAT_PACKED].includes(header?.format ?? 0)) {
     throw new Error(
-      `snapshot: this version reads formats up to ${FORMAT_PACKED}, not ${header?.format}: install a newer one`,
+      `snapshot: this version reads formats up to ${FORMAT_PACKED}, not ${header?.format}: install a newer version`,
     );
   }
   for (const [name] of header?.tables ?? []) {
     if (TABLE_NAMES.includes(name)) continue;
-    throw new Error(`snapshot: it has a table "${name}", which this version does not know; written by a newer one?`);
+    throw new Error(`snapshot: unknown table "${name}"; it may have been written by a newer version`);
   }
   return header as SnapshotHeader;
 }

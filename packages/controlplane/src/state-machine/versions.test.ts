@@ -1,6 +1,6 @@
 /**
- * Several versions under one log, as during a rolling upgrade: the releases, this one, and one that is yet to come. After
- * every entry they must have the same digest, and have given the same answer, whatever a document asks for.
+ * Simulates a rolling upgrade by applying one log to the released versions, this version and a future one. All must
+ * have the same digest and result after every entry.
  */
 import fc from 'fast-check';
 import type { Entry } from '@flotilla/raft';
@@ -28,7 +28,7 @@ beforeAll(async () => {
 });
 afterAll(() => versions.close());
 
-/** Commands of a cluster in which nobody can raise the level beyond this one. */
+/** Caps the feature level in a command, so that the cluster never exceeds `level`. */
 function upTo(level: number, command: TestCommand): TestCommand {
   if (command.type === 'features.raise') return { ...command, level: Math.min(command.level, level) };
   if (command.type === 'member.announce') return { ...command, featureLevel: Math.min(command.featureLevel, level) };
@@ -37,9 +37,9 @@ function upTo(level: number, command: TestCommand): TestCommand {
 
 const steps = fc.array(fc.tuple(step, fc.nat()), { maxLength: STEPS_MAX_COUNT, size: 'max' });
 
-/** What the versions made of it: per entry their answers and digests. `writer` proposes, in its own form. */
+/** Applies the commands, encoded by `writer`, to every version and asserts that results and digests match. */
 function play(level: number, together: readonly Version[], writer: Version, list: readonly TestCommand[]) {
-  const machines = together.map((one) => new one.ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT }));
+  const machines = together.map((item) => new item.ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT }));
   let accepted = 0;
   for (const [at, command] of list.entries()) {
     const data = writer.encodeCommand({ v: 1, ...upTo(level, command) } as Parameters<Version['encodeCommand']>[0]);
@@ -65,7 +65,7 @@ function play(level: number, together: readonly Version[], writer: Version, list
 const LEVELS = [...RELEASES.map(({ level }) => level), featureLevel];
 
 it.each(LEVELS)('all versions that support level %i compute the same digests and results', (level) => {
-  const together = [...released.filter((one) => one.level >= level).map(({ version }) => version), present, next];
+  const together = [...released.filter((item) => item.level >= level).map(({ version }) => version), present, next];
   let accepted = 0;
   fc.assert(
     fc.property(steps, (list) => {
@@ -77,12 +77,12 @@ it.each(LEVELS)('all versions that support level %i compute the same digests and
   expect(accepted).toBeGreaterThan(200);
 });
 
-/** The next version in a cluster that speaks this level, with one document. */
+/** Returns the next version's state after applying `document` in a cluster at the given feature level. */
 function nextAt(level: number, document: object) {
-  const world = WORLD.map((one) => (one.type === 'config.replace' ? { ...one, document } : one));
-  const raised = world.map((one) => {
-    if (one.type === 'features.raise') return { ...one, level };
-    return one.type === 'member.announce' ? { ...one, featureLevel: level } : one;
+  const world = WORLD.map((item) => (item.type === 'config.replace' ? { ...item, document } : item));
+  const raised = world.map((item) => {
+    if (item.type === 'features.raise') return { ...item, level };
+    return item.type === 'member.announce' ? { ...item, featureLevel: level } : item;
   });
   const again: TestCommand = { type: 'config.replace', document };
   const [machine] = play(level, [next], next, [...raised, again]).machines;
@@ -95,28 +95,28 @@ const backends = [
   { id: 'b2', address: '10.0.0.2:80', share: 2 },
 ];
 
-it('what came later is stored where it is not the default, and is there for all who read', () => {
+it('stores a new field only if it differs from its default, and fills it in on read', () => {
   const state = nextAt(featureLevel + 1, { pools: [{ name: 'api', backends }] });
   expect(state.backends.get('api/b1')?.config).not.toHaveProperty('share');
   expect(state.backends.get('api/b2')?.config).toHaveProperty('share', 2);
   expect(state.settings.get('settings')).toBeUndefined();
   const config = next.readConfig(state);
   expect(config).toMatchObject({ settings: { quiet: false }, pools: [{ backends: [{ share: 1 }, { share: 2 }] }] });
-  // Written back as it was read it is no change.
+  // Writing the document back unchanged is a no-op.
   const back = next.previewConfigCommand(state, { v: 1, type: 'config.replace', document: config });
   expect(back).toMatchObject({ ok: true, changed: false });
 });
 
-it('until then who asks for it is told what it waits for', () => {
+it('reports the feature level that an unsupported field needs', () => {
   const state = nextAt(featureLevel, { pools: [{ name: 'api', backends: [{ id: 'b1', address: '10.0.0.1:80' }] }] });
   expect(next.readBackend(state, 'api', 'b1', next.clusterLevel(state))).not.toHaveProperty('share');
   const document = { pools: [{ name: 'api', algorithm: 'nearest', backends }] };
-  const ahead = next.findAhead(state, { v: 1, type: 'config.replace', document });
+  const unsupported = next.findAhead(state, { v: 1, type: 'config.replace', document });
   const needs = `needs feature level ${featureLevel + 1}; the cluster has ${featureLevel}`;
-  expect(ahead).toMatchObject({
+  expect(unsupported).toMatchObject({
     message: expect.stringContaining(`n1 (version 1, level ${featureLevel}), n2`) as unknown,
-    details: ['algorithm', 'backends[0].share', 'backends[1].share'].map((one) => ({
-      path: `pools[0].${one}`,
+    details: ['algorithm', 'backends[0].share', 'backends[1].share'].map((item) => ({
+      path: `pools[0].${item}`,
       message: needs,
     })),
     isAll: true,

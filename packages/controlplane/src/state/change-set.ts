@@ -37,7 +37,7 @@ export class ChangeSet {
   /** Called before work whose time grows with the whole configuration. It must not touch the state. */
   beforeLongStep: () => void = () => undefined;
   readonly forgotten = new Set<string>();
-  /** Names; '' where it changed who can hold addresses. */
+  /** Names of changed leases. Contains '' if the set of nodes that can hold addresses changed. */
   readonly leases = this.#notedSet();
   readonly bgp: BgpChange[] = [];
   readonly discovered: DiscoveryChange[] = [];
@@ -45,7 +45,7 @@ export class ChangeSet {
   readonly fenced: string[] = [];
   readonly inspections: Inspection[] = [];
   readonly happened: Happening[] = [];
-  /** Author of the last tick; '' where there was none since somebody asked. */
+  /** The author of the last tick, or '' once the state machine has consumed it. */
   tickedBy = '';
   readonly #backends = new Map<string, BackendKey>();
   readonly #verdicts: VerdictChange[] = [];
@@ -69,8 +69,8 @@ export class ChangeSet {
   }
 
   /**
-   * Whether anything changed since the last call that clients may be sent by. Unlike the sets, which are those of a batch, this does
-   * not depend on what was noted before: what follows from it is the same on all nodes.
+   * Returns and clears a flag that is set by any change that may affect where clients are sent. Unlike the per-batch
+   * sets, it does not depend on batch boundaries, so it is the same on all nodes.
    */
   takeTouched(): boolean {
     const touched = this.#touched;

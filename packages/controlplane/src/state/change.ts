@@ -1,24 +1,24 @@
-/** What one entry did, as it is remembered: the rows of history and audit trail are made of it when somebody reads them. */
+/** A compact record of what one log entry changed. History and audit rows are built from it on demand. */
 import type { RowHash } from './hash.ts';
 import type { AuditRow, HistoryRow, UndoRow } from './rows.ts';
 
-/** What was changed. Immutable: it is asked when rows are made of it, which may be much later, or never. */
-export interface Story {
+/** Describes a change. It must be immutable, because its properties may be read much later. */
+export interface ChangeDescription {
   readonly target: string;
-  /** A line for people. */
+  /** A one-line, human-readable summary. */
   readonly summary: string;
-  /** What was there before; none where the configuration was not changed. */
+  /** The previous rows. Absent if the configuration did not change. */
   readonly undo?: UndoRow;
-  /** No row of the history with this story is longer, as UTF-8 text without the envelope; not given where only its hash can tell. */
+  /** An upper bound on the UTF-8 bytes that this adds to a history row. If absent, the row is hashed to measure it. */
   readonly maxBytes?: number;
 }
 
-/** The longest that a character of JSON text becomes: `\u001f`, in bytes. */
+/** The maximum size in bytes of one character in JSON, as in `\u001f`. */
 export const CHAR_MAX_BYTES = 6;
-/** Names and numbers of a row of the history, without its texts. */
+/** An upper bound for the keys and numbers in a history row. */
 const ENVELOPE_MAX_BYTES = 300;
 
-/** Which entry it was, and who asked. */
+/** Identifies a log entry and its author. */
 export interface Origin {
   readonly index: number;
   readonly timeMs: number;
@@ -30,18 +30,18 @@ export interface Origin {
 export class Change implements Origin {
   readonly index: number;
   readonly previousRevision: number;
-  /** Of the configuration after it. */
+  /** The configuration revision after the change. */
   readonly revision: number;
   readonly timeMs: number;
   readonly author: string;
   readonly source: string;
   readonly action: string;
-  readonly story: Story;
+  readonly description: ChangeDescription;
 
   constructor(
     { index, timeMs, author, source, action }: Origin,
     revisions: [previous: number, now: number],
-    story: Story,
+    description: ChangeDescription,
   ) {
     this.index = index;
     this.previousRevision = revisions[0];
@@ -50,12 +50,12 @@ export class Change implements Origin {
     this.author = author;
     this.source = source;
     this.action = action;
-    this.story = story;
+    this.description = description;
   }
 
-  /** No row of the history that is made of it is longer, in bytes as UTF-8; infinite where only its hash can tell. */
+  /** An upper bound on the UTF-8 size of the history row, or Infinity if it is unknown. */
   get historyMaxBytes(): number {
-    const { maxBytes = Infinity } = this.story;
+    const { maxBytes = Infinity } = this.description;
     const chars = this.author.length + this.source.length + this.action.length;
     return ENVELOPE_MAX_BYTES + chars * CHAR_MAX_BYTES + maxBytes;
   }
@@ -63,19 +63,19 @@ export class Change implements Origin {
 
 export function historyRow(change: Change): HistoryRow {
   const { revision, previousRevision, timeMs, author, source, action } = change;
-  const { summary, undo = {} } = change.story;
+  const { summary, undo = {} } = change.description;
   return { revision, previousRevision, timeMs, author, source, action, summary, undo };
 }
 
 export function auditRow(change: Change): AuditRow {
   const { index, timeMs, author, source, action, revision } = change;
-  const { target, summary } = change.story;
+  const { target, summary } = change.description;
   return { index, timeMs, author, source, action, target, summary, revision };
 }
 
-/** The text of `historyRow`, under its index. */
+/** Feeds the JSON of `[index, historyRow(change)]` into the hash without building it. */
 export function writeHistoryRow(hash: RowHash, change: Change): void {
-  const { summary, undo } = change.story;
+  const { summary, undo } = change.description;
   writeKey(hash, change);
   hash.raw('{"revision":');
   hash.number(change.revision);
@@ -91,9 +91,9 @@ export function writeHistoryRow(hash: RowHash, change: Change): void {
   hash.raw('}]');
 }
 
-/** The text of `auditRow`, under its index. */
+/** Feeds the JSON of `[index, auditRow(change)]` into the hash without building it. */
 export function writeAuditRow(hash: RowHash, change: Change): void {
-  const { target, summary } = change.story;
+  const { target, summary } = change.description;
   writeKey(hash, change);
   hash.raw('{"index":');
   hash.number(change.index);
@@ -109,7 +109,7 @@ export function writeAuditRow(hash: RowHash, change: Change): void {
   hash.raw('}]');
 }
 
-/** Either row stands under the index of its entry. */
+/** History and audit rows are both keyed by log index. */
 function writeKey(hash: RowHash, { index }: Change): void {
   hash.raw('["');
   hash.number(index);

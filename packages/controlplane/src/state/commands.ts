@@ -1,22 +1,22 @@
 /**
  * The envelope of all log commands, and the commands of the core. Each feature declares its own in `state/commands.ts`.
  *
- * A node rejects a command whose version or type it does not know, and changes nothing. It also rejects a known command until the
- * cluster has reached the command's feature level: see `feature-level.ts`.
+ * A node rejects a command whose version or type it does not know, and changes nothing. It also rejects a known command
+ * until the cluster has reached the command's feature level: see `feature-level.ts`.
  */
 
 /** Carried by every command. */
 export interface Envelope {
   readonly v: 1;
-  /** Who asked: the token's name, or `node:n1` for what nodes do by themselves. */
+  /** The API token's name, or `node:n1` for commands that a node proposes itself. */
   readonly author?: string;
-  /** Where it came from, e.g. the client's address. */
+  /** The origin of the request, e.g. the client's address. */
   readonly source?: string;
-  /** Idempotency key: within a day the same author and key get the stored answer, and nothing is done twice. */
+  /** Idempotency key. For a day, repeating the command with the same author and key returns the stored result. */
   readonly key?: string;
 }
 
-/** Proposed by the leader about once a second: time goes on where nothing else happens. */
+/** Proposed by the leader about once a second, so that log time advances in an idle cluster. */
 export interface Tick extends Envelope {
   readonly type: 'tick';
 }

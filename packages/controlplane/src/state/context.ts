@@ -1,4 +1,4 @@
-/** What a command's handler works with: the state, the log's index and time, who asked, and where changes are noted. */
+/** The context passed to command handlers, and helpers that build their results. */
 import type { ErrorCode, ErrorDetail } from '@flotilla/shared';
 import type { ChangeSet } from './change-set.ts';
 import type { CommandOk, CommandRefused } from './result.ts';
@@ -7,7 +7,7 @@ import type { State } from './state.ts';
 export interface Context {
   readonly state: State;
   readonly index: number;
-  /** Log time. */
+  /** Log time of the entry. */
   readonly timeMs: number;
   readonly changes: ChangeSet;
   readonly author: string;

@@ -1,7 +1,7 @@
-/** What follows from the tables and is kept beside them for speed. Never part of the digest; it is rebuilt after a restore. */
+/** Indexes derived from the tables for speed. They are not part of the digest and are rebuilt after a restore. */
 import { BACKEND_SLOTS_MAX, hashPool } from '@flotilla/shared';
 
-/** The backend that has a slot. */
+/** The backend that occupies a slot. */
 export interface SlotOwner {
   /** `pool/id`. */
   readonly key: string;
@@ -15,19 +15,19 @@ export function slotOwner(pool: string, id: string): SlotOwner {
 }
 
 export interface Derived {
-  /** 1 per slot in use, and per slot that rests. */
+  /** 1 for each slot that is in use or waiting for reuse. */
   usedSlots: Uint8Array;
-  /** By slot. */
+  /** The owner of each slot, indexed by slot number. */
   slotOwners: (SlotOwner | undefined)[];
   /** Nodes whose observations count for verdicts. */
   voters: ReadonlySet<string>;
-  /** Voters and isolated nodes: those whose observations are compared to find isolated ones. */
+  /** Voters and isolated nodes. Their observations are compared to detect isolation. */
   participants: ReadonlySet<string>;
-  /** By node: backends that it alone sees down while another sees them up. */
+  /** For each node, the number of backends that only it sees as down while another node sees them as up. */
   readonly disputed: Map<string, number>;
-  /** By node: backends that it observes. */
+  /** For each node, the number of backends that it observes. */
   readonly observed: Map<string, number>;
-  /** Backends (`pool/id`) whose verdict can change by the passing of time alone. */
+  /** Backends (`pool/id`) whose verdict can change with time alone. */
   readonly timed: Set<string>;
 }
 

@@ -1,4 +1,4 @@
-/** Rolling upgrades: what newer versions know waits until the last member speaks it, and nobody goes back behind it. */
+/** Tests that new commands wait until every member supports them, and that the feature level is never lowered. */
 import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
 import { ClusterStateMachine } from '../state-machine/machine.ts';
@@ -20,8 +20,8 @@ function mixed(): TestLog {
 
 const slot = (log: TestLog): number => log.state.backends.get('api/b1')?.slot ?? -1;
 
-describe('while a member speaks an older level', () => {
-  it('a newer command is refused, by all alike, and leaves no trace', () => {
+describe('while a member supports only an older level', () => {
+  it('rejects a command above the cluster level without storing anything', () => {
     const log = mixed();
     const before = { ...log.state.meta };
     const result = log.run(pinsPut([['api', 1, slot(log)]]));
@@ -32,14 +32,14 @@ describe('while a member speaks an older level', () => {
     expect(log.state.pins.size).toBe(0);
   });
 
-  it('the cluster is not raised, whoever asks', () => {
+  it('refuses to raise the feature level while a member lacks it', () => {
     const log = mixed();
     expect(raisableLevel(log.state, ['n1#1', 'n2#1', 'n3#1'])).toBeNull();
     expect(log.run({ type: 'features.raise', level: featureLevel })).toMatchObject({ ok: false, code: 'CONFLICT' });
     expect(clusterLevel(log.state)).toBe(1);
   });
 
-  it('a version that knows the command and one that does not stay of one mind', () => {
+  it('computes the same digest whether or not a version knows the rejected command', () => {
     const log = mixed();
     log.run(pinsPut([['api', 1, slot(log)]]));
     const old = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT, featureLevel: OLD });
@@ -50,7 +50,7 @@ describe('while a member speaks an older level', () => {
 });
 
 describe('once the last member is upgraded', () => {
-  it('the leader raises the level, and the command is taken', () => {
+  it('raises the feature level and then accepts the newer command', () => {
     const log = mixed();
     log.announce('n3', featureLevel);
     const level = raisableLevel(log.state, ['n1#1', 'n2#1', 'n3#1']);
@@ -60,7 +60,7 @@ describe('once the last member is upgraded', () => {
     expect(raisableLevel(log.state, ['n1#1'])).toBeNull();
   });
 
-  it('no node with less is taken in, and a version that was put back ends with a reason', () => {
+  it('rejects members below the cluster level and halts a downgraded node', () => {
     const log = new TestLog();
     log.join('n1', 'n2');
     expect(log.announce('n4', OLD)).toMatchObject({ ok: false, code: 'CONFLICT' });
@@ -69,7 +69,7 @@ describe('once the last member is upgraded', () => {
     expect(() => old.apply(log.entries)).toThrow(/feature level/);
   });
 
-  it('an old snapshot is no way back either', async () => {
+  it('refuses to restore a snapshot above the supported feature level', async () => {
     const log = new TestLog();
     log.join('n1');
     const { sizeBytes, digest, chunks } = log.machine.capture();
@@ -80,7 +80,7 @@ describe('once the last member is upgraded', () => {
   });
 });
 
-it('a replica of the group that has not announced itself holds the level back', () => {
+it('does not raise the feature level until every replica has announced itself', () => {
   const log = new TestLog();
   log.announce('n1', featureLevel);
   expect(raisableLevel(log.state, ['n1#1', 'n2#9'])).toBeNull();

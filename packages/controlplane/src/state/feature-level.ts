@@ -1,9 +1,8 @@
 /**
- * The feature level of the cluster. While nodes are upgraded one after the other, two versions apply the same log; a command
- * that only the newer one knows would set their states apart. So every command has a level, and is refused, on every node
- * alike, until the log itself has raised the cluster to it: which happens once all members have announced that they speak
- * it, and is never undone. From then on no node with less is taken in. (LogCabin's versioned state machine, etcd's cluster
- * version.)
+ * The cluster's feature level. During a rolling upgrade two versions apply the same log, and a command that only the
+ * newer one knows would make them diverge. Every command therefore has a level, and all nodes reject it until a log
+ * entry raises the cluster to that level. This happens once all members have announced support. The level is never
+ * lowered, and nodes below it cannot join. Compare LogCabin's state machine versions and etcd's cluster version.
  */
 import type { FeaturesRaise } from './commands.ts';
 import { type Context, ok, refuse } from './context.ts';
@@ -11,31 +10,31 @@ import { recordAudit } from './journal.ts';
 import type { CommandResult } from './result.ts';
 import type { ReadonlyState } from './state.ts';
 
-/** What every version speaks, and where a cluster begins. */
+/** The level of a new cluster. Every version supports it. */
 export const FIRST_LEVEL = 1;
 const ROW = 'cluster';
-/** From here on commands and snapshots are MessagePack. */
+/** From this level on, commands and snapshots use MessagePack. */
 export const PACKED_LEVEL = 4;
 
-/** From here on the log decides whether a resource is created only where there is none. */
+/** From this level on, `resource.put` supports `ifAbsent`. */
 export const IF_ABSENT_LEVEL = 4;
 
-/** From here on a rollback can keep what it is told to. */
+/** From this level on, `config.rollback` supports `keep`. */
 export const KEEP_LEVEL = 4;
 
-/** From here on members announce by what their calls to other nodes are known. */
+/** From this level on, members announce the key that authenticates their calls to other nodes. */
 export const CALL_KEY_LEVEL = 4;
 
 /** From this level on, a fenced replica can replace itself. */
 export const HEALING_LEVEL = 4;
 
-/** The first release speaks this level, and knows no later command. */
+/** The highest level that the first release supports. */
 export const RELEASED_LEVEL = 3;
 
-type Known = Pick<ReadonlyState, 'features' | 'members'>;
+type LevelState = Pick<ReadonlyState, 'features' | 'members'>;
 
-/** The level to which the log has raised the cluster. Never falls. */
-export function clusterLevel(state: Known): number {
+/** Returns the cluster's current feature level, which never decreases. */
+export function clusterLevel(state: LevelState): number {
   return state.features.get(ROW)?.level ?? FIRST_LEVEL;
 }
 
@@ -52,8 +51,11 @@ export function applyRaise(context: Context, { level }: FeaturesRaise): CommandR
   return ok(context, true);
 }
 
-/** The level that the leader may propose: every replica of the group has announced it, and no member is without. */
-export function raisableLevel(state: Known, replicas: readonly string[]): number | null {
+/**
+ * Returns the level to which the leader can raise the cluster, or null if there is no higher common level or a replica
+ * has not announced itself.
+ */
+export function raisableLevel(state: LevelState, replicas: readonly string[]): number | null {
   const rows = [...state.members.entries()].map(([, row]) => row);
   const announced = new Set(rows.map((row) => row.replica));
   if (rows.length === 0 || !replicas.every((replica) => announced.has(replica))) return null;

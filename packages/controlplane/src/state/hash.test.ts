@@ -1,4 +1,4 @@
-/** The hash of a row is that of its text, although that text is never made. */
+/** Checks that hashing a row directly equals hashing its JSON text. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { hashRow, hashText, newLanes } from './hash.ts';

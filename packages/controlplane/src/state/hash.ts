@@ -1,14 +1,14 @@
 /**
- * A 64-bit hash of text in two 32-bit lanes, after cyrb53's multiply-xor rounds. Guards against divergence by bugs and bit rot,
- * not against an adversary: whoever can write the log can write anything. Its four multipliers are in every digest, so they never
- * change; they stand as numbers at each place, because hashing a text took twice as long with constants of the module.
+ * A 64-bit hash in two 32-bit lanes, based on cyrb53. It detects divergence caused by bugs or bit rot and is not
+ * cryptographic, since an attacker who can write the log already controls the state. The four multipliers determine
+ * every digest and must never change. They are inlined because module constants made hashing twice as slow.
  */
 
-/** One running hash; reused, so that the hot path allocates nothing. */
+/** A hash result. Callers reuse it so that the hot path does not allocate. */
 export interface Lanes {
   lo: number;
   hi: number;
-  /** Bytes of the text as UTF-8, counted on the way. */
+  /** The UTF-8 size of the hashed text. */
   utf8Bytes: number;
 }
 
@@ -16,7 +16,7 @@ export function newLanes(): Lanes {
   return { lo: 0, hi: 0, utf8Bytes: 0 };
 }
 
-/** Hashes `text` into `out`. `seed` tells tables apart. */
+/** Hashes `text` into `out`. Each table uses a different `seed`. */
 export function hashText(text: string, seed: number, out: Lanes): void {
   running.begin(seed);
   running.raw(text);
@@ -26,7 +26,10 @@ export function hashText(text: string, seed: number, out: Lanes): void {
 /** Writes the JSON text of one kind of row into a hash. */
 export type RowWriter<T> = (hash: RowHash, of: T) => void;
 
-/** As `hashText` of `JSON.stringify([key, value])`, without making that text. `value` is made of JSON values. */
+/**
+ * Equivalent to `hashText` of `JSON.stringify([key, value])`, without building the string. `value` must contain only
+ * JSON values.
+ */
 export function hashRow(key: string, value: unknown, seed: number, out: Lanes): void {
   running.begin(seed);
   running.raw('[');
@@ -37,7 +40,7 @@ export function hashRow(key: string, value: unknown, seed: number, out: Lanes): 
   running.end(out);
 }
 
-/** The same for a row of which `write` writes key and value, with the brackets. */
+/** Like `hashRow`, but `write` produces the whole `[key, value]` text. */
 export function hashWritten<T>(write: RowWriter<T>, of: T, seed: number, out: Lanes): void {
   running.begin(seed);
   write(running, of);
@@ -45,19 +48,19 @@ export function hashWritten<T>(write: RowWriter<T>, of: T, seed: number, out: La
 }
 
 /**
- * `text.charCodeAt(at)` without looking the method up: V8 has many kinds of strings, so here, where all of them pass, that would
- * be a search for every character.
+ * `text.charCodeAt(at)` without the method lookup, which would be megamorphic here because every kind of V8 string
+ * passes through.
  */
 const unitAt = Function.prototype.call.bind(String.prototype.charCodeAt) as (text: string, at: number) => number;
 
 const DIGIT_0 = 0x30;
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
-/** What `number` takes apart at once, so that each part is a small integer. */
+/** `number` splits integers at this base, so that each part is a V8 small integer. */
 const PART = 1e9;
 const PART_DIGITS = 9;
 
-/** A hash on its way, fed piece by piece. One is enough: nothing else runs between begin and end. */
+/** An incremental hasher. One shared instance is enough, because hashing is synchronous. */
 export class RowHash {
   #a = 0;
   #b = 0;
@@ -79,7 +82,7 @@ export class RowHash {
     out.utf8Bytes = this.#bytes;
   }
 
-  /** The text as it is. */
+  /** Hashes the text without quoting or escaping it. */
   raw(text: string): void {
     let a = this.#a;
     let b = this.#b;
@@ -101,7 +104,7 @@ export class RowHash {
     this.#bytes += 1;
   }
 
-  /** Anything that JSON has. */
+  /** Hashes any JSON value. */
   value(value: unknown): void {
     switch (typeof value) {
       case 'string':
@@ -114,7 +117,7 @@ export class RowHash {
         if (value === null) return this.raw('null');
         return Array.isArray(value) ? this.#list(value) : this.#object(value as Readonly<Record<string, unknown>>);
       default:
-        // As in a list: what is not there is null.
+        // As in a JSON array, undefined becomes null.
         return this.raw('null');
     }
   }
@@ -143,7 +146,7 @@ export class RowHash {
     this.#unit(0x7d);
   }
 
-  /** In quotation marks. Texts in which something must be escaped are rare and are left to JSON itself. */
+  /** Hashes a quoted JSON string. The rare strings that need escaping fall back to `JSON.stringify`. */
   text(text: string): void {
     let a = Math.imul(this.#a ^ QUOTE, 2_654_435_761);
     let b = Math.imul(this.#b ^ QUOTE, 1_597_334_677);
@@ -152,7 +155,7 @@ export class RowHash {
       const unit = unitAt(text, at);
       if (unit < 0x20 || unit === QUOTE || unit === BACKSLASH) return this.raw(JSON.stringify(text));
       if (unit > 0x7f) {
-        // Half of a pair that may have lost the other one.
+        // The surrogate may be unpaired, in which case JSON escapes it.
         if (unit >= 0xd800 && unit <= 0xdfff) return this.raw(JSON.stringify(text));
         bytes += extraUtf8Bytes(unit);
       }
@@ -164,7 +167,7 @@ export class RowHash {
     this.#bytes += bytes;
   }
 
-  /** As JSON writes it; null for what is no number. */
+  /** Hashes a number as JSON formats it. NaN and infinities become null. */
   number(value: number): void {
     if (!Number.isSafeInteger(value)) return this.raw(Number.isFinite(value) ? String(value) : 'null');
     if (value < 0) this.#unit(0x2d);
@@ -175,7 +178,7 @@ export class RowHash {
     this.#digits(size - high * PART, PART_DIGITS);
   }
 
-  /** Decimal digits of an integer below `PART`, with zeros in front up to `width`. */
+  /** Hashes the decimal digits of an integer below `PART`, zero-padded to `width`. */
   #digits(value: number, width: number): void {
     let count = width;
     let divisor = POWERS[width - 1] as number;
@@ -202,7 +205,10 @@ export class RowHash {
 const POWERS: readonly number[] = [1, 10, 100, 1_000, 10_000, 100_000, 1_000_000, 10_000_000, 100_000_000];
 const running = new RowHash();
 
-/** Beyond the one byte already counted. JSON text has surrogates in pairs only (lone ones are escaped): two units make four bytes. */
+/**
+ * Returns the UTF-8 size of a non-ASCII code unit, minus one. JSON escapes lone surrogates, so each surrogate is half
+ * of a four-byte pair.
+ */
 function extraUtf8Bytes(unit: number): number {
   if (unit < 0x800) return 1;
   return unit >= 0xd800 && unit <= 0xdfff ? 1 : 2;
@@ -212,7 +218,7 @@ export function hex(lo: number, hi: number): string {
   return (hi >>> 0).toString(16).padStart(8, '0') + (lo >>> 0).toString(16).padStart(8, '0');
 }
 
-/** The same in one call, where speed does not matter. */
+/** Returns the hash of `text` in hex. It allocates, so avoid it in hot paths. */
 export function hashHex(text: string): string {
   const out = newLanes();
   hashText(text, 0, out);

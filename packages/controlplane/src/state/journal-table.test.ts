@@ -1,10 +1,10 @@
-/** A ring of changes beside a plain table of the rows that are made of them: nobody can tell which one is asked. */
+/** Checks that a `JournalTable` behaves exactly like a plain `Table` with the same rows. */
 import type { BackendConfig } from '@flotilla/shared';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { auditRow, Change, historyRow, type Story, writeAuditRow, writeHistoryRow } from './change.ts';
+import { auditRow, Change, historyRow, type ChangeDescription, writeAuditRow, writeHistoryRow } from './change.ts';
 import { JournalTable } from './journal-table.ts';
-import { NumbersPlan } from '../features/configuration/state/backend-set/plan.ts';
+import { BackendSetPlan } from '../features/configuration/state/backend-set/plan.ts';
 import { type Section, Table } from './table.ts';
 
 const text = fc.oneof(fc.string({ unit: 'binary', maxLength: 8 }), fc.constantFrom('', 'alice', '\u001f', '→', '😀'));
@@ -16,11 +16,11 @@ const config: fc.Arbitrary<BackendConfig> = fc.record({
   priority: fc.nat(100),
   tags: fc.dictionary(text, text, { maxKeys: 3 }),
 });
-const numbers = fc.tuple(text, config, fc.nat(1_000)).map(([pool, one, weight]) => {
-  const row = { pool, config: one, slot: 0, enabledSinceMs: 0 };
-  return new NumbersPlan(`${pool}/${one.id}`, row, { ...one, weight });
+const numbers = fc.tuple(text, config, fc.nat(1_000)).map(([pool, item, weight]) => {
+  const row = { pool, config: item, slot: 0, enabledSinceMs: 0 };
+  return new BackendSetPlan(`${pool}/${item.id}`, row, { ...item, weight });
 });
-const story: fc.Arbitrary<Story> = fc.oneof(
+const description: fc.Arbitrary<ChangeDescription> = fc.oneof(
   numbers,
   fc.record({ target: text, summary: text, undo: fc.constantFrom({}, { order: { pools: ['a'] } }) }),
   fc.record({ target: text, summary: text }),
@@ -28,7 +28,7 @@ const story: fc.Arbitrary<Story> = fc.oneof(
 const change = fc
   .record({ index: fc.nat(30), timeMs: fc.maxSafeInteger(), author: text, source: text, action: text })
   .chain((origin) =>
-    fc.tuple(fc.nat(), story).map(([revision, one]) => new Change(origin, [revision, revision + 1], one)),
+    fc.tuple(fc.nat(), description).map(([revision, item]) => new Change(origin, [revision, revision + 1], item)),
   );
 const step = fc.oneof(
   { arbitrary: fc.record({ op: fc.constant('append' as const), change, later: fc.nat(3) }), weight: 6 },
@@ -36,8 +36,8 @@ const step = fc.oneof(
   fc.record({ op: fc.constantFrom('drop' as const, 'digest' as const) }),
 );
 
-/** Everything that can be asked, the sums last: to ask for them is to hash. */
-function picture(section: Section<unknown>, keys: readonly string[]): unknown {
+/** Collects everything observable about a table. The sums are read last, because reading them triggers hashing. */
+function observe(section: Section<unknown>, keys: readonly string[]): unknown {
   const rows = keys.map((key) => [section.has(key), JSON.stringify(section.get(key))]);
   const all = [...section.entries()].map((row) => JSON.stringify(row));
   const { size, bytes, lo, hi } = section;
@@ -49,57 +49,60 @@ const KINDS = {
   audit: { make: auditRow, write: writeAuditRow },
 };
 
-test.each(Object.entries(KINDS))('rows, sums and ages of %s are those of a table', (name, { make, write }) => {
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
-      const ring = new JournalTable<object>(name, make, write);
-      const table = new Table<object>(name);
-      const looks: unknown[] = [];
-      const expected: unknown[] = [];
-      let index = 0;
-      for (const one of steps) {
-        if (one.op === 'append') {
-          // Mostly the next entry; also the same one again, and one from before.
-          index = one.later === 0 ? one.change.index : index + one.later - 1;
-          const next = new Change(
-            Object.assign({}, one.change, { index }),
-            [one.change.previousRevision, index],
-            one.change.story,
-          );
-          ring.append(next, next.historyMaxBytes);
-          table.set(String(index), make(next));
-        } else if (one.op === 'read') {
-          const row = JSON.parse(JSON.stringify(make(one.change))) as object;
-          for (const section of [ring, table]) section.set(String(one.change.index), row);
-        } else if (one.op === 'drop') {
-          ring.deleteOldest();
-          table.deleteOldest();
+test.each(Object.entries(KINDS))(
+  'matches a plain table in rows, hashes and eviction order for %s',
+  (name, { make, write }) => {
+    fc.assert(
+      fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
+        const ring = new JournalTable<object>(name, make, write);
+        const table = new Table<object>(name);
+        const observed: unknown[] = [];
+        const expected: unknown[] = [];
+        let index = 0;
+        for (const item of steps) {
+          if (item.op === 'append') {
+            // Usually the next index, but sometimes the same or an arbitrary one.
+            index = item.later === 0 ? item.change.index : index + item.later - 1;
+            const next = new Change(
+              Object.assign({}, item.change, { index }),
+              [item.change.previousRevision, index],
+              item.change.description,
+            );
+            ring.append(next, next.historyMaxBytes);
+            table.set(String(index), make(next));
+          } else if (item.op === 'read') {
+            const row = JSON.parse(JSON.stringify(make(item.change))) as object;
+            for (const section of [ring, table]) section.set(String(item.change.index), row);
+          } else if (item.op === 'drop') {
+            ring.deleteOldest();
+            table.deleteOldest();
+          }
+          observed.push([
+            item.op === 'digest' && [ring.lo, ring.hi],
+            ring.exceeds(table.bytes),
+            ring.exceeds(table.bytes - 1),
+          ]);
+          expected.push([item.op === 'digest' && [table.lo, table.hi], false, true]);
         }
-        looks.push([
-          one.op === 'digest' && [ring.lo, ring.hi],
-          ring.exceeds(table.bytes),
-          ring.exceeds(table.bytes - 1),
-        ]);
-        expected.push([one.op === 'digest' && [table.lo, table.hi], false, true]);
-      }
-      expect(looks).toEqual(expected);
-      const keys = [...table.keys(), '31', '', '01', 'x'];
-      expect(picture(ring, keys)).toEqual(picture(table, keys));
-    }),
-  );
-});
+        expect(observed).toEqual(expected);
+        const keys = [...table.keys(), '31', '', '01', 'x'];
+        expect(observe(ring, keys)).toEqual(observe(table, keys));
+      }),
+    );
+  },
+);
 
-test('a row is no longer than its change says', () => {
+test('keeps every history row within its estimated maximum size', () => {
   fc.assert(
-    fc.property(change, (one) => {
-      expect(Buffer.byteLength(JSON.stringify([String(one.index), historyRow(one)]))).toBeLessThanOrEqual(
-        one.historyMaxBytes,
+    fc.property(change, (item) => {
+      expect(Buffer.byteLength(JSON.stringify([String(item.index), historyRow(item)]))).toBeLessThanOrEqual(
+        item.historyMaxBytes,
       );
     }),
   );
 });
 
-test('it grows beyond its first size', () => {
+test('grows the ring beyond its initial capacity', () => {
   const ring = new JournalTable('audit', auditRow, writeAuditRow);
   const origin = { timeMs: 1, author: '', source: '', action: '' };
   for (let index = 1; index <= 3_000; index++)
@@ -108,7 +111,7 @@ test('it grows beyond its first size', () => {
   expect([ring.size, [...ring.keys()][0], ring.get('3000')?.target]).toEqual([2_500, '501', 't3000']);
 });
 
-test('a key that is no index is refused', () => {
+test('rejects a key that is not a log index', () => {
   const ring = new JournalTable('audit', auditRow, writeAuditRow);
-  for (const key of ['', '01', 'x', '1.5']) expect(() => ring.set(key, {} as never)).toThrow('is no index');
+  for (const key of ['', '01', 'x', '1.5']) expect(() => ring.set(key, {} as never)).toThrow('is not a log index');
 });

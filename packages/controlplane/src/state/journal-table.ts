@@ -1,15 +1,15 @@
 /**
- * A table of what the newest entries of the log did, by their index: history and audit trail. Read like any other table, and
- * with the digest that its rows would have there.
+ * A table of recent changes keyed by log index, used for the history and the audit log. It has the same read interface
+ * and digest as a `Table` with the same rows.
  *
- * Every write adds a row and takes the oldest one out. So they stand in a ring, and are kept as the `Change` of which they are
- * made for whoever reads them. What goes before somebody asks for the digest is never made and never hashed.
+ * Nearly every write appends a row and evicts the oldest, so rows are kept in a ring buffer as `Change` objects and
+ * built on demand. A row that is evicted before the next digest is never built or hashed.
  */
 import { Change } from './change.ts';
 import { hashRow, hashText, hashWritten, newLanes, type RowWriter } from './hash.ts';
 import type { Section } from './table.ts';
 
-/** A power of two, as every size of a ring: the journals' bounds of a thousand fit. */
+/** The ring's capacity must be a power of two. This one fits the journals' limit of 1,000 rows. */
 const FIRST_CAPACITY_COUNT = 1_024;
 
 const scratch = newLanes();
@@ -19,26 +19,26 @@ export class JournalTable<V extends object> implements Section<V> {
   readonly #make: (change: Change) => V;
   readonly #write: RowWriter<Change>;
   readonly #seed: number;
-  /** Rows that came from bytes are kept as they came. */
+  /** Restored rows are stored as plain values, and new rows as `Change` objects. */
   #rows: (V | Change | null)[] = [];
   #keys = new Float64Array(0);
-  /** Hash of each row and its size; of those not hashed yet the size is a bound. */
+  /** The hash and size of each row. For a row that is not yet hashed, the size is an upper bound. */
   #los = new Uint32Array(0);
   #his = new Uint32Array(0);
   #sizes = new Float64Array(0);
-  /** Place of the oldest row. */
+  /** The ring position of the oldest row. */
   #first = 0;
   #count = 0;
-  /** So many of the newest are not hashed yet. */
-  #freshCount = 0;
-  #freshMaxBytes = 0;
-  /** Of all keys that ever were set. */
+  /** The number of newest rows that are not yet hashed. */
+  #pendingCount = 0;
+  #pendingMaxBytes = 0;
+  /** The highest key ever set. */
   #highest = -1;
   #lo = 0;
   #hi = 0;
   #bytes = 0;
 
-  /** `write` writes key and value of what `make` makes, field by field. */
+  /** `make` builds a row from a change. `write` must hash the same key and row without building it. */
   constructor(name: string, make: (change: Change) => V, write: RowWriter<Change>) {
     this.name = name;
     this.#make = make;
@@ -53,23 +53,25 @@ export class JournalTable<V extends object> implements Section<V> {
   }
 
   get bytes(): number {
-    this.#hashFresh();
+    this.#hashPending();
     return this.#bytes;
   }
 
   get lo(): number {
-    this.#hashFresh();
+    this.#hashPending();
     return this.#lo;
   }
 
   get hi(): number {
-    this.#hashFresh();
+    this.#hashPending();
     return this.#hi;
   }
 
-  /** Does the sum of the rows' sizes exceed so many bytes? Hashes them only where their bounds do not tell. */
+  /**
+   * True if the rows total more than `maxBytes`. Pending rows are hashed only if their upper bounds exceed the limit.
+   */
   exceeds(maxBytes: number): boolean {
-    return this.#bytes + this.#freshMaxBytes > maxBytes && this.bytes > maxBytes;
+    return this.#bytes + this.#pendingMaxBytes > maxBytes && this.bytes > maxBytes;
   }
 
   get(key: string): V | undefined {
@@ -81,14 +83,17 @@ export class JournalTable<V extends object> implements Section<V> {
     return this.#find(numberOf(key)) >= 0;
   }
 
-  /** A row as it was read from bytes. */
+  /** Stores a row restored from a snapshot or backup. */
   set(key: string, value: V): void {
     const number = numberOf(key);
-    if (Number.isNaN(number)) throw new Error(`${this.name}: "${key}" is no index`);
+    if (Number.isNaN(number)) throw new Error(`${this.name}: "${key}" is not a log index`);
     this.#put(number, value, Infinity);
   }
 
-  /** What the newest entry did; again, where the same entry did more, in place of it. `maxBytes` bounds the row's size. */
+  /**
+   * Appends a change, replacing any earlier change by the same log entry. `maxBytes` is an upper bound on the row's
+   * size.
+   */
   append(change: Change, maxBytes: number): void {
     this.#put(change.index, change, maxBytes);
   }
@@ -96,9 +101,9 @@ export class JournalTable<V extends object> implements Section<V> {
   deleteOldest(): void {
     if (this.#count === 0) return;
     const at = this.#first;
-    if (this.#freshCount === this.#count) {
-      this.#freshCount -= 1;
-      this.#freshMaxBytes -= this.#sizes[at] as number;
+    if (this.#pendingCount === this.#count) {
+      this.#pendingCount -= 1;
+      this.#pendingMaxBytes -= this.#sizes[at] as number;
     } else this.#subtract(at);
     this.#rows[at] = null;
     this.#first = (at + 1) & (this.#rows.length - 1);
@@ -106,12 +111,12 @@ export class JournalTable<V extends object> implements Section<V> {
   }
 
   *keys(): IterableIterator<string> {
-    for (let nth = 0; nth < this.#count; nth++) yield String(this.#keys[this.#place(nth)]);
+    for (let nth = 0; nth < this.#count; nth++) yield String(this.#keys[this.#position(nth)]);
   }
 
   *entries(): IterableIterator<[string, V]> {
     for (let nth = 0; nth < this.#count; nth++) {
-      const at = this.#place(nth);
+      const at = this.#position(nth);
       yield [String(this.#keys[at]), this.#rowAt(at)];
     }
   }
@@ -126,7 +131,7 @@ export class JournalTable<V extends object> implements Section<V> {
     return { keys, values };
   }
 
-  #place(nth: number): number {
+  #position(nth: number): number {
     return (this.#first + nth) & (this.#rows.length - 1);
   }
 
@@ -135,10 +140,10 @@ export class JournalTable<V extends object> implements Section<V> {
     return row instanceof Change ? this.#make(row) : row;
   }
 
-  /** From the newest on, which is nearly always the one that is asked for. */
+  /** Returns the ring position of a key, or -1. Searches from the newest row, which is the usual match. */
   #find(key: number): number {
     for (let nth = this.#count - 1; nth >= 0; nth--) {
-      const at = this.#place(nth);
+      const at = this.#position(nth);
       if (this.#keys[at] === key) return at;
     }
     return -1;
@@ -152,28 +157,28 @@ export class JournalTable<V extends object> implements Section<V> {
 
   #add(key: number, row: V | Change, maxBytes: number): void {
     if (this.#count === this.#rows.length) this.#resize(this.#count * 2);
-    const at = this.#place(this.#count);
+    const at = this.#position(this.#count);
     this.#rows[at] = row;
     this.#keys[at] = key;
     if (key > this.#highest) this.#highest = key;
     this.#count += 1;
-    this.#freshCount += 1;
-    if (maxBytes === Infinity) return this.#hashFresh();
+    this.#pendingCount += 1;
+    if (maxBytes === Infinity) return this.#hashPending();
     this.#sizes[at] = maxBytes;
-    this.#freshMaxBytes += maxBytes;
+    this.#pendingMaxBytes += maxBytes;
   }
 
   #replace(at: number, row: V | Change): void {
-    this.#hashFresh();
+    this.#hashPending();
     this.#subtract(at);
     this.#rows[at] = row;
     this.#hash(at);
   }
 
-  #hashFresh(): void {
-    for (let nth = this.#count - this.#freshCount; nth < this.#count; nth++) this.#hash(this.#place(nth));
-    this.#freshCount = 0;
-    this.#freshMaxBytes = 0;
+  #hashPending(): void {
+    for (let nth = this.#count - this.#pendingCount; nth < this.#count; nth++) this.#hash(this.#position(nth));
+    this.#pendingCount = 0;
+    this.#pendingMaxBytes = 0;
   }
 
   #hash(at: number): void {
@@ -197,10 +202,10 @@ export class JournalTable<V extends object> implements Section<V> {
 
   #resize(capacity: number): void {
     const rows = Array.from({ length: capacity }, (_, nth) =>
-      nth < this.#count ? this.#rows[this.#place(nth)] : null,
+      nth < this.#count ? this.#rows[this.#position(nth)] : null,
     );
     const inOrder = <T extends Float64Array | Uint32Array>(from: T, into: T): T => {
-      for (let nth = 0; nth < this.#count; nth++) into[nth] = from[this.#place(nth)] as number;
+      for (let nth = 0; nth < this.#count; nth++) into[nth] = from[this.#position(nth)] as number;
       return into;
     };
     this.#keys = inOrder(this.#keys, new Float64Array(capacity));
@@ -212,7 +217,7 @@ export class JournalTable<V extends object> implements Section<V> {
   }
 }
 
-/** The index whose text a key is; NaN where it is that of none. */
+/** Parses a key as a log index. Returns NaN unless the key is a canonical integer. */
 function numberOf(key: string): number {
   const number = Number(key);
   return Number.isSafeInteger(number) && String(number) === key ? number : NaN;

@@ -1,9 +1,9 @@
 /**
- * The pins section of the replicated state. Its store is the table in shared memory that the proxy threads read: there is no
- * second copy. Here are the digest, the counts and the moment's capture; the rules of pinning are in `pinning.ts`.
+ * The pins in the replicated state. They are stored only in the shared-memory table that the proxy threads read. This
+ * class maintains the digest and counts, and captures snapshots. The pinning rules are in `pinning.ts`.
  *
- * Where a pin stands in the table may differ from node to node; what is in it, and the digest, never does. A pin counts until a
- * command removes it: time alone removes nothing. The memory is taken with the first pin.
+ * The table layout may differ between nodes, but its contents and digest never do. An expired pin remains until a
+ * command removes it. Memory is allocated with the first pin.
  */
 import {
   hashPool,
@@ -16,7 +16,7 @@ import {
 } from '@flotilla/shared';
 import { PIN_PARTITIONS_COUNT, PINS_MAX_COUNT } from './limits.ts';
 
-/** As many as there are hashes of 32 bits: past the last one. */
+/** The exclusive upper bound of the 32-bit hash space. */
 const HASHES = 2 ** 32;
 
 export interface CapturedPins {
@@ -24,7 +24,7 @@ export interface CapturedPins {
   readonly slices: Iterable<Uint8Array>;
 }
 
-/** Reading only. `StoredPin` objects are reused by the next call. */
+/** A read-only view of the pins. The next call overwrites a returned `StoredPin`. */
 export type ReadonlyPins = Pick<PinStore, 'size' | 'maxCount' | 'memory' | 'get' | 'countOf' | 'pins' | 'range'>;
 
 export class PinStore {
@@ -43,7 +43,7 @@ export class PinStore {
     return this.#writer?.count ?? 0;
   }
 
-  /** What the proxy threads read; null before the first pin. */
+  /** The shared memory that the proxy threads read, or null before the first pin. */
   get memory(): SharedArrayBuffer | null {
     return this.#writer?.memory ?? null;
   }
@@ -64,7 +64,7 @@ export class PinStore {
     return this.#counts.get(hashPool(pool)) ?? 0;
   }
 
-  /** Sets or replaces; false where the table is full. */
+  /** Inserts or replaces a pin. Returns false if the table is full. */
   set(key: PinKey, pin: Pick<StoredPin, 'backend' | 'expiresS' | 'revision'>): boolean {
     this.#writer ??= new PinWriter(this.maxCount);
     const before = this.#writer.get(key);
@@ -83,7 +83,7 @@ export class PinStore {
     return true;
   }
 
-  /** Removes those of one partition of the key space for which `gone` holds; answers how many. */
+  /** Removes the pins in one hash partition that match `gone`. Returns the number removed. */
   sweep(partition: number, gone: (pin: StoredPin) => boolean): number {
     if (this.#writer === null) return 0;
     const width = HASHES / PIN_PARTITIONS_COUNT;
@@ -94,7 +94,7 @@ export class PinStore {
     });
   }
 
-  /** The pins whose hash is in [`from`, `to`), in no particular order. */
+  /** Visits the pins whose hash is in [`from`, `to`), in no particular order. */
   range(from: number, to: number, visit: (pin: StoredPin, hash: number) => void): void {
     this.#writer?.scan(from, to, (pin, hash) => {
       visit(pin, hash);
@@ -102,21 +102,21 @@ export class PinStore {
     });
   }
 
-  /** All of them, copied, in no particular order. For tests. */
+  /** Returns copies of all pins, in no particular order. For tests. */
   pins(): StoredPin[] {
     const pins: StoredPin[] = [];
     this.range(0, HASHES, (pin) => void pins.push({ ...pin, words: pin.words.slice() }));
     return pins;
   }
 
-  /** The pins of this moment: later changes do not reach them. */
+  /** Captures a point-in-time copy of the pins. */
   capture(): CapturedPins {
     if (this.#writer === null || this.size === 0) return { count: 0, slices: [] };
     const capture = this.#writer.capture();
     return { count: capture.count, slices: capture.slices() };
   }
 
-  /** Adds pins from their records; the inverse of `capture`. Whole records only. */
+  /** Restores pins from the records produced by `capture`. `bytes` must contain whole records. */
   addRecords(bytes: Uint8Array): void {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     const key = newPinKey();
@@ -126,11 +126,11 @@ export class PinStore {
       key.hash = hashWords(key);
       const [backend, expiresS] = [view.getInt32(at + 20, true), view.getUint32(at + 24, true)];
       if (!this.set(key, { backend, expiresS, revision: view.getUint32(at + 28, true) }))
-        throw new Error(`snapshot: it has more pins than the ${this.maxCount} that fit`);
+        throw new Error(`snapshot: the number of pins exceeds the limit of ${this.maxCount}`);
     }
   }
 
-  /** The digest from the pins alone, as a restored table would have it. */
+  /** Recomputes the digest from the pins, as a restore would. */
   recomputed(): { readonly lo: number; readonly hi: number } {
     const sum = { lo: 0, hi: 0 };
     this.range(0, HASHES, (pin) => {
@@ -149,7 +149,7 @@ export class PinStore {
   }
 }
 
-/** 64 bits of one pin, as `hashText` does for the text of a row, with the numbers of that. */
+/** Computes a pin's 64-bit hash, with the same multipliers as `hashText`. */
 function hashPin(pin: StoredPin, out: { lo: number; hi: number }): void {
   // `pins` in ASCII.
   let a = 0x70696e73;

@@ -1,17 +1,17 @@
-/** What applying a command gives: the answer for its proposer, and what readers of the state must look at again. */
+/** The outputs of applying a command: the result for its proposer, and the changes that listeners must react to. */
 import type { BgpSession, ErrorCode, ErrorDetail, Verdict } from '@flotilla/shared';
 
 export interface CommandOk {
   readonly ok: true;
-  /** Log index of the command (of the first one, where an idempotency key replayed it). */
+  /** The command's log index. For a replayed result, the index of the original command. */
   readonly index: number;
-  /** Revision of the configuration after it. */
+  /** The configuration revision after the command. */
   readonly revision: number;
-  /** Anything of note changed. */
+  /** False if the command was a no-op. */
   readonly changed: boolean;
-  /** A resource that was not there before. */
+  /** True if the command created a resource. */
   readonly created?: boolean;
-  /** The stored answer of an earlier command with the same idempotency key. */
+  /** True if this is the stored result of an earlier command with the same idempotency key. */
   readonly replayed?: boolean;
 }
 
@@ -49,15 +49,15 @@ export interface DiscoveryChange {
   readonly removed: readonly string[];
 }
 
-/** Of one table of the state, or of its scalars, at one index. */
+/** The digest of one table, or of the state's scalars, at one log index. */
 export interface SectionDigest {
   readonly name: string;
   readonly digest: string;
-  /** By key; none where they are too many, or where their keys are what clients sent. */
+  /** Row digests. Empty if the table is large or its keys come from clients. */
   readonly rows: readonly { readonly key: string; readonly digest: string }[];
 }
 
-/** What the state of a fenced replica looks like at the entry that fenced it. */
+/** A fenced replica's digests at the entry that fenced it. */
 export interface Inspection {
   readonly id: string;
   readonly replica: string;
@@ -68,44 +68,47 @@ export interface BgpChange extends BgpSession {
   readonly node: string;
 }
 
-/** What happened without anybody's doing, for people. The audit trail has what was done. */
+/** A human-readable cluster event, such as a leader or health change. Operator actions go to the audit log instead. */
 export interface Happening {
   readonly index: number;
-  /** Log time. */
+  /** Log time of the event. */
   readonly timeMs: number;
   readonly kind: 'backend' | 'drain' | 'leader' | 'node' | 'steering';
   readonly target: string;
   readonly summary: string;
 }
 
-/** What one entry, or a batch of them, changed. Empty lists and false where nothing did. */
+/** The changes made by one entry or a batch of entries. */
 export interface Changes {
   /** The configuration has a new revision. */
   revision: boolean;
-  /** Take a new routing snapshot: more changed than backends' numbers. */
+  /** True if more than backend weights and states changed, so that a new routing snapshot is needed. */
   config: boolean;
-  /** With `config`: the names of what was added, changed or removed. A pool changes with its backends. */
+  /**
+   * If `config` is set, the names of the added, changed and removed items. A backend change counts as a change of its
+   * pool.
+   */
   items: Readonly<Record<'listeners' | 'pools' | 'certificates', ReadonlySet<string>>>;
-  /** Backends whose weight, state or verdict changed: a delta is enough, unless `config`. No duplicates. */
+  /** Backends whose weight, state or verdict changed, without duplicates. A delta is enough unless `config` is set. */
   backends: BackendKey[];
   verdicts: VerdictChange[];
-  /** Ids of members that came, went, or changed their readiness or liveness. No duplicates. */
+  /** IDs of members that joined, left, or changed readiness or liveness, without duplicates. */
   members: string[];
   drains: string[];
   /** Nodes that were declared isolated, or no longer are. */
   isolated: string[];
-  /** Leases that were granted or ended; '' where it changed who can hold addresses. */
+  /** Leases that were granted or ended. Contains '' if the set of nodes that can hold addresses changed. */
   leases: string[];
   /** BGP sessions that were established or ended. */
   bgp: BgpChange[];
-  /** Nodes whose observations were dropped: each must say again all that it knows. */
+  /** Nodes whose observations were dropped. Each must report all of its observations again. */
   forgotten: string[];
-  /** Backends that came and went by DNS. */
+  /** Backends that DNS discovery added or removed. */
   discovered: DiscoveryChange[];
   /** Sessions that were unpinned by name. */
   unpinned: SessionKey[];
-  /** What fenced replicas say of their states. */
+  /** State digests reported by fenced replicas. */
   inspections: Inspection[];
-  /** In the order of the log. */
+  /** Cluster events, in log order. */
   happened: Happening[];
 }

@@ -9,21 +9,24 @@ import type {
 } from '@flotilla/shared';
 import type { CommandResult } from './result.ts';
 
-/** A pool without its backends: they have rows of their own, so that a weight change costs one small row. */
+/** A stored pool. Backends have their own rows, so that a weight change writes only one small row. */
 export type PoolRow = Omit<StoredPool, 'backends'> & {
   /** Backend ids in the order of the document. */
   readonly backends: readonly string[];
 };
 
-/** The row of an item of each list. */
+/** The row type for each list of the configuration. */
 export type ListRows = {
   readonly [L in ListName]: L extends 'pools' ? PoolRow : Required<StoredConfig>[L][number];
 };
 
-/** New rows of each list by name; null for "gone". */
+/** New rows by list and name. Null deletes a row. */
 export type ListChanges = { readonly [L in ListName]: Readonly<Record<string, ListRows[L] | null>> };
 
-/** What a configuration change replaced. Applied backwards, newest first, these give every former document. */
+/**
+ * The rows that a configuration change replaced. Applying undo records from newest to oldest reconstructs earlier
+ * documents.
+ */
 export interface UndoRow extends Partial<ListChanges> {
   /** By `pool/id`. */
   readonly backends?: Readonly<Record<string, StoredBackend | null>>;
@@ -41,7 +44,7 @@ export interface HistoryRow {
   readonly source: string;
   /** Command type, e.g. `config.replace`. */
   readonly action: string;
-  /** A line for people, e.g. `backend api/b1: weight 100 → 50`. */
+  /** A human-readable summary, e.g. `backend api/b1: weight 100 → 50`. */
   readonly summary: string;
   readonly undo: UndoRow;
 }
@@ -54,22 +57,22 @@ export interface AuditRow {
   readonly action: string;
   readonly target: string;
   readonly summary: string;
-  /** Revision of the configuration after it. */
+  /** The configuration revision after the change. */
   readonly revision: number;
 }
 
-/** Beyond the first feature level; one row. */
+/** The cluster's feature level. This single row exists once the level has been raised. */
 export interface FeatureRow {
   readonly level: number;
-  /** Of the entry that raised it. */
+  /** The index of the entry that raised the level. */
   readonly index: number;
 }
 
-/** The stored answer of a command that carried an idempotency key. */
+/** The stored result of a command with an idempotency key. */
 export interface OutcomeRow {
   readonly index: number;
   readonly timeMs: number;
-  /** Hash of what was asked, so that a key cannot be used for something else. */
+  /** A hash of the command, to detect reuse of the key for a different command. */
   readonly fingerprint: string;
   readonly result: CommandResult;
 }

@@ -1,12 +1,13 @@
 /**
- * The replicated state: tables by section and a few scalars. Only `apply.ts` and `restore` write it; everybody else reads.
+ * The replicated state: a set of tables and a few scalars. It is modified only by applying entries or restoring a
+ * snapshot.
  *
- * Equal index means equal content on every node. What can be computed from the tables (index structures) is kept beside
- * them, is not part of the digest, and is rebuilt after a restore.
+ * At the same log index, every node has the same state. Derived indexes are not part of the digest and are rebuilt
+ * after a restore.
  */
 import type { Derived } from './derived.ts';
 import type { JournalTable } from './journal-table.ts';
-import type { PinStore} from './pin-store.ts';
+import type { PinStore } from './pin-store.ts';
 import { type ReadonlyPins } from './pin-store.ts';
 import type { AuditRow, FeatureRow, HistoryRow, OutcomeRow, PoolRow } from './rows.ts';
 import type { Table } from './table.ts';
@@ -16,13 +17,13 @@ import { type Section } from './table.ts';
 export interface Meta {
   /** Log index of the last entry applied. */
   index: number;
-  /** Replicated time: the highest stamp so far. */
+  /** Replicated time: the highest entry timestamp so far. */
   logTimeMs: number;
-  /** Index of the last configuration change; 0: none yet. */
+  /** The index of the last configuration change, or 0 if there has been none. */
   revision: number;
   /** Log time of the last tick. */
   tickMs: number;
-  /** Where the search for a free backend slot goes on, so that a slot is not reused at once. */
+  /** The slot at which the next search for a free backend slot starts, so that slots are not reused immediately. */
   slotCursor: number;
   affinityKey: string;
 }
@@ -45,11 +46,11 @@ export type TableName = keyof Tables;
 export interface State extends Tables {
   readonly meta: Meta;
   readonly pins: PinStore;
-  /** Not part of the digest or of snapshots: follows from the tables. */
+  /** Indexes computed from the tables. Not part of the digest or of snapshots. */
   readonly derived: Derived;
 }
 
-/** Reading only: what everybody but the state machine gets. */
+/** Read-only views of the state, for all code outside the state machine. */
 export type ReadonlySection<V> = Pick<Section<V>, 'name' | 'size' | 'bytes' | 'get' | 'has' | 'keys' | 'entries'>;
 export type ReadonlyTable<V> = ReadonlySection<V> & Pick<Table<V>, 'sortedKeys'>;
 export type ReadonlyState = { readonly meta: Readonly<Meta>; readonly pins: ReadonlyPins } & {
@@ -64,7 +65,7 @@ export function backendKey(pool: string, id: string): string {
   return `${pool}/${id}`;
 }
 
-/** All backends of a pool: those that are configured, in the order of the document, and those that are discovered. */
+/** Returns the IDs of a pool's configured backends in document order, followed by its discovered backends. */
 export function backendIds(state: Pick<ReadonlyState, 'discoveries'>, pool: PoolRow): readonly string[] {
   const found = state.discoveries.get(pool.name);
   return found === undefined ? pool.backends : [...pool.backends, ...found.backends];

@@ -1,4 +1,4 @@
-/** One table against a plain model: sums that are made late are those that would have been made at once. */
+/** Checks the lazily computed hashes of `Table` against a simple model. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { rowText, Table } from './table.ts';
@@ -7,11 +7,11 @@ const key = fc.constantFrom('a', 'b', 'c', 'd', 'e');
 const step = fc.oneof(
   fc.record({ op: fc.constant('set' as const), key, value: fc.oneof(fc.integer(), fc.string({ unit: 'grapheme' })) }),
   fc.record({ op: fc.constant('delete' as const), key }),
-  fc.record({ op: fc.constantFrom('drop' as const, 'look' as const) }),
+  fc.record({ op: fc.constantFrom('drop' as const, 'check' as const) }),
 );
 
-/** The same rows, hashed one by one as they are set. */
-function atOnce(model: ReadonlyMap<string, unknown>): { lo: number; hi: number; bytes: number } {
+/** Computes the expected sums by hashing each row as soon as it is set. */
+function eagerSums(model: ReadonlyMap<string, unknown>): { lo: number; hi: number; bytes: number } {
   const table = new Table<unknown>('rows');
   let bytes = 0;
   for (const [name, value] of model) {
@@ -22,22 +22,22 @@ function atOnce(model: ReadonlyMap<string, unknown>): { lo: number; hi: number; 
 }
 
 function compare(table: Table<unknown>, model: ReadonlyMap<string, unknown>): void {
-  expect({ lo: table.lo, hi: table.hi, bytes: table.bytes }).toEqual(atOnce(model));
+  expect({ lo: table.lo, hi: table.hi, bytes: table.bytes }).toEqual(eagerSums(model));
 }
 
-test('sums, sizes and ages are those of the rows, whenever somebody looks', () => {
+test('matches the model in hashes, sizes and row order whenever they are read', () => {
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const table = new Table<unknown>('rows');
       const model = new Map<string, unknown>();
-      for (const one of steps) {
-        if (one.op === 'set') {
-          table.set(one.key, one.value);
-          model.set(one.key, one.value);
-        } else if (one.op === 'delete') {
-          const was = [table.delete(one.key), model.delete(one.key)];
-          if (was[0] !== was[1]) throw new Error(`${one.key} was ${was[1] ? '' : 'not '}there`);
-        } else if (one.op === 'drop') {
+      for (const action of steps) {
+        if (action.op === 'set') {
+          table.set(action.key, action.value);
+          model.set(action.key, action.value);
+        } else if (action.op === 'delete') {
+          const was = [table.delete(action.key), model.delete(action.key)];
+          if (was[0] !== was[1]) throw new Error(`${action.key} was ${was[1] ? '' : 'not '}there`);
+        } else if (action.op === 'drop') {
           const oldest = table.oldestKey();
           const expected = model.keys().next().value;
           if (oldest !== expected) throw new Error(`the oldest key is ${expected}, not ${oldest}`);
@@ -54,7 +54,7 @@ test('sums, sizes and ages are those of the rows, whenever somebody looks', () =
   );
 });
 
-test('rows that come and go by the thousand before anybody looks leave the sums of those that stay', () => {
+test('computes correct hashes after thousands of rows are added and deleted between reads', () => {
   const table = new Table<unknown>('rows');
   const model = new Map<string, unknown>();
   for (let number = 0; number < 5_000; number += 1) {

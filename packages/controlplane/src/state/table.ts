@@ -1,38 +1,37 @@
 /**
- * One section of the replicated state: rows by key, with a digest that costs what a change costs.
+ * A key-value table of the replicated state with an incrementally maintained digest.
  *
- * Rows are immutable and made of JSON values; `set` replaces them. The digest is the sum of the rows' hashes, so it does not
- * depend on the order in which rows came, and taking a row out is subtracting. A row is hashed when somebody asks for the
- * sum: one that is replaced before that costs nothing. Rows are iterated in the order in which their
- * keys were first set; a snapshot keeps that order, so that bounded tables drop the same row everywhere.
+ * Rows are immutable JSON values. The digest is the sum of the row hashes, so it is independent of order and a deletion
+ * is a subtraction. Rows are hashed lazily when the sum is read. Iteration follows insertion order, which snapshots
+ * preserve, so that bounded tables evict the same row on every node.
  */
 import { hashRow, hashText, newLanes } from './hash.ts';
 
 interface Slot<V> {
   readonly key: string;
   value: V;
-  /** Neighbours by age: rows whose keys were set before and after this one's. */
+  /** Links of the insertion-order list. */
   older: Slot<V> | null;
   newer: Slot<V> | null;
-  /** Hash and size that are part of the sums now; 0 before the first time. */
+  /** This row's current contribution to the sums, or 0 before it is first hashed. */
   lo: number;
   hi: number;
   bytes: number;
-  /** The sums do not know this value yet: it stands in the list of those to be hashed. */
+  /** True if the value is queued for hashing and not yet included in the sums. */
   isFresh: boolean;
 }
 
-/** So many rows to be hashed may be gone, on top of as many as there are, before they are forgotten. */
-const GONE_MAX_COUNT = 1_024;
+/** The hash queue is compacted when it exceeds twice the row count by this much. */
+const QUEUE_SLACK_COUNT = 1_024;
 
 const scratch = newLanes();
 
-/** How a row is written in a snapshot, and what its hash is of. */
+/** The JSON form of a row, used for hashing and in text snapshots. */
 export function rowText(key: string, value: unknown): string {
   return JSON.stringify([key, value]);
 }
 
-/** What every section of the state can be asked, and how it is filled again from bytes. */
+/** The interface that all tables share for reading, hashing, snapshots and restoring. */
 export interface Section<V> {
   readonly name: string;
   readonly size: number;
@@ -46,7 +45,7 @@ export interface Section<V> {
   keys(): IterableIterator<string>;
   entries(): IterableIterator<[string, V]>;
   set(key: string, value: V): void;
-  /** The rows of this moment: later changes do not reach them. */
+  /** Captures a point-in-time copy of the rows. */
   capture(): { readonly keys: readonly string[]; readonly values: readonly V[] };
 }
 
@@ -54,8 +53,8 @@ export class Table<V> implements Section<V> {
   readonly name: string;
   readonly #seed: number;
   readonly #slots = new Map<string, Slot<V>>();
-  /** Rows to be hashed; some may be gone by then. */
-  #fresh: Slot<V>[] = [];
+  /** Rows queued for hashing. May include rows that have since been deleted. */
+  #pending: Slot<V>[] = [];
   #oldest: Slot<V> | null = null;
   #newest: Slot<V> | null = null;
   #lo = 0;
@@ -73,17 +72,17 @@ export class Table<V> implements Section<V> {
   }
 
   get bytes(): number {
-    this.#hashFresh();
+    this.#hashPending();
     return this.#bytes;
   }
 
   get lo(): number {
-    this.#hashFresh();
+    this.#hashPending();
     return this.#lo;
   }
 
   get hi(): number {
-    this.#hashFresh();
+    this.#hashPending();
     return this.#hi;
   }
 
@@ -107,8 +106,8 @@ export class Table<V> implements Section<V> {
     slot.value = value;
     if (slot.isFresh) return;
     slot.isFresh = true;
-    this.#fresh.push(slot);
-    if (this.#fresh.length > 2 * this.#slots.size + GONE_MAX_COUNT) this.#forgetGone();
+    this.#pending.push(slot);
+    if (this.#pending.length > 2 * this.#slots.size + QUEUE_SLACK_COUNT) this.#compactQueue();
   }
 
   delete(key: string): boolean {
@@ -118,12 +117,12 @@ export class Table<V> implements Section<V> {
     return true;
   }
 
-  /** Takes out the row whose key was set first, of those still there. */
+  /** Deletes the oldest row in insertion order. */
   deleteOldest(): void {
     if (this.#oldest !== null) this.#drop(this.#oldest);
   }
 
-  /** The key that was set first, of those still there. */
+  /** Returns the oldest key in insertion order. */
   oldestKey(): string | undefined {
     return this.#oldest?.key;
   }
@@ -161,14 +160,14 @@ export class Table<V> implements Section<V> {
     this.#add(-slot.lo, -slot.hi, -slot.bytes);
   }
 
-  /** Nobody may ask for the digest for a long time, while rows come and go. */
-  #forgetGone(): void {
-    this.#fresh = this.#fresh.filter(({ isFresh }) => isFresh);
+  /** Drops deleted rows from the hash queue, which would otherwise grow without bound until the digest is read. */
+  #compactQueue(): void {
+    this.#pending = this.#pending.filter(({ isFresh }) => isFresh);
   }
 
-  #hashFresh(): void {
-    if (this.#fresh.length === 0) return;
-    for (const slot of this.#fresh) {
+  #hashPending(): void {
+    if (this.#pending.length === 0) return;
+    for (const slot of this.#pending) {
       if (!slot.isFresh) continue;
       slot.isFresh = false;
       hashRow(slot.key, slot.value, this.#seed, scratch);
@@ -178,7 +177,7 @@ export class Table<V> implements Section<V> {
       slot.hi = hi;
       slot.bytes = utf8Bytes;
     }
-    this.#fresh.length = 0;
+    this.#pending.length = 0;
   }
 
   #add(lo: number, hi: number, bytes: number): void {
@@ -188,7 +187,7 @@ export class Table<V> implements Section<V> {
   }
 }
 
-/** The order of keys everywhere: by UTF-16 code unit, never by locale. */
+/** Compares strings by UTF-16 code unit, so that the order does not depend on the locale. */
 export function byCodeUnit(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

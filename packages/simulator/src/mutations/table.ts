@@ -275,8 +275,8 @@ export const MUTATIONS: readonly Mutation[] = [
   ),
   // Rolling upgrades.
   mutation('newer commands are not held back', 'state-machine/apply.ts', [
-    'const result = heldBack({ state, index }, decoded.command.type) ?? applyCommand(state, decoded.command, changes);',
-    'const result = applyCommand(state, decoded.command, changes);',
+    'checkFeatureLevel({ state, index }, decoded.command.type) ?? applyCommand(',
+    'applyCommand(',
   ]),
   mutation('feature level is raised while a member lacks it', 'state/feature-level.ts', [
     'if (rows.length === 0 || behind.length > 0) {',

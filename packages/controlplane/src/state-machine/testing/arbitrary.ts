@@ -1,4 +1,4 @@
-/** Arbitrary commands for property tests: small worlds, so that commands meet one another; wrong ones among them. */
+/** Generates valid and invalid commands for property tests. Names come from small sets so that commands interact. */
 import { encodeKey, newPinKey } from '@flotilla/shared';
 import fc from 'fast-check';
 import { featureLevel } from '../../limits.ts';
@@ -12,7 +12,7 @@ const maybe = <T>(value: fc.Arbitrary<T>) => fc.option(value, { nil: undefined }
 const conditional = { ifMatch: maybe(fc.nat(20)), key: maybe(fc.constantFrom('k1', 'k2')) };
 
 const DISCOVER = { name: 'pods.test', port: 80 };
-/** Ids that they have as backends are among `backend`. */
+/** The backend IDs derived from the IPv4 addresses also appear in `backend`. */
 const foundAddress = fc.constantFrom('10.0.0.1:80', '10.0.0.2:80', '[fd00::1]:80');
 
 const backendValue = fc.record(
@@ -29,7 +29,7 @@ const backendValue = fc.record(
 const poolValue = fc.record(
   {
     name: fc.constantFrom('api', 'web'),
-    backends: fc.uniqueArray(backendValue, { maxLength: 4, selector: (one) => one.id }),
+    backends: fc.uniqueArray(backendValue, { maxLength: 4, selector: (item) => item.id }),
     health: fc.record({ observers: fc.constantFrom('majority', 'any', 'all') }),
     outlier: fc.constantFrom(null, {}),
     slowStartMs: fc.nat(1_000),
@@ -63,9 +63,9 @@ const virtualAddress = fc.record({
 
 const document = fc.record(
   {
-    pools: fc.uniqueArray(poolValue, { maxLength: 2, selector: (one) => one.name }),
+    pools: fc.uniqueArray(poolValue, { maxLength: 2, selector: (item) => item.name }),
     listeners: fc.array(listenerValue, { maxLength: 2 }),
-    steering: fc.record({ addresses: fc.uniqueArray(virtualAddress, { maxLength: 3, selector: (one) => one.name }) }),
+    steering: fc.record({ addresses: fc.uniqueArray(virtualAddress, { maxLength: 3, selector: (item) => item.name }) }),
   },
   { requiredKeys: [] },
 );
@@ -252,7 +252,7 @@ const arbitraries: readonly fc.Arbitrary<object>[] = [
   fc.record({ type: fc.constant('features.raise'), level: fc.nat(featureLevel) }),
 ];
 
-/** Pins clients, by number, to the backends that have these slots. */
+/** Builds a command that pins numbered clients to the backends in the given slots. */
 export function pinsPut(pins: readonly (readonly [pool: string, client: number, slot: number])[]) {
   const key = newPinKey();
   const items = pins.flatMap(([name, client, slot]) => {
@@ -264,19 +264,19 @@ export function pinsPut(pins: readonly (readonly [pool: string, client: number, 
 
 /** A command, and how much log time passes before it. */
 export const step: fc.Arbitrary<{ readonly command: TestCommand; readonly waitMs: number }> = fc.record({
-  // Wrong commands are wanted too, so the shapes are looser than the types.
+  // The generators also produce invalid commands, so their types are looser than `TestCommand`.
   command: fc.oneof(...arbitraries) as fc.Arbitrary<TestCommand>,
   waitMs: fc.constantFrom(0, 0, 10, 1_000, 20_000),
 });
 
-/** Enough of a world for most commands to find what they name. */
+/** Setup commands that create most of the resources that the generated commands refer to. */
 export const WORLD: readonly TestCommand[] = [
   {
     type: 'config.replace',
     document: {
       listeners: [{ name: 'l1', port: 80, protocol: 'http', routes: [{ pool: 'api' }] }],
-      pools: ['api', 'web'].map((one) => ({
-        name: one,
+      pools: ['api', 'web'].map((item) => ({
+        name: item,
         outlier: {},
         affinity: { type: 'source-ip', ttlMs: 60_000 },
         health: { observers: 'any' },

@@ -1,4 +1,6 @@
-/** A log for tests of the state machine: appends commands, moves log time, applies, and keeps the entries for replays. */
+/**
+ * An in-memory log for state machine tests. It applies commands, advances log time and keeps the entries for replay.
+ */
 import type { Entry } from '@flotilla/raft';
 import { featureLevel } from '../../limits.ts';
 import { checkState } from '../check-state.ts';
@@ -12,23 +14,23 @@ import type { ReadonlyState } from '../../state/state.ts';
 type WithoutVersion<T> = T extends unknown ? Omit<T, 'v'> : never;
 export type TestCommand = WithoutVersion<Command>;
 
-/** Few, so that a table is full now and then, and takes little memory. */
+/** Small, so that tests sometimes fill the pin table and use little memory. */
 export const TEST_PINS_MAX_COUNT = 24;
 
 const START_MS = 1_000_000;
-/** Worlds of so many backends have their invariants checked after every entry. */
+/** Invariants are checked after every entry if the state has at most this many backends. */
 const CHECKED_MAX_COUNT = 50;
 
 export class TestLog {
   readonly machine = new ClusterStateMachine({ pinsMaxCount: TEST_PINS_MAX_COUNT });
   readonly entries: Entry[] = [];
   readonly applied: Applied[] = [];
-  /** Checking the invariants is most of the cost of an entry. */
+  /** Enables the invariant checks, which account for most of the cost of an entry. */
   isChecked = true;
   readonly #level: number;
   #stampMs = START_MS;
 
-  /** `level`: what its nodes speak. */
+  /** `level` is the feature level that the simulated nodes support. */
   constructor(level = featureLevel) {
     this.#level = level;
     this.machine.onApplied((applied) => this.applied.push(applied));
@@ -42,7 +44,7 @@ export class TestLog {
     return this.#stampMs;
   }
 
-  /** Log time goes on: one tick per second, as the leader proposes them. */
+  /** Advances log time with one tick per second, as a leader would. */
   wait(ms: number): void {
     for (let left = ms; left > 0; left -= 1_000) {
       this.#stampMs += Math.min(left, 1_000);
@@ -50,12 +52,12 @@ export class TestLog {
     }
   }
 
-  /** Log time goes on unnoticed until the next command. */
+  /** Advances the clock without a tick. The state sees the new time with the next entry. */
   pass(ms: number): void {
     this.#stampMs += ms;
   }
 
-  /** Log time leaps; one tick then. */
+  /** Advances log time in one jump, followed by a single tick. */
   leap(ms: number): void {
     this.#stampMs += ms;
     this.run({ type: 'tick' });
@@ -65,20 +67,20 @@ export class TestLog {
     return this.append(encodeCommand({ v: 1, ...command } as Command, clusterLevel(this.state)));
   }
 
-  /** Any bytes, or an entry without a command. */
+  /** Appends and applies an entry with arbitrary bytes and kind. */
   append(data: Uint8Array, kind: Entry['kind'] = 0): CommandResult {
     const index = (this.entries.at(-1)?.index ?? 0) + 1;
     const entry: Entry = { index, term: 1, kind, stampMs: this.#stampMs, origin: 'n1#test', seq: index, data };
     this.entries.push(entry);
     const result = this.machine.apply([entry])[0];
     if (this.isChecked && this.state.backends.size <= CHECKED_MAX_COUNT) {
-      const faults = checkState(this.state);
-      if (faults.length > 0) throw new Error(`entry ${index}: ${faults.join('; ')}`);
+      const violations = checkState(this.state);
+      if (violations.length > 0) throw new Error(`entry ${index}: ${violations.join('; ')}`);
     }
     return result ?? { ok: true, index, revision: this.state.meta.revision, changed: false };
   }
 
-  /** Announces nodes of this version and marks them ready; all its features are in force then. */
+  /** Announces the nodes, marks them ready and raises the cluster to their feature level. */
   join(...ids: string[]): void {
     for (const id of ids) {
       this.announce(id, this.#level);
@@ -93,7 +95,7 @@ export class TestLog {
     return this.run({ type: 'member.announce', id, replica, ...addresses, version: '0.1.0', featureLevel: level });
   }
 
-  /** A node reports on backends, given as `pool/id`. */
+  /** Reports a node's health observations for backends given as `pool/id`. */
   observe(node: string, ok: boolean, ...keys: string[]): CommandResult {
     const observations = keys.map((key) => {
       const [pool = '', backend = ''] = key.split('/');
@@ -107,7 +109,10 @@ export class TestLog {
   }
 }
 
-/** A small document: one listener, one pool with backends `b1`…, and whatever else the pool is given. */
+/**
+ * Builds a document with one listener and one pool with backends `b1`, `b2` and so on. `pool` overrides the pool's
+ * fields.
+ */
 export function sampleDocument(backends: number, pool: object = {}): Record<string, unknown> {
   return {
     listeners: [{ name: 'web', port: 8080, protocol: 'http', routes: [{ pool: 'api' }] }],

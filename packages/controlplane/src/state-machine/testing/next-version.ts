@@ -1,4 +1,7 @@
-/** A version that is yet to come: one of each thing that a schema can gain, at the next feature level, and commands that use them. */
+/**
+ * Source edits that simulate a future version, with one example of each kind of schema extension at the next feature
+ * level.
+ */
 import { featureLevel } from '../../limits.ts';
 import type { TestCommand } from './log.ts';
 import type { Edit } from '../../testing/versions.ts';
@@ -6,16 +9,16 @@ import type { Edit } from '../../testing/versions.ts';
 const NEXT = featureLevel + 1;
 
 /**
- * Added at the end of the files, by names that are released and therefore stay. `insert` puts a property in front of another:
- * schemas grow in the middle, too.
+ * Helper code appended to the edited files. It relies only on released names, which are stable. `insert` adds a
+ * property before another one, because schemas also grow in the middle.
  */
 const TOOLS = `
 import * as nextBuild from './build.ts';
 import NextType from 'typebox';
 function insert(schema, next, name, property) {
   const all = Object.entries(schema.properties);
-  const at = all.findIndex(([one]) => one === next);
-  for (const [one] of all.slice(at)) delete schema.properties[one];
+  const at = all.findIndex(([key]) => key === next);
+  for (const [key] of all.slice(at)) delete schema.properties[key];
   Object.assign(schema.properties, { [name]: property }, Object.fromEntries(all.slice(at)));
 }
 `;
@@ -45,18 +48,18 @@ export const NEXT_VERSION: readonly Edit[] = [
     file: 'shared/src/schema/config.ts',
     more: grown(`insert(SettingsSchema, 'viaName', 'quiet', since(${NEXT}, withDefault(NextType.Boolean(), false)));`),
   },
-  // A relation between a new field and what was there.
+  // Adds a validation rule that relates a new field to an existing one.
   {
     file: 'shared/src/schema/relations.ts',
     from: 'export function checkRelations(',
-    to: 'function checkFormerRelations(',
+    to: 'function checkExistingRelations(',
     more: `
 export function checkRelations(config, context) {
-  checkFormerRelations(config, context);
+  checkExistingRelations(config, context);
   if (config.settings.quiet && config.listeners.length > 1) context.errors.add('settings.quiet', 'is for one listener');
 }`,
   },
-  // A field of a command.
+  // Adds a field to a command.
   {
     file: 'controlplane/src/features/membership/state/index.ts',
     more: `
@@ -65,7 +68,7 @@ membershipState.commands['drain.cancel'].schema.properties.why = sinceNext(${NEX
   },
 ];
 
-/** In a scope of its own: the file may have the same names. */
+/** Wraps the code in a block, because the edited file may declare the same names. */
 function grown(lines: string): string {
   return `${TOOLS}{ const { since, withDefault, orNull, closed, widened } = nextBuild; ${lines} }`;
 }
@@ -84,7 +87,10 @@ const FIELDS: readonly (readonly [name: string, value: unknown])[] = [
   ['why', 'tired'],
 ];
 
-/** Half of the commands as they are; the others with something that only the next version knows, somewhere in them. */
+/**
+ * For odd seeds, adds a field or value that only the next version supports. For even seeds, returns the command
+ * unchanged.
+ */
 export function withLater(command: TestCommand, seed: number): TestCommand {
   const [name, value] = FIELDS[(seed >>> 1) % FIELDS.length] ?? ['', null];
   if (seed % 2 === 0) return command;

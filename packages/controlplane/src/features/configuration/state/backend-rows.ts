@@ -1,4 +1,4 @@
-/** The rows of backends: written, taken away, and given their places in the shared memory of the nodes. */
+/** Writes and removes backend rows, and assigns each backend a slot in the nodes' shared memory. */
 import { BACKEND_SLOTS_MAX, type StoredBackend } from '@flotilla/shared';
 import type { Context } from '../../../state/context.ts';
 import { emptyDerived, type SlotOwner, slotOwner } from '../../../state/derived.ts';
@@ -8,19 +8,22 @@ import { UNKNOWN_VERDICT } from '../../health/state/verdict-rule.ts';
 import { releaseAllSlots, restSlot } from '../../sessions/state/pinning.ts';
 import type { BackendRow } from './tables.ts';
 
-function takesWork(config: StoredBackend): boolean {
+function acceptsTraffic(config: StoredBackend): boolean {
   return config.state === 'enabled' && config.weight > 0;
 }
 
-/** The row of a backend that was there before, with another configuration. */
-export function numbersRow(before: BackendRow, config: StoredBackend, timeMs: number): BackendRow {
+/**
+ * Returns an existing backend's row with a new configuration. Resets the slow start time if the backend starts
+ * accepting traffic.
+ */
+export function updatedRow(before: BackendRow, config: StoredBackend, timeMs: number): BackendRow {
   const { pool, slot, enabledSinceMs, discovered } = before;
-  const woken = takesWork(config) && !takesWork(before.config);
-  const row = { pool, config, slot, enabledSinceMs: woken ? timeMs : enabledSinceMs };
+  const becameActive = acceptsTraffic(config) && !acceptsTraffic(before.config);
+  const row = { pool, config, slot, enabledSinceMs: becameActive ? timeMs : enabledSinceMs };
   return discovered === undefined ? row : { ...row, discovered };
 }
 
-/** True where its verdict must be found anew. */
+/** Creates or updates a backend. Returns true if its health verdict must be recomputed. */
 export function writeBackend(context: Context, key: string, config: StoredBackend): boolean {
   const { state, timeMs, changes } = context;
   const pool = key.slice(0, key.indexOf('/'));
@@ -28,7 +31,7 @@ export function writeBackend(context: Context, key: string, config: StoredBacken
   const row =
     before === undefined
       ? { pool, config, slot: takeSlot(state, slotOwner(pool, config.id)), enabledSinceMs: timeMs }
-      : numbersRow(before, config, timeMs);
+      : updatedRow(before, config, timeMs);
   state.backends.set(key, row);
   changes.backend(key, pool, config.id);
   if (before !== undefined && before.config.address === config.address) return false;
@@ -49,10 +52,10 @@ export function removeBackend({ state }: Context, key: string): void {
   state.backends.delete(key);
 }
 
-/** The next free slot after the one given last, so that one that was freed rests as long as can be. */
+/** Allocates slots round-robin, so that a freed slot is reused as late as possible. */
 function takeSlot(state: State, owner: SlotOwner): number {
   const { usedSlots, slotOwners } = state.derived;
-  // There are fewer backends than slots: one of those that rest is free then.
+  // There are fewer backends than slots, so if none is free, some must be waiting for reuse.
   if (!usedSlots.includes(0)) releaseAllSlots(state, state.meta.logTimeMs);
   let slot = state.meta.slotCursor;
   while (usedSlots[slot] === 1) slot = (slot + 1) % BACKEND_SLOTS_MAX;

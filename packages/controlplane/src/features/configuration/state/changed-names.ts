@@ -1,4 +1,4 @@
-/** What came, changed and went, in a few words for people. */
+/** Formats a short summary of added, changed and removed names. */
 const NAMED_MAX_COUNT = 3;
 
 export type Verb = 'added' | 'changed' | 'removed';
@@ -6,8 +6,8 @@ export type Verb = 'added' | 'changed' | 'removed';
 export function changedNames(noun: string, names: Readonly<Partial<Record<Verb, readonly string[]>>>): string {
   return (['added', 'changed', 'removed'] as const)
     .map((verb) => [verb, names[verb] ?? []] as const)
-    .filter(([, some]) => some.length > 0)
-    .map(([verb, some]) => `${noun}${some.length === 1 ? '' : 's'} ${list(some)} ${verb}`)
+    .filter(([, group]) => group.length > 0)
+    .map(([verb, group]) => `${noun}${group.length === 1 ? '' : 's'} ${list(group)} ${verb}`)
     .join(', ');
 }
 

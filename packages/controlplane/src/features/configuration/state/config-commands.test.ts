@@ -1,4 +1,4 @@
-/** Commands on the configuration: what each does, what each refuses, what can be read back and rolled back. */
+/** Tests the configuration commands, their errors, the history and rollback. */
 import { describe, expect, it } from 'vitest';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
 import { compact, ConfigSchema } from '@flotilla/shared/schema';
@@ -24,7 +24,7 @@ function seeded(backends = 3): TestLog {
 }
 
 describe('config.replace', () => {
-  it('takes a whole document, fills defaults in, and makes the index its revision', () => {
+  it('stores a document with defaults and uses the log index as its revision', () => {
     const log = new TestLog();
     log.run({ type: 'tick' });
     const result = log.run({ type: 'config.replace', document: sampleDocument(2), ...by });
@@ -37,7 +37,7 @@ describe('config.replace', () => {
     expect(log.applied.at(-1)?.changes).toMatchObject({ revision: true, config: true });
   });
 
-  it('refuses a bad one with every fault and changes nothing', () => {
+  it('rejects an invalid document, lists every error and keeps the configuration', () => {
     const log = seeded();
     const before = log.machine.digest();
     const bad = { listeners: [{ name: 'web', port: 0, protocol: 'http', routes: [{ pool: 'none' }] }] };
@@ -53,7 +53,7 @@ describe('config.replace', () => {
     expect(log.applied.at(-1)?.changes).toMatchObject({ revision: false, config: false, backends: [] });
   });
 
-  it('keeps the order of the document', () => {
+  it('preserves the order of pools and backends in the document', () => {
     const log = new TestLog();
     const pool = (name: string) => ({
       name,
@@ -63,38 +63,38 @@ describe('config.replace', () => {
       ],
     });
     log.run({ type: 'config.replace', document: { pools: [pool('z'), pool('m'), pool('a')] } });
-    expect(readConfig(log.state).pools.map((one) => one.name)).toEqual(['z', 'm', 'a']);
+    expect(readConfig(log.state).pools.map((item) => item.name)).toEqual(['z', 'm', 'a']);
     log.run({ type: 'config.replace', document: { pools: [pool('a'), pool('z')] } });
-    expect(readConfig(log.state).pools.map((one) => one.name)).toEqual(['a', 'z']);
-    expect(readConfig(log.state).pools[0]?.backends.map((one) => one.id)).toEqual(['z', 'a']);
+    expect(readConfig(log.state).pools.map((item) => item.name)).toEqual(['a', 'z']);
+    expect(readConfig(log.state).pools[0]?.backends.map((item) => item.id)).toEqual(['z', 'a']);
   });
 
-  it('gives the same document no new revision, unless somebody staked one on it', () => {
+  it('creates no revision for an identical document unless the write is conditional', () => {
     const log = seeded();
     expect(log.run({ type: 'config.replace', document: sampleDocument(3) })).toMatchObject({
       ok: true,
       changed: false,
       revision: 1,
     });
-    const staked = { type: 'config.replace', document: sampleDocument(3), ifMatch: 1 } as const;
-    expect(log.run(staked)).toMatchObject({ ok: true, changed: false, revision: 3 });
-    expect(log.run(staked)).toMatchObject({ ok: false, code: 'REVISION_MISMATCH' });
+    const conditional = { type: 'config.replace', document: sampleDocument(3), ifMatch: 1 } as const;
+    expect(log.run(conditional)).toMatchObject({ ok: true, changed: false, revision: 3 });
+    expect(log.run(conditional)).toMatchObject({ ok: false, code: 'REVISION_MISMATCH' });
   });
 
-  it('keeps the slots of backends that stay, and gives none away at once', () => {
+  it('keeps the slots of remaining backends and does not reuse a freed slot immediately', () => {
     const log = seeded(3);
     const slot = (id: string) => log.state.backends.get(`api/${id}`)?.slot;
-    const [one, two, three] = [slot('b1'), slot('b2'), slot('b3')];
+    const [item, two, three] = [slot('b1'), slot('b2'), slot('b3')];
     log.run({ type: 'resource.delete', kind: 'backend', pool: 'api', name: 'b2' });
     log.run({ type: 'resource.put', kind: 'backend', pool: 'api', name: 'b4', value: { address: '10.0.0.4:80' } });
-    expect([slot('b1'), slot('b3')]).toEqual([one, three]);
+    expect([slot('b1'), slot('b3')]).toEqual([item, three]);
     expect(slot('b4')).not.toBe(two);
-    expect(new Set([one, three, slot('b4')]).size).toBe(3);
+    expect(new Set([item, three, slot('b4')]).size).toBe(3);
   });
 });
 
 describe('If-Match', () => {
-  it('lets exactly one of many writers win each revision', () => {
+  it('accepts exactly one of many conditional writes for each revision', () => {
     const log = seeded();
     for (let round = 0; round < 5; round++) {
       const ifMatch = log.state.meta.revision;
@@ -105,7 +105,7 @@ describe('If-Match', () => {
     }
   });
 
-  it('says which revision is current', () => {
+  it('reports the current revision on a mismatch', () => {
     const log = seeded();
     expect(log.run({ type: 'backend.set', pool: 'api', id: 'b1', weight: 5, ifMatch: 0 })).toMatchObject({
       ok: false,
@@ -117,7 +117,7 @@ describe('If-Match', () => {
 });
 
 describe('backend.set', () => {
-  it('changes weight and state, and asks for a delta only', () => {
+  it('changes weight and state without triggering a full configuration update', () => {
     const log = seeded();
     const result = log.run({ type: 'backend.set', pool: 'api', id: 'b2', weight: 7, state: 'draining', ...by });
     expect(result).toMatchObject({ ok: true, changed: true, revision: 2 });
@@ -136,18 +136,18 @@ describe('backend.set', () => {
     [{ pool: 'none', id: 'b1', weight: 1 }, 'NOT_FOUND'],
     [{ pool: 'api', id: 'b1', weight: 1001 }, 'BAD_REQUEST'],
     [{ pool: 'api', id: 'b1', state: 'asleep' as 'enabled' }, 'BAD_REQUEST'],
-  ])('refuses %j', (fields, code) => {
+  ])('rejects backend.set with %j', (fields, code) => {
     expect(seeded().run({ type: 'backend.set', ...fields })).toMatchObject({ ok: false, code });
   });
 });
 
-describe('the summary in history and audit', () => {
+describe('change summaries', () => {
   it.each([
     [{ pools: [] }, 'listener web removed; pool api removed; backends api/b1 api/b2 api/b3 removed'],
     [sampleDocument(8), 'pool api changed; backends api/b4 api/b5 api/b6 and 2 more added'],
     [{ ...sampleDocument(3), settings: { viaName: 'lb' } }, 'settings changed'],
     [sampleDocument(3, { slowStartMs: 1 }), 'pool api changed'],
-  ])('%#', (document, summary) => {
+  ])('records the summary of a change in the history and the audit log (case %#)', (document, summary) => {
     const log = seeded(3);
     log.run({ type: 'config.replace', document, ...by });
     expect(readHistory(log.state)[0]?.summary).toBe(summary);
@@ -172,10 +172,10 @@ describe('single resources', () => {
       timeouts: { idleMs: 50, headerMs: 10_000 },
     });
     expect(log.run({ type: 'resource.delete', ...ref })).toMatchObject({ ok: true });
-    expect(readConfig(log.state).listeners.map((one) => one.name)).toEqual(['web']);
+    expect(readConfig(log.state).listeners.map((item) => item.name)).toEqual(['web']);
   });
 
-  it('names faults by the paths of the resource itself', () => {
+  it('reports error paths relative to the resource', () => {
     const value = { port: 8080, protocol: 'http', routes: [{ pool: 'none' }] };
     expect(seeded().run({ type: 'resource.put', kind: 'listener', name: 'other', value })).toMatchObject({
       ok: false,
@@ -184,7 +184,7 @@ describe('single resources', () => {
     });
   });
 
-  it('refuses to take away what is in use', () => {
+  it('refuses to delete a pool that is in use', () => {
     expect(seeded().run({ type: 'resource.delete', kind: 'pool', name: 'api' })).toMatchObject({
       ok: false,
       code: 'CONFLICT',
@@ -192,7 +192,7 @@ describe('single resources', () => {
     });
   });
 
-  it('refuses another name inside, a name that is none, and settings gone', () => {
+  it('rejects mismatched or invalid names, and deleting settings or a missing pool', () => {
     const log = seeded();
     const value = { id: 'b9', address: 'a:1' };
     expect(log.run({ type: 'resource.put', kind: 'backend', pool: 'api', name: 'b8', value })).toMatchObject({
@@ -206,7 +206,7 @@ describe('single resources', () => {
     expect(log.run({ type: 'resource.delete', kind: 'pool', name: 'none' })).toMatchObject({ code: 'NOT_FOUND' });
   });
 
-  it('patches a pool without touching its backends, and settings', () => {
+  it('patches settings, and patches a pool without changing its backends', () => {
     const log = seeded();
     log.run({ type: 'backend.set', pool: 'api', id: 'b1', weight: 3 });
     log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { algorithm: 'p2c' } });
@@ -219,7 +219,7 @@ describe('single resources', () => {
     });
   });
 
-  it('keeps a private key that is written back as its mark', () => {
+  it('keeps a private key when its redacted placeholder is written back', () => {
     const log = seeded();
     const certPem = '-----BEGIN CERTIFICATE-----\nAA==\n-----END CERTIFICATE-----';
     const keyPem = '-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----';
@@ -232,7 +232,7 @@ describe('single resources', () => {
 });
 
 describe('history and rollback', () => {
-  it('gives every former document, and goes back to one', () => {
+  it('reads the document of every earlier revision and rolls back to one', () => {
     const log = seeded(2);
     const documents = new Map([[1, readConfig(log.state)]]);
     const keep = () => documents.set(log.state.meta.revision, readConfig(log.state));
@@ -253,13 +253,16 @@ describe('history and rollback', () => {
   });
 });
 
-describe('a rollback that keeps what goes on beside the configuration', () => {
+describe('rollback with keep', () => {
   const certificate = (text: string) => {
     const certPem = `-----BEGIN CERTIFICATE-----\n${text}\n-----END CERTIFICATE-----\n`;
     return { name: 'site', certPem, keyPem: `-----BEGIN PRIVATE KEY-----\n${text}\n-----END PRIVATE KEY-----\n` };
   };
-  /** b1 was drained when the certificate was the old one and b2 had another weight; b3 is drained now. */
-  function story(level: number): TestLog {
+  /**
+   * At the target revision, b1 was draining, b2 had weight 7 and the certificate was not yet renewed. Now b3 is
+   * draining.
+   */
+  function scenario(level: number): TestLog {
     const log = new TestLog();
     if (level >= KEEP_LEVEL) log.join('n1');
     log.run({ type: 'config.replace', document: { ...sampleDocument(3), certificates: [certificate('old')] } });
@@ -273,10 +276,11 @@ describe('a rollback that keeps what goes on beside the configuration', () => {
   }
   const result = ({ state }: TestLog) => {
     const { pools, certificates } = readConfig(state);
-    return [pools[0]?.backends.map((one) => `${one.state} ${one.weight}`), certificates[0]?.certPem.split('\n')[1]];
+    return [pools[0]?.backends.map((item) => `${item.state} ${item.weight}`), certificates[0]?.certPem.split('\n')[1]];
   };
   const [drained, enabled] = ['draining 100', 'enabled 100'];
-  const weighed = ({ state }: TestLog) => readHistory(state).find((row) => row.summary.endsWith('→ 7'))!.revision;
+  const targetRevision = ({ state }: TestLog) =>
+    readHistory(state).find((row) => row.summary.endsWith('→ 7'))!.revision;
 
   it.each([
     [undefined, [[drained, 'enabled 7', enabled], 'old']],
@@ -286,20 +290,24 @@ describe('a rollback that keeps what goes on beside the configuration', () => {
       ['certificates', 'states'],
       [[enabled, 'enabled 7', drained], 'renewed'],
     ],
-  ] as const)('keeps %j', (keep, expected) => {
-    const log = story(KEEP_LEVEL);
+  ] as const)('rolls back everything except the values selected by keep=%j', (keep, expected) => {
+    const log = scenario(KEEP_LEVEL);
     const command = {
       type: 'config.rollback',
-      revision: weighed(log),
+      revision: targetRevision(log),
       ...(keep === undefined ? {} : { keep }),
     } as const;
     expect(log.run(command)).toMatchObject({ ok: true, changed: true });
     expect(result(log)).toEqual(expected);
   });
 
-  it('is refused by every version before its level, where the document alone does the same', () => {
-    const log = story(RELEASED_LEVEL);
-    const command = { type: 'config.rollback', revision: weighed(log), keep: ['certificates', 'states'] } as const;
+  it('rejects keep below its feature level, while config.replace achieves the same result', () => {
+    const log = scenario(RELEASED_LEVEL);
+    const command = {
+      type: 'config.rollback',
+      revision: targetRevision(log),
+      keep: ['certificates', 'states'],
+    } as const;
     expect(log.run(command)).toMatchObject({ ok: false });
     const document = compact(ConfigSchema, readRollback(log.state, command)!);
     expect(log.run({ type: 'config.replace', document })).toMatchObject({ ok: true });
@@ -307,7 +315,7 @@ describe('a rollback that keeps what goes on beside the configuration', () => {
   });
 });
 
-it('the last thousand changes are remembered, and no more', () => {
+it('retains only the last 1,000 changes in the history and the audit log', () => {
   const { machine } = seeded();
   for (let count = 1; count <= 1_010; count++) {
     const data = encodeCommand({ v: 1, type: 'backend.set', pool: 'api', id: 'b1', weight: count % 2 });
@@ -318,8 +326,8 @@ it('the last thousand changes are remembered, and no more', () => {
   expect([audit.has('11'), audit.has('12'), history.has('11'), history.has('12')]).toEqual([false, true, false, true]);
 });
 
-describe('an idempotency key', () => {
-  it('does a thing once and answers the same again', () => {
+describe('idempotency keys', () => {
+  it('applies a repeated command once and replays its result', () => {
     const log = seeded();
     const command = { type: 'backend.set', pool: 'api', id: 'b1', weight: 5, key: 'k1', ...by } as const;
     const first = log.run(command);
@@ -328,7 +336,7 @@ describe('an idempotency key', () => {
     expect(log.state.backends.get('api/b1')?.config.weight).toBe(6);
   });
 
-  it('is the author’s own, and for one request', () => {
+  it('scopes an idempotency key to its author and rejects reuse for a different command', () => {
     const log = seeded();
     const command = { type: 'backend.set', pool: 'api', id: 'b1', weight: 5, key: 'k1', author: 'alice' } as const;
     log.run(command);
@@ -336,7 +344,7 @@ describe('an idempotency key', () => {
     expect(log.run({ ...command, weight: 6, author: 'bob' })).toMatchObject({ ok: true, changed: true });
   });
 
-  it('is forgotten early where the answers grow too large together: each may list a thousand faults', () => {
+  it('evicts the oldest idempotency keys when the stored results exceed the size limit', () => {
     const machine = new ClusterStateMachine();
     const document = { pools: Array.from({ length: 1_000 }, () => ({ name: '?'.repeat(63) })) };
     const replace = (key: string): unknown => {
@@ -352,7 +360,7 @@ describe('an idempotency key', () => {
     expect(replace('first')).not.toHaveProperty('replayed');
   });
 
-  it('is no longer answered from memory after a day, also where nobody has ticked since', () => {
+  it('stops replaying a result after a day, even without a tick', () => {
     const log = seeded();
     const command = { type: 'backend.set', pool: 'api', id: 'b1', weight: 5, key: 'k1' } as const;
     log.run(command);
@@ -362,7 +370,7 @@ describe('an idempotency key', () => {
     expect(log.run(command)).not.toHaveProperty('replayed');
   });
 
-  it('is forgotten after a day', () => {
+  it('deletes an idempotency key after a day', () => {
     const log = seeded();
     const command = { type: 'backend.set', pool: 'api', id: 'b1', weight: 5, key: 'k1' } as const;
     log.run(command);

@@ -1,6 +1,6 @@
 /**
- * Commands that change the configuration. Each is planned first (checked as a whole, against the state of its own place in
- * the log) and then committed; a dry run plans only.
+ * Commands that change the configuration. Each is first planned, which validates it against the state at its log
+ * position, and then committed. A dry run stops after planning.
  */
 import type { Config, ErrorDetail } from '@flotilla/shared';
 import { validateConfig, validateRelations } from '@flotilla/shared/schema';
@@ -8,7 +8,7 @@ import { type Context, ok, refuse } from '../../../state/context.ts';
 import { clusterLevel } from '../../../state/feature-level.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
-import { NumbersPlan } from './backend-set/plan.ts';
+import { BackendSetPlan } from './backend-set/plan.ts';
 import type { BackendSet, ConfigReplace, ConfigRollback } from './commands.ts';
 import { commitPlan, emptyPlan, isEmptyPlan, planDocument } from './config-plan.ts';
 import { privateKeys } from './kinds.ts';
@@ -18,7 +18,10 @@ import { planResource } from './resource-commands.ts';
 import { readRollback } from './rollback.ts';
 import { planSummary } from './summary.ts';
 
-/** Reads only: the same for a dry run and for the real thing. `level`: whose rules hold; the cluster's where it is not given. */
+/**
+ * Plans a command without changing the state. `level` selects the validation rules and defaults to the cluster's
+ * feature level.
+ */
 export function planConfigCommand(state: ReadonlyState, command: ConfigCommand, level = clusterLevel(state)): Planned {
   const { revision } = state.meta;
   if (command.ifMatch !== undefined && command.ifMatch !== revision) {
@@ -44,12 +47,12 @@ export function applyConfigCommand(context: Context, command: ConfigCommand): Co
   if (mayTakeLong(command)) context.changes.beforeLongStep();
   const planned = planConfigCommand(context.state, command);
   if (!planned.ok) return refuse(context, planned.code, planned.message, planned.details);
-  if (planned instanceof NumbersPlan) {
+  if (planned instanceof BackendSetPlan) {
     planned.commit(context, command.ifMatch !== undefined);
     return ok(context, true);
   }
   const changed = !isEmptyPlan(planned.plan);
-  // A conditional write uses its revision up even where it changes nothing: exactly one writer may win it.
+  // A conditional write creates a revision even if nothing changes, so that only one concurrent writer succeeds.
   if (changed || command.ifMatch !== undefined) {
     commitPlan(context, planned.plan, planned.target, changed ? planned.summary : 'no change');
   }
@@ -87,9 +90,9 @@ function planTarget(state: ReadonlyState, config: Config, warnings: readonly Err
   return { ok: true, plan, target: 'config', summary: planSummary(state, plan), warnings } as const;
 }
 
-function invalid(faults: readonly ErrorDetail[]): Planned {
-  const message = `the configuration has ${faults.length} fault${faults.length === 1 ? '' : 's'}`;
-  return { ok: false, code: 'INVALID_CONFIG', message, details: faults };
+function invalid(errors: readonly ErrorDetail[]): Planned {
+  const message = `the configuration has ${errors.length} fault${errors.length === 1 ? '' : 's'}`;
+  return { ok: false, code: 'INVALID_CONFIG', message, details: errors };
 }
 
 function planBackendSet(state: ReadonlyState, command: BackendSet): Planned {
@@ -101,7 +104,7 @@ function planBackendSet(state: ReadonlyState, command: BackendSet): Planned {
   const { config } = row;
   const { weight = config.weight, state: next = config.state } = command;
   if (weight !== config.weight || next !== config.state)
-    return new NumbersPlan(key, row, { ...config, weight, state: next });
+    return new BackendSetPlan(key, row, { ...config, weight, state: next });
   const target = `backend ${key}`;
   return { ok: true, plan: emptyPlan(), target, summary: `${target}: `, warnings: [] };
 }

@@ -1,7 +1,7 @@
 /**
- * A change of the configuration as rows: what is to be written, and, once written, what undoes it.
+ * Represents a configuration change as a plan of rows to write, and builds its undo record.
  *
- * Making a plan reads only and may refuse; committing one cannot fail. That is what keeps a refused command from changing anything.
+ * Planning is read-only and may fail. Committing cannot fail. A rejected command therefore changes nothing.
  */
 import {
   type Config,
@@ -25,7 +25,7 @@ import { backendIds, backendKey, type ReadonlyState, type State } from '../../..
 import { backendConfigRow, settingsRow, steeringRow } from './stored.ts';
 import { reviewBackend } from '../../health/state/voting.ts';
 
-/** New rows by key, null for "gone". The same shape as what undoes it. */
+/** New rows by key. Null deletes a row. An undo record has the same shape. */
 export type ConfigPlan = { readonly [L in ListName]: Record<string, ListRows[L] | null> } & {
   readonly backends: Record<string, StoredBackend | null>;
   settings: StoredSettings | null;
@@ -33,7 +33,7 @@ export type ConfigPlan = { readonly [L in ListName]: Record<string, ListRows[L] 
   readonly order: Record<string, readonly string[]>;
 };
 
-/** What has rows by key, in the order in which history and summaries name it. */
+/** The keyed parts of a plan, in the order used by the history and by summaries. */
 export const PARTS = LIST_NAMES.flatMap((list): readonly (ListName | 'backends')[] =>
   list === 'pools' ? [list, 'backends'] : [list],
 );
@@ -52,7 +52,7 @@ function isEmpty(part: object): boolean {
   return true;
 }
 
-/** What turns the present document into `target`. */
+/** Plans the changes that turn the current document into `target`. */
 export function planDocument(state: ReadonlyState, target: Config, unchanged?: Unchanged): ConfigPlan {
   const plan = emptyPlan();
   for (const list of LIST_NAMES) planList(state, target, { list, plan, unchanged: unchanged?.[list] });
@@ -67,7 +67,10 @@ export function planDocument(state: ReadonlyState, target: Config, unchanged?: U
   return plan;
 }
 
-/** For a change of one item; null removes it. It may order the rows differently from `planDocument`, so it needs feature level 5. */
+/**
+ * Plans a change to one item, or its removal if `item` is null. Requires feature level 5, because the row order may
+ * differ from `planDocument`.
+ */
 export function planItem<L extends ListName>(
   state: ReadonlyState,
   list: L,
@@ -111,37 +114,38 @@ function compare<V>(
 }
 
 function compareBackends(state: ReadonlyState, target: ReadonlyMap<string, StoredBackend>, plan: ConfigPlan): void {
-  // Those that are discovered are in no document: they go with their pool, or with its `discover`.
+  // Discovered backends are not in the document. They are removed with their pool or its `discover` setting.
   for (const [key, row] of state.backends.entries())
     if (!target.has(key) && row.discovered === undefined) plan.backends[key] = null;
   for (const [key, config] of target) if (!same(state.backends.get(key)?.config, config)) plan.backends[key] = config;
 }
 
-/** Rows are made by normalising and have one form in every version, so equal rows have equal text. */
+/** Rows are normalized identically in every version, so equal rows serialize to equal JSON. */
 function same(a: unknown, b: unknown): boolean {
   return a === b || (a !== undefined && b !== undefined && JSON.stringify(a) === JSON.stringify(b));
 }
 
-/** Writes the rows, gives the configuration its revision, and judges again what hangs on it. */
+/** Writes the rows, records a new revision and recomputes the affected health verdicts. */
 export function commitPlan(context: Context, plan: ConfigPlan, target: string, summary: string): void {
   const undo = undoOf(context.state, plan);
-  const numbersOnly = isNumbersOnly(context.state, plan);
-  // No verdict hangs on numbers, so what is the frequent change is done here.
-  if (numbersOnly) for (const key in plan.backends) writeBackend(context, key, plan.backends[key] as StoredBackend);
-  const rejudged = numbersOnly ? NOTHING : commitShape(context, plan);
+  const weightOrStateOnly = isWeightOrStateOnly(context.state, plan);
+  // Fast path: weights and states do not affect health verdicts.
+  if (weightOrStateOnly)
+    for (const key in plan.backends) writeBackend(context, key, plan.backends[key] as StoredBackend);
+  const toReview = weightOrStateOnly ? NOTHING : commitStructure(context, plan);
   recordRevision(context, { target, summary, undo });
-  for (const key of rejudged) reviewBackend(context, key);
+  for (const key of toReview) reviewBackend(context, key);
 }
 
 const NOTHING: readonly string[] = [];
 
-/** What is more than numbers. Answers the backends whose verdict must be found anew. */
-function commitShape(context: Context, plan: ConfigPlan): Iterable<string> {
+/** Commits a change to more than weights and states. Returns the backends whose verdicts must be recomputed. */
+function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
   const { state, changes } = context;
-  const rejudged = new Set<string>();
+  const toReview = new Set<string>();
   for (const [name, row] of Object.entries(plan.pools)) {
     if (row !== null && !same(state.pools.get(name)?.health, row.health)) {
-      for (const id of backendIds(state, row)) rejudged.add(backendKey(name, id));
+      for (const id of backendIds(state, row)) toReview.add(backendKey(name, id));
     }
   }
   for (const list of LIST_NAMES)
@@ -150,19 +154,19 @@ function commitShape(context: Context, plan: ConfigPlan): Iterable<string> {
       changes.items[list].add(name);
     }
   for (const key in plan.backends) changes.items.pools.add(key.slice(0, key.indexOf('/')));
-  // They may refer to virtual addresses by name.
+  // Listeners may refer to virtual addresses by name.
   if (plan.steering !== null) for (const name of state.listeners.keys()) changes.items.listeners.add(name);
-  // Those that go make room first.
+  // Remove backends first to free their slots.
   for (const [key, config] of Object.entries(plan.backends)) if (config === null) removeBackend(context, key);
   for (const [key, config] of Object.entries(plan.backends)) {
-    if (config !== null && writeBackend(context, key, config)) rejudged.add(key);
+    if (config !== null && writeBackend(context, key, config)) toReview.add(key);
   }
   for (const name of Object.keys(plan.pools)) followPool(context, name);
   if (plan.settings !== null) state.settings.set('settings', plan.settings);
   if (plan.steering !== null) state.steering.set(STEERING_ROW, plan.steering);
   for (const [kind, order] of Object.entries(plan.order)) state.order.set(kind, order);
   changes.config = true;
-  return rejudged;
+  return toReview;
 }
 
 function put<V>(
@@ -174,7 +178,7 @@ function put<V>(
   else table.set(key, value);
 }
 
-/** In the order in which every version writes it: the text of this row is part of the digest. */
+/** Builds the undo record. Its JSON is part of the state digest, so the key order must be the same in every version. */
 function undoOf(state: State, plan: ConfigPlan): UndoRow {
   const undo: Record<string, unknown> = {};
   for (const part of PARTS) {
@@ -190,15 +194,15 @@ function undoOf(state: State, plan: ConfigPlan): UndoRow {
   return undo;
 }
 
-/** The rows that stand in the place of those of a part; null where there is none. */
+/** Returns the current row for each key in `part`, or null for a key that has none. */
 function before<V>(part: Readonly<Record<string, unknown>>, get: (key: string) => V | undefined) {
   const rows: Record<string, V | null> = {};
   for (const key in part) rows[key] = get(key) ?? null;
   return rows;
 }
 
-/** Only weights and states of backends that exist: proxy threads need no new snapshot for that. */
-function isNumbersOnly(state: State, plan: ConfigPlan): boolean {
+/** True if only weights and states of existing backends change. Proxy threads then need no new snapshot. */
+function isWeightOrStateOnly(state: State, plan: ConfigPlan): boolean {
   const { backends, settings, steering, order } = plan;
   if (settings !== null || steering !== null || !isEmpty(order) || LIST_NAMES.some((list) => !isEmpty(plan[list])))
     return false;
@@ -206,13 +210,13 @@ function isNumbersOnly(state: State, plan: ConfigPlan): boolean {
     const next = backends[key] ?? null;
     const present = state.backends.get(key)?.config;
     if (next === null || present === undefined) return false;
-    for (const field of NUMBERS_APART) if (!same(present[field], next[field])) return false;
+    for (const field of STRUCTURAL_FIELDS) if (!same(present[field], next[field])) return false;
   }
   return true;
 }
 
-/** All that a backend's configuration has, but for weight and state. */
-const NUMBERS_APART = Object.keys({
+/** Every backend field except weight and state. */
+const STRUCTURAL_FIELDS = Object.keys({
   id: 0,
   address: 0,
   priority: 0,

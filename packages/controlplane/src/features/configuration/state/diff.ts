@@ -1,4 +1,4 @@
-/** What differs between two configuration documents, in words and paths that people and scripts can use, and whom it touches. */
+/** Computes the differences between two configuration documents, and their impact on listeners, pools and backends. */
 import { type Config, type ConfigChange, type ConfigDiff, type ConfigImpact, LIST_NAMES } from '@flotilla/shared';
 import { transportOf } from '@flotilla/shared/schema';
 import { keysMoved } from './key-moves.ts';
@@ -6,7 +6,7 @@ import { keysMoved } from './key-moves.ts';
 type Named = Readonly<Record<string, unknown>>;
 
 const SECRETS = new Set(['keyPem']);
-/** Lists inside a resource whose items have names. */
+/** The identifying field of each nested list whose items are compared by name. */
 const NAMED_BY: Readonly<Record<string, 'id' | 'name'>> = {
   backends: 'id',
   addresses: 'name',
@@ -22,7 +22,7 @@ export function diffConfig(before: Config, after: Config): ConfigDiff {
   return { changes, impact: impactOf(before, after) };
 }
 
-/** Lists whose items have names are compared by name; an order that changed is one change of its own. */
+/** Compares two lists by item name. A reordering is reported as a separate change. */
 function diffNamed(
   before: readonly object[],
   after: readonly object[],
@@ -76,7 +76,7 @@ function isObject(value: unknown): value is Named {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Not of names alone, as some lists are that refer to others. */
+/** True for a list of objects, as opposed to a list of names that refer to other resources. */
 function isList(value: unknown): value is readonly object[] {
   return Array.isArray(value) && value.every(isObject);
 }

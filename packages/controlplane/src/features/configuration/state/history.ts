@@ -1,4 +1,4 @@
-/** Former documents, from the records that undo each change; and documents to be, from plans of the same shape. */
+/** Reconstructs earlier documents from undo records, and previews future documents from plans. */
 import {
   type Config,
   eachList,
@@ -15,7 +15,7 @@ import type { ListRows, UndoRow } from '../../../state/rows.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { completeSettings } from './stored.ts';
 
-/** The document as it was at a revision, with its keys; undefined where that is no longer, or never was, known. */
+/** Returns the document at a revision, including private keys, or undefined if the revision is not in the history. */
 export function readConfigAt(state: ReadonlyState, revision: number, level = NEWEST_LEVEL): Config | undefined {
   if (revision === state.meta.revision) return readConfig(state, level);
   const rows = readHistory(state);
@@ -33,7 +33,7 @@ type Overlay = Omit<UndoRow, 'settings' | 'steering'> & {
   readonly steering?: StoredSteering | null;
 };
 
-/** The present document with these rows, one set after the other, in place of its own. Null takes a row away. */
+/** Returns the current document with the overlays applied in order. A null row in an overlay deletes that row. */
 export function readDocument(state: ReadonlyState, overlays: readonly Overlay[], level = NEWEST_LEVEL): Config {
   const tables = eachList<Readonly<Record<ListName, Map<string, unknown>>>>(
     (list) => new Map(rowsOf(state, list).entries()),
@@ -43,9 +43,9 @@ export function readDocument(state: ReadonlyState, overlays: readonly Overlay[],
   let settings = state.settings.get('settings') ?? DEFAULT_SETTINGS;
   let steering = steeringOf(state);
   for (const overlay of overlays) {
-    for (const list of LIST_NAMES) lay(tables[list], overlay[list]);
-    lay(backends, overlay.backends);
-    lay(order, overlay.order);
+    for (const list of LIST_NAMES) applyOverlay(tables[list], overlay[list]);
+    applyOverlay(backends, overlay.backends);
+    applyOverlay(order, overlay.order);
     settings = overlay.settings ?? settings;
     steering = overlay.steering ?? steering;
   }
@@ -61,7 +61,7 @@ export function readDocument(state: ReadonlyState, overlays: readonly Overlay[],
   };
 }
 
-function lay<V>(into: Map<string, V>, rows: Readonly<Record<string, V | null>> | undefined): void {
+function applyOverlay<V>(into: Map<string, V>, rows: Readonly<Record<string, V | null>> | undefined): void {
   for (const [key, value] of Object.entries(rows ?? {})) {
     if (value === null) into.delete(key);
     else into.set(key, value);

@@ -1,4 +1,4 @@
-/** What the configuration adds to the replicated state machine. */
+/** Registers the configuration's tables and commands with the replicated state machine. */
 import { KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import { ConfigSchema, id, laterProperties, oneOf, since, WEIGHT_MAX } from '@flotilla/shared/schema';
 import Type from 'typebox';

@@ -1,4 +1,4 @@
-/** A change of one listener is checked against a part of the configuration, with the same result as against all of it. */
+/** Checks that validating one listener in isolation gives the same result as validating the whole document. */
 import type { ListenerConfig } from '@flotilla/shared';
 import { NEWEST_LEVEL as level, validateRelations } from '@flotilla/shared/schema';
 import { CERTIFICATE_ONE } from '@flotilla/shared/testing';
@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { KINDS } from './kinds.ts';
 import { readConfig } from './reads.ts';
-import { isUnused, validateAlone } from './item-relations.ts';
+import { isUnused, validateInIsolation } from './item-relations.ts';
 import { TestLog } from '../../../state-machine/testing/log.ts';
 
 const document = {
@@ -38,7 +38,7 @@ const common = fc.record({
 });
 const changes = fc.array(fc.tuple(common, kinds), { minLength: 4, maxLength: 12 });
 
-it('accepts and removes a listener exactly if the whole document stays valid, with the same warnings', () => {
+it('accepts a listener change or removal only if the whole document stays valid, with the same warnings', () => {
   let acceptedCount = 0;
   fc.assert(
     fc.property(changes, (listeners) => {
@@ -50,13 +50,13 @@ it('accepts and removes a listener exactly if the whole document stays valid, wi
         const value = { ...fields, ...kind };
         const { value: item } = KINDS.listeners.validate(value, level, log.state) as { value: ListenerConfig };
         const config = readConfig(log.state);
-        const others = config.listeners.filter((one) => one.name !== name);
-        const found = config.listeners.findIndex((one) => one.name === name);
+        const others = config.listeners.filter((listener) => listener.name !== name);
+        const found = config.listeners.findIndex((listener) => listener.name === name);
         const at = found === -1 ? others.length : found;
         const whole = validateRelations({ ...config, listeners: others.toSpliced(at, 0, item) }, level);
-        const alone = validateAlone(log.state, { list: 'listeners', item, level });
+        const isolated = validateInIsolation(log.state, { list: 'listeners', item, level });
         const expected = whole.ok ? whole.warnings.filter(({ path }) => path.startsWith(`listeners[${at}].`)) : null;
-        expect(alone?.warnings.map(({ message }) => message)).toEqual(expected?.map(({ message }) => message));
+        expect(isolated?.warnings.map(({ message }) => message)).toEqual(expected?.map(({ message }) => message));
         expect(isUnused(log.state, 'listeners', name, level)).toBe(
           validateRelations({ ...config, listeners: others }, level).ok,
         );

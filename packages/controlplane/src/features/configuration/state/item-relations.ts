@@ -1,6 +1,6 @@
 /**
- * Checks the relations of one listener, pool or certificate without reading the rest of the configuration, so that changing one of 20,000
- * costs as little as changing one of two. It relies on the stored configuration being valid.
+ * Checks the references of one listener, pool or certificate without reading the rest of the configuration, so that
+ * changing one of 20,000 costs as little as changing one of two. It relies on the stored configuration being valid.
  */
 import type { CertificateConfig, Config, ErrorDetail, ListenerConfig, ListName, PoolConfig } from '@flotilla/shared';
 import {
@@ -17,36 +17,36 @@ import { KINDS } from './kinds.ts';
 import { readItem, steeringOf, steeringPart } from './reads.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 
-/** Older versions check the whole document, and may word a fault differently. */
-const ALONE_LEVEL = 5;
+/** Below this feature level the whole document is validated, because older versions may word errors differently. */
+const ISOLATED_VALIDATION_LEVEL = 5;
 const EMPTY = (validateConfig({}) as Extract<ValidatedConfig, { ok: true }>).config;
 
 /** Paths are relative to the item. Null if other items may be affected: the whole document must be checked. */
-export function validateAlone(
+export function validateInIsolation(
   state: ReadonlyState,
   { list, item, level }: { readonly list: ListName; readonly item: object; readonly level: number },
-): { readonly faults: readonly ErrorDetail[]; readonly warnings: readonly ErrorDetail[] } | null {
-  if (level < ALONE_LEVEL) return null;
+): { readonly errors: readonly ErrorDetail[]; readonly warnings: readonly ErrorDetail[] } | null {
+  if (level < ISOLATED_VALIDATION_LEVEL) return null;
   if (list === 'listeners') {
     const listener = item as ListenerConfig;
     const warnings = listenerWarnings(state, { name: listener.name, listener, level });
-    return warnings && { faults: [], warnings };
+    return warnings && { errors: [], warnings };
   }
   const document =
     list === 'pools' ? poolDocument(state, item as PoolConfig) : certificateDocument(state, item as CertificateConfig);
   if (document === null) return null;
   const validated = validateRelations(document, level);
-  const here = `${list}[0].`;
+  const prefix = `${list}[0].`;
   const relative = (found: readonly ErrorDetail[]): ErrorDetail[] =>
-    found.map(({ path, message }) => ({ path: path.replace(here, ''), message: message.replace(here, '') }));
+    found.map(({ path, message }) => ({ path: path.replace(prefix, ''), message: message.replace(prefix, '') }));
   return validated.ok
-    ? { faults: [], warnings: relative(validated.warnings) }
-    : { faults: relative(validated.errors), warnings: [] };
+    ? { errors: [], warnings: relative(validated.warnings) }
+    : { errors: relative(validated.errors), warnings: [] };
 }
 
 /** True if nothing refers to the item; false if something does, or if that is not checked here. */
 export function isUnused(state: ReadonlyState, list: ListName, name: string, level: number): boolean {
-  if (level < ALONE_LEVEL) return false;
+  if (level < ISOLATED_VALIDATION_LEVEL) return false;
   if (list === 'listeners') return listenerWarnings(state, { name, listener: null, level }) !== null;
   const listeners = Array.from(state.listeners.entries(), ([, row]) => row);
   if (list === 'pools')
@@ -56,7 +56,10 @@ export function isUnused(state: ReadonlyState, list: ListName, name: string, lev
   return true;
 }
 
-/** `listener` is null to remove it. Returns null if there is a fault, whose path only the whole document can give. */
+/**
+ * Validates a listener change, or a removal if `listener` is null. Returns null on error, because error paths require
+ * the whole document.
+ */
 function listenerWarnings(
   state: ReadonlyState,
   {
@@ -69,7 +72,8 @@ function listenerWarnings(
   const rows = names.flatMap((other) => (other === name ? [] : (state.listeners.get(other) ?? [])));
   const routesCount = rows.reduce((sum, { routes }) => sum + routes.length, listener?.routes.length ?? 0);
   if (routesCount > ROUTES_TOTAL_MAX_COUNT) return null;
-  // Listeners affect each other through ports, addresses and the kernel engine, not through their certificates or proxied routes.
+  // Listeners affect each other through ports, addresses and the kernel engine, but not through their certificates or
+  // proxied routes.
   const others = rows.map((row) => {
     const routes = (row.engine ?? 'proxy') === 'proxy' ? [] : row.routes;
     const tls = row.tls && { ...row.tls, certificates: row.tls.certificates.slice(0, 1) };
@@ -81,18 +85,20 @@ function listenerWarnings(
     level,
   );
   if (!validated.ok) return null;
-  const here = `listeners[${at}].`;
-  const own = validated.warnings.filter(({ path }) => path.startsWith(here));
-  return own.map(({ path, message }) => ({ path: path.slice(here.length), message }));
+  const prefix = `listeners[${at}].`;
+  const own = validated.warnings.filter(({ path }) => path.startsWith(prefix));
+  return own.map(({ path, message }) => ({ path: path.slice(prefix.length), message }));
 }
 
-/** These listeners and the steering, with the pools and certificates that they refer to. */
+/** Builds a document from the given listeners, the steering settings, and the pools and certificates they refer to. */
 function documentWith(state: ReadonlyState, listeners: readonly ListenerConfig[]): Config {
   const read = <L extends ListName>(list: L, names: readonly (string | null)[]) =>
     [...new Set(names)].flatMap((name) => readItem(state, list, name ?? '') ?? []);
   const { steering } = steeringPart(steeringOf(state), NEWEST_LEVEL);
   const pools = read('pools', [
-    ...listeners.flatMap(({ routes }) => routes.flatMap(({ pool, split }) => [pool, ...split.map((one) => one.pool)])),
+    ...listeners.flatMap(({ routes }) =>
+      routes.flatMap(({ pool, split }) => [pool, ...split.map((target) => target.pool)]),
+    ),
     ...(steering.dns?.zones ?? []).flatMap(({ records }) => records.map(({ pool }) => pool)),
   ]);
   const certificates = read('certificates', [

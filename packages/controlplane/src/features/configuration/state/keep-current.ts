@@ -1,13 +1,13 @@
 /**
- * The one rule by which a document that was saved earlier does not undo what has happened beside the configuration since: renewed
- * certificates and the states of backends stay as they are now, unless the document asks to change them.
+ * Prevents an older document from reverting operational changes. Renewed certificates and backend states keep their
+ * current values unless the document explicitly changes them.
  */
 import type { CertificateConfig, Config } from '@flotilla/shared';
 import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import type { Kept } from './commands.ts';
 import { readItem } from './reads.ts';
 
-/** Says whether a value that differs from the stored one is a request to change it. */
+/** Decides whether a value that differs from the stored one is an intentional change. */
 export interface Intent {
   changesCertificate(given: Pick<CertificateConfig, 'name' | 'certPem'>): boolean;
   changesState(pool: string, id: string, state: string): boolean;
@@ -17,7 +17,9 @@ export const NO_INTENT: Intent = { changesCertificate: () => false, changesState
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** `document` need not be valid: what is malformed stays as it is. `kept` has the paths of what was replaced. */
+/**
+ * Substitutes current values into `document`, leaving malformed parts untouched. `kept` lists the substituted paths.
+ */
 export function keepCurrent<T = Config>(
   state: ReadonlyState,
   document: T,
@@ -40,7 +42,7 @@ export function keepCurrent<T = Config>(
     kept.push(`pools.${pool}.backends.${id}.state`);
     return { ...given, state: current };
   };
-  const pool = (given: Fields): Fields => mapList(given, 'backends', (one) => backend(String(given['name']), one));
+  const pool = (given: Fields): Fields => mapList(given, 'backends', (item) => backend(String(given['name']), item));
   let result = document as Fields;
   if (keep.includes('certificates')) result = mapList(result, 'certificates', certificate);
   if (keep.includes('states')) result = mapList(result, 'pools', pool);

@@ -1,17 +1,20 @@
 /**
- * Which share of keys a change of the configuration sends to another backend, as a number, without trying a single key.
+ * Computes analytically the fraction of hash keys that a configuration change moves to another backend.
  *
- * Weighted rendezvous is a race: each backend draws an exponential time per key, divided by its weight, and the first one has the
- * key. So the share of keys that stay with backend i is 1 / Σⱼ max(wⱼ/wᵢ, w'ⱼ/w'ᵢ), exact for rendezvous and for the first choice
- * of sessions; Maglev moves a little more. As configured: verdicts come and go. Sessions that are pinned stay where they are.
+ * In weighted rendezvous hashing, each backend draws an exponential value per key and divides it by its weight, and the
+ * smallest wins. The fraction of keys that stay on backend i is therefore 1 / Σⱼ max(wⱼ/wᵢ, w'ⱼ/w'ᵢ). This is exact for
+ * rendezvous hashing and for the initial backend of a session. Maglev moves slightly more. Health is ignored, and
+ * pinned sessions do not move.
  */
 import type { Config, ConfigImpact, PoolConfig } from '@flotilla/shared';
 
 type KeysMoved = ConfigImpact['keysMoved'][number];
 
-const PLACES = 1e4;
+const ROUNDING_FACTOR = 1e4;
 
-/** Pools that are there before and after and choose by a key; those where none moves are left out. */
+/**
+ * Returns the moved fraction for each hashing pool that exists in both documents. Omits pools in which no keys move.
+ */
 export function keysMoved(before: Config, after: Config): KeysMoved[] {
   const old = new Map(before.pools.map((pool) => [pool.name, pool]));
   return after.pools.flatMap((pool) => {
@@ -22,12 +25,12 @@ export function keysMoved(before: Config, after: Config): KeysMoved[] {
     const [a, b] = [weightsOf(was), weightsOf(pool)];
     if (a.size === 0 || b.size === 0) return [];
     const staying = methods[0] === methods[1] ? stayingRatio(a, b) : independentRatio(a, b);
-    const ratio = Math.round((1 - staying) * PLACES) / PLACES;
+    const ratio = Math.round((1 - staying) * ROUNDING_FACTOR) / ROUNDING_FACTOR;
     return ratio > 0 ? [{ pool: pool.name, ratio }] : [];
   });
 }
 
-/** What decides where a key goes, beside backends and weights; null where chance or load decides. */
+/** Identifies the pool's hash method and key. Returns null if the pool does not select backends by key. */
 function methodOf({ algorithm, affinity, hash }: PoolConfig): string | null {
   if (affinity !== null && affinity.type !== 'cookie') return `session ${affinity.type} ${affinity.name}`;
   switch (algorithm) {
@@ -43,35 +46,38 @@ function methodOf({ algorithm, affinity, hash }: PoolConfig): string | null {
   }
 }
 
-/** Backends of the first tier that take new work. */
+/** Returns the weights of the backends in the first priority tier that accept new traffic. */
 function weightsOf({ backends }: PoolConfig): Map<string, number> {
   const usable = backends.filter(({ state, weight }) => state === 'enabled' && weight > 0);
   const first = usable.reduce((least, { priority }) => Math.min(least, priority), Infinity);
   return new Map(usable.filter(({ priority }) => priority === first).map(({ id, weight }) => [id, weight]));
 }
 
-interface Racer {
+interface WeightChange {
   readonly was: number;
   readonly is: number;
 }
 
-/** Sorted by growth, the larger of the two fractions is the old one for all before i and the new one for all after it. */
+/**
+ * Evaluates the formula above in O(n log n). With backends sorted by weight growth, the max is the old ratio for j ≤ i
+ * and the new ratio for j > i.
+ */
 function stayingRatio(before: ReadonlyMap<string, number>, after: ReadonlyMap<string, number>): number {
-  const racers = [...new Set([...before.keys(), ...after.keys()])]
-    .map((id): Racer => ({ was: before.get(id) ?? 0, is: after.get(id) ?? 0 }))
+  const weights = [...new Set([...before.keys(), ...after.keys()])]
+    .map((id): WeightChange => ({ was: before.get(id) ?? 0, is: after.get(id) ?? 0 }))
     .sort((a, b) => a.is * b.was - b.is * a.was);
-  let wasUpToHere = 0;
-  let isBeyond = racers.reduce((sum, { is }) => sum + is, 0);
+  let oldPrefixSum = 0;
+  let newSuffixSum = weights.reduce((sum, { is }) => sum + is, 0);
   let staying = 0;
-  for (const { was, is } of racers) {
-    wasUpToHere += was;
-    isBeyond -= is;
-    if (was > 0 && is > 0) staying += 1 / (wasUpToHere / was + isBeyond / is);
+  for (const { was, is } of weights) {
+    oldPrefixSum += was;
+    newSuffixSum -= is;
+    if (was > 0 && is > 0) staying += 1 / (oldPrefixSum / was + newSuffixSum / is);
   }
   return staying;
 }
 
-/** Keys are other ones now: a backend keeps one by chance only. */
+/** The fraction of keys that keep their backend by chance when the hash method or key changes. */
 function independentRatio(before: ReadonlyMap<string, number>, after: ReadonlyMap<string, number>): number {
   const total = (weights: ReadonlyMap<string, number>) =>
     [...weights.values()].reduce((sum, weight) => sum + weight, 0);

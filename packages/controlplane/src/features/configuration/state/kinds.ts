@@ -1,6 +1,6 @@
 /**
- * What the state does with each kind of resource that the configuration lists by name: the one table that reading, planning,
- * history and the commands on single resources go by. Backends belong to their pools, and settings are alone: neither is here.
+ * Describes how each kind of named resource is stored, completed and validated. Reads, plans, the history and resource
+ * commands all use this table. Backends (part of their pools) and settings (a singleton) are not listed.
  */
 import { type Config, LIST_NAMES, type ListName, type StoredBackend } from '@flotilla/shared';
 import {
@@ -21,7 +21,7 @@ import type { ListRows } from '../../../state/rows.ts';
 import type { ReadonlyState, ReadonlyTable } from '../../../state/state.ts';
 import { completePool, poolRow } from './stored.ts';
 
-/** By `pool/id`. */
+/** Looks up a backend by `pool/id`. */
 type BackendOf = (key: string) => StoredBackend | undefined;
 
 interface Kind<L extends ListName> {
@@ -48,7 +48,7 @@ export const KINDS: { readonly [L in ListName]: Kind<L> } = {
   },
 };
 
-/** For a kind whose rows are its items, and whose schema says all that one alone must fulfil. */
+/** Describes a kind whose items are stored as they are and validated by their schema alone. */
 function plain<L extends ListName>(schema: TSchema): Kind<L> {
   return {
     schema,
@@ -58,7 +58,7 @@ function plain<L extends ListName>(schema: TSchema): Kind<L> {
   };
 }
 
-/** Private keys by certificate, for those that are written back unread. */
+/** Looks up stored private keys by certificate name, to restore keys that are written back redacted. */
 export function privateKeys(state: ReadonlyState): Pick<ReadonlyMap<string, string>, 'get'> {
   return { get: (name) => state.certificates.get(name)?.keyPem };
 }
@@ -67,14 +67,14 @@ export function rowsOf<L extends ListName>(state: ReadonlyState, list: L): Reado
   return state[list] as unknown as ReadonlyTable<ListRows[L]>;
 }
 
-/** Where the rows of a document stand: in the state, or in what history makes of it. */
+/** A source of document rows: the current state, or an earlier state reconstructed from the history. */
 export interface Rows {
   readonly names: (list: ListName) => readonly string[] | undefined;
   readonly row: <L extends ListName>(list: L, name: string) => ListRows[L] | undefined;
   readonly backend: BackendOf;
 }
 
-/** All lists that the level knows, in the order of the document. */
+/** Returns all lists that exist at the feature level, in document order. */
 export function listsOf(rows: Rows, level: number): Pick<Config, ListName> {
   const { properties } = schemaAt(ConfigSchema, level);
   const known = LIST_NAMES.filter((list) => Object.hasOwn(properties, list));

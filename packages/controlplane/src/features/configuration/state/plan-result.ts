@@ -1,4 +1,4 @@
-/** What planning a change of the configuration gives. */
+/** Types for configuration commands and the result of planning them. */
 import type { ErrorCode, ErrorDetail } from '@flotilla/shared';
 import type {
   BackendSet,

@@ -1,4 +1,4 @@
-/** Dry runs and diffs: what would change, in names, and what it touches. Nothing is changed by asking. */
+/** Tests dry runs and configuration diffs. */
 import { expect, it } from 'vitest';
 import { diffOfRevision, previewConfigCommand, readConfig } from '../../../state-machine/index.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
@@ -9,7 +9,7 @@ function seeded(): TestLog {
   return log;
 }
 
-it('shows what a document would change, by name, and whom it touches', () => {
+it('previews the changes and impact of a document without applying it', () => {
   const log = seeded();
   const digest = log.machine.digest();
   const document = {
@@ -64,7 +64,7 @@ it('shows what a document would change, by name, and whom it touches', () => {
   expect(log.machine.digest()).toBe(digest);
 });
 
-it('says what is wrong as the command itself would', () => {
+it('reports the same errors in a preview as when applying the command', () => {
   const log = seeded();
   const command = { v: 1, type: 'resource.delete', kind: 'pool', name: 'api' } as const;
   expect(previewConfigCommand(log.state, command)).toMatchObject({ ok: false, code: 'CONFLICT' });
@@ -72,7 +72,7 @@ it('says what is wrong as the command itself would', () => {
   expect(previewConfigCommand(log.state, stale)).toMatchObject({ ok: false, code: 'REVISION_MISMATCH' });
 });
 
-it('gives the document that the command then makes', () => {
+it('previews the same document that applying the command produces', () => {
   const log = seeded();
   const command = { type: 'resource.patch', kind: 'pool', name: 'api', patch: { algorithm: 'p2c' } } as const;
   const preview = previewConfigCommand(log.state, { v: 1, ...command });
@@ -80,7 +80,7 @@ it('gives the document that the command then makes', () => {
   expect(preview).toMatchObject({ ok: true, after: readConfig(log.state) });
 });
 
-it('shows what a revision changed, and no private key', () => {
+it('shows the diff of a revision without private keys', () => {
   const log = seeded();
   const pem = (kind: string, text: string) => `-----BEGIN ${kind}-----\n${text}\n-----END ${kind}-----`;
   for (const text of ['hush', 'hush hush']) {

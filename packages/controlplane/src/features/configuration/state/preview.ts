@@ -1,4 +1,4 @@
-/** What a configuration command would do, without doing it: dry runs, and the checks that are made before proposing. */
+/** Previews a configuration command without applying it, for dry runs and for validation before a proposal. */
 import type { Config, ConfigDiff, ErrorCode, ErrorDetail } from '@flotilla/shared';
 import { planConfigCommand } from './config-commands.ts';
 import { type ConfigPlan, isEmptyPlan } from './config-plan.ts';
@@ -17,7 +17,7 @@ export type Preview =
       readonly warnings: readonly ErrorDetail[];
       readonly diff: ConfigDiff;
       readonly plan: ConfigPlan;
-      /** The document after it, with its private keys: to check certificates, not to show. */
+      /** The resulting document, used to validate certificates. It contains private keys and must not be exposed. */
       readonly after: Config;
     }
   | {
@@ -45,7 +45,7 @@ export function previewConfigCommand(state: ReadonlyState, command: ConfigComman
   };
 }
 
-/** What the change that made `revision` changed; undefined where that is no longer known. */
+/** Returns the diff introduced by `revision`, or undefined if it is not in the history. */
 export function diffOfRevision(state: ReadonlyState, revision: number): ConfigDiff | undefined {
   const previous = state.history.get(String(revision))?.previousRevision;
   const before = previous === undefined ? undefined : readConfigAt(state, previous);

@@ -7,7 +7,6 @@ import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { itemsOf, KINDS, listsOf, type Rows, rowsOf } from './kinds.ts';
 import { completeBackend, completeSettings, completeSteering } from './stored.ts';
 
-/** As they are before anybody sets them. */
 export const DEFAULT_SETTINGS: StoredSettings = {
   readyWithoutQuorum: true,
   viaName: 'flotilla',
@@ -32,7 +31,7 @@ export function steeringOf(state: ReadonlyState): StoredSteering {
   return state.steering.get(STEERING_ROW) ?? DEFAULT_STEERING;
 }
 
-/** Of a document, at a level that knows it. */
+/** Returns the `steering` part of a document, or an empty object if the feature level predates it. */
 export function steeringPart(row: StoredSteering, level: number): Pick<Config, 'steering'> {
   const isKnown = Object.hasOwn(schemaAt(ConfigSchema, level).properties, 'steering');
   return (isKnown ? { steering: completeSteering(row, level) } : {}) as Pick<Config, 'steering'>;
@@ -46,7 +45,7 @@ function rowsIn(state: ReadonlyState): Rows {
   };
 }
 
-/** An item of a list of the document. */
+/** Reads one listener, pool or certificate by name. */
 export function readItem<L extends ListName>(
   state: ReadonlyState,
   list: L,
@@ -62,7 +61,7 @@ export function readList<L extends ListName>(state: ReadonlyState, list: L, leve
   return itemsOf(rowsIn(state), list, level);
 }
 
-/** The document with its private keys: for validation and rollback, never for an answer. */
+/** Reads the whole document for validation or rollback. It contains private keys and must not be sent in a response. */
 export function readConfig(state: ReadonlyState, level = NEWEST_LEVEL): Config {
   return {
     ...listsOf(rowsIn(state), level),
@@ -71,21 +70,21 @@ export function readConfig(state: ReadonlyState, level = NEWEST_LEVEL): Config {
   };
 }
 
-/** Pools, backends, certificates and routes together. */
+/** Returns the total number of pools, backends, certificates and routes. */
 export function configItemsCount({ pools, backends, certificates, listeners }: ReadonlyState): number {
   let count = pools.size + backends.size + certificates.size;
   for (const [, { routes }] of listeners.entries()) count += routes.length;
   return count;
 }
 
-/** The document as it may be shown: private keys replaced by a mark that keeps them when written back. */
+/** Replaces private keys with a placeholder. Writing the placeholder back keeps the stored key. */
 export function redactConfig(config: Config): Config {
   return { ...config, certificates: config.certificates.map(redactCertificate) };
 }
 
-/** An item of any list as it may be shown. */
+/** Redacts the item's private key, if it has one. */
 export function redactItem<T extends object>(item: T): T {
-  return 'keyPem' in item ? redactCertificate(item as { readonly keyPem: string }) : item;
+  return 'keyPem' in item ? redactCertificate(item as T & { readonly keyPem: string }) : item;
 }
 
 function redactCertificate<T extends { readonly keyPem: string }>(certificate: T): T {
@@ -102,7 +101,7 @@ export function readBackend(
   return row === undefined ? undefined : completeBackend(row.config, level);
 }
 
-/** Newest first. */
+/** Returns the configuration history, newest first. */
 export function readHistory(state: ReadonlyState): HistoryRow[] {
   const rows = [...state.history.entries()].map(([, row]) => row);
   return rows.sort((a, b) => b.revision - a.revision);

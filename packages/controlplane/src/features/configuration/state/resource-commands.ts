@@ -1,4 +1,7 @@
-/** Commands on one resource: put, merge-patch, delete. Planned like a whole document wherever others may refer to it. */
+/**
+ * Plans put, merge-patch and delete commands for a single resource. The whole document is validated if other resources
+ * may be affected.
+ */
 import { type Config, type ErrorDetail, type ListedKind, listOf } from '@flotilla/shared';
 import {
   BACKENDS_MAX_COUNT,
@@ -12,7 +15,7 @@ import { backendKey, type ReadonlyState } from '../../../state/state.ts';
 import { isDiscovered } from '../../discovery/state/discovery.ts';
 import type { ResourceRef } from './commands.ts';
 import { emptyPlan, planDocument, planItem } from './config-plan.ts';
-import { isUnused, validateAlone } from './item-relations.ts';
+import { isUnused, validateInIsolation } from './item-relations.ts';
 import { KINDS } from './kinds.ts';
 import type { Planned, ResourceCommand } from './plan-result.ts';
 import { DEFAULT_SETTINGS, readBackend, readConfig, readItem, readSettings } from './reads.ts';
@@ -35,18 +38,18 @@ function refused(code: 'BAD_REQUEST' | 'NOT_FOUND' | 'CONFLICT' | 'ALREADY_EXIST
   return { ok: false, code, message, details: [] };
 }
 
-function invalid(what: string, faults: readonly ErrorDetail[]): Planned {
-  const message = `${what} has ${faults.length} fault${faults.length === 1 ? '' : 's'}`;
-  return { ok: false, code: 'INVALID_CONFIG', message, details: faults };
+function invalid(target: string, errors: readonly ErrorDetail[]): Planned {
+  const message = `${target} has ${errors.length} fault${errors.length === 1 ? '' : 's'}`;
+  return { ok: false, code: 'INVALID_CONFIG', message, details: errors };
 }
 
-/** It was to be created, and is there. */
-function isTaken(command: ResourceCommand, present: unknown): boolean {
+/** True if a create-only put targets a resource that already exists. */
+function alreadyExists(command: ResourceCommand, present: unknown): boolean {
   return command.type === 'resource.put' && command.ifAbsent === true && present !== undefined;
 }
 
-/** The value asked for, or the fault that keeps it from being known. */
-function wanted(command: ResourceCommand, present: unknown, idField: string | null): unknown {
+/** Returns the unvalidated value that a put or patch requests, with the name filled in if it was omitted. */
+function requestedValue(command: ResourceCommand, present: unknown, idField: string | null): unknown {
   if (command.type === 'resource.delete') return undefined;
   const value = command.type === 'resource.patch' ? mergePatch(present, command.patch) : command.value;
   if (idField === null || typeof value !== 'object' || value === null || Array.isArray(value)) return value;
@@ -59,22 +62,22 @@ function planNamed(
   level: number,
 ): Planned {
   const { kind, name } = command;
-  const what = `${kind} ${name}`;
+  const target = `${kind} ${name}`;
   const list = listOf(kind);
-  // As the cluster's level knows it: what is merged with a patch must have no field that older versions would refuse.
+  // Read at the cluster's feature level, so that the patched value has no field that older versions would reject.
   const present = readItem(state, list, name, level);
-  if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
-  if (isTaken(command, present)) return refused('ALREADY_EXISTS', `${what} already exists`);
-  const validated = KINDS[list].validate(wanted(command, present, 'name'), level, state);
-  if (!validated.ok) return invalid(what, validated.errors);
-  if (validated.value.name !== name) return invalid(what, [renamed('name', name)]);
+  if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${target}`);
+  if (alreadyExists(command, present)) return refused('ALREADY_EXISTS', `${target} already exists`);
+  const validated = KINDS[list].validate(requestedValue(command, present, 'name'), level, state);
+  if (!validated.ok) return invalid(target, validated.errors);
+  if (validated.value.name !== name) return invalid(target, [renamed('name', name)]);
   const item = validated.value;
   const created = present === undefined;
-  const alone = validateAlone(state, { list, item, level });
-  if (alone !== null) {
-    if (alone.faults.length > 0) return invalid(what, alone.faults);
+  const isolated = validateInIsolation(state, { list, item, level });
+  if (isolated !== null) {
+    if (isolated.errors.length > 0) return invalid(target, isolated.errors);
     const plan = planItem(state, list, { name, item });
-    return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: alone.warnings, created };
+    return { ok: true, plan, target, summary: planSummary(state, plan), warnings: isolated.warnings, created };
   }
   const config = readConfig(state);
   const items: readonly { readonly name: string }[] = config[list];
@@ -82,13 +85,15 @@ function planNamed(
   const at = found === -1 ? items.length : found;
   const next: Config = { ...config, [list]: [...items.slice(0, at), validated.value, ...items.slice(at + 1)] };
   const related = validateRelations(next, level);
-  const here = `${list}[${at}].`;
-  const local = (faults: readonly ErrorDetail[]) =>
-    faults.map((one) => (one.path.startsWith(here) ? { ...one, path: one.path.slice(here.length) } : one));
-  if (!related.ok) return invalid(what, local(related.errors));
+  const prefix = `${list}[${at}].`;
+  const local = (errors: readonly ErrorDetail[]) =>
+    errors.map((detail) =>
+      detail.path.startsWith(prefix) ? { ...detail, path: detail.path.slice(prefix.length) } : detail,
+    );
+  if (!related.ok) return invalid(target, local(related.errors));
   const plan = level >= 5 ? planItem(state, list, { name, item }) : planDocument(state, next);
-  const warnings = local(related.warnings.filter((one) => one.path.startsWith(here)));
-  return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings, created };
+  const warnings = local(related.warnings.filter((detail) => detail.path.startsWith(prefix)));
+  return { ok: true, plan, target, summary: planSummary(state, plan), warnings, created };
 }
 
 function renamed(field: string, name: string): ErrorDetail {
@@ -100,46 +105,49 @@ function planDelete(
   { kind, name }: { readonly kind: ListedKind; readonly name: string },
   level: number,
 ): Planned {
-  const what = `${kind} ${name}`;
+  const target = `${kind} ${name}`;
   const list = listOf(kind);
-  if (readItem(state, list, name, level) === undefined) return refused('NOT_FOUND', `there is no ${what}`);
+  if (readItem(state, list, name, level) === undefined) return refused('NOT_FOUND', `there is no ${target}`);
   if (isUnused(state, list, name, level)) {
     const plan = planItem(state, list, { name, item: null });
-    return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: [] };
+    return { ok: true, plan, target, summary: planSummary(state, plan), warnings: [] };
   }
   const config = readConfig(state);
   const items: readonly { readonly name: string }[] = config[list];
   const next: Config = { ...config, [list]: items.filter((item) => item.name !== name) };
   const related = validateRelations(next, level);
   if (!related.ok) {
-    return { ok: false, code: 'CONFLICT', message: `${what} is in use`, details: related.errors };
+    return { ok: false, code: 'CONFLICT', message: `${target} is in use`, details: related.errors };
   }
   const plan = planDocument(state, next);
-  return { ok: true, plan, target: what, summary: planSummary(state, plan), warnings: related.warnings };
+  return { ok: true, plan, target, summary: planSummary(state, plan), warnings: related.warnings };
 }
 
-/** Nothing refers to a backend, so it is checked alone: ten thousand of them can come one by one. */
+/**
+ * No resource refers to a backend, so it is validated in isolation. This keeps adding thousands of backends one at a
+ * time cheap.
+ */
 function planBackend(state: ReadonlyState, command: ResourceCommand & ResourceRef, level: number): Planned {
   const { name, pool = '' } = command;
-  const what = `backend ${pool}/${name}`;
+  const target = `backend ${pool}/${name}`;
   const poolRow = state.pools.get(pool);
   if (poolRow === undefined) return refused('NOT_FOUND', `there is no pool ${pool}`);
   const present = readBackend(state, pool, name, level);
   const key = backendKey(pool, name);
-  if (isDiscovered(state, key) && !isTaken(command, present))
-    return refused('CONFLICT', `${what} is discovered by DNS: only its weight and state can be changed`);
+  if (isDiscovered(state, key) && !alreadyExists(command, present))
+    return refused('CONFLICT', `${target} is discovered by DNS: only its weight and state can be changed`);
   const plan = emptyPlan();
   if (command.type === 'resource.delete') {
-    if (present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
+    if (present === undefined) return refused('NOT_FOUND', `there is no ${target}`);
     plan.backends[key] = null;
     plan.pools[pool] = { ...poolRow, backends: poolRow.backends.filter((id) => id !== name) };
-    return { ok: true, plan, target: what, summary: `${what} removed`, warnings: [] };
+    return { ok: true, plan, target, summary: `${target} removed`, warnings: [] };
   }
-  if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${what}`);
-  if (isTaken(command, present)) return refused('ALREADY_EXISTS', `${what} already exists`);
-  const validated = validateBackend(wanted(command, present, 'id'), level);
-  if (!validated.ok) return invalid(what, validated.errors);
-  if (validated.value.id !== name) return invalid(what, [renamed('id', name)]);
+  if (command.type === 'resource.patch' && present === undefined) return refused('NOT_FOUND', `there is no ${target}`);
+  if (alreadyExists(command, present)) return refused('ALREADY_EXISTS', `${target} already exists`);
+  const validated = validateBackend(requestedValue(command, present, 'id'), level);
+  if (!validated.ok) return invalid(target, validated.errors);
+  if (validated.value.id !== name) return invalid(target, [renamed('id', name)]);
   if (present === undefined && configuredCount(state) >= BACKENDS_MAX_COUNT) {
     return refused('CONFLICT', `there are ${BACKENDS_MAX_COUNT} backends, which is the most`);
   }
@@ -147,8 +155,8 @@ function planBackend(state: ReadonlyState, command: ResourceCommand & ResourceRe
   if (JSON.stringify(state.backends.get(key)?.config) !== JSON.stringify(row)) plan.backends[key] = row;
   if (present === undefined) plan.pools[pool] = { ...poolRow, backends: [...poolRow.backends, name] };
   const created = present === undefined;
-  const summary = `${what} ${created ? 'added' : 'changed'}`;
-  return { ok: true, plan, target: what, summary, warnings: [], created };
+  const summary = `${target} ${created ? 'added' : 'changed'}`;
+  return { ok: true, plan, target, summary, warnings: [], created };
 }
 
 function configuredCount({ backends, discoveries }: ReadonlyState): number {
@@ -157,7 +165,7 @@ function configuredCount({ backends, discoveries }: ReadonlyState): number {
 
 function planSettings(state: ReadonlyState, command: ResourceCommand, level: number): Planned {
   if (command.type === 'resource.delete') return refused('BAD_REQUEST', 'settings cannot be deleted');
-  const validated = validateSettings(wanted(command, readSettings(state, level), null), level);
+  const validated = validateSettings(requestedValue(command, readSettings(state, level), null), level);
   if (!validated.ok) return invalid('settings', validated.errors);
   const plan = emptyPlan();
   const row = settingsRow(validated.value);

@@ -1,6 +1,6 @@
 /**
- * The document that a rollback brings back. What goes on beside the configuration can stay as it is now: certificates are renewed, and
- * backends are drained, whatever else is changed or undone.
+ * Builds the document that a rollback restores. Certificate renewals and backend drains are independent of other
+ * changes, so a rollback can preserve them.
  */
 import type { Config } from '@flotilla/shared';
 import type { ReadonlyState } from '../../../state/state.ts';
@@ -8,7 +8,7 @@ import type { ConfigRollback } from './commands.ts';
 import { readConfigAt } from './history.ts';
 import { keepCurrent, NO_INTENT } from './keep-current.ts';
 
-/** With its private keys; undefined where the revision is not stored. */
+/** Returns the document to restore, including private keys, or undefined if the revision is not in the history. */
 export function readRollback(
   state: ReadonlyState,
   { revision, keep = [] }: Pick<ConfigRollback, 'revision' | 'keep'>,

@@ -1,4 +1,4 @@
-/** What proxy threads get: everything explicit, in the order of the document, with verdicts, slots and log times. */
+/** Tests the routing snapshots and backend deltas that are compiled for the proxy threads. */
 import { describe, expect, it } from 'vitest';
 import { backendDelta, compileRouting } from '../../../state-machine/index.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
@@ -10,7 +10,7 @@ function compiled(document: object) {
 }
 
 describe('a routing snapshot', () => {
-  it('is empty before there is a configuration', () => {
+  it('compiles an empty snapshot when there is no configuration', () => {
     expect(compileRouting(new TestLog().state)).toEqual({
       index: 0,
       revision: 0,
@@ -23,7 +23,7 @@ describe('a routing snapshot', () => {
     });
   });
 
-  it('has shares in percent, header edits as lists, hosts in lower case', () => {
+  it('compiles splits to percentages, header edits to lists and hosts to lower case', () => {
     const routes = [
       {
         match: { host: '*.Example.COM', header: { 'x-b': '1', 'x-a': '2' } },
@@ -75,7 +75,7 @@ describe('a routing snapshot', () => {
     ['header:x-user', { on: 'header', name: 'x-user' }],
     ['cookie:sid', { on: 'cookie', name: 'sid' }],
     ['query:q', { on: 'query', name: 'q' }],
-  ])('hashes on %s', (on, hash) => {
+  ])('compiles the hash key %s', (on, hash) => {
     expect(compiled({ pools: [{ name: 'api', hash: { on } }] }).pools[0]?.hash).toEqual(hash);
   });
 
@@ -84,11 +84,11 @@ describe('a routing snapshot', () => {
     [{ type: 'cookie', name: 'sid' }, 'sid'],
     [{ type: 'source-ip', name: 'ignored' }, ''],
     [{ type: 'header', name: 'x-user' }, 'x-user'],
-  ])('sticks by %j under the name %j', (affinity, name) => {
+  ])('compiles affinity %j with the name %j', (affinity, name) => {
     expect(compiled({ pools: [{ name: 'api', affinity }] }).pools[0]?.affinity?.name).toBe(name);
   });
 
-  it('splits addresses of every kind', () => {
+  it('splits IPv4, IPv6 and host name addresses into host and port', () => {
     const backends = ['10.0.0.1:80', '[fd00::1]:81', 'app.internal:82'].map((address, at) => ({
       id: `b${at}`,
       address,
@@ -102,8 +102,8 @@ describe('a routing snapshot', () => {
   });
 });
 
-describe('a delta of one backend', () => {
-  it('says the same as the whole picture, and since when it can serve', () => {
+describe('backend deltas', () => {
+  it('builds a backend delta that matches the full snapshot, including the time the backend became available', () => {
     const log = new TestLog();
     log.run({ type: 'config.replace', document: sampleDocument(2) });
     log.join('n1');

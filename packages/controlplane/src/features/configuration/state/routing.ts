@@ -1,4 +1,7 @@
-/** Compiles the state into what proxy threads route by. Pure: the same at the same index on every node. */
+/**
+ * Compiles the replicated state into routing snapshots for the proxy threads. The result at a given log index is the
+ * same on every node.
+ */
 import type {
   AffinitySpec,
   BackendDelta,
@@ -26,7 +29,7 @@ import type { BackendRow } from './tables.ts';
 const WHOLE_PERCENT = 100;
 const AFFINITY_COOKIE = 'FLOTILLA';
 
-/** `only`: the items to include, as far as they exist; all if it is absent. */
+/** If `only` is given, the snapshot contains only those of the named items that still exist. */
 export function compileRouting(state: ReadonlyState, only?: Changes['items']): RoutingSnapshot {
   const { index, revision, logTimeMs, affinityKey } = state.meta;
   const inOrder = <V>(list: ListName, get: (name: string) => V | undefined) =>
@@ -36,8 +39,8 @@ export function compileRouting(state: ReadonlyState, only?: Changes['items']): R
     index,
     revision,
     logTimeMs,
-    listeners: inOrder('listeners', (name) => readItem(state, 'listeners', name)).map((one) =>
-      listenerSpec(one, addresses),
+    listeners: inOrder('listeners', (name) => readItem(state, 'listeners', name)).map((listener) =>
+      listenerSpec(listener, addresses),
     ),
     virtualAddresses: addresses.map(virtualIp),
     pools: inOrder('pools', (name) => state.pools.get(name)).map((row) => poolSpec(state, row)),
@@ -46,7 +49,7 @@ export function compileRouting(state: ReadonlyState, only?: Changes['items']): R
   };
 }
 
-/** One backend's numbers now; undefined where it is gone. */
+/** Returns a backend's current weight, state and verdict, or undefined if the backend does not exist. */
 export function backendDelta(state: ReadonlyState, pool: string, id: string): BackendDelta | undefined {
   const key = backendKey(pool, id);
   const row = state.backends.get(key);
@@ -56,17 +59,14 @@ export function backendDelta(state: ReadonlyState, pool: string, id: string): Ba
   return { pool, id, weight, state: admin, verdict: verdict.verdict, upSinceMs: upSinceMs(row, verdict) };
 }
 
-/** It can serve since both hold: probes say so, and weight and state let it. */
+/** The time since which the backend has been both healthy and enabled with a nonzero weight. */
 function upSinceMs(row: BackendRow, verdict: VerdictRow): number {
   return Math.max(row.enabledSinceMs, verdict.upSinceMs);
 }
 
-/** What an older version stored lacks what was added since. */
-const LISTENER_DEFAULTS = { maxResponseBodyBytes: 0, traceContext: { startRatio: 0 } };
-
 function listenerSpec(listener: ListenerConfig, virtual: readonly NamedAddress[]): ListenerSpec {
   const addresses = listenerIps(listener, virtual);
-  return { ...LISTENER_DEFAULTS, ...listener, addresses, routes: listener.routes.map(routeSpec) };
+  return { ...listener, addresses, routes: listener.routes.map(routeSpec) };
 }
 
 function routeSpec(route: RouteConfig): RouteSpec {
@@ -90,7 +90,7 @@ function routeSpec(route: RouteConfig): RouteSpec {
   };
 }
 
-/** The route's own pool has what the others leave. */
+/** Returns the route's traffic split. The route's own pool gets the remaining percentage. */
 function shares(route: RouteConfig): { pool: string; weight: number }[] {
   const taken = route.split.reduce((sum, share) => sum + share.weight, 0);
   const own = route.pool === null ? [] : [{ pool: route.pool, weight: WHOLE_PERCENT - taken }];
@@ -104,7 +104,7 @@ function pairs(map: Readonly<Record<string, string>>): { name: string; value: st
 }
 
 function poolSpec(state: ReadonlyState, row: PoolRow): PoolSpec {
-  const { discover, drainDeadlineMs: _forTheLeader, ...pool } = completePool(row, []);
+  const { discover, drainDeadlineMs: _leaderOnly, ...pool } = completePool(row, []);
   return {
     ...pool,
     upstream: { ...pool.upstream, tls: namedTls(row, discover) ?? pool.upstream.tls },
@@ -114,7 +114,10 @@ function poolSpec(state: ReadonlyState, row: PoolRow): PoolSpec {
   };
 }
 
-/** Backends found by one host name have certificates for it, not for their addresses. */
+/**
+ * Uses the discovery host name as the TLS server name, because discovered backends have certificates for that name and
+ * not for their IP addresses.
+ */
 function namedTls({ upstream, backends }: PoolRow, discover: PoolConfig['discover']): PoolSpec['upstream']['tls'] {
   const { tls } = upstream;
   if (tls === null || tls.serverName !== null || discover?.type !== 'address' || backends.length > 0) return null;

@@ -1,8 +1,9 @@
 /**
- * Between the configuration as its readers know it and the rows that the state keeps. Rows lack what came after the first
- * release and is the default, so that every version keeps, and hashes, the same: it is filled in here and nowhere else.
+ * Converts between complete configuration items and stored rows. A row omits fields added after the first release if
+ * they have their default value, so that every version stores and hashes the same data. Reading fills these defaults
+ * in.
  *
- * `level`: only what that feature level knows, for those who write back what they read.
+ * The `level` parameter limits the result to the fields of that feature level, for callers that write it back.
  */
 import type {
   BackendConfig,
@@ -29,7 +30,7 @@ export function completeBackend(row: StoredBackend, level = NEWEST_LEVEL): Backe
   return complete(schemaAt(BackendSchema, level), row);
 }
 
-/** With the backends that it is given in place of their ids. */
+/** Builds a complete pool, replacing the row's backend IDs with `backends`. */
 export function completePool(row: PoolRow, backends: readonly StoredBackend[], level = NEWEST_LEVEL): PoolConfig {
   return complete(schemaAt(PoolSchema, level), { ...row, backends });
 }
@@ -42,7 +43,7 @@ export function backendConfigRow(backend: BackendConfig): StoredBackend {
   return compact(BackendSchema, backend);
 }
 
-/** Its backends have rows of their own. */
+/** Builds a pool row. It lists only backend IDs, because backends have their own rows. */
 export function poolRow(pool: PoolConfig): PoolRow {
   return { ...compact(PoolSchema, { ...pool, backends: [] }), backends: pool.backends.map(({ id }) => id) };
 }

@@ -1,4 +1,4 @@
-/** One line for people about a change of the configuration: history and audit show it. */
+/** Builds the one-line summary of a configuration change for the history and the audit log. */
 import { KIND_OF } from '@flotilla/shared';
 import { changedNames, type Verb } from './changed-names.ts';
 import { type ConfigPlan, PARTS } from './config-plan.ts';
@@ -6,7 +6,9 @@ import type { ReadonlyState } from '../../../state/state.ts';
 
 export function planSummary(state: ReadonlyState, plan: ConfigPlan): string {
   const parts = [
-    ...PARTS.map((one) => part(one === 'backends' ? 'backend' : KIND_OF[one], plan[one], (key) => state[one].has(key))),
+    ...PARTS.map((section) =>
+      part(section === 'backends' ? 'backend' : KIND_OF[section], plan[section], (key) => state[section].has(key)),
+    ),
     plan.settings === null ? '' : 'settings changed',
     plan.steering === null ? '' : 'steering changed',
   ].filter((text) => text !== '');

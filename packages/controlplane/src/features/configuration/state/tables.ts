@@ -6,19 +6,19 @@ import type { Table } from '../../../state/table.ts';
 export interface BackendRow {
   readonly pool: string;
   readonly config: StoredBackend;
-  /** Place in the shared memory of a node. Never changes while the backend exists. */
+  /** The backend's index in each node's shared memory. It never changes while the backend exists. */
   readonly slot: number;
-  /** Log time since which weight and state let it take new work. */
+  /** Log time since which the backend has been enabled with a nonzero weight. */
   readonly enabledSinceMs: number;
-  /** What DNS says of it. Absent where the document has it. */
+  /** DNS data of a discovered backend. Absent for backends that are listed in the document. */
   readonly discovered?: DiscoveredRow;
 }
 
 export interface DiscoveredRow {
-  /** As in its SRV record; 0 where there is none. */
+  /** Priority and weight from the SRV record, or 0 without one. */
   readonly priority: number;
   readonly weight: number;
-  /** Weight that follows from it; another one was set by hand. */
+  /** The backend weight derived from DNS. If the configured weight differs, an operator has overridden it. */
   readonly share: number;
 }
 
@@ -29,9 +29,9 @@ export interface ConfigurationTables extends ListTables {
   readonly backends: Table<BackendRow>;
   /** One row: `settings`. */
   readonly settings: Table<StoredSettings>;
-  /** Names in the order of the document, by list. */
+  /** The item names of each list, in document order. */
   readonly order: Table<readonly string[]>;
-  /** One row once steering was configured. */
+  /** Has one row once steering has been configured. */
   readonly steering: Table<StoredSteering>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * A configuration that is right, but ahead of the cluster: it uses what members of an older version do not know yet. When it
- * is applied all versions refuse it alike, in the words of the oldest; whoever proposes it is told here what it waits for.
+ * Detects configuration fields that need a higher feature level than the cluster has. The state machine must reject
+ * them with the same error as the oldest version, so this module gives the client a more helpful explanation.
  */
 import type { ErrorDetail } from '@flotilla/shared';
 import { featureLevel } from '../../../limits.ts';
@@ -9,50 +9,50 @@ import { clusterLevel } from '../../../state/feature-level.ts';
 import type { ConfigCommand, Planned } from './plan-result.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 
-export interface Ahead {
-  /** The feature level that it needs. */
+export interface UnsupportedFields {
+  /** The feature level that the command needs. */
   readonly level: number;
-  /** Every member speaks it: the leader is about to raise the cluster. So it is at the start of a new cluster. */
+  /** True if every member supports the level and the leader is about to raise it, as in a newly started cluster. */
   readonly isSoon: boolean;
   readonly message: string;
-  /** What waits, with its level, and whatever else is wrong. */
+  /** The unsupported fields with their required levels, and any other validation errors. */
   readonly details: readonly ErrorDetail[];
-  /** Nothing else is wrong. */
+  /** True if the unsupported fields are the only errors. */
   readonly isAll: boolean;
 }
 
-/** Null where nothing in the command waits for a level. */
-export function findAhead(state: ReadonlyState, command: ConfigCommand): Ahead | null {
+/** Returns null if nothing in the command needs a higher feature level. */
+export function findAhead(state: ReadonlyState, command: ConfigCommand): UnsupportedFields | null {
   const present = clusterLevel(state);
   if (present >= featureLevel) return null;
-  const faults = faultsOf(planConfigCommand(state, command));
-  // The level at which each fault is gone; those that stay are faults in every version.
+  const errors = errorsOf(planConfigCommand(state, command));
+  // Find the lowest level at which each error disappears. The remaining errors apply to every version.
   const levels = new Map<string, number>();
-  for (let level = featureLevel; level > present && faults.length > 0; level--) {
-    const left = new Set(faultsOf(planConfigCommand(state, command, level)).map(keyOf));
-    for (const fault of faults) if (!left.has(keyOf(fault))) levels.set(keyOf(fault), level);
+  for (let level = featureLevel; level > present && errors.length > 0; level--) {
+    const remaining = new Set(errorsOf(planConfigCommand(state, command, level)).map(keyOf));
+    for (const error of errors) if (!remaining.has(keyOf(error))) levels.set(keyOf(error), level);
   }
   if (levels.size === 0) return null;
   const needed = Math.max(...levels.values());
-  const details = faults.map((fault) => {
-    const level = levels.get(keyOf(fault));
+  const details = errors.map((error) => {
+    const level = levels.get(keyOf(error));
     return level === undefined
-      ? fault
-      : { ...fault, message: `needs feature level ${level}; the cluster has ${present}` };
+      ? error
+      : { ...error, message: `needs feature level ${level}; the cluster has ${present}` };
   });
   const behind = [...state.members.entries()].filter(([, row]) => row.featureLevel < needed);
   const names = behind.map(([id, row]) => `${id} (version ${row.version}, level ${row.featureLevel})`).join(', ');
-  const why = behind.length === 0 ? 'every member speaks it, the leader is about to raise it' : `behind: ${names}`;
+  const why = behind.length === 0 ? 'all members support it; retry in a moment' : `outdated members: ${names}`;
   return {
     level: needed,
     isSoon: behind.length === 0,
-    message: `the configuration uses what needs feature level ${needed}, the cluster has ${present}; ${why}`,
+    message: `the configuration needs feature level ${needed}, but the cluster has ${present}; ${why}`,
     details,
-    isAll: levels.size === new Set(faults.map(keyOf)).size,
+    isAll: levels.size === new Set(errors.map(keyOf)).size,
   };
 }
 
-function faultsOf(planned: Planned): readonly ErrorDetail[] {
+function errorsOf(planned: Planned): readonly ErrorDetail[] {
   return planned.ok ? [] : planned.details;
 }
 

@@ -2,19 +2,22 @@
 import type { Envelope } from '../../../state/commands.ts';
 import type { KeepAliveTerms, LeaseRow } from './tables.ts';
 
-/** Succeeds where nobody has the lease; the token is the index of the entry. For users' own locks. */
+/** Acquires a user lock if it is free. The fencing token is the index of the log entry. */
 export interface LeaseTake extends Envelope, Pick<LeaseRow, 'holder' | 'session' | 'ttlMs'> {
   readonly type: 'lease.take';
   readonly name: string;
 }
 
-/** Proposed by holders long before `ttlMs` is over, for all that they hold. */
+/** Renews all of a holder's leases. Holders propose it well before `ttlMs` elapses. */
 export interface LeaseRenew extends Envelope {
   readonly type: 'lease.renew';
   readonly items: readonly Pick<LeaseRelease, 'name' | 'token'>[];
 }
 
-/** Sets the terms for keep-alives, and renews the leases. Skips leases whose terms are no longer those of `epoch` (0: none). */
+/**
+ * Sets the keep-alive terms and renews the leases. Skips a lease if its terms have changed since `epoch` (0 if it had
+ * none).
+ */
 export interface LeaseTerms extends Envelope {
   readonly type: 'lease.terms';
   readonly terms: KeepAliveTerms;
@@ -32,7 +35,7 @@ export interface LeaseRelease extends Envelope {
   readonly type: 'lease.release';
   readonly name: string;
   readonly token: number;
-  /** Of an address: the hardware address behind which connections made through it are still served. */
+  /** For an address lease: the MAC address at which the releasing node still serves existing connections. */
   readonly link?: string;
 }
 

@@ -1,4 +1,4 @@
-/** What the lock service adds to the replicated state machine. */
+/** Registers the lock service's tables and commands with the replicated state machine. */
 import { closed, LEASE_MIN_MS } from '@flotilla/shared/schema';
 import Type from 'typebox';
 import { commandSchema, countField, textField } from '../../../state/command-schema.ts';

@@ -1,4 +1,4 @@
-/** Leases and who holds which virtual address, as the log tells it. */
+/** Tests leases and the assignment of virtual addresses in the state machine. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { leaseFreeMs } from './leases.ts';
 import { LEASE_SLACK_MS, STEER_BACK_MS } from '../../../state/limits.ts';
@@ -18,7 +18,7 @@ function configure(...addresses: object[]): void {
   expect(log.run({ type: 'config.replace', document: { steering: { addresses } } })).toMatchObject({ ok: true });
 }
 
-function come(id: string, can: readonly string[] = ['web-0', 'web-1', 'web-2'], session = `${id}-1`): void {
+function startNode(id: string, can: readonly string[] = ['web-0', 'web-1', 'web-2'], session = `${id}-1`): void {
   log.run({ type: 'member.status', id, ready: true, reasons: [] });
   log.run({ type: 'steerer.report', id, session, can, reasons: [], secretHash: 'aa' });
 }
@@ -27,7 +27,7 @@ function leaseOf(at: number) {
   return log.state.leases.get(addressLease(web(at).address));
 }
 
-/** What every node that is there does four times a second. */
+/** Renews all leases held by the given nodes, as running nodes do periodically. */
 function renew(...ids: string[]): void {
   for (const id of ids) {
     const held = [...log.state.leases.entries()].filter(([, row]) => row.holder === id);
@@ -36,12 +36,12 @@ function renew(...ids: string[]): void {
 }
 
 describe('virtual addresses', () => {
-  it('are spread evenly, and move as little as possible when a node comes or goes', () => {
+  it('spreads addresses evenly and moves as few as possible when a node joins or leaves', () => {
     configure(web(0), web(1), web(2));
-    come('n1');
+    startNode('n1');
     expect([0, 1, 2].map((at) => leaseOf(at)?.holder)).toEqual(['n1', 'n1', 'n1']);
-    come('n2');
-    come('n3');
+    startNode('n2');
+    startNode('n3');
     expect(new Set(planAddresses(log.state).values())).toEqual(new Set(['n1']));
     for (let passed = 0; passed < STEER_BACK_MS; passed += 500) {
       log.pass(500);
@@ -63,11 +63,11 @@ describe('virtual addresses', () => {
     ).toEqual(['n3']);
   });
 
-  it('go to the preferred node that is there, and back to it once it is settled', () => {
+  it('moves an address to its preferred node once that node is stable', () => {
     configure(web(0, { prefer: ['n2', 'n3'] }));
-    come('n1');
+    startNode('n1');
     expect(leaseOf(0)?.holder).toBe('n1');
-    come('n2');
+    startNode('n2');
     expect(planAddresses(log.state).get('web-0')).toBe('n1');
     log.pass(STEER_BACK_MS);
     renew('n1');
@@ -78,10 +78,10 @@ describe('virtual addresses', () => {
     expect(leaseOf(0)?.token).toBeGreaterThan(token);
   });
 
-  it('have no second holder before the lease of the first is over, and then another one than who let it end', () => {
+  it('grants an address to another node only after the previous lease expires', () => {
     configure(web(0, { prefer: ['n1'] }));
-    come('n1');
-    come('n2');
+    startNode('n1');
+    startNode('n2');
     log.run({ type: 'member.liveness', items: [{ id: 'n1', alive: false }] });
     log.pass(TTL_MS + LEASE_SLACK_MS - 1);
     log.run({ type: 'tick' });
@@ -91,19 +91,19 @@ describe('virtual addresses', () => {
     expect(leaseOf(0)?.holder).toBe('n2');
   });
 
-  it('that a silent holder lost do not go back to it, whatever the leader thinks of it', () => {
+  it('does not return an address to a holder whose lease expired, even if it is still marked alive', () => {
     configure(web(0, { prefer: ['n1'] }));
-    come('n1');
-    come('n2');
+    startNode('n1');
+    startNode('n2');
     log.pass(TTL_MS + LEASE_SLACK_MS);
     log.run({ type: 'tick' });
     expect(leaseOf(0)?.holder).toBe('n2');
     expect(log.state.steerers.has('n1')).toBe(false);
   });
 
-  it('have the reason for each move in the audit trail', () => {
+  it('records the reason for each address move in the audit log', () => {
     configure(web(0));
-    for (const id of ['n1', 'n2', 'n3']) come(id);
+    for (const id of ['n1', 'n2', 'n3']) startNode(id);
     log.run({ type: 'drain.set', id: 'n1', force: true });
     log.run({ type: 'lease.release', name: addressLease(web(0).address), token: leaseOf(0)?.token ?? 0 });
     log.run({ type: 'drain.cancel', id: 'n1' });
@@ -119,29 +119,29 @@ describe('virtual addresses', () => {
     ]);
   });
 
-  it('belong to one run of a node: another one of the same name waits, and speaks only for itself', () => {
+  it('ties an address lease to one process, so a restarted node waits until it is released', () => {
     configure(web(0));
-    come('n1');
+    startNode('n1');
     const { token } = leaseOf(0) ?? {};
-    come('n1', ['web-0'], 'n1-2');
+    startNode('n1', ['web-0'], 'n1-2');
     expect(leaseOf(0)).toMatchObject({ session: 'n1-1', token });
     log.run({ type: 'steerer.leave', id: 'n1', session: 'n1-1' });
     expect(leaseOf(0)).toMatchObject({ holder: 'n1', session: 'n1-2' });
   });
 
-  it('leave a node that drains, and stay with the last one that is there', () => {
+  it('moves addresses off a draining node unless no other node is ready', () => {
     configure(web(0));
-    come('n1');
-    come('n2');
+    startNode('n1');
+    startNode('n2');
     log.run({ type: 'drain.set', id: 'n1', force: true });
     expect(planAddresses(log.state).get('web-0')).toBe('n2');
     log.run({ type: 'member.status', id: 'n2', ready: false, reasons: ['x'] });
     expect(planAddresses(log.state).get('web-0')).toBe('n1');
   });
 
-  it('keep their lease under another name, and two names cannot have one address', () => {
+  it('keeps the lease when an address is renamed, and rejects duplicate addresses', () => {
     configure(web(0));
-    come('n1', ['web-0', 'other']);
+    startNode('n1', ['web-0', 'other']);
     const { token } = leaseOf(0) ?? {};
     configure({ ...web(0), name: 'other' });
     log.run({ type: 'tick' });
@@ -151,13 +151,13 @@ describe('virtual addresses', () => {
   });
 });
 
-describe('leases of addresses', () => {
+describe('address leases', () => {
   const HOUR_MS = 3_600_000;
   const steer = (steering: object) => log.run({ type: 'config.replace', document: { steering } });
 
-  it('stand still while log time leaps: after an outage of all nodes it begins with a wall clock', () => {
+  it('does not expire a lease when log time jumps after a full outage', () => {
     configure(web(0));
-    come('n1');
+    startNode('n1');
     const { token } = leaseOf(0) ?? {};
     log.leap(HOUR_MS);
     expect(leaseOf(0)?.token).toBe(token);
@@ -165,9 +165,9 @@ describe('leases of addresses', () => {
     expect(leaseOf(0)?.token).not.toBe(token);
   });
 
-  it('follow a change of leaseMs, and never end before their holder was told', () => {
+  it('applies a new leaseMs without shortening a lease that was already granted', () => {
     steer({ addresses: [web(0)] });
-    come('n1');
+    startNode('n1');
     steer({ leaseMs: 20_000, addresses: [web(0)] });
     renew('n1');
     expect(leaseOf(0)?.ttlMs).toBe(20_000);
@@ -183,9 +183,9 @@ describe('leases of addresses', () => {
     expect(leaseOf(0)?.ttlMs).toBe(TTL_MS);
   });
 
-  it('end when their address is taken out, which says nothing against the node', () => {
+  it('ends the lease of a removed address without penalizing its holder', () => {
     configure(web(0), web(1));
-    come('n1');
+    startNode('n1');
     configure(web(1));
     const [name, token] = [addressLease(web(1).address), leaseOf(1)?.token ?? 0];
     for (let passed = 0; passed < 2_000; passed += 500) {
@@ -198,8 +198,8 @@ describe('leases of addresses', () => {
   });
 });
 
-describe('leases of users', () => {
-  it('of hours wait for as much as clocks differ by in hours', () => {
+describe('user leases', () => {
+  it('adds slack for clock drift in proportion to the lease duration', () => {
     const row = { renewedMs: 0, ttlMs: 3_600_000 };
     expect(leaseFreeMs(row) - row.ttlMs).toBeGreaterThanOrEqual(row.ttlMs / 1_000);
   });
@@ -207,7 +207,7 @@ describe('leases of users', () => {
   const take = (session: string) =>
     log.run({ type: 'lease.take', name: 'cron', holder: `job-${session}`, session, ttlMs: 2_000 });
 
-  it('have one holder at a time, with a token that grows', () => {
+  it('grants a lock to one holder at a time, with increasing fencing tokens', () => {
     const first = take('a');
     expect(first).toMatchObject({ ok: true, created: true });
     expect(take('b')).toMatchObject({ ok: false, code: 'CONFLICT', message: 'cron is held by job-a' });
@@ -227,7 +227,7 @@ describe('leases of users', () => {
     expect(log.state.leases.has('cron')).toBe(false);
   });
 
-  it('cannot be those of the cluster', () => {
+  it('rejects a user lock with the name of an address lease', () => {
     const name = addressLease('10.0.0.1/24');
     expect(log.run({ type: 'lease.take', name, holder: 'x', session: 'x', ttlMs: 2_000 })).toMatchObject({ ok: false });
   });

@@ -1,9 +1,9 @@
 /**
- * Leases: the right to something that only one may have at a time, such as a virtual address. Time is log time, which never
- * runs ahead of what has passed: who renewed at a moment of its own clock keeps the lease for at least `ttlMs` from then on.
+ * Leases grant exclusive use of a resource such as a virtual address. They expire in log time, which never runs faster
+ * than real time, so a holder keeps its lease for at least `ttlMs` after it sent a renewal.
  *
- * The holder of an address also extends its lease with keep-alives, which the log does not see. Such a lease ends only when enough
- * voters have promised to acknowledge no more of them: see docs/leases.md.
+ * The holder of an address also extends its lease with keep-alives, which bypass the log. Such a lease ends only when
+ * enough voters have promised to acknowledge no more of them: see docs/leases.md.
  */
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { LEASE_LEAP_MS, LEASE_SLACK_MS, LEASE_SLACK_RATIO, LEASES_MAX_COUNT } from '../../../state/limits.ts';
@@ -23,20 +23,26 @@ export function leaseFreeMs({ renewedMs, ttlMs }: Pick<LeaseRow, 'renewedMs' | '
   return renewedMs + withSlackMs(ttlMs);
 }
 
-/** Log time at which the lease ends, given the votes so far. Infinity while keep-alives may extend it without a limit. */
+/**
+ * Log time at which the lease ends, given the votes so far. Infinity while keep-alives can extend it without a limit.
+ */
 export function leaseEndMs(state: Pick<ReadonlyState, 'members'>, row: LeaseRow): number {
   const freeMs = leaseFreeMs(row);
   if (row.keepAlive === undefined) return freeMs;
   const { voters, votes, ackCount, limitMs } = row.keepAlive;
   if (voters.length - votes.length < ackCount) return freeMs;
   if (limitMs > 0) return Math.max(freeMs, row.renewedMs + withSlackMs(limitMs));
-  // Removed voters never vote. If they are a majority, as after `flotilla recover`, the operator has declared them gone.
+  // Removed voters never vote. If they are a majority, as after `flotilla recover`, the operator has declared them
+  // gone.
   for (const [, { replica }] of state.members.entries())
     if (voters.includes(replica) && !votes.includes(replica)) return Infinity;
   return freeMs;
 }
 
-/** Leases stand still while log time leaps: their holders may still be there. To be called before the time moves. */
+/**
+ * Extends all leases by the size of a jump in log time, because their holders may still be active. Must be called
+ * before log time advances.
+ */
 export function holdLeases(state: State, nextMs: number): void {
   const leapMs = nextMs - state.meta.logTimeMs;
   if (leapMs <= LEASE_LEAP_MS || state.leases.size === 0) return;
@@ -59,12 +65,12 @@ export function applyLeaseTake(context: Context, command: LeaseTake): CommandRes
   return ok(context, true, true);
 }
 
-/** The names of users' leases have no slash. */
+/** Distinguishes address leases from user locks, whose names cannot contain a slash. */
 export function isAddressLease(name: string): boolean {
   return name.includes('/');
 }
 
-/** Each by itself: what was lost is no reason to lose the others. `changed` is false where none was renewed. */
+/** Renews each lease independently, skipping those that were lost. `changed` is false if none was renewed. */
 export function applyLeaseRenew(context: Context, { items }: LeaseRenew): CommandResult {
   const { state } = context;
   let changed = false;
@@ -78,7 +84,7 @@ export function applyLeaseRenew(context: Context, { items }: LeaseRenew): Comman
 }
 
 function renewed({ state, index, timeMs }: Context, name: string, row: LeaseRow): LeaseRow {
-  // A shorter time than before must not end it earlier than the holder was told.
+  // Reducing `leaseMs` must not end the lease earlier than the holder was promised.
   const leftMs = row.renewedMs + row.ttlMs - timeMs;
   const ttlMs = isAddressLease(name) ? Math.max(steeringOf(state).leaseMs, leftMs) : row.ttlMs;
   const nextRound = row.keepAlive && { keepAlive: { ...row.keepAlive, round: index, votes: [] } };

@@ -1,19 +1,22 @@
 /** The replicated tables of the lock service, and their rows. */
 import type { Table } from '../../../state/table.ts';
 
-/** The right to something that only one may have. It ends by itself unless it is renewed. */
+/** An exclusive right to a resource. It expires unless it is renewed. */
 export interface LeaseRow {
-  /** A node, or what a user calls the holder. */
+  /** A node ID, or a holder name chosen by the user. */
   readonly holder: string;
-  /** Of the process that holds it: another one of the same name is another holder. */
+  /** Identifies the holder's process. A restarted process with the same name counts as a different holder. */
   readonly session: string;
-  /** Index of the entry that granted it. Grows from holder to holder, across all terms: what it guards refuses smaller ones. */
+  /**
+   * Fencing token: the index of the entry that granted the lease. It increases with each holder, so a guarded resource
+   * can reject stale ones.
+   */
   readonly token: number;
   readonly ttlMs: number;
-  /** Log time. */
+  /** Log time at which the lease was granted. */
   readonly grantedMs: number;
   readonly renewedMs: number;
-  /** Who gave the address back in order, and where it still serves connections that were made through it. */
+  /** The previous holder, if it released the address gracefully and still serves existing connections. */
   readonly former?: FormerHolder;
   /** Absent until the holder of an address sets terms for keep-alives, which needs feature level 5. */
   readonly keepAlive?: KeepAliveRow;
@@ -42,12 +45,12 @@ export interface KeepAliveRow extends KeepAliveTerms {
 
 export interface FormerHolder {
   readonly node: string;
-  /** Hardware address of its interface. */
+  /** MAC address of the node's interface. */
   readonly link: string;
 }
 
 export interface LocksTables {
-  /** By name; the right to an address under `address/` and the address itself. */
+  /** Leases by name. An address lease is named `address/<IP address>`. */
   readonly leases: Table<LeaseRow>;
 }
 

@@ -1,4 +1,4 @@
-/** What is read without a parser is what the parser and the schema make of the same bytes. */
+/** Checks that the fast `backend.set` decoder agrees with the general parser and the schema. */
 import { unpack } from '@flotilla/shared/packed';
 import { checkShape, ErrorCollector } from '@flotilla/shared/schema';
 import fc from 'fast-check';
@@ -9,8 +9,8 @@ import { PACKED_LEVEL } from '../../../../state/feature-level.ts';
 import type { BackendSet } from '../commands.ts';
 import { decodeBackendSet, unpackBackendSet } from './codec.ts';
 
-const mostly = <T>(good: fc.Arbitrary<T>, odd: fc.Arbitrary<unknown>) =>
-  fc.oneof({ arbitrary: good, weight: 9 }, { arbitrary: odd, weight: 1 });
+const mostly = <T>(good: fc.Arbitrary<T>, invalid: fc.Arbitrary<unknown>) =>
+  fc.oneof({ arbitrary: good, weight: 9 }, { arbitrary: invalid, weight: 1 });
 const id = mostly(
   fc.constantFrom('api', 'b1', '0', 'a-b', 'a'.repeat(63)),
   fc.constantFrom('', '-a', 'A', 'a'.repeat(64), 'ä'),
@@ -31,12 +31,12 @@ const command = fc.oneof(
   fc.record({ ...fields, key: text, extra: text }, { requiredKeys: [] }),
 );
 
-/** One byte changed, put in or cut off. */
+/** Replaces or inserts one byte, and sometimes truncates the input after it. */
 const damaged = (bytes: fc.Arbitrary<Uint8Array>, units: string) =>
   fc
     .tuple(bytes, fc.nat(), fc.constantFrom(...Array.from(units)), fc.constantFrom(0, 1), fc.boolean())
-    .map(([whole, place, unit, removed, isCut]) => {
-      const at = place % whole.length;
+    .map(([whole, position, unit, removed, isCut]) => {
+      const at = position % whole.length;
       const rest = isCut ? [] : whole.subarray(at + removed);
       return Uint8Array.from([...whole.subarray(0, at), unit.charCodeAt(0), ...rest]);
     });
@@ -63,44 +63,48 @@ const FORMS = [
 ];
 
 function checked(parsed: unknown): unknown {
-  const faults = new ErrorCollector();
-  const value = checkShape(COMMAND_SCHEMAS.get('backend.set')!, parsed, faults);
-  return { value, faults: faults.all() };
+  const errors = new ErrorCollector();
+  const value = checkShape(COMMAND_SCHEMAS.get('backend.set')!, parsed, errors);
+  return { value, errors: errors.all() };
 }
 
-it.each(FORMS)('reads nothing but what is right, and the same: $form', ({ level, units, frequent, parse }) => {
-  let taken = 0;
-  const bytes = command.map((draft) =>
-    encodeCommand({ v: 1, type: 'backend.set', ...draft } as unknown as BackendSet, level),
-  );
-  fc.assert(
-    fc.property(fc.oneof(bytes, damaged(bytes, units)), (data) => {
-      const value = frequent(data);
-      if (value === null) return;
-      taken += 1;
-      expect({ value, faults: [] }).toEqual(checked(parse(data)));
-    }),
-    { numRuns: 5_000 },
-  );
-  expect(taken).toBeGreaterThan(500);
-});
+it.each(FORMS)(
+  'decodes only valid commands and agrees with the general parser: $form',
+  ({ level, units, frequent, parse }) => {
+    let decodedCount = 0;
+    const bytes = command.map((draft) =>
+      encodeCommand({ v: 1, type: 'backend.set', ...draft } as unknown as BackendSet, level),
+    );
+    fc.assert(
+      fc.property(fc.oneof(bytes, damaged(bytes, units)), (data) => {
+        const value = frequent(data);
+        if (value === null) return;
+        decodedCount += 1;
+        expect({ value, errors: [] }).toEqual(checked(parse(data)));
+      }),
+      { numRuns: 5_000 },
+    );
+    expect(decodedCount).toBeGreaterThan(500);
+  },
+);
 
 it.each<Partial<BackendSet>>([
   { weight: 0, author: '', source: '127.0.0.1' },
   { weight: 1_000, state: 'draining', author: 'token:alice', source: '::1', ifMatch: 123_456_789 },
   { state: 'maintenance' },
   {},
-])('reads what the API proposes: %j', (draft) => {
-  const one: BackendSet = { v: 1, type: 'backend.set', pool: 'api', id: 'b1', ...draft };
-  // Twice: the second time its texts are known.
+])('decodes a command proposed by the API on the fast path: %j', (draft) => {
+  const original: BackendSet = { v: 1, type: 'backend.set', pool: 'api', id: 'b1', ...draft };
+  // The second pass reads the strings from the cache.
   for (let time = 0; time < 2; time++)
-    for (const { level, frequent } of FORMS) expect(frequent(encodeCommand(one, level))).toEqual(one);
+    for (const { level, frequent } of FORMS) expect(frequent(encodeCommand(original, level))).toEqual(original);
 });
 
-it('leaves to the parser what needs one', () => {
-  const one = { v: 1, type: 'backend.set', pool: 'api', id: 'b1' } as const;
+it('returns null for input that needs the general parser', () => {
+  const original = { v: 1, type: 'backend.set', pool: 'api', id: 'b1' } as const;
   for (const more of [{ key: 'k' }, { author: 'ä' }, { author: '\n' }, { weight: 1_001 }, { ifMatch: 1e15 }])
-    for (const { level, frequent } of FORMS) expect(frequent(encodeCommand({ ...one, ...more }, level))).toBeNull();
-  for (const odd of ['', '{', '{"v":1,"type":"tick"}', `${JSON.stringify(one)} `])
-    expect(decodeBackendSet(new TextEncoder().encode(odd))).toBeNull();
+    for (const { level, frequent } of FORMS)
+      expect(frequent(encodeCommand({ ...original, ...more }, level))).toBeNull();
+  for (const invalid of ['', '{', '{"v":1,"type":"tick"}', `${JSON.stringify(original)} `])
+    expect(decodeBackendSet(new TextEncoder().encode(invalid))).toBeNull();
 });

@@ -1,16 +1,16 @@
 /**
- * The frequent command, `backend.set`, read from its bytes without a parser where they are what `encodeCommand` writes, with plain
- * texts. Null means nothing: `codec.ts` reads those bytes like any other command.
+ * Fast decoder for `backend.set`, the most frequent command. It accepts only the exact layout that `encodeCommand`
+ * writes, with plain ASCII strings. Otherwise it returns null, and the caller falls back to the general decoder.
  *
- * Worth its lines: by msgpackr, scan and schema the same bytes take five times as long (`bench/encoding.ts`), on every node, for
- * every weight that is written.
+ * The general path (msgpackr, scan and schema) takes five times as long (`bench/encoding.ts`), on every node and for
+ * every weight change.
  */
 import { WEIGHT_MAX } from '@flotilla/shared/schema';
 import type { BackendSet } from '../commands.ts';
 import { IDS, JsonReader, PackedReader, TEXTS } from './reader.ts';
 
-/** What stands between the values of the command's fields, in one of the two forms. */
-interface Words {
+/** The literal bytes between the field values, in either JSON or MessagePack. */
+interface Literals {
   readonly pool: Uint8Array;
   readonly id: Uint8Array;
   readonly weight: Uint8Array;
@@ -23,12 +23,12 @@ interface Words {
 
 const STATES = ['enabled', 'draining', 'maintenance'] as const;
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
-/** Texts as MessagePack has them: short ones, each behind its length. */
+/** Encodes short strings as MessagePack fixstr values. */
 const packed = (...texts: readonly string[]): string =>
   texts.map((text) => String.fromCharCode(0xa0 + text.length) + text).join('');
 const packedBytes = (text: string): Uint8Array => Uint8Array.from(text, (unit) => unit.charCodeAt(0));
 
-const JSON_WORDS: Words = {
+const JSON_LITERALS: Literals = {
   pool: bytesOf('{"v":1,"type":"backend.set","pool":"'),
   id: bytesOf(',"id":"'),
   weight: bytesOf(',"weight":'),
@@ -39,7 +39,7 @@ const JSON_WORDS: Words = {
   end: bytesOf('}'),
 };
 
-const PACKED_WORDS: Words = {
+const PACKED_LITERALS: Literals = {
   pool: packedBytes(`${packed('v')}\x01${packed('type', 'backend.set', 'pool')}`),
   id: packedBytes(packed('id')),
   weight: packedBytes(packed('weight')),
@@ -50,38 +50,38 @@ const PACKED_WORDS: Words = {
   end: new Uint8Array(0),
 };
 
-/** Of a command as JSON text. */
+/** Decodes a JSON-encoded command. */
 export function decodeBackendSet(bytes: Uint8Array): BackendSet | null {
-  return readBackendSet(new JsonReader(bytes), JSON_WORDS);
+  return readBackendSet(new JsonReader(bytes), JSON_LITERALS);
 }
 
-/** Of a packed one. */
+/** Decodes a MessagePack-encoded command. */
 export function unpackBackendSet(bytes: Uint8Array): BackendSet | null {
   const reader = new PackedReader(bytes);
   const count = reader.fields();
-  const command = readBackendSet(reader, PACKED_WORDS);
-  return command === null || fieldsOf(command) !== count ? null : command;
+  const command = readBackendSet(reader, PACKED_LITERALS);
+  return command === null || countFields(command) !== count ? null : command;
 }
 
-function readBackendSet(reader: JsonReader | PackedReader, words: Words): BackendSet | null {
-  if (!reader.skip(words.pool)) return null;
+function readBackendSet(reader: JsonReader | PackedReader, literals: Literals): BackendSet | null {
+  if (!reader.skip(literals.pool)) return null;
   const pool = reader.text(IDS);
-  if (pool === null || !reader.skip(words.id)) return null;
+  if (pool === null || !reader.skip(literals.id)) return null;
   const id = reader.text(IDS);
   if (id === null) return null;
-  const weight = reader.skip(words.weight) ? reader.integer() : undefined;
-  const state = words.states.find(({ bytes }) => reader.skip(bytes))?.state;
-  const author = reader.skip(words.author) ? reader.text(TEXTS) : undefined;
-  const source = reader.skip(words.source) ? reader.text(TEXTS) : undefined;
-  const ifMatch = reader.skip(words.ifMatch) ? reader.integer() : undefined;
+  const weight = reader.skip(literals.weight) ? reader.integer() : undefined;
+  const state = literals.states.find(({ bytes }) => reader.skip(bytes))?.state;
+  const author = reader.skip(literals.author) ? reader.text(TEXTS) : undefined;
+  const source = reader.skip(literals.source) ? reader.text(TEXTS) : undefined;
+  const ifMatch = reader.skip(literals.ifMatch) ? reader.integer() : undefined;
   if (weight === null || author === null || source === null || ifMatch === null) return null;
-  if (!reader.skip(words.end) || !reader.isDone || (weight ?? 0) > WEIGHT_MAX) return null;
-  // One shape for all of them: what is not given is undefined.
+  if (!reader.skip(literals.end) || !reader.isDone || (weight ?? 0) > WEIGHT_MAX) return null;
+  // Absent fields are set to undefined so that all results share one hidden class.
   return { v: 1, type: 'backend.set', pool, id, weight, state, author, source, ifMatch } as BackendSet;
 }
 
-/** That are given. `v`, `type`, `pool` and `id` always are. */
-function fieldsOf({ weight, state, author, source, ifMatch }: BackendSet): number {
+/** Counts the fields that are present. `v`, `type`, `pool` and `id` are always present. */
+function countFields({ weight, state, author, source, ifMatch }: BackendSet): number {
   const given = [weight, state, author, source, ifMatch].filter((field) => field !== undefined);
   return 4 + given.length;
 }

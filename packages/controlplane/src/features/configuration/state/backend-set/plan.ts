@@ -1,29 +1,31 @@
 /**
- * The frequent change of the configuration: weight or state of one backend that exists. Planned and committed like any other one,
- * without the parts that it cannot touch; its texts and what undoes it are made when somebody reads them.
+ * Fast path for changing the weight or state of an existing backend. It skips the planning steps that such a change
+ * cannot affect, and builds the summary and undo record lazily.
  */
 import type { ErrorDetail, StoredBackend } from '@flotilla/shared';
-import { CHAR_MAX_BYTES, type Story } from '../../../../state/change.ts';
+import { CHAR_MAX_BYTES, type ChangeDescription } from '../../../../state/change.ts';
 import type { Context } from '../../../../state/context.ts';
 import { recordAudit, recordRevision } from '../../../../state/journal.ts';
 import type { UndoRow } from '../../../../state/rows.ts';
-import { numbersRow } from '../backend-rows.ts';
+import { updatedRow } from '../backend-rows.ts';
 import { type ConfigPlan, emptyPlan } from '../config-plan.ts';
 import type { PlannedOk } from '../plan-result.ts';
 import type { BackendRow } from '../tables.ts';
 
-const NOTHING: readonly ErrorDetail[] = [];
-/** Names and numbers of the undo record and the summary. */
+const NO_WARNINGS: readonly ErrorDetail[] = [];
+/** Upper bound for the keys and numbers in the undo record and the summary. */
 const ENVELOPE_MAX_BYTES = 300;
-/** Fields whose length is counted below or is in the envelope; later ones are written to be measured. */
+/**
+ * Fields that `maxBytes` counts explicitly or that the envelope covers. Any other field is serialized to measure it.
+ */
 const BOUNDED = { id: 0, address: 0, weight: 0, state: 0, priority: 0, tags: 0 };
 
-export class NumbersPlan implements PlannedOk, Story {
+export class BackendSetPlan implements PlannedOk, ChangeDescription {
   readonly #key: string;
   readonly #row: BackendRow;
   readonly #config: StoredBackend;
 
-  /** `key`: of the backend, whose row is `row`; `config`: with its new numbers, and otherwise the same. */
+  /** `key` and `row` identify the backend. `config` differs from `row.config` only in weight or state. */
   constructor(key: string, row: BackendRow, config: StoredBackend) {
     this.#key = key;
     this.#row = row;
@@ -35,7 +37,7 @@ export class NumbersPlan implements PlannedOk, Story {
   }
 
   get warnings(): readonly ErrorDetail[] {
-    return NOTHING;
+    return NO_WARNINGS;
   }
 
   get plan(): ConfigPlan {
@@ -68,15 +70,18 @@ export class NumbersPlan implements PlannedOk, Story {
     return ENVELOPE_MAX_BYTES + chars * CHAR_MAX_BYTES;
   }
 
-  /** Not part of the document: its numbers make no revision, and none undoes them. */
+  /**
+   * Discovered backends are not in the configuration document, so changing them creates no revision and cannot be
+   * rolled back.
+   */
   get #isDiscovered(): boolean {
     return this.#row.discovered !== undefined;
   }
 
-  /** `isConditional`: it uses the revision up, so that exactly one writer wins it. */
+  /** A conditional write always creates a revision, so that only one of several concurrent writers succeeds. */
   commit(context: Context, isConditional: boolean): void {
     const { pool, config } = this.#row;
-    context.state.backends.set(this.#key, numbersRow(this.#row, this.#config, context.timeMs));
+    context.state.backends.set(this.#key, updatedRow(this.#row, this.#config, context.timeMs));
     context.changes.backend(this.#key, pool, config.id);
     if (this.#isDiscovered && !isConditional) recordAudit(context, this.target, this.summary);
     else recordRevision(context, this);

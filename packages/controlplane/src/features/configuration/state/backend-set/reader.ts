@@ -1,8 +1,7 @@
 /**
- * Bytes of the frequent command, read piece by piece: what `codec.ts` expects next is there, or is not. One reader for JSON
- * text, one for MessagePack.
+ * Token readers for the fast `backend.set` decoder, one for JSON and one for MessagePack.
  *
- * A text is that of an earlier command where it is equal: nothing is allocated, and tables know it at a look.
+ * Strings are interned: a repeated string needs no allocation, and table lookups with it are faster.
  */
 import { ID_PATTERN } from '@flotilla/shared/schema';
 import { TEXT_MAX_CHARS } from '../../../../state/limits.ts';
@@ -12,12 +11,12 @@ const decoder = new TextDecoder();
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const DIGIT_0 = 0x30;
-/** Fewer than the largest integer has. */
+/** Any number with this many digits is a safe integer. */
 const DIGITS_MAX_COUNT = 15;
-/** Texts of one kind that are remembered; a power of two. */
-const KNOWN_COUNT = 1_024;
+/** Size of each string cache. Must be a power of two. */
+const CACHE_SIZE = 1_024;
 
-/** Texts of one kind, and those that were read before, each at a place that follows from its characters. */
+/** A kind of string: the pattern it must match, and a cache of previously read values indexed by hash. */
 interface Kind {
   readonly pattern: RegExp;
   readonly known: (string | null)[];
@@ -27,7 +26,7 @@ export const IDS = newKind(ID_PATTERN);
 export const TEXTS = newKind(`^.{0,${TEXT_MAX_CHARS}}$`);
 
 function newKind(pattern: string): Kind {
-  return { pattern: new RegExp(pattern, 'u'), known: Array.from({ length: KNOWN_COUNT }, () => null) };
+  return { pattern: new RegExp(pattern, 'u'), known: Array.from({ length: CACHE_SIZE }, () => null) };
 }
 
 abstract class Reader {
@@ -42,33 +41,33 @@ abstract class Reader {
     return this.at === this.bytes.length;
   }
 
-  /** Goes past these bytes where they stand here. */
+  /** Consumes `literal` if the input continues with it. Returns whether it did. */
   skip(literal: Uint8Array): boolean {
     const { bytes, at } = this;
     if (at + literal.length > bytes.length) return false;
-    for (let nth = 0; nth < literal.length; nth++) if (bytes[at + nth] !== literal[nth]) return false;
+    for (let index = 0; index < literal.length; index++) if (bytes[at + index] !== literal[index]) return false;
     this.at = at + literal.length;
     return true;
   }
 
-  /** An integer, neither negative nor too large to be exact; null where there is something else. */
+  /** Reads a non-negative safe integer. Returns null for any other token. */
   abstract integer(): number | null;
 
-  /** Visible ASCII, and goes past it; null where there is something else, or what is not of the kind. */
+  /** Reads a printable ASCII string. Returns null for any other token, or if the string does not match `kind`. */
   abstract text(kind: Kind): string | null;
 
   protected textOf({ pattern, known }: Kind, first: number, end: number, hash: number): string | null {
-    const place = (hash >>> 16) & (KNOWN_COUNT - 1);
-    const before = known[place] ?? null;
-    if (before !== null && isAt(before, this.bytes, first, end)) return before;
+    const bucket = (hash >>> 16) & (CACHE_SIZE - 1);
+    const cached = known[bucket] ?? null;
+    if (cached !== null && isAt(cached, this.bytes, first, end)) return cached;
     const text = decoder.decode(this.bytes.subarray(first, end));
     if (!pattern.test(text)) return null;
-    known[place] = text;
+    known[bucket] = text;
     return text;
   }
 }
 
-/** Texts end with a quotation mark; the one before them belongs to the literal. */
+/** Reads JSON tokens. A string's opening quote must already have been consumed as part of the preceding literal. */
 export class JsonReader extends Reader {
   integer(): number | null {
     const { bytes, at: first } = this;
@@ -101,7 +100,7 @@ export class JsonReader extends Reader {
 }
 
 export class PackedReader extends Reader {
-  /** How many fields the map has with which the bytes begin. */
+  /** Reads the MessagePack map header and returns the number of fields. */
   fields(): number {
     return (this.bytes[this.at++] ?? 0) - 0x80;
   }
@@ -141,6 +140,6 @@ export class PackedReader extends Reader {
 
 function isAt(text: string, bytes: Uint8Array, first: number, end: number): boolean {
   if (text.length !== end - first) return false;
-  for (let nth = 0; nth < text.length; nth++) if (text.charCodeAt(nth) !== bytes[first + nth]) return false;
+  for (let index = 0; index < text.length; index++) if (text.charCodeAt(index) !== bytes[first + index]) return false;
   return true;
 }
