@@ -87,7 +87,7 @@ it('refuses to restore a backup that was modified', async () => {
   writeFileSync(changed, readFileSync(file, 'utf8').replace(/"weight":78/g, '"weight":87'));
   const refused = await flotilla(['restore', changed, '--data', join(directory, 'never')]);
   expect(refused.code).toBe(78);
-  expect(refused.stderr).toContain('cut short or changed');
+  expect(refused.stderr).toContain('was truncated or modified');
   expect(existsSync(join(directory, 'never'))).toBe(false);
 });
 
