@@ -1,6 +1,6 @@
 /**
- * Who may call what: every operation of the API's own description, with every role and without a token. What each needs is
- * written down here by the words of the contract and not taken from the code.
+ * Checks authorization for every operation in the OpenAPI document, with every role and without a token. The required
+ * roles are listed here independently of the code.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestCluster, type TestNode, testToken } from '../testing/index.ts';
@@ -9,7 +9,7 @@ const ROLES = ['viewer', 'operator', 'admin'] as const;
 type Role = (typeof ROLES)[number];
 
 const OPEN = new Set(['/live', '/ready', '/metrics', '/v1/steering/leave']);
-/** Beside what viewers may: drain, restart and stop, weigh, transfer, and let clients be placed anew. */
+/** Operations that require the operator role. */
 const OPERATORS = new Set([
   'put /v1/members/{id}/drain',
   'delete /v1/members/{id}/drain',
@@ -23,17 +23,17 @@ const OPERATORS = new Set([
   'post /v1/leases/{name}',
   'put /v1/leases/{name}',
   'delete /v1/leases/{name}',
-  // Traced requests show what clients ask for.
+  // Traces expose the requests of clients.
   'post /v1/traces',
   'get /v1/traces',
   'get /v1/traces/{id}',
   'post /v1/traces/{id}/end',
   'get /v1/failures',
 ]);
-/** Reads that show more than a viewer should see. */
+/** Reads that require the admin role. */
 const ADMIN_READS = new Set(['/v1/backup', '/v1/ports']);
 
-function needed(method: string, path: string): Role | null {
+function requiredRole(method: string, path: string): Role | null {
   if (OPEN.has(path)) return null;
   if (OPERATORS.has(`${method} ${path}`)) return 'operator';
   return (method === 'get' || method === 'head') && !ADMIN_READS.has(path) ? 'viewer' : 'admin';
@@ -61,49 +61,49 @@ async function operations(): Promise<Operation[]> {
   );
 }
 
-/** Refused is what the check of roles refuses; whatever comes later is another matter. */
+/** Returns the status if authentication or authorization failed, and 'let in' for any other response. */
 async function outcome({ method, path }: Operation, authorization: string | null): Promise<number | 'let in'> {
   const headers: Record<string, string> = authorization === null ? {} : { authorization };
-  // A name that nothing has: those who are let in change nothing.
+  // No resource has this name, so authorized requests change nothing.
   const url = path.replaceAll(/\{\w+\}/g, 'nobody');
   const { status } = await node.ask(url, { method: method.toUpperCase(), headers });
   return status === 401 || status === 403 ? status : 'let in';
 }
 
-it('is described: what needs a token says so, and which role', async () => {
+it('documents the token and role that each operation requires', async () => {
   const all = await operations();
   expect(all.length).toBeGreaterThan(35);
   for (const { method, path, description } of all) {
-    const role = needed(method, path);
+    const role = requiredRole(method, path);
     const expected = role === null ? { security: [] } : { security: [{ token: [] }], 'x-role': role };
     expect(description, `${method} ${path}`).toMatchObject(expected);
   }
 });
 
-it('answers 401 without a token and 403 below the role, for every operation', async () => {
+it('responds with 401 without a token and with 403 to an insufficient role, for every operation', async () => {
   const table: string[] = [];
   const wanted: string[] = [];
   for (const operation of await operations()) {
-    // A stream that does not end; its refusals are those of any other read.
+    // The stream never ends, so only its rejections are tested.
     const streams = operation.path === '/v1/watch';
-    const role = needed(operation.method, operation.path);
-    const line = (answers: readonly (number | string)[]) =>
-      `${operation.method} ${operation.path}: ${answers.join(' ')}`;
+    const role = requiredRole(operation.method, operation.path);
+    const line = (outcomes: readonly (number | string)[]) =>
+      `${operation.method} ${operation.path}: ${outcomes.join(' ')}`;
     const expected = ROLES.map((own) =>
       role === null || ROLES.indexOf(own) >= ROLES.indexOf(role) ? ('let in' as const) : 403,
     );
-    const answers: (number | string)[] = [await outcome(operation, null)];
+    const outcomes: (number | string)[] = [await outcome(operation, null)];
     for (const [at, own] of ROLES.entries()) {
       const skipped = streams && expected[at] === 'let in';
-      answers.push(skipped ? 'let in' : await outcome(operation, `Bearer token-of-${own}`));
+      outcomes.push(skipped ? 'let in' : await outcome(operation, `Bearer token-of-${own}`));
     }
-    table.push(line(answers));
+    table.push(line(outcomes));
     wanted.push(line([role === null ? 'let in' : 401, ...expected]));
   }
   expect(table).toEqual(wanted);
 });
 
-it('answers 401 with the way to do better, and 429 with the time to wait after too many guesses', async () => {
+it('sends WWW-Authenticate with 401, and 429 with Retry-After after too many wrong tokens', async () => {
   const guess = (at = 0) => node.ask('/v1/status', { headers: { authorization: `Bearer guessed-${at}` } });
   const first = await guess();
   expect(first.status).toBe(401);

@@ -1,6 +1,6 @@
 /**
- * The API of one node as a stranger meets it: its own description turned against it, watching with resume, waits that
- * end, a listener that cannot be bound.
+ * Black-box tests of one node's API: invalid input, resumable watches, conditional requests, wait timeouts, bind errors
+ * and backups.
  */
 import { get } from 'node:http';
 import { waitFor } from '@flotilla/shared/testing';
@@ -21,11 +21,11 @@ beforeEach(async () => {
 });
 afterEach(() => cluster.close());
 
-const weigh = (weight: number, query = '') =>
+const setWeight = (weight: number, query = '') =>
   node.ask(`/v1/pools/api/backends/b1${query}`, { method: 'PATCH', body: { weight } });
 
-/** A small generator with a seed: the same junk every time. */
-function junk(seed: number): () => number {
+/** A seeded random generator, so that every run sends the same requests. */
+function seededRandom(seed: number): () => number {
   let state = seed;
   return () => {
     state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
@@ -57,15 +57,15 @@ const VALUES: readonly unknown[] = [
   { listeners: [null], pools: [[]] },
 ];
 
-describe('the API against junk', () => {
-  it('never answers 500, always answers in one form, and lives', async () => {
+describe('invalid input', () => {
+  it('survives random invalid requests and responds with well-formed errors, never with 500', async () => {
     const { body: description } = await node.ask('/openapi.json');
-    const random = junk(7);
+    const random = seededRandom(7);
     const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)] as T;
     const paths = Object.entries(description.paths as Record<string, Record<string, unknown>>).filter(
       ([path]) => path !== '/v1/watch',
     );
-    let asked = 0;
+    let sentCount = 0;
     for (let round = 0; round < 6; round += 1) {
       for (const [template, methods] of paths) {
         for (const method of Object.keys(methods)) {
@@ -79,28 +79,30 @@ describe('the API against junk', () => {
           const bare = method === 'get' || method === 'head' || random() < 0.2;
           const headers: Record<string, string> =
             random() < 0.2 ? { 'if-match': pick(['"0"', '*', 'x', '"9999"']) } : {};
-          // A drained or removed node would end the game.
+          // Removing the only node would end the test.
           if (method === 'delete' && template.startsWith('/v1/members')) continue;
-          const answer = await node.ask(path + query, {
+          const response = await node.ask(path + query, {
             method: method.toUpperCase(),
             headers,
             ...(bare ? {} : { body: pick(VALUES) }),
           });
-          asked += 1;
-          const what = `${method} ${path}${query}: ${answer.status} ${answer.text.slice(0, 300)}`;
-          expect(answer.status, what).not.toBe(500);
-          const formed =
-            answer.status < 400 || method === 'head' || (answer.body?.error ?? answer.body?.reasons) !== undefined;
-          expect(formed, what).toBe(true);
+          sentCount += 1;
+          const what = `${method} ${path}${query}: ${response.status} ${response.text.slice(0, 300)}`;
+          expect(response.status, what).not.toBe(500);
+          const isWellFormed =
+            response.status < 400 ||
+            method === 'head' ||
+            (response.body?.error ?? response.body?.reasons) !== undefined;
+          expect(isWellFormed, what).toBe(true);
         }
       }
     }
-    expect(asked).toBeGreaterThan(150);
+    expect(sentCount).toBeGreaterThan(150);
     expect((await node.ask('/live')).status).toBe(200);
   }, 60_000);
 });
 
-describe('watching', () => {
+describe('the watch stream', () => {
   function watch(from: number | string | null, lines: string[]): () => void {
     const { host, port } = node.settings.apiListen;
     const request = get(
@@ -115,15 +117,15 @@ describe('watching', () => {
     return () => request.destroy();
   }
 
-  it('tells changes as they happen and resumes after the last one seen', async () => {
+  it('streams changes and resumes after the last received event', async () => {
     const lines: string[] = [];
     const stop = watch(null, lines);
     await waitFor('the stream', () => lines.length > 0);
-    const first = (await weigh(5)).body.revision as number;
+    const first = (await setWeight(5)).body.revision as number;
     await waitFor('the change', () => lines.includes(`id: ${first}`));
     expect(lines).toContain('event: config');
     stop();
-    const second = (await weigh(6)).body.revision as number;
+    const second = (await setWeight(6)).body.revision as number;
     const resumed: string[] = [];
     const stopAgain = watch(first, resumed);
     await waitFor('what was missed', () => resumed.includes(`id: ${second}`));
@@ -131,13 +133,13 @@ describe('watching', () => {
     stopAgain();
   });
 
-  it('has an id before the first event, after which nothing is lost', async () => {
+  it('sends an id before the first event, so that a reconnecting client misses nothing', async () => {
     const lines: string[] = [];
     const stop = watch(null, lines);
     const id = await waitFor('an id', () => lines.find((line) => line.startsWith('id: '))?.slice('id: '.length));
     stop();
-    await weigh(7);
-    const { revision } = (await weigh(8)).body;
+    await setWeight(7);
+    const { revision } = (await setWeight(8)).body;
     const missed: string[] = [];
     const stopAgain = watch(id, missed);
     await waitFor('the last change', () => missed.some((line) => line.includes(`"revision":${revision}`)));
@@ -145,11 +147,11 @@ describe('watching', () => {
     stopAgain();
   });
 
-  it('resumes on a node that was restarted meanwhile', async () => {
-    const { revision } = (await weigh(5)).body;
+  it('resumes a watch after the node has restarted', async () => {
+    const { revision } = (await setWeight(5)).body;
     node = await cluster.restart(node);
     await node.whenReady();
-    const next = (await weigh(6)).body.revision as number;
+    const next = (await setWeight(6)).body.revision as number;
     const lines: string[] = [];
     const stop = watch(revision as number, lines);
     await waitFor('the change', () => lines.includes(`id: ${next}`));
@@ -157,9 +159,9 @@ describe('watching', () => {
   });
 });
 
-describe('asking again and again', () => {
-  it.each(['/v1/health', '/v1/events'])('%s answers with what is new only', async (path) => {
-    const { tag, same } = await waitFor('an answer that stays', async () => {
+describe('conditional requests', () => {
+  it.each(['/v1/health', '/v1/events'])('responds to GET %s with 304 until the data changes', async (path) => {
+    const { tag, same } = await waitFor('a stable response', async () => {
       const { headers } = await node.ask(path);
       const again = await node.ask(path, { headers: { 'if-none-match': `W/${headers['etag']}` } });
       return again.status === 304 ? { tag: String(headers['etag']), same: again } : null;
@@ -172,19 +174,19 @@ describe('asking again and again', () => {
   });
 });
 
-describe('waiting', () => {
-  it('ends with NOT_SERVED where a proxy thread does not follow, and the change stands', async () => {
+describe('waiting for a change to become active', () => {
+  it('returns NOT_SERVED but keeps the change if a proxy thread does not acknowledge it', async () => {
     node.thread.acknowledge = false;
-    const answer = await weigh(9, '?timeoutMs=50');
-    expect([answer.status, answer.body.error.code]).toEqual([504, 'NOT_SERVED']);
+    const response = await setWeight(9, '?timeoutMs=50');
+    expect([response.status, response.body.error.code]).toEqual([504, 'NOT_SERVED']);
     expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(9);
-    expect((await weigh(10, '?wait=commit')).status).toBe(200);
+    expect((await setWeight(10, '?wait=commit')).status).toBe(200);
     expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(10);
   });
 });
 
 describe('a listener that cannot be bound', () => {
-  it('is told to whoever changed it, takes readiness away, and says which and why', async () => {
+  it('reports a bind error to the caller and in /ready, with the listener and the cause', async () => {
     node.thread.bindErrors.set(9090, 'EADDRINUSE');
     const listener = { ...DOCUMENT.listeners[0], name: 'other', port: 9090 };
     const written = await node.ask('/v1/listeners/other', { method: 'PUT', body: listener });
@@ -203,14 +205,14 @@ describe('a listener that cannot be bound', () => {
 });
 
 describe('backup', () => {
-  it('has the whole configuration and no secret unless asked', async () => {
+  it('includes the configuration in a backup, but no secrets unless requested', async () => {
     const key: string = await waitFor(
       'the affinity key',
       async () => (await node.ask('/v1/backup?secrets=true')).body.meta.affinityKey || null,
     );
-    const answer = await node.ask('/v1/backup');
-    expect(answer.text).not.toContain(key);
-    expect(answer.body).toMatchObject({
+    const response = await node.ask('/v1/backup');
+    expect(response.text).not.toContain(key);
+    expect(response.body).toMatchObject({
       kind: 'flotilla-backup',
       secrets: false,
       config: { pools: [{ name: 'api' }] },

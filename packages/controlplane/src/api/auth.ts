@@ -1,7 +1,9 @@
 /**
- * Who asks and what they may do: bearer tokens with roles, or another node that has checked them. Only hashes stay in memory;
- * every comparison takes the same time. Without tokens everybody is admin (the node then listens on loopback, or was told to be insecure); a web page of
- * another origin is refused all the same, since browsers reach loopback too.
+ * Authentication and authorization. A caller presents a bearer token that has a role, or is a peer node that has
+ * already checked the token. Only token hashes are kept in memory, and they are compared in constant time.
+ *
+ * If no tokens are configured, every caller is an admin (the node then listens on loopback or was explicitly made
+ * insecure). Cross-origin requests are still rejected, because browsers can reach loopback.
  */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
@@ -15,13 +17,13 @@ const RANK: Readonly<Record<ApiRole, number>> = { viewer: 1, operator: 2, admin:
 
 export interface Caller {
   readonly role: ApiRole;
-  /** Who, for the audit trail: the role and the token's label, or the first characters of its hash. */
+  /** The caller's name in the audit trail: the role, plus the token's label or a prefix of its hash. */
   readonly actor: string;
-  /** Aborted when the token is valid no more, or has another role: what it opened and still runs must end. */
-  readonly gone: AbortSignal;
+  /** Aborted when the token is removed or its role changes. Streams opened with the token must then end. */
+  readonly revoked: AbortSignal;
 }
 
-interface Known {
+interface TokenEntry {
   readonly hash: Buffer;
   readonly caller: Caller;
   readonly end: () => void;
@@ -30,84 +32,88 @@ interface Known {
 export interface Credentials {
   readonly authorization: string | undefined;
   readonly address: string;
-  /** Of a request that another node has signed. */
+  /** Present if a peer node has signed the request. */
   readonly signature?: string | undefined;
   readonly request?: SignedRequest;
 }
 
 interface AuthenticatorOptions {
-  /** What this node is called beside its addresses. */
+  /** The host names of this node. */
   readonly ownNames?: readonly string[];
-  /** Knows the calls of other nodes. */
+  /** Verifies the signatures of peer nodes. */
   readonly identity?: Pick<NodeIdentity, 'verify'>;
   readonly nowMs?: () => number;
 }
 
-export interface Asked {
+export interface OriginHeaders {
   readonly origin?: string | undefined;
   readonly host?: string | undefined;
-  /** How the page that asks stands to us, and what it asks for: browsers say so where they give no `Origin`. */
+  /** Fetch metadata headers, which browsers also send with requests that have no `Origin`. */
   readonly 'sec-fetch-site'?: string | undefined;
   readonly 'sec-fetch-dest'?: string | undefined;
 }
 
-/** Of pages that are not ours; another port of this machine is the same site to a browser. */
+/** `Sec-Fetch-Site` values of other origins. Browsers report another port of this machine as `same-site`. */
 const FOREIGN_SITES: readonly (string | undefined)[] = ['cross-site', 'same-site'];
 
 interface Failures {
-  /** Hashes of the wrong tokens. The same one again is no guess, but a program that has not heard of the new one. */
+  /**
+   * Hashes of the wrong tokens. A repeated token is not counted again: it usually comes from a client with an outdated
+   * token.
+   */
   readonly tokens: Set<string>;
   readonly sinceMs: number;
 }
 
-/** Cause of the refusal of a wrong token that was refused before: to be told once, not each time. */
-export const SAME_AGAIN = 'the same token was refused before';
+/** The error cause for a wrong token that was already rejected, so that it is logged only once. */
+export const REPEATED_TOKEN = 'the same token was refused before';
 
 export class Authenticator {
-  #tokens: readonly Known[] = [];
-  #anonymous = known(Buffer.alloc(0), { role: 'admin', actor: 'anonymous' });
-  /** By which a node without tokens may be called, in lower case. */
+  #tokens: readonly TokenEntry[] = [];
+  #anonymous = tokenEntry(Buffer.alloc(0), { role: 'admin', actor: 'anonymous' });
+  /** Host names that are accepted if no tokens are configured, in lower case. */
   readonly #ownNames: ReadonlySet<string>;
   readonly #failures = new Map<string, Failures>();
   readonly #nowMs: () => number;
   readonly #identity: Pick<NodeIdentity, 'verify'> | null;
-  /** Of calls that come through other nodes: those end with the token of their caller there. */
-  readonly #lasting = new AbortController().signal;
-  /** The `Host` last found to be a local name: clients keep to one. */
+  /** The signal for forwarded calls. It is never aborted, because the forwarding node tracks the caller's token. */
+  readonly #neverAborted = new AbortController().signal;
+  /** Caches the last accepted `Host` header, since clients rarely change it. */
   #localHost: string | undefined;
 
   constructor(tokens: readonly ApiToken[], options: AuthenticatorOptions = {}) {
     const { ownNames = [], identity = null, nowMs = () => performance.now() } = options;
-    setMaxListeners(0, this.#lasting);
+    setMaxListeners(0, this.#neverAborted);
     this.#identity = identity;
     this.#nowMs = nowMs;
     this.#ownNames = new Set(['localhost', ...ownNames].map((name) => name.toLowerCase()));
     this.replace(tokens);
   }
 
-  /** From now on these are valid, and no others. */
+  /** Replaces the set of valid tokens. */
   replace(tokens: readonly ApiToken[]): void {
     const before = this.#tokens;
     this.#tokens = tokens.map(({ role, hash: hex, label }) => {
       const hash = Buffer.from(hex, 'hex');
       const actor = label === '' ? `${role}:${hex.slice(0, 8)}` : `${role}@${label}`;
-      const same = before.find((one) => one.hash.equals(hash) && one.caller.actor === actor);
-      return same ?? known(hash, { role, actor });
+      const same = before.find((entry) => entry.hash.equals(hash) && entry.caller.actor === actor);
+      return same ?? tokenEntry(hash, { role, actor });
     });
-    for (const one of before) if (!this.#tokens.includes(one)) one.end();
+    for (const entry of before) if (!this.#tokens.includes(entry)) entry.end();
     if (tokens.length === 0) return;
     this.#anonymous.end();
-    this.#anonymous = known(this.#anonymous.hash, this.#anonymous.caller);
+    this.#anonymous = tokenEntry(this.#anonymous.hash, this.#anonymous.caller);
   }
 
   /**
-   * Cross-site requests and DNS rebinding: without tokens a page may speak to this node only if the node served that page, and
-   * the name in the browser's address bar must be the node's own. Programs that give no `Host` are no browsers.
+   * Protects a node without tokens against cross-site requests and DNS rebinding. The request must be same-origin, and
+   * `Host` must be an IP address or a name of this node. Requests without `Host` are allowed, since browsers always
+   * send it.
    */
-  refuseForeignPages(asked: Asked): void {
-    const { host } = asked;
+  rejectCrossOrigin(headers: OriginHeaders): void {
+    const { host } = headers;
     if (this.#tokens.length > 0) return;
-    const isForeign = isOfAnotherOrigin(asked);
+    const isForeign = isCrossOrigin(headers);
     if (!isForeign && host === this.#localHost) return;
     if (isForeign || !this.#isOwn(host))
       throw new FlotillaError(
@@ -129,9 +135,9 @@ export class Authenticator {
   /** Throws UNAUTHENTICATED or TOO_MANY. */
   authenticate(credentials: Credentials): Caller {
     if (this.#tokens.length === 0) return this.#anonymous.caller;
-    // Whatever else came from its address: a node is never shut out with those who guess.
-    const fellow = this.#fellow(credentials);
-    if (fellow !== null) return fellow;
+    // Check the signature first, so that wrong tokens from the same address never lock out a peer.
+    const peer = this.#authenticatePeer(credentials);
+    if (peer !== null) return peer;
     const { authorization, address } = credentials;
     const source = sourceOf(address);
     const failures = this.#recentFailures(source);
@@ -144,19 +150,19 @@ export class Authenticator {
     const caller = match === null ? null : this.#lookUp(match[1] ?? '');
     if (caller !== null) return caller;
     const isNew = this.#countFailure(source, authorization);
-    throw new FlotillaError('UNAUTHENTICATED', 'the token is invalid', isNew ? {} : { cause: SAME_AGAIN });
+    throw new FlotillaError('UNAUTHENTICATED', 'the token is invalid', isNew ? {} : { cause: REPEATED_TOKEN });
   }
 
-  #fellow({ signature, request }: Credentials): Caller | null {
+  #authenticatePeer({ signature, request }: Credentials): Caller | null {
     if (signature === undefined || request === undefined) return null;
-    const asker = this.#identity?.verify(signature, request) ?? null;
-    return asker === null ? null : { ...asker, gone: this.#lasting };
+    const signer = this.#identity?.verify(signature, request) ?? null;
+    return signer === null ? null : { ...signer, revoked: this.#neverAborted };
   }
 
   #lookUp(token: string): Caller | null {
     const hash = sha256(token);
     let found: Caller | null = null;
-    for (const each of this.#tokens) if (timingSafeEqual(each.hash, hash)) found = each.caller;
+    for (const entry of this.#tokens) if (timingSafeEqual(entry.hash, hash)) found = entry.caller;
     return found;
   }
 
@@ -168,7 +174,7 @@ export class Authenticator {
     return null;
   }
 
-  /** False where this very token was counted. */
+  /** Records a wrong token. Returns false if this token was already recorded. */
   #countFailure(source: string, authorization: string): boolean {
     const token = sha256(authorization).toString('base64');
     const failures = this.#failures.get(source);
@@ -186,13 +192,16 @@ export class Authenticator {
   }
 }
 
-/** A link may lead here from anywhere; a script, an image or a frame of another page may not. */
-function isOfAnotherOrigin({ origin, host, ...fetched }: Asked): boolean {
+/** Navigation from any site is allowed. Loading a response as a script, image or frame of another site is not. */
+function isCrossOrigin({ origin, host, ...fetched }: OriginHeaders): boolean {
   if (origin !== undefined) return origin !== `http://${host}` && origin !== `https://${host}`;
   return FOREIGN_SITES.includes(fetched['sec-fetch-site']) && fetched['sec-fetch-dest'] !== 'document';
 }
 
-/** Whoever has one IPv6 address has all of its /64. */
+/**
+ * Returns the rate limit key of an address. IPv6 addresses are grouped by /64, because one client usually controls the
+ * whole prefix.
+ */
 function sourceOf(address: string): string {
   const mapped = /^::ffff:([\d.]+)$/i.exec(address);
   if (mapped !== null) return mapped[1] ?? address;
@@ -210,11 +219,11 @@ export function requireRole(caller: Caller, needed: ApiRole): void {
     throw new FlotillaError('FORBIDDEN', `this requires the role ${needed}; the token has the role ${caller.role}`);
 }
 
-function known(hash: Buffer, { role, actor }: Pick<Caller, 'role' | 'actor'>): Known {
+function tokenEntry(hash: Buffer, { role, actor }: Pick<Caller, 'role' | 'actor'>): TokenEntry {
   const controller = new AbortController();
-  // One for each watcher: they are bounded elsewhere.
+  // Each watcher adds a listener, and the number of watchers is limited elsewhere.
   setMaxListeners(0, controller.signal);
-  return { hash, caller: { role, actor, gone: controller.signal }, end: () => controller.abort() };
+  return { hash, caller: { role, actor, revoked: controller.signal }, end: () => controller.abort() };
 }
 
 function sha256(text: string): Buffer {

@@ -1,4 +1,4 @@
-/** Documents in the encodings that files have and clients name, sent to a node and read back. */
+/** Sends request bodies in various character encodings and reads the stored values back. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../testing/index.ts';
 
@@ -27,36 +27,41 @@ it.each([
   ['UTF-8 with a byte order mark', Buffer.from(`\uFEFF${JSON_TEXT}`), ''],
   ['UTF-16', utf16(`\uFEFF${JSON_TEXT}`), ''],
   ['UTF-16, big-endian', utf16(`\uFEFF${JSON_TEXT}`, true), ''],
-  ['UTF-16 whatever Content-Type says', utf16(`\uFEFF${JSON_TEXT}`), '; charset=utf-8'],
-  ['UTF-16 by its name', utf16(JSON_TEXT), '; charset=utf-16'],
-  ['UTF-16 by its name, big-endian', utf16(JSON_TEXT, true), '; Charset="UTF-16"'],
-  ['a legacy code page by its name', Buffer.from(JSON_TEXT, 'latin1'), '; charset=ISO-8859-1'],
-])('reads %s', async (_name, body, charset) => {
+  ['UTF-16 despite another charset in Content-Type', utf16(`\uFEFF${JSON_TEXT}`), '; charset=utf-8'],
+  ['UTF-16 declared in Content-Type', utf16(JSON_TEXT), '; charset=utf-16'],
+  ['big-endian UTF-16 declared in Content-Type', utf16(JSON_TEXT, true), '; Charset="UTF-16"'],
+  ['a legacy code page declared in Content-Type', Buffer.from(JSON_TEXT, 'latin1'), '; charset=ISO-8859-1'],
+])('decodes a JSON body in %s', async (_name, body, charset) => {
   await node.ask(BACKEND, { method: 'DELETE' });
   expect((await put(BACKEND, body, `application/json${charset}`)).status).toBe(200);
   expect((await node.ask(BACKEND)).body.tags).toEqual({ city: CITY });
 });
 
-it('reads YAML the same way', async () => {
+it('decodes a YAML body in UTF-16', async () => {
   await node.ask(BACKEND, { method: 'DELETE' });
   expect((await put('/v1/config', utf16(`\uFEFF${YAML_TEXT}`), 'application/yaml')).status).toBe(200);
   expect((await node.ask(BACKEND)).body.tags).toEqual({ city: CITY });
 });
 
 it.each([
-  ['a legacy code page', Buffer.from(JSON_TEXT, 'latin1'), '', /^400 line 1 is not valid UTF-8 in the body$/],
   [
-    'UTF-16 without a mark or a name',
+    'an undeclared legacy code page',
+    Buffer.from(JSON_TEXT, 'latin1'),
+    '',
+    /^400 line 1 is not valid UTF-8 in the body$/,
+  ],
+  [
+    'UTF-16 without a byte order mark or charset',
     utf16(JSON.stringify({ address: ADDRESS })),
     '',
     /^400 line 1 has NUL characters, like UTF-16/,
   ],
-  ['UTF-16 that was cut', utf16(JSON_TEXT).subarray(0, -1), '; charset=utf-16', /^400 line 1 is not valid UTF-16/],
-  ['a charset that nobody knows', Buffer.from(JSON_TEXT), '; charset=klingon', /^415 .*"klingon" .* is not known/],
-])('refuses %s, and says why', async (_name, body, charset, refusal) => {
+  ['truncated UTF-16', utf16(JSON_TEXT).subarray(0, -1), '; charset=utf-16', /^400 line 1 is not valid UTF-16/],
+  ['an unknown charset', Buffer.from(JSON_TEXT), '; charset=klingon', /^415 .*"klingon" .* is not known/],
+])('rejects a body in %s and explains why', async (_name, body, charset, expected) => {
   const before = (await node.ask('/v1/config')).text;
-  const answer = await put(BACKEND, body, `application/json${charset}`);
-  expect(`${answer.status} ${answer.body.error.message}`).toMatch(refusal);
-  expect(answer.body.error.hint).toMatch(/UTF-8/);
+  const response = await put(BACKEND, body, `application/json${charset}`);
+  expect(`${response.status} ${response.body.error.message}`).toMatch(expected);
+  expect(response.body.error.hint).toMatch(/UTF-8/);
   expect((await node.ask('/v1/config')).text).toBe(before);
 });

@@ -1,6 +1,4 @@
-/**
- * Bodies in: JSON, JSON merge patch and YAML, each with bounds on size and shape. Nothing here knows what the document means.
- */
+/** Body parsers for JSON, JSON merge patch and YAML. They limit size and nesting, but do not validate the content. */
 import { FlotillaError, resolveDurations } from '@flotilla/shared';
 import { errorCodes, type FastifyInstance, type FastifyRequest } from 'fastify';
 import { bodyLimitBytes, largeBodyBytes } from '../limits.ts';
@@ -24,7 +22,7 @@ export function addBodyParsers(app: FastifyInstance, onLarge: (request: FastifyR
     return void json(request, text, (error, value: unknown) => {
       if (error !== null) return done(error);
       if (DURATION_AS_TEXT.test(text)) resolveDurations(value);
-      // What comes next holds the loop once more: heartbeats leave first.
+      // The handler will block the event loop again, so yield first to let heartbeats go out.
       return isLarge ? void setImmediate(done, null, value) : done(null, value);
     });
   };
@@ -39,10 +37,10 @@ export function addBodyParsers(app: FastifyInstance, onLarge: (request: FastifyR
 
 function readText(request: FastifyRequest, done: Done, use: (text: string) => void): void {
   const isLong = Number(request.headers['content-length'] ?? Infinity) > bodyLimitBytes;
-  // To ask a request for its route takes time.
-  (request.raw as RequestMessage).takeBody(isLong ? request.routeOptions.bodyLimit : bodyLimitBytes, (body) => {
+  // `request.routeOptions` is slow, so it is read only if the body may exceed the default limit.
+  (request.raw as RequestMessage).readBody(isLong ? request.routeOptions.bodyLimit : bodyLimitBytes, (body) => {
     if (body === null) return done(new errorCodes.FST_ERR_CTP_BODY_TOO_LARGE());
-    // An empty body with a content type is what many clients send with DELETE and plain POST.
+    // Many clients send a content type with an empty body on DELETE and POST.
     if (body.length === 0) return done(null, undefined);
     const text = bodyText(body, request.headers['content-type']);
     return text instanceof FlotillaError ? done(text) : use(text);

@@ -1,4 +1,7 @@
-/** What the core offers to all routes. `node/node-context.ts` implements it; the API itself has no state. */
+/**
+ * The services that the core provides to all routes, implemented in `node/node-context.ts`. The API itself is
+ * stateless.
+ */
 import type { BackendLoad, MemberStatus, NodeStatus, PortError, ReadyResponse, ServedResponse } from '@flotilla/shared';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import type { WatchHub } from '../host/watch-hub.ts';
@@ -14,30 +17,30 @@ import type { ReadyView } from '../views/readiness.ts';
 
 export type Wait = 'commit' | 'applied' | 'all';
 
-/** What this node shows of itself and of the members. */
+/** The status of this node and of the cluster members. */
 export interface NodeViews {
-  /** Whether this node is in order. */
+  /** Reports whether this node is operational. */
   ready(): ReadyView;
-  /** Whether it should get clients. */
+  /** Reports whether this node should receive client traffic. */
   traffic(): ReadyResponse;
-  /** Throws NO_LEADER while the state on the disk is being read; answers where there is none. */
+  /** Throws NO_LEADER while the state is being loaded from disk. Succeeds if the node has no stored state. */
   status(): NodeStatus;
   members(): MemberStatus[];
-  /** API address of a member; '' where it is not known. */
+  /** Returns the API address of a member, or '' if it is unknown. */
   apiOf(replica: string | null): string;
 }
 
-/** What can be served: revisions and ports. */
+/** Reports which revisions are active and which ports can be opened. */
 export interface ServingStatus {
-  /** Posts what was changed to the proxy threads. True where this node serves the revision: nobody needs to be asked. */
+  /** Publishes pending changes to the proxy threads. Returns true if the revision is already active on this node. */
   servesAtOnce(revision: number): boolean;
-  /** Resolves when it is served as far as `wait` asks; throws NOT_SERVED. */
-  whenServed(question: ServedQuestion, wait: Wait, caller: Caller): Promise<void>;
-  /** Whether this node serves it. */
-  served(question: ServedQuestion): Promise<ServedResponse>;
-  /** Which of these ports this node could not open now. */
+  /** Resolves when the revision is active on the nodes that `wait` selects. Throws NOT_SERVED otherwise. */
+  whenServed(query: ServedQuestion, wait: Wait, caller: Caller): Promise<void>;
+  /** Reports whether the revision and the given listeners are active on this node. */
+  served(query: ServedQuestion): Promise<ServedResponse>;
+  /** Returns an error for each of the ports that this node cannot open. */
   portFaults(ports: readonly ListenerPort[]): Promise<readonly PortError[]>;
-  /** The same of all living nodes, by node; those that do not answer in time are left out. */
+  /** Checks the ports on all live nodes. Nodes that do not respond in time are omitted. */
   portFaultsOfAll(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]>;
 }
 
@@ -48,18 +51,18 @@ export interface ApiContext {
   readonly serving: ServingStatus;
   /** Throws NO_LEADER with the reason while the store opens or the cluster forms. */
   host(): ClusterHost;
-  /** Throws the same while the state is not complete: for what needs no state of its own but shows its changes. */
+  /** Throws NO_LEADER while the state is incomplete. Used by routes that stream changes without reading the state. */
   refuseUnopened(): void;
   metrics(): Promise<string>;
-  /** What this node sends to each backend. */
+  /** Returns the load that this node sends to each backend. */
   loads(): readonly BackendLoad[];
-  /** Asks another member's API on behalf of the caller. */
+  /** Calls another member's API on behalf of the caller. */
   askMember(id: string, call: MemberCall): Promise<unknown>;
   /** The latest traffic sample of this node, or null if there is none yet. */
   recentLoad(): RecentLoad | null;
-  /** Ends all threads of this node; starts them again, or ends the process. */
+  /** Stops all threads of this node, and then restarts them or exits the process. */
   end(how: 'restart' | 'stop'): void;
-  /** What private keys are encrypted with before they are proposed. */
+  /** Encrypts private keys before they are proposed. */
   readonly sealing: Sealing;
   /** The dashboard's files. */
   readonly pages: readonly StaticPage[];

@@ -1,6 +1,6 @@
 /**
- * Every error as the contract writes it. What is not ours becomes ours here: consensus, the framework, and the unexpected
- * (INTERNAL, with the details in the log only).
+ * Converts Raft, Fastify and unexpected errors to the API's error format. Unexpected errors become INTERNAL, and their
+ * details appear only in the log.
  */
 import { RaftError, type RaftErrorCode } from '@flotilla/raft';
 import { type ErrorCode, type ErrorResponse, errorText, FlotillaError, reword, rewordMessage } from '@flotilla/shared';
@@ -33,7 +33,7 @@ const FROM_STATUS: Readonly<Record<number, ErrorCode>> = {
   429: 'TOO_MANY',
 };
 
-/** Anything thrown, as a FlotillaError. */
+/** Converts any thrown value to a FlotillaError. */
 export function toFlotillaError(error: unknown): FlotillaError {
   if (error instanceof FlotillaError) return error;
   if (error instanceof RaftError) {
@@ -49,13 +49,12 @@ export function toFlotillaError(error: unknown): FlotillaError {
 
 function fromValidation(error: FastifyError): FlotillaError {
   const where = error.validationContext ?? 'request';
-  const faults = error.validation ?? [];
-  // Of alternatives each says why it is not the one: what says more than "another type" is what was meant.
+  const errors = error.validation ?? [];
+  // A union reports one error per alternative. Prefer errors other than type mismatches: they come from the intended
+  // alternative.
   const isChoice = ({ keyword }: { keyword: string }): boolean => keyword === 'anyOf' || keyword === 'oneOf';
-  const telling = faults.some(isChoice)
-    ? faults.filter((fault) => !isChoice(fault) && fault.keyword !== 'type')
-    : faults;
-  const details = (telling.length > 0 ? telling : faults).map(({ instancePath, message, params }) => {
+  const specific = errors.some(isChoice) ? errors.filter((item) => !isChoice(item) && item.keyword !== 'type') : errors;
+  const details = (specific.length > 0 ? specific : errors).map(({ instancePath, message, params }) => {
     const named = params['additionalProperty'] ?? params['allowedValues'];
     const extra = named === undefined ? '' : ` (${[named].flat().join(', ')})`;
     return { path: `${where}${instancePath.replaceAll('/', '.')}`, message: `${message ?? 'is invalid'}${extra}` };

@@ -1,6 +1,4 @@
-/**
- * What every read and every write of the API has in common: query parameters, conditions, freshness, waiting, headers.
- */
+/** Helpers shared by API reads and writes: query parameters, preconditions, read consistency, waiting and headers. */
 import { createHash } from 'node:crypto';
 import { type ErrorDetail, FlotillaError, type WriteResponse } from '@flotilla/shared';
 import { closed, ID_PATTERN, oneOf } from '@flotilla/shared/schema';
@@ -18,10 +16,12 @@ import type { Serialized } from './route.ts';
 export const NoQuery = closed({});
 export const ReadQuery = closed({
   consistency: Type.Optional(
-    oneOf(['linearizable', 'local'] as const, 'local: answer from the state of this node, without asking the leader.'),
+    oneOf(['linearizable', 'local'] as const, 'local: read the state of this node without contacting the leader.'),
   ),
 });
-const timeoutMs = Type.Optional(Type.Integer({ minimum: 0, maximum: waitMaxMs, description: 'For `wait`.' }));
+const timeoutMs = Type.Optional(
+  Type.Integer({ minimum: 0, maximum: waitMaxMs, description: 'Timeout for `wait`, in milliseconds.' }),
+);
 export const WriteQuery = closed({
   dryRun: Type.Optional(Type.Boolean({ description: 'Only validate and return the differences.' })),
   wait: Type.Optional(
@@ -32,22 +32,26 @@ export const WriteQuery = closed({
   ),
   timeoutMs,
 });
-/** For changes that may open ports. */
+/** The query of changes that may open ports. */
 export const ConfigQuery = closed({
   ...WriteQuery.properties,
   force: Type.Optional(
     Type.Boolean({
-      description: 'Apply it even if a node cannot open one of its ports, or steering.bgp names an unknown node.',
+      description:
+        'Apply the change even if a node cannot open one of its ports, or steering.bgp names an unknown node.',
     }),
   ),
 });
 export const ForceQuery = closed({ force: Type.Optional(Type.Boolean({ description: 'Skip the safety checks.' })) });
 
-/** Marks a body that is described here and judged by the state machine, which names every fault and its path (422). */
-export const JUDGED_LATER = 'x-judged-by';
+/**
+ * Marks a body schema as documentation only. The state machine validates the body and reports every error with its path
+ * (422).
+ */
+export const VALIDATED_LATER = 'x-judged-by';
 
-export function judgedLater(schema: TSchema): TSchema {
-  return { ...schema, [JUDGED_LATER]: 'the rules of the configuration (422)' };
+export function validatedLater(schema: TSchema): TSchema {
+  return { ...schema, [VALIDATED_LATER]: 'the rules of the configuration (422)' };
 }
 
 interface List<T> {
@@ -68,7 +72,7 @@ export interface WriteParameters {
 
 export const idParameter = Type.String({ pattern: ID_PATTERN });
 
-/** Makes sure that the state is as fresh as asked, and says how fresh it is. */
+/** Waits until the state meets the requested consistency. For a local read, reports the staleness in a header. */
 export async function fresh(context: ApiContext, request: FastifyRequest, reply: FastifyReply): Promise<ClusterHost> {
   const host = context.host();
   const consistency = (request.query as ReadParameters).consistency ?? 'linearizable';
@@ -77,7 +81,7 @@ export async function fresh(context: ApiContext, request: FastifyRequest, reply:
   return host;
 }
 
-/** `{items, revision}`, with `staleMs` where the read was local. */
+/** Builds a list response. It includes `staleMs` if the read was local. */
 export function list<T>(host: ClusterHost, request: FastifyRequest, items: readonly T[]): List<T> {
   const local = (request.query as ReadParameters).consistency === 'local';
   const { revision } = host;
@@ -85,8 +89,8 @@ export function list<T>(host: ClusterHost, request: FastifyRequest, items: reado
 }
 
 /**
- * The same for a list that people watch: who sends the ETag of what it has gets 304 while nothing is new. The health of a thousand
- * backends is a quarter of a megabyte, and every open dashboard asks for it each second.
+ * Builds a list response with an ETag, or sends 304 if the client's copy is current. This matters for polled lists: the
+ * health of 1,000 backends is about 250 kB, and every open dashboard requests it once per second.
  */
 export function watchedList<T>(
   host: ClusterHost,
@@ -95,12 +99,12 @@ export function watchedList<T>(
 ): List<T> | FastifyReply {
   const tag = `"${createHash('sha1').update(JSON.stringify(items)).digest('base64url')}"`;
   void reply.header('etag', tag);
-  // Proxies that compress answers mark the tag as weak.
+  // Proxies that compress responses mark the ETag as weak.
   const isKnown = request.headers['if-none-match']?.replace(/^W\//, '') === tag;
   return isKnown ? reply.code(304).send() : list(host, request, items);
 }
 
-/** For calls to other nodes on the caller's behalf. Only for routes that need a role. */
+/** Returns the credentials for calling other nodes on the caller's behalf. The route must require a role. */
 export function callerOf({ caller, headers }: FastifyRequest): Caller {
   if (caller === null) throw new FlotillaError('INTERNAL', 'a route without a role calls another node');
   return { role: caller.role, actor: caller.actor, authorization: headers.authorization ?? null };
@@ -113,7 +117,7 @@ export interface Conditions {
   readonly ifMatch?: number;
 }
 
-/** Who asks, under which condition. `exists`: whether what `If-Match: *` speaks of is there. */
+/** Returns the author and the preconditions of a write. `exists` reports whether the target of `If-Match: *` exists. */
 export function conditions(request: FastifyRequest, host: ClusterHost, exists: () => boolean): Conditions {
   const { headers } = request;
   const base = { author: request.caller?.actor ?? '', source: request.ip };
@@ -123,17 +127,20 @@ export function conditions(request: FastifyRequest, host: ClusterHost, exists: (
   if (key === undefined && ifMatch === null) return base;
   return {
     ...base,
-    ...keyed(key),
-    ...(ifMatch === null || ifMatch.any ? {} : { ifMatch: chosen(ifMatch.revisions, host) }),
+    ...idempotencyKeyField(key),
+    ...(ifMatch === null || ifMatch.any ? {} : { ifMatch: pickRevision(ifMatch.revisions, host) }),
   };
 }
 
-/** `If-None-Match: *` of a PUT: write only what is not there yet. Other values ask for nothing that a write could need. */
+/**
+ * Returns true for a PUT with `If-None-Match: *`, which must not replace anything. Other values of the header are
+ * ignored.
+ */
 export function createsOnly({ method, headers }: FastifyRequest): boolean {
   return method === 'PUT' && headers['if-none-match']?.trim() === '*';
 }
 
-function keyed(key: string | readonly string[] | undefined): { readonly key?: string } {
+function idempotencyKeyField(key: string | readonly string[] | undefined): { readonly key?: string } {
   if (key === undefined) return {};
   if (typeof key !== 'string' || !/^[\x21-\x7e]+$/.test(key) || key.length > idempotencyKeyMaxBytes)
     throw new FlotillaError(
@@ -143,12 +150,12 @@ function keyed(key: string | readonly string[] | undefined): { readonly key?: st
   return { key };
 }
 
-/** A list of revisions means "any of these": the current one if it is among them. The state machine has the last word. */
-function chosen(revisions: readonly number[], host: ClusterHost): number {
+/** Picks one revision from an If-Match list, preferring the current one. The state machine makes the final check. */
+function pickRevision(revisions: readonly number[], host: ClusterHost): number {
   return revisions.find((revision) => revision === host.revision) ?? revisions[0] ?? 0;
 }
 
-/** Commits, waits as the caller asked, answers `{revision, …}`. */
+/** Commits a change, waits as the `wait` parameter requires, and returns the response. */
 export async function commit(
   context: ApiContext,
   request: FastifyRequest,
@@ -156,33 +163,33 @@ export async function commit(
   draft: Draft,
 ): Promise<Serialized<WriteResponse>> {
   const { wait = 'applied', timeoutMs = waitDefaultMs, dryRun } = request.query as WriteParameters;
-  // Routes that support a dry run have returned before.
+  // Routes that support dry runs have already returned.
   if (dryRun === true) throw new FlotillaError('BAD_REQUEST', 'this request has no dry run; nothing was changed');
   const host = context.host();
   const before = listenersBefore(host.state, draft);
   const outcome = await host.propose(draft);
-  if (wait === 'commit') return written(reply, outcome);
+  if (wait === 'commit') return writeResponse(reply, outcome);
   const { revision } = outcome;
   const listeners = changedListeners(before, host.state);
-  // The frequent change takes no detour: served here, and nobody else is asked.
+  // Fast path: no listener changed, and the revision is already active on this node.
   if (wait === 'applied' && listeners.length === 0 && context.serving.servesAtOnce(revision))
-    return written(reply, outcome);
+    return writeResponse(reply, outcome);
   await context.serving.whenServed({ revision, listeners, timeoutMs }, wait, callerOf(request));
-  return written(reply, outcome);
+  return writeResponse(reply, outcome);
 }
 
-/** Ports of this change that a living node cannot open now, by their paths. */
+/** Returns an error for each new port of the change that a live node cannot open. */
 export async function takenPorts(context: ApiContext, request: FastifyRequest, draft: Draft): Promise<ErrorDetail[]> {
   const opened = openedPorts(context.host().state, draft).slice(0, portsCheckedMax);
   if (opened.length === 0) return [];
-  const faults = await context.serving.portFaultsOfAll(opened, callerOf(request));
-  return faults.map(({ node, message, ...failed }) => {
-    const path = opened.find((one) => portKey(one) === portKey(failed))?.path ?? 'listeners';
+  const errors = await context.serving.portFaultsOfAll(opened, callerOf(request));
+  return errors.map(({ node, message, ...failed }) => {
+    const path = opened.find((port) => portKey(port) === portKey(failed))?.path ?? 'listeners';
     return { path, message: `${node} ${message}` };
   });
 }
 
-/** A configuration that a node could not follow is refused before it is committed, unless the caller insists. */
+/** Rejects a change before it is committed if a node cannot open one of its ports, unless `force` is set. */
 export async function refuseTakenPorts(context: ApiContext, request: FastifyRequest, draft: Draft): Promise<void> {
   if ((request.query as WriteParameters).force === true) return;
   const details = await takenPorts(context, request, draft);
@@ -193,8 +200,8 @@ export async function refuseTakenPorts(context: ApiContext, request: FastifyRequ
   });
 }
 
-/** Written by hand: this is the answer of the hottest route. */
-function written(
+/** Serializes the response by hand, because the busiest route uses it. */
+function writeResponse(
   reply: FastifyReply,
   { revision, changed, index, created, replayed }: CommandOk,
 ): Serialized<WriteResponse> {

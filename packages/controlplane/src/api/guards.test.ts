@@ -1,4 +1,7 @@
-/** What stands around the roles: streams whose token goes, refused callers in the log, pages of others, keys that are logins. */
+/**
+ * Tests the API's other protections: token revocation, logging of rejected calls, host checks, secret session keys and
+ * invalid peer data.
+ */
 import { once } from 'node:events';
 import { createServer as createHttpServer, type IncomingMessage, request as httpRequest } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -34,7 +37,7 @@ async function watch({ settings }: TestNode, token: string, lines: string[] = []
   return state;
 }
 
-it('a stream ends when its token goes or has another role, and the others go on', async () => {
+it('closes only the streams whose token is removed or changes role', async () => {
   const kept = testToken('viewer', 'kept');
   const node = await start({ tokens: [testToken('admin', 'a'), testToken('viewer', 'lost'), kept] });
   const [demoted, lost, other] = [await watch(node, 'a'), await watch(node, 'lost'), await watch(node, 'kept')];
@@ -43,11 +46,11 @@ it('a stream ends when its token goes or has another role, and the others go on'
   expect(other.ended).toBe(false);
 });
 
-it('a refused call is noted with who it was', async () => {
-  const noted: Noted[] = [];
+it('logs rejected calls with the identity of the caller', async () => {
+  const records: Noted[] = [];
   const authenticator = new Authenticator([testToken('viewer', 'vega', 'grafana')]);
   const options = { authenticator, tls: null, version: '0', onInternalError: () => undefined };
-  const app = await createServer({ ...options, onNoted: (note) => void noted.push(note) }, (routes) =>
+  const app = await createServer({ ...options, onNoted: (record) => void records.push(record) }, (routes) =>
     routes.get('/secret', { config: { role: 'admin' } }, () => 'secret'),
   );
   try {
@@ -58,35 +61,35 @@ it('a refused call is noted with who it was', async () => {
     await app.close();
   }
   const call = { source: '127.0.0.1', method: 'GET', path: '/secret' };
-  expect(noted).toEqual([
+  expect(records).toEqual([
     { ...call, actor: 'viewer@grafana', role: 'viewer', status: 403 },
     { ...call, actor: '', role: '', status: 401 },
   ]);
 });
 
-it('without tokens no route answers a name that is not the node’s own', async () => {
+it('rejects unknown host names on all routes if no tokens are configured', async () => {
   const node = await start({ apiAdvertise: { host: 'lb.example', port: 7400 } });
   for (const path of ['/live', '/ready', '/metrics', '/openapi.json', '/docs/', '/v1/status', '/nothing']) {
     const statusOf = async (host: string): Promise<number> => (await node.ask(path, { headers: { host } })).status;
     expect(await statusOf('evil.example:7400'), path).toBe(403);
     expect(await statusOf('intranet'), path).toBe(403);
     const own = await Promise.all(['127.0.0.1:7400', '[::1]', 'localhost:7400', 'n1', 'lb.example'].map(statusOf));
-    // It has nothing to serve, so it is not ready.
+    // The node has no listeners, so it is not ready.
     expect(new Set(own), path).toEqual(new Set([{ '/nothing': 404, '/ready': 503 }[path] ?? 200]));
   }
 });
 
-it('the key of a learned cookie is shown nowhere, and the name in its place leads back to the session', async () => {
+it('hides the value of a learned cookie behind an alias that also identifies the session', async () => {
   const backends = [{ id: 'b1', address: '10.0.0.1:80' }];
   const affinity = { type: 'cookie-learn', name: 'user', ttlMs: 3_600_000 };
   const pools = [{ name: 'app', affinity, health: { protocol: 'none' }, backends }];
   const node = await start({ seedConfig: { pools } });
   await waitFor('the pool', () => node.thread.snapshot?.pools.length === 1);
   const seen: string[] = [];
-  const ask = async (path: string, method = 'GET') => {
-    const answer = await node.ask(path, { method });
-    seen.push(answer.text);
-    return answer;
+  const request = async (path: string, method = 'GET') => {
+    const response = await node.ask(path, { method });
+    seen.push(response.text);
+    return response;
   };
   await watch(node, '', seen);
   const users = ['alice', 'bob', 'carol'];
@@ -97,31 +100,33 @@ it('the key of a learned cookie is shown nowhere, and the name in its place lead
   });
   node.thread.say({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
   const first = await waitFor('all sessions', async () => {
-    const { body } = await ask('/v1/sessions?limit=3');
+    const { body } = await request('/v1/sessions?limit=3');
     return body.items.length === users.length ? body : null;
   });
   const names = (first.items as { key: string }[]).map(({ key }) => key);
   for (const name of names) expect(name).toMatch(/^#[0-9a-f]{32}$/);
-  const page = (await ask('/v1/sessions?limit=1')).body;
-  expect((await ask(`/v1/sessions?limit=2&cursor=${page.cursor}`)).body.items).toEqual(first.items.slice(1));
-  // By the name, and by the key of who knows it.
+  const page = (await request('/v1/sessions?limit=1')).body;
+  expect((await request(`/v1/sessions?limit=2&cursor=${page.cursor}`)).body.items).toEqual(first.items.slice(1));
+  // A session can be addressed by its alias or by its real key.
   const [name = ''] = names;
-  const { status, body } = await ask(`/v1/sessions/app/${encodeURIComponent(name)}`);
+  const { status, body } = await request(`/v1/sessions/app/${encodeURIComponent(name)}`);
   expect([status, body.key]).toEqual([200, name]);
-  expect((await ask(`/v1/sessions/app/${encodeURIComponent(name)}`, 'DELETE')).status).toBe(200);
-  expect((await ask(`/v1/sessions/app/${encodeURIComponent(name)}`, 'DELETE')).status).toBe(404);
-  const left = (await Promise.all(users.map((user) => node.ask(`/v1/sessions/app/${user}`)))).map((one) => one.status);
+  expect((await request(`/v1/sessions/app/${encodeURIComponent(name)}`, 'DELETE')).status).toBe(200);
+  expect((await request(`/v1/sessions/app/${encodeURIComponent(name)}`, 'DELETE')).status).toBe(404);
+  const left = (await Promise.all(users.map((user) => node.ask(`/v1/sessions/app/${user}`)))).map(
+    (item) => item.status,
+  );
   expect(left.filter((status) => status === 200)).toHaveLength(2);
   const user = users[left.indexOf(200)] ?? '';
-  expect((await ask(`/v1/sessions/app/${user}`, 'DELETE')).status).toBe(200);
-  expect((await ask('/v1/audit')).body.items[0].target).toMatch(/^session app\/#[0-9a-f]{32}$/);
+  expect((await request(`/v1/sessions/app/${user}`, 'DELETE')).status).toBe(200);
+  expect((await request('/v1/audit')).body.items[0].target).toMatch(/^session app\/#[0-9a-f]{32}$/);
   await waitFor('the events', () => seen.join('').split('event: session').length === 3);
   expect(seen.join('\n')).not.toMatch(/alice|bob|carol/);
-  // Nor as the bytes of which places in a list are made.
-  for (const one of users) expect(seen.join('\n')).not.toContain(Buffer.from(one).reverse().toString('hex'));
+  // The key must not appear in the encoding of page cursors either.
+  for (const item of users) expect(seen.join('\n')).not.toContain(Buffer.from(item).reverse().toString('hex'));
 });
 
-it('an address that cannot be dialled is refused, since all nodes would try', async () => {
+it('rejects a new member with an invalid address', async () => {
   const node = await start({});
   const good = { id: 'n9', raft: '127.0.0.1:1', api: '127.0.0.1:1' };
   for (const bad of ['127.0.0.1:99999', 'a%:80', '[::1:80', 'x?:80', 'who@127.0.0.1:80', '127.0.0.1:0'])
@@ -132,7 +137,7 @@ it('an address that cannot be dialled is refused, since all nodes would try', as
   expect((await node.ask('/v1/members')).body.items).toHaveLength(1);
 });
 
-it('a node lives with a wrong address that the log has already', async () => {
+it('reports a peer as unreachable if its stored address is invalid', async () => {
   const peers = new Peers(
     () => [{ id: 'n9', api: '127.0.0.1:99999' }],
     () => null,
@@ -145,31 +150,31 @@ it('a node lives with a wrong address that the log has already', async () => {
   }
 });
 
-it('a node lives with any answer where another node should be', async () => {
-  let answer: unknown = null;
-  const stranger = createHttpServer((_request, response) => response.end(JSON.stringify(answer)));
-  stranger.listen(0, '127.0.0.1');
-  await once(stranger, 'listening');
-  const api = `127.0.0.1:${(stranger.address() as AddressInfo).port}`;
+it('tolerates malformed status responses from a peer', async () => {
+  let payload: unknown = null;
+  const fakePeer = createHttpServer((_request, response) => response.end(JSON.stringify(payload)));
+  fakePeer.listen(0, '127.0.0.1');
+  await once(fakePeer, 'listening');
+  const api = `127.0.0.1:${(fakePeer.address() as AddressInfo).port}`;
   const peers = new Peers(
     () => [{ id: 'n9', api }],
     () => null,
   );
   try {
-    answer = { ready: 'yes', connections: 'many', activeRevision: -1, appliedIndex: 1.5, reasons: 7 };
+    payload = { ready: 'yes', connections: 'many', activeRevision: -1, appliedIndex: 1.5, reasons: 7 };
     await peers.refresh();
     const nothing = { ready: false, connections: 0, activeRevision: 0, appliedIndex: 0 };
     expect(peers.view('n9')).toMatchObject({ ...nothing, reachable: true, reasons: [] });
-    answer = { reasons: [null, { a: 1 }, 'starting'] };
+    payload = { reasons: [null, { a: 1 }, 'starting'] };
     await peers.refresh();
     expect(peers.view('n9').reasons).toEqual(['null', '[object Object]', 'starting']);
   } finally {
     peers.close();
-    stranger.close();
+    fakePeer.close();
   }
 });
 
-it('pages of the API work by http from other machines, and in nobody’s frame', async () => {
+it('serves the API documentation with a policy that allows plain HTTP and forbids framing', async () => {
   const node = await start({});
   const policy = String((await node.ask('/docs/')).headers['content-security-policy']);
   expect(policy).toContain("frame-ancestors 'none'");

@@ -1,6 +1,4 @@
-/**
- * What history and audit trail can be asked for: entries of a person, of a time.
- */
+/** Filters for the history, the audit trail and the event list: by author, time and count. */
 import { FlotillaError } from '@flotilla/shared';
 import Type from 'typebox';
 import { ReadQuery } from './exchange.ts';
@@ -34,8 +32,8 @@ export interface JournalQuery {
 
 const LIMIT_DEFAULT_COUNT = 100;
 
-/** `rows`: newest first. */
-export function chosenRows<T extends { readonly author: string; readonly timeMs: number }>(
+/** Applies the filters and the limit. `rows` must be sorted newest first. */
+export function filterRows<T extends { readonly author: string; readonly timeMs: number }>(
   rows: readonly T[],
   query: JournalQuery,
 ): T[] {

@@ -1,4 +1,7 @@
-/** Refuses JSON that would take too much memory, before it is parsed: three bytes, `{},`, become an object of twenty times the size. */
+/**
+ * Rejects JSON that would use too much memory, before it is parsed. For example, the three bytes `{},` become an object
+ * twenty times that size.
+ */
 import { FlotillaError } from '@flotilla/shared';
 import { VALUES_MAX_COUNT } from '@flotilla/shared/schema';
 import { bodyContainersMaxCount, bodyDepthMax, bodyItemsMaxCount } from '../limits.ts';
@@ -7,7 +10,7 @@ const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c];
 /** With the bit 0x20 set, brackets become braces. */
 const [OPENING, CLOSING, BRACE_BIT] = [0x7b, 0x7d, 0x20];
 
-/** Whether the text is valid is for the parser to say. */
+/** Checks only the size and nesting limits. Syntax errors are left to the parser. */
 export function jsonBoundsError(text: string): FlotillaError | null {
   // Each level takes two characters.
   if (text.length <= 2 * bodyDepthMax) return null;

@@ -1,6 +1,6 @@
 /**
- * Answers that are larger than what a connection takes at once, over https, with text beyond ASCII in them: they arrive whole
- * at every size. Around 64 KiB there are sizes at which a response that is written as text never ends.
+ * Checks that large HTTPS responses with non-ASCII text arrive complete. A response that is written as a string can
+ * hang at certain sizes near the 64 KiB high-water mark.
  */
 import { request } from 'node:https';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
@@ -9,7 +9,7 @@ import { TestCluster, type TestNode } from '../testing/index.ts';
 
 const MARK_BYTES = 65_536;
 const POOL = { name: 'api', backends: [{ id: 'b1', address: '127.0.0.1:9' }] };
-/** Weight changes before the backup comes near the mark, and until it is well past it. */
+/** The numbers of weight changes at which the backup is just below the high-water mark, and well above it. */
 const CHANGES = { first: 100, last: 170 } as const;
 
 let cluster: TestCluster;
@@ -23,7 +23,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-it('a backup of any size arrives whole', async () => {
+it('delivers complete backups at all sizes around the high-water mark', async () => {
   expect((await node.ask('/v1/pools/api', { method: 'PUT', body: POOL })).status).toBe(200);
   for (let change = 1; change <= CHANGES.last; change += 1) {
     const body = { weight: change + 1 };
@@ -38,7 +38,7 @@ it('a backup of any size arrives whole', async () => {
 });
 
 it.each(['/v1/config/history?limit=1000', '/v1/audit?limit=1000', '/openapi.json', '/metrics'])(
-  '%s arrives whole',
+  'delivers the complete response for %s',
   async (path) => {
     const { status, text, headers } = await node.ask(path);
     expect(status).toBe(200);
@@ -46,7 +46,7 @@ it.each(['/v1/config/history?limit=1000', '/v1/audit?limit=1000', '/openapi.json
   },
 );
 
-it('so do the events that a watcher missed', async () => {
+it('delivers a large backlog of events to a watcher', async () => {
   const { body } = await node.ask('/v1/status');
   const { host, port } = node.settings.apiListen;
   let seen = '';

@@ -1,8 +1,11 @@
-/** Announces requests that may block this thread for long to the other nodes, which would otherwise elect another leader. */
+/**
+ * Warns the other nodes before a request that may block this thread for a long time, so that they do not elect a new
+ * leader.
+ */
 import type { FastifyInstance, FastifyRequest, RouteOptions } from 'fastify';
 import type { ClusterHost } from '../host/cluster-host.ts';
 
-/** Routes whose time may grow with the whole configuration. */
+/** Routes whose cost may grow with the size of the configuration. */
 const WHOLE_CONFIG =
   /^\/metrics|^\/v1\/(config|listeners|backup|explain|reseal|secrets|health|load|(pools|certificates)(\/:name)?$)/;
 

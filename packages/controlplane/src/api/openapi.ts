@@ -1,4 +1,4 @@
-/** The API's description of itself, for programs at /openapi.json and for people at /docs. */
+/** Serves the OpenAPI document at /openapi.json and Swagger UI at /docs. */
 import swagger from '@fastify/swagger';
 import swaggerUi from '@fastify/swagger-ui';
 import { type Endpoint, ErrorResponseSchema, RESPONSES, WATCH_EVENTS } from '@flotilla/shared/api';
@@ -6,7 +6,7 @@ import type { FastifyInstance } from 'fastify';
 import type { ApiRole, StaticPage } from '../ports.ts';
 import { API_PAGE_POLICY } from './routes/dashboard.ts';
 
-/** `pages`: with the mark and the colours of the dashboard. */
+/** `pages` provides the dashboard's logo and stylesheet. */
 export async function addOpenApi(app: FastifyInstance, version: string, pages: readonly StaticPage[]): Promise<void> {
   await app.register(swagger, {
     openapi: {
@@ -30,7 +30,7 @@ export async function addOpenApi(app: FastifyInstance, version: string, pages: r
   const mark = { type: 'image/svg+xml', content: contentOf('/mark.svg') };
   await app.register(swaggerUi, {
     routePrefix: '/docs',
-    // Its own policy has browsers ask for everything by https, which an API without TLS does not speak.
+    // The default policy upgrades all requests to HTTPS, which breaks an API without TLS.
     staticCSP: API_PAGE_POLICY,
     logo: mark,
     theme: {
@@ -43,7 +43,10 @@ export async function addOpenApi(app: FastifyInstance, version: string, pages: r
   app.get('/openapi.json', { schema: { hide: true } }, () => app.swagger());
 }
 
-/** Runs in the browser, so it may use nothing from here: who has signed in to the dashboard in this tab need not do so again. */
+/**
+ * Reuses the token of a user who signed in to the dashboard in this tab. Runs in the browser, so it must not reference
+ * anything in this module.
+ */
 function withTabToken(request: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
   const { url, headers } = request as { readonly url: string; readonly headers: Record<string, string> };
   const { origin } = globalThis as unknown as { readonly origin: string };
@@ -52,7 +55,7 @@ function withTabToken(request: Readonly<Record<string, unknown>>): Readonly<Reco
   return request;
 }
 
-/** What an operation says of tokens; `x-role` is the least role that it takes. */
+/** Returns the security fields of an operation. `x-role` is the minimum role required. */
 function access(role: ApiRole | undefined): object {
   return role === undefined ? { security: [] } : { security: [{ token: [] }], 'x-role': role };
 }

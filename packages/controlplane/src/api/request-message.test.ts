@@ -1,6 +1,4 @@
-/**
- * Bodies that are taken as one piece, over real connections: whole, in pieces, too long, broken off.
- */
+/** Tests body buffering over real connections with complete, fragmented, oversized and truncated bodies. */
 import { createServer, type Server } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -11,16 +9,16 @@ const LIMIT_BYTES = 100_000;
 let server: Server;
 let socket: Socket;
 let received = '';
-/** What was taken, in order; null: too long. */
-let taken: (string | null)[];
+/** The received bodies in order. Null stands for a body that was too long. */
+let bodies: (string | null)[];
 
 beforeEach(async () => {
-  taken = [];
+  bodies = [];
   received = '';
   server = createServer({ IncomingMessage: RequestMessage }, (request, response) => {
-    (request as RequestMessage).takeBody(LIMIT_BYTES, (body) => {
-      taken.push(body === null ? null : body.toString());
-      response.end(`answer ${taken.length};`);
+    (request as RequestMessage).readBody(LIMIT_BYTES, (body) => {
+      bodies.push(body === null ? null : body.toString());
+      response.end(`response ${bodies.length};`);
     });
   });
   await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve));
@@ -33,47 +31,49 @@ afterEach(() => {
   server.close();
 });
 
-const answered = (count: number) => expect.poll(() => received).toContain(`answer ${count};`);
+const waitForResponse = (count: number) => expect.poll(() => received).toContain(`response ${count};`);
 const sized = (body: string) =>
   `POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`;
 const CHUNKED = 'POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n';
 const chunk = (body: string) => `${Buffer.byteLength(body).toString(16)}\r\n${body}\r\n`;
 
-it('takes what comes with the head, also where requests follow one another, and where there is none', async () => {
+it('reads the bodies of pipelined requests, including empty ones', async () => {
   socket.write(sized('one') + sized('') + sized('three'));
-  await answered(3);
+  await waitForResponse(3);
   socket.write('POST / HTTP/1.1\r\nHost: a\r\n\r\n');
-  await answered(4);
-  expect(taken).toEqual(['one', '', 'three', '']);
+  await waitForResponse(4);
+  expect(bodies).toEqual(['one', '', 'three', '']);
 });
 
-it('joins pieces, wherever they were cut', async () => {
+it('reassembles a body that arrives one byte at a time', async () => {
   const bytes = Buffer.from(CHUNKED + chunk('grüße ') + chunk('an alle') + chunk(''));
   for (const byte of bytes) {
     socket.write(Buffer.of(byte));
     await new Promise((resolve) => void setImmediate(resolve));
   }
-  await answered(1);
-  expect(taken).toEqual(['grüße an alle']);
+  await waitForResponse(1);
+  expect(bodies).toEqual(['grüße an alle']);
 });
 
-it('refuses what is too long: by its announcement, or once it is', async () => {
+it('rejects an oversized body by its Content-Length or once it exceeds the limit', async () => {
   socket.write(`POST / HTTP/1.1\r\nHost: a\r\nContent-Length: ${LIMIT_BYTES + 1}\r\n\r\n`);
-  await answered(1);
+  await waitForResponse(1);
   socket.write('x'.repeat(LIMIT_BYTES + 1));
-  // What it refused is read and dropped, so that the next one is understood.
+  // The rejected body is read and discarded, so that the next request can be parsed.
   socket.write(CHUNKED + chunk('x'.repeat(LIMIT_BYTES)) + chunk('x'));
-  await answered(2);
+  await waitForResponse(2);
   socket.write(chunk('x'.repeat(LIMIT_BYTES)) + chunk(''));
   socket.write(sized('x'.repeat(LIMIT_BYTES)));
-  await answered(3);
-  expect(taken).toEqual([null, null, 'x'.repeat(LIMIT_BYTES)]);
+  await waitForResponse(3);
+  expect(bodies).toEqual([null, null, 'x'.repeat(LIMIT_BYTES)]);
 });
 
-it('gives nothing of a body that was broken off', async () => {
-  const closed = new Promise((resolve) => void server.once('connection', (one: Socket) => one.once('close', resolve)));
+it('does not deliver a truncated body', async () => {
+  const closed = new Promise(
+    (resolve) => void server.once('connection', (accepted: Socket) => accepted.once('close', resolve)),
+  );
   const other = connect((server.address() as AddressInfo).port, '127.0.0.1');
   other.end('POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 10\r\n\r\nhalf');
   await closed;
-  expect(taken).toEqual([]);
+  expect(bodies).toEqual([]);
 });

@@ -1,49 +1,52 @@
 /**
- * A request as it comes in, whose body can be taken as one piece. What is taken so never passes through the queues and
- * events of a stream, which cost more than everything that is done with the few bytes of most bodies.
+ * An incoming request whose body can be read as one buffer. This bypasses the stream's queues and events, which cost
+ * more than processing a typical small body.
  */
 import { IncomingMessage } from 'node:http';
 
-/** Gets the whole body, or null as soon as it is longer than allowed. Not called where the connection ends before that. */
-export type BodyTaker = (body: Buffer | null) => void;
+/** Receives the whole body, or null as soon as it exceeds the limit. Not called if the connection closes first. */
+export type BodyCallback = (body: Buffer | null) => void;
 
-interface Taking {
+interface BodyRead {
   readonly limitBytes: number;
   readonly chunks: Buffer[];
   bytes: number;
-  /** Null: it was called; what still comes is dropped. */
-  taker: BodyTaker | null;
+  /** Null once the callback has been called. Further data is discarded. */
+  callback: BodyCallback | null;
 }
 
 export class RequestMessage extends IncomingMessage {
-  #taking: Taking | null = null;
+  #bodyRead: BodyRead | null = null;
 
-  /** To be called in the turn in which the request appears, before anything else looks at its body. Calls `taker` once at most. */
-  takeBody(limitBytes: number, taker: BodyTaker): void {
-    if (Number(this.headers['content-length']) > limitBytes) return taker(null);
-    this.#taking = { limitBytes, chunks: [], bytes: 0, taker };
-    // Tells Node that the body is read by somebody.
+  /**
+   * Reads the body and calls `callback` at most once. Must be called in the tick in which the request arrives, before
+   * anything else reads the body.
+   */
+  readBody(limitBytes: number, callback: BodyCallback): void {
+    if (Number(this.headers['content-length']) > limitBytes) return callback(null);
+    this.#bodyRead = { limitBytes, chunks: [], bytes: 0, callback };
+    // Tells Node that the body is being consumed.
     return this._read(0);
   }
 
-  /** How Node's parser hands over each piece of the body, and null for its end. */
+  /** Node's HTTP parser calls this with each chunk of the body, and with null at the end. */
   override push(chunk: Buffer | null, encoding?: BufferEncoding): boolean {
-    if (this.#taking === null) return super.push(chunk, encoding);
-    take(this.#taking, chunk);
+    if (this.#bodyRead === null) return super.push(chunk, encoding);
+    appendChunk(this.#bodyRead, chunk);
     return true;
   }
 }
 
-function take(taking: Taking, chunk: Buffer | null): void {
-  const { limitBytes, chunks, taker } = taking;
-  if (taker === null) return;
+function appendChunk(read: BodyRead, chunk: Buffer | null): void {
+  const { limitBytes, chunks, callback } = read;
+  if (callback === null) return;
   if (chunk !== null) {
     chunks.push(chunk);
-    taking.bytes += chunk.length;
-    if (taking.bytes <= limitBytes) return;
+    read.bytes += chunk.length;
+    if (read.bytes <= limitBytes) return;
   }
-  taking.taker = null;
-  taker(taking.bytes > limitBytes ? null : joined(chunks, taking.bytes));
+  read.callback = null;
+  callback(read.bytes > limitBytes ? null : joined(chunks, read.bytes));
 }
 
 function joined(chunks: readonly Buffer[], bytes: number): Buffer {

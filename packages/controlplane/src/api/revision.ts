@@ -1,13 +1,14 @@
-/**
- * Revisions on the wire: `ETag` out, `If-Match` in.
- */
+/** Converts revisions to `ETag` headers and parses them from `If-Match` headers. */
 import { FlotillaError } from '@flotilla/shared';
 
 export function etag(revision: number): string {
   return `"${revision}"`;
 }
 
-/** What the caller's `If-Match` allows: any revision (null), or one of these. `*` asks that the thing exists. */
+/**
+ * A parsed `If-Match` header: a list of acceptable revisions, or `any` for `*`, which requires only that the resource
+ * exists.
+ */
 export interface Precondition {
   readonly revisions: readonly number[];
   readonly any: boolean;
@@ -29,7 +30,7 @@ export function parseIfMatch(header: string | undefined): Precondition | null {
   return { revisions, any: false };
 }
 
-/** Throws REVISION_MISMATCH where the current revision is none of those allowed. */
+/** Throws REVISION_MISMATCH if the precondition does not allow the current revision. */
 export function checkPrecondition(precondition: Precondition | null, current: number): void {
   if (precondition === null || precondition.any || precondition.revisions.includes(current)) return;
   throw revisionMismatch(current);

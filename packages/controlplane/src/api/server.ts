@@ -1,6 +1,7 @@
 /**
- * The HTTP server of the API: framing, limits, validation, authentication, errors, OpenAPI. What it answers is in
- * `routes/`. It listens before the cluster exists, so that /live, /ready and /v1/status answer from the first moment.
+ * The API's HTTP server: limits, validation, authentication, error handling and OpenAPI. The handlers are in `routes/`
+ * and in the features. The server listens before the cluster exists, so that /live, /ready and /v1/status are available
+ * immediately.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -12,18 +13,18 @@ import { CALL_FIELD } from '../rpc/node-identity.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { apiConnectionsMax, bodyLimitBytes, urlParameterMaxBytes } from '../limits.ts';
 import type { ApiRole, StaticPage, TlsFiles } from '../ports.ts';
-import { type Authenticator, type Caller, type Credentials, requireRole, SAME_AGAIN } from './auth.ts';
+import { type Authenticator, type Caller, type Credentials, requireRole, REPEATED_TOKEN } from './auth.ts';
 import { addBodyParsers } from './body.ts';
 import { errorBody, sendError, toFlotillaError } from './errors.ts';
-import { JUDGED_LATER } from './exchange.ts';
+import { VALIDATED_LATER } from './exchange.ts';
 import { announceLongWork } from './long-work.ts';
 import { addOpenApi } from './openapi.ts';
 import { RequestMessage } from './request-message.ts';
-import { limitTimes } from './timeouts.ts';
+import { applyTimeouts } from './timeouts.ts';
 
 declare module 'fastify' {
   interface FastifyContextConfig {
-    /** Role that the route needs; absent: none. */
+    /** The minimum role for the route. A route without one is public. */
     role?: ApiRole;
   }
   interface FastifyRequest {
@@ -32,7 +33,7 @@ declare module 'fastify' {
 }
 
 export interface Noted {
-  /** Whose token it was, as in the audit trail; '' where it is nobody's. */
+  /** The caller's name as in the audit trail, or '' if the caller is not authenticated. */
   readonly actor: string;
   readonly role: string;
   readonly source: string;
@@ -45,12 +46,12 @@ export interface ServerOptions {
   readonly authenticator: Authenticator;
   readonly tls: TlsFiles | null;
   readonly version: string;
-  /** What the page of the API takes its look from. */
+  /** The dashboard's files, which are used to style the API documentation. */
   readonly pages?: readonly StaticPage[];
   /** Null until the node is a member. */
   readonly host?: () => ClusterHost | null;
-  /** What the replicated audit trail does not hold: refused callers, and commands that change no state. */
-  readonly onNoted: (note: Noted) => void;
+  /** Called for events that the replicated audit trail omits: rejected callers, and commands that change no state. */
+  readonly onNoted: (record: Noted) => void;
   readonly onInternalError: (error: unknown, request: { readonly method: string; readonly url: string }) => void;
 }
 
@@ -65,31 +66,31 @@ export async function createServer(options: ServerOptions, routes: Routes): Prom
     bodyLimit: bodyLimitBytes,
     forceCloseConnections: true,
     routerOptions: { maxParamLength: urlParameterMaxBytes, ignoreTrailingSlash: true },
-    clientErrorHandler: (error, socket) => refuseJunk(error, socket),
+    clientErrorHandler: (error, socket) => rejectMalformed(error, socket),
     frameworkErrors: (error, _request, reply) => sendError(reply, toFlotillaError(error)),
     ...(options.tls === null ? { http: message } : { https: { ...message, ...secureContext(options.tls) } }),
   }) as unknown as FastifyInstance;
   app.server.maxConnections = apiConnectionsMax;
-  limitTimes(app.server);
+  applyTimeouts(app.server);
   app.server.on('checkExpectation', refuseExpectation);
   addBodyParsers(app, announceLongWork(app, options.host ?? (() => null)));
   addValidation(app);
   addAuthentication(app, options.authenticator);
-  addNotes(app, options.onNoted);
+  addCommandLog(app, options.onNoted);
   addErrors(app, options);
   await addOpenApi(app, options.version, options.pages ?? []);
   routes(app);
   return app;
 }
 
-/** For connections that are accepted from now on. Throws where the certificate cannot be used; nothing changes then. */
+/** Replaces the certificate for new connections. Throws and keeps the old one if the new one is unusable. */
 export function renewCertificate(app: FastifyInstance, tls: TlsFiles): void {
   if (app.server instanceof TlsServer) app.server.setSecureContext(secureContext(tls));
 }
 
 const secureContext = ({ certPem: cert, keyPem: key }: TlsFiles) => ({ cert, key, minVersion: 'TLSv1.2' as const });
 
-/** Queries are text and are coerced; bodies are JSON and are not. Unknown fields are refused, never dropped. */
+/** Query values are coerced from strings, but JSON bodies are not. Unknown fields are rejected. */
 function addValidation(app: FastifyInstance): void {
   const shared = {
     removeAdditional: false,
@@ -102,12 +103,15 @@ function addValidation(app: FastifyInstance): void {
   const coercing = new Ajv({ ...shared, coerceTypes: true });
   app.setValidatorCompiler<AnySchema>(({ schema, httpPart }) => {
     if (httpPart !== 'body') return onFirstUse(coercing, schema);
-    return typeof schema === 'object' && JUDGED_LATER in schema ? () => true : onFirstUse(strict, schema);
+    return typeof schema === 'object' && VALIDATED_LATER in schema ? () => true : onFirstUse(strict, schema);
   });
   app.setSerializerCompiler(() => (value) => JSON.stringify(value));
 }
 
-/** To compile the schemas of all routes takes a tenth of a node's start, and most nodes are asked for few of them. */
+/**
+ * Compiles a schema lazily. Compiling all of them would take a tenth of the startup time, and most nodes use few
+ * routes.
+ */
 function onFirstUse(ajv: Ajv, schema: AnySchema): (value: unknown) => true | { error: ErrorObject[] } {
   let validate: ValidateFunction | undefined;
   return (value) => {
@@ -116,13 +120,13 @@ function onFirstUse(ajv: Ajv, schema: AnySchema): (value: unknown) => true | { e
   };
 }
 
-/** Roles per route: to ask a request for its route costs more than all the rest of this. */
+/** Role checks are attached per route, because looking up a request's route options costs more than the check. */
 function addAuthentication(app: FastifyInstance, authenticator: Authenticator): void {
   app.decorateRequest('caller', null);
-  // Before anything is answered, also where no role is needed: pages of others are to learn nothing.
+  // This also applies to public routes, so that other sites cannot read any response.
   app.addHook('onRequest', (request, _reply, done) => {
     try {
-      authenticator.refuseForeignPages(request.headers);
+      authenticator.rejectCrossOrigin(request.headers);
     } catch (error) {
       return done(error as Error);
     }
@@ -152,23 +156,26 @@ function signatureOf({ headers, method, url }: FastifyRequest): Pick<Credentials
   return typeof signature === 'string' ? { signature, request: { method, path: url } } : {};
 }
 
-/** Commands, whatever becomes of them. Only their routes pay for the hook. */
-function addNotes(app: FastifyInstance, onNoted: ServerOptions['onNoted']): void {
+/** Logs transfer, restart and stop commands, whatever their outcome. Only these routes get the hook. */
+function addCommandLog(app: FastifyInstance, onNoted: ServerOptions['onNoted']): void {
   app.addHook('onRoute', (route: RouteOptions) => {
     if (route.method !== 'POST' || !/\/(transfer|restart|stop)$/.test(route.url)) return;
     route.onResponse = (request, reply, done) => {
-      if (!isRefusedCaller(request, reply.statusCode)) onNoted(noteOf(request, reply.statusCode));
+      if (!isRefusedCaller(request, reply.statusCode)) onNoted(callRecord(request, reply.statusCode));
       done();
     };
   });
 }
 
-/** Too many guesses (429) are not noted one by one: they would fill the log. */
+/**
+ * Returns true if the rejection should be logged. Rate-limited requests (429) are not, because they would flood the
+ * log.
+ */
 function isRefusedCaller(request: FastifyRequest, status: number): boolean {
   return status === 403 || (status === 401 && request.headers.authorization !== undefined);
 }
 
-function noteOf(request: FastifyRequest, status: number): Noted {
+function callRecord(request: FastifyRequest, status: number): Noted {
   const { url: path = '' } = request.routeOptions;
   const { actor = '', role = '' } = request.caller ?? {};
   return { actor, role, source: request.ip, method: request.method, path, status };
@@ -192,34 +199,34 @@ function addErrors(app: FastifyInstance, options: ServerOptions): void {
     );
   });
   app.setErrorHandler((error, request: FastifyRequest, reply) => {
-    const ours = toFlotillaError(error);
-    if (isRefusedCaller(request, ours.status) && ours.cause !== SAME_AGAIN)
-      options.onNoted(noteOf(request, ours.status));
-    // Not the address itself: it may have a session's key or a cookie in it.
+    const apiError = toFlotillaError(error);
+    if (isRefusedCaller(request, apiError.status) && apiError.cause !== REPEATED_TOKEN)
+      options.onNoted(callRecord(request, apiError.status));
+    // Log the route pattern, because the URL may contain a session key or a cookie.
     const { url = '' } = request.routeOptions;
-    if (ours.code === 'INTERNAL') options.onInternalError(error, { method: request.method, url });
-    sendError(reply, ours);
+    if (apiError.code === 'INTERNAL') options.onInternalError(error, { method: request.method, url });
+    sendError(reply, apiError);
   });
 }
 
-/** Node would answer with an empty 417. */
+/** Replaces Node's empty 417 response with an error in the API's format. */
 function refuseExpectation(_request: IncomingMessage, response: ServerResponse): void {
   const error = new FlotillaError('BAD_REQUEST', 'the only supported expectation is 100-continue');
   response.writeHead(error.status, { 'content-type': JSON_TYPE, connection: 'close' });
   response.end(JSON.stringify(errorBody(error)));
 }
 
-/** What is no HTTP gets an answer in the same form as everything else, and the end of its connection. */
-function refuseJunk(error: NodeJS.ErrnoException, socket: Socket): void {
-  // Where something was answered already, a second answer would be taken for that of the next request.
+/** Responds to malformed HTTP with an error in the API's format and closes the connection. */
+function rejectMalformed(error: NodeJS.ErrnoException, socket: Socket): void {
+  // If a response was already sent, the client would mistake a second one for the response to its next request.
   if (error.code === 'ECONNRESET' || !socket.writable || socket.bytesWritten > 0) return void socket.destroy();
-  const [code, line] = JUNK[error.code ?? ''] ?? (['BAD_REQUEST', '400 Bad Request'] as const);
+  const [code, line] = PARSER_ERRORS[error.code ?? ''] ?? (['BAD_REQUEST', '400 Bad Request'] as const);
   const text = JSON.stringify(errorBody(new FlotillaError(code, 'invalid HTTP request')));
   const head = `HTTP/1.1 ${line}\r\ncontent-type: ${JSON_TYPE}\r\nconnection: close`;
   socket.end(`${head}\r\ncontent-length: ${Buffer.byteLength(text)}\r\n\r\n${text}`);
 }
 
-const JUNK: Readonly<Record<string, readonly [ErrorCode, string]>> = {
+const PARSER_ERRORS: Readonly<Record<string, readonly [ErrorCode, string]>> = {
   HPE_HEADER_OVERFLOW: ['TOO_LARGE', '413 Payload Too Large'],
 };
 

@@ -1,19 +1,19 @@
 /**
- * How long a connection to the API may take and rest. Node sets a socket's timer anew before and after each answer; here
- * both times are one, so that a timer is set once for each connection and refreshed by whatever moves on it.
+ * Request and idle timeouts of API connections. Node recreates a socket's timer before and after each response. Using
+ * the same duration for both lets each connection keep one timer, which any activity refreshes.
  */
 import type { Server } from 'node:http';
 import { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import { apiIdleMs, apiKeepAliveMs, apiRequestTimeoutMs } from '../limits.ts';
 
-/** For connections that are accepted from now on. */
-export function limitTimes(server: Server): void {
+/** Applies the timeouts to new connections. */
+export function applyTimeouts(server: Server): void {
   server.requestTimeout = apiRequestTimeoutMs;
   server.keepAliveTimeout = apiKeepAliveMs;
   server.keepAliveTimeoutBuffer = apiIdleMs - apiKeepAliveMs;
   server.timeout = apiIdleMs;
-  // First, since Node's own listener sets the timer already.
+  // Prepended, because Node's own listener already sets the timer.
   server.prependListener(server instanceof TlsServer ? 'secureConnection' : 'connection', (socket: Socket) => {
     socket.setTimeout = setTimeoutOnce;
   });

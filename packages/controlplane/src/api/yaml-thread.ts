@@ -1,4 +1,4 @@
-/** A thread that converts one large text between YAML and JSON, and ends. */
+/** A worker thread that converts one large document between YAML and JSON and then exits. */
 import { parentPort, workerData } from 'node:worker_threads';
 import { errorText } from '@flotilla/shared';
 import { parseYaml, yamlText } from '@flotilla/shared/yaml';

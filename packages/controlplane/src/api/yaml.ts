@@ -1,4 +1,7 @@
-/** Converts between YAML and JSON text. Large texts go to a thread with a memory limit, one at a time, and never hold up Raft. */
+/**
+ * Converts between YAML and JSON. Large documents are converted one at a time in a worker thread with a memory limit,
+ * so that they never block Raft.
+ */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { FlotillaError } from '@flotilla/shared';
@@ -26,7 +29,10 @@ export async function yamlToJson(text: string): Promise<string> {
   return enqueue({ to: 'json', text });
 }
 
-/** An estimate that saves parsing the worst inputs until their thread runs out of memory. Valid documents stay far below it. */
+/**
+ * A cheap estimate that rejects the worst inputs before they exhaust the worker's memory. Valid documents stay far
+ * below the limit.
+ */
 function hasTooManyContainers(text: string): boolean {
   let count = 0;
   for (const opening of ['{', '[', '- '])

@@ -1,6 +1,6 @@
 /**
- * Control threads of a whole cluster in one process, over real TCP and real disks, with proxy threads that only
- * acknowledge. For tests of what nodes do together.
+ * Runs the control threads of a whole cluster in one process, with real TCP connections and real disks. The proxy
+ * threads are fakes that only acknowledge updates.
  */
 import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -21,18 +21,18 @@ export interface Answer {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly text: string;
-  // oxlint-disable-next-line typescript/no-explicit-any -- tests look into answers by path
+  // oxlint-disable-next-line typescript/no-explicit-any -- tests access arbitrary response fields
   readonly body: any;
 }
 
 export interface Ask {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Sent as JSON; a string is sent as it is. */
+  /** Strings and buffers are sent unchanged, and other values as JSON. */
   readonly body?: unknown;
 }
 
-/** A token as the settings of a node give it. */
+/** Builds a token entry for a node's settings. */
 export function testToken(role: ApiRole, token: string, label = ''): ApiToken {
   return { role, hash: createHash('sha256').update(token).digest('hex'), label };
 }
@@ -43,7 +43,7 @@ export class TestNode {
   readonly settings: ControlSettings;
   readonly thread: TestProxyThread;
   fatal: string | null = null;
-  /** It asked for an end of all its threads. */
+  /** Set when the node requests a restart or stop of its threads. */
   ended: 'restart' | 'stop' | null = null;
   handle: ControlHandle | null = null;
   readonly #links: TestLinks;
@@ -77,7 +77,7 @@ export class TestNode {
     this.thread.close();
   }
 
-  /** `path` with its query. */
+  /** Sends a request to the node's API. `path` may include a query. */
   ask(path: string, { method = 'GET', headers = {}, body }: Ask = {}): Promise<Answer> {
     const isText = typeof body === 'string' || Buffer.isBuffer(body);
     const payload = body === undefined ? null : isText ? body : JSON.stringify(body);
@@ -104,10 +104,10 @@ export class TestNode {
   whenReady(): Promise<Answer> {
     return waitFor(`${this.settings.nodeId} ready`, async () => {
       if (this.fatal !== null) throw new FatalError(this.fatal);
-      const answer = await this.ask('/ready');
-      // Most tests give it nothing to serve.
-      if (answer.body?.operational !== true) throw new Error(answer.text);
-      return answer;
+      const response = await this.ask('/ready');
+      // Check `operational`, because a node without listeners is never ready for traffic.
+      if (response.body?.operational !== true) throw new Error(response.text);
+      return response;
     });
   }
 }
@@ -124,7 +124,7 @@ export class TestCluster {
     this.#overrides = overrides;
   }
 
-  /** Starts the first members, n1 to n`count`. */
+  /** Starts the initial members, named n1, n2 and so on. */
   async start(count: number): Promise<TestNode[]> {
     const ports = await freePorts(count * 2);
     const peers = Array.from({ length: count }, (_, at) => ({
@@ -140,7 +140,7 @@ export class TestCluster {
     return nodes;
   }
 
-  /** A node that joins through `member`. */
+  /** Starts a node that joins the cluster through `member`. */
   async join(id: string, member: TestNode): Promise<TestNode> {
     const [api = 0, raft = 0] = await freePorts(2);
     const settings = this.#settings({ id, api, raft, peers: [] });
@@ -149,12 +149,12 @@ export class TestCluster {
     return node.start();
   }
 
-  /** The same node again, on its disk, perhaps with other settings. */
+  /** Restarts a node on its existing data directory, optionally with changed settings. */
   async restart(node: TestNode, changes: Partial<ControlSettings> = {}): Promise<TestNode> {
     await node.stop();
-    const again = new TestNode({ ...node.settings, ...changes }, this.#links);
-    this.nodes[this.nodes.indexOf(node)] = again;
-    return again.start();
+    const restarted = new TestNode({ ...node.settings, ...changes }, this.#links);
+    this.nodes[this.nodes.indexOf(node)] = restarted;
+    return restarted.start();
   }
 
   async leader(): Promise<TestNode> {
@@ -169,7 +169,7 @@ export class TestCluster {
   }
 
   async close(): Promise<void> {
-    // One after the other: each leader finds a successor at once.
+    // Stop the nodes one at a time, so that each leader can hand over immediately.
     for (const node of this.nodes) await node.stop();
     rmSync(this.directory, { recursive: true, force: true });
   }

@@ -1,4 +1,4 @@
-/** Stand-ins for what the control thread speaks with, and whole clusters of control threads. */
+/** Test helpers: in-process clusters of control threads, and fake proxy threads and backends. */
 export { step, WORLD } from '../state-machine/testing/arbitrary.ts';
 export { TEST_PINS_MAX_COUNT, TestLog } from '../state-machine/testing/log.ts';
 export * from './control-cluster.ts';

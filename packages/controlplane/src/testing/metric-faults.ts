@@ -1,6 +1,6 @@
 /**
- * What `promtool check metrics` says of a page of metrics, as far as its rules can concern ours: the form of the text, help texts,
- * suffixes, units, reserved labels, and samples that are there twice. Written from the rules that it documents.
+ * Lints a metrics page with the relevant rules of `promtool check metrics`: syntax, help texts, suffixes, units,
+ * reserved labels and duplicate samples. Written from promtool's documentation.
  */
 
 interface Family {
@@ -24,9 +24,9 @@ const OTHER = 'minutes|hours|days|weeks|kelvins|fahrenheit|rankine|inches|yards|
 const OTHER_UNIT = new RegExp(`_(?:${PREFIX}(?:${BASE})|${PREFIX}?(?:${OTHER}))(?:_|$)`);
 const SHORT_UNIT = /_(?:s|ms|us|ns|sec|b|kb|mb|gb|tb|pb|m|h|d)(?:_|$)/i;
 
-/** One line for each fault, with the name of its metric. */
+/** Returns one line per problem, including the name of the metric. */
 export function metricFaults(text: string): string[] {
-  const faults: string[] = [];
+  const problems: string[] = [];
   const families = new Map<string, Family>();
   let help: readonly [name: string, text: string] = ['', ''];
   let current: Family | null = null;
@@ -35,13 +35,13 @@ export function metricFaults(text: string): string[] {
     const [, typed, type = ''] = TYPE.exec(line) ?? [];
     if (helped !== undefined) help = [helped, words];
     else if (typed !== undefined) {
-      if (families.has(typed)) faults.push(`${typed}: is there twice`);
+      if (families.has(typed)) problems.push(`${typed}: is declared twice`);
       const text = help[0] === typed ? help[1] : '';
       current = { name: typed, help: text, type, labels: new Set(), samples: new Set() };
       families.set(typed, current);
-    } else if (line !== '') faults.push(...readSample(line, current));
+    } else if (line !== '') problems.push(...readSample(line, current));
   }
-  return [...faults, ...[...families.values()].filter(({ samples }) => samples.size > 0).flatMap(faultsOf)];
+  return [...problems, ...[...families.values()].filter(({ samples }) => samples.size > 0).flatMap(lintFamily)];
 }
 
 function readSample(line: string, family: Family | null): string[] {
@@ -57,20 +57,23 @@ function readSample(line: string, family: Family | null): string[] {
   return [];
 }
 
-function faultsOf({ name, help, type, labels }: Family): string[] {
+function lintFamily({ name, help, type, labels }: Family): string[] {
   const isDistribution = type === 'histogram' || type === 'summary';
   const rules: readonly (readonly [boolean, string])[] = [
     [help === '', 'has no help text'],
     [type === 'counter' && !name.endsWith('_total'), 'is a counter without _total'],
-    [type !== 'counter' && name.endsWith('_total'), 'is no counter, but has _total'],
-    [type !== 'gauge' && name.endsWith('_timestamp_seconds'), 'is no gauge, but has _timestamp_seconds'],
-    [type !== 'histogram' && (name.endsWith('_bucket') || labels.has('le')), 'has what only histograms have'],
+    [type !== 'counter' && name.endsWith('_total'), 'is not a counter, but has _total'],
+    [type !== 'gauge' && name.endsWith('_timestamp_seconds'), 'is not a gauge, but has _timestamp_seconds'],
+    [
+      type !== 'histogram' && (name.endsWith('_bucket') || labels.has('le')),
+      'has a suffix or label that is reserved for histograms',
+    ],
     [!isDistribution && /_(count|sum)$/.test(name), 'has a suffix of histograms'],
-    [type !== 'summary' && labels.has('quantile'), 'has the label quantile, but is no summary'],
+    [type !== 'summary' && labels.has('quantile'), 'has the label quantile, but is not a summary'],
     [/_(counter|gauge|histogram|summary)(_|$)/.test(name), 'has its type in its name'],
     [/:|[a-z][A-Z]/.test([name, ...labels].join()), 'is not in snake_case'],
     [OTHER_UNIT.test(name), 'is not in the base unit'],
     [SHORT_UNIT.test(name), 'has an abbreviated unit'],
   ];
-  return rules.filter(([isBroken]) => isBroken).map(([, fault]) => `${name}: ${fault}`);
+  return rules.filter(([isBroken]) => isBroken).map(([, problem]) => `${name}: ${problem}`);
 }

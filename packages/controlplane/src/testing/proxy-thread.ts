@@ -1,6 +1,6 @@
 /**
- * The proxy threads' side of the port for tests of the control thread: follows snapshots and deltas and acknowledges
- * them as a proxy thread does, carries no traffic.
+ * A fake proxy thread for tests of the control thread. It applies and acknowledges snapshots and deltas, but carries no
+ * traffic.
  */
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
 import { eachList, encodedItems, type EncodedList } from '@flotilla/shared';
@@ -28,26 +28,29 @@ export const NO_STATS: ProxyStats = {
 
 export class TestProxyThread {
   readonly threadId: number;
-  /** To be given to the control thread. */
+  /** The port to pass to the control thread. */
   readonly controlPort: MessagePort;
   readonly #port: MessagePort;
   snapshot: RoutingSnapshot | null = null;
-  /** Each state of the routing that this thread has followed. */
+  /** Every routing snapshot that this thread has applied. */
   readonly snapshots: RoutingSnapshot[] = [];
   readonly deltas: BackendDelta[] = [];
   readonly messages: ControlToProxy[] = [];
   overlay: readonly { readonly pool: string; readonly id: string }[] = [];
   draining = false;
-  /** The pin table that this thread was given last. */
+  /** The pin table that this thread received last. */
   pins: SharedArrayBuffer | null = null;
   traces: readonly TraceSpec[] = [];
   stats: ProxyStats = NO_STATS;
-  /** Port → error, for listeners that this thread is to fail to bind. */
+  /** Bind errors to simulate, by port. */
   readonly bindErrors = new Map<number, string>();
-  /** While false nothing is acknowledged. */
+  /** Set to false to stop acknowledging updates. */
   acknowledge = true;
 
-  /** `index`: what it follows already, from a control thread before this one; null: it does not say. */
+  /**
+   * `index` is the log index that the thread has applied under a previous control thread. If it is null, the thread
+   * reports none.
+   */
   constructor(threadId: number, index: number | null = 0) {
     const { port1, port2 } = new MessageChannel();
     this.threadId = threadId;
@@ -68,7 +71,7 @@ export class TestProxyThread {
 
   #on(message: ControlToProxy): void {
     this.messages.push(message);
-    if (message.type === 'snapshot') this.#follow(updated(this.snapshot, message));
+    if (message.type === 'snapshot') this.#apply(updated(this.snapshot, message));
     else if (message.type === 'delta') {
       this.deltas.push(...message.backends);
       this.#active(message.index, message.revision);
@@ -82,7 +85,7 @@ export class TestProxyThread {
     }
   }
 
-  #follow(snapshot: RoutingSnapshot): void {
+  #apply(snapshot: RoutingSnapshot): void {
     this.snapshot = snapshot;
     this.snapshots.push(snapshot);
     for (const { name, port } of snapshot.listeners) {
@@ -113,9 +116,11 @@ function updated(before: RoutingSnapshot | null, { snapshot, removed, parts = []
     parts.flatMap((part) => (part.type === 'backends' && part.pool === name ? decode(part.items) : []));
   const routesOf = (name: string) =>
     parts.flatMap((part) => (part.type === 'routes' && part.listener === name ? decode(part.items) : []));
-  const pools = lists.pools.map((one) => (one.backends.length > 0 ? one : { ...one, backends: backendsOf(one.name) }));
-  const listeners = lists.listeners.map((one) =>
-    one.routes.length > 0 ? one : { ...one, routes: routesOf(one.name) },
+  const pools = lists.pools.map((item) =>
+    item.backends.length > 0 ? item : { ...item, backends: backendsOf(item.name) },
+  );
+  const listeners = lists.listeners.map((item) =>
+    item.routes.length > 0 ? item : { ...item, routes: routesOf(item.name) },
   );
   return { ...snapshot, ...lists, pools, listeners };
 }

@@ -1,6 +1,4 @@
-/**
- * A backend that can fall ill: answers its probes with 200 or 503, or nothing when stopped.
- */
+/** A backend for health check tests. It responds with 200 or 503, depending on `healthy`. */
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 

@@ -1,6 +1,6 @@
 /**
- * Other versions of the state machine beside this one, in one process: a released one from the history of the repository, or
- * the next one, which is this one with other lines in its source.
+ * Loads other versions of the state machine into this process: a release from the git history, or a simulated next
+ * version made by patching the current source.
  */
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -13,12 +13,12 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const SOURCES = 'packages/controlplane/src';
 /** Everything that the state machine can import. */
 const PARTS = ['packages/shared/package.json', 'packages/shared/src', SOURCES];
-/** The entry of the state machine: now, and up to version 0.2.0. */
+/** The entry point of the state machine: the current path, and the path up to version 0.2.0. */
 const ENTRIES = ['state-machine/index.ts', 'state/index.ts'];
 
 export type Version = typeof present;
 
-/** What another version has in a file below `packages`: in place of one piece of it, and after its end. */
+/** A patch for a file under `packages`: replaces `from` with `to`, and appends `more`. */
 export interface Edit {
   readonly file: string;
   readonly from?: string;
@@ -29,7 +29,7 @@ export interface Edit {
 export class Versions {
   readonly #folder = mkdtempSync(join(tmpdir(), 'flotilla-versions-'));
 
-  /** As it was released. */
+  /** Loads the state machine of a released commit. */
   released(commit: string): Promise<Version> {
     const folder = this.#prepare(commit);
     const archive = execFileSync('git', ['archive', commit, '--', ...PARTS], { cwd: ROOT, maxBuffer: 1 << 28 });
@@ -37,7 +37,7 @@ export class Versions {
     return load(folder);
   }
 
-  /** This one, with these changes. */
+  /** Loads the current state machine with the given patches. */
   edited(name: string, edits: readonly Edit[]): Promise<Version> {
     const folder = this.#prepare(name);
     for (const part of PARTS) cpSync(join(ROOT, part), join(folder, part), { recursive: true });
@@ -45,7 +45,7 @@ export class Versions {
       const path = join(folder, 'packages', file);
       const text = readFileSync(path, 'utf8');
       if (from !== '' && text.split(from).length !== 2)
-        throw new Error(`${file} has not exactly one place with: ${from}`);
+        throw new Error(`${file} must contain this text exactly once: ${from}`);
       writeFileSync(path, `${text.replace(from, () => to)}\n${more}`);
     }
     return load(folder);
@@ -55,7 +55,7 @@ export class Versions {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** Its packages find each other as in a workspace. */
+  /** Creates a folder in which the packages resolve each other as in a workspace. */
   #prepare(name: string): string {
     const folder = join(this.#folder, name);
     const modules = join(folder, 'packages/controlplane/node_modules');

@@ -20,7 +20,7 @@ const BackupQuery = closed({
 });
 
 export function backupRoutes(app: FastifyInstance, context: ApiContext): void {
-  // One at a time: each is held in memory whole.
+  // Only one backup runs at a time, because each is held in memory.
   let backingUp = false;
   addRoute(
     app,
@@ -35,7 +35,7 @@ export function backupRoutes(app: FastifyInstance, context: ApiContext): void {
       if (backingUp) throw new FlotillaError('TOO_MANY', 'this node is already creating a backup');
       backingUp = true;
       try {
-        const parts = await inTurns(captureBackup(host.state, secrets));
+        const parts = await bufferParts(captureBackup(host.state, secrets));
         return await reply.type('application/json; charset=utf-8').send(Readable.from(parts));
       } finally {
         backingUp = false;
@@ -45,11 +45,12 @@ export function backupRoutes(app: FastifyInstance, context: ApiContext): void {
 }
 
 /**
- * In memory before it is sent: a reader that is slow must not hold a moment of the pin table. As bytes, not as text: a response
- * counts the bytes of a text, its socket the characters. Where only the first reach the mark, the response waits for ever for
- * the socket to say that there is room again.
+ * Buffers the backup, so that a slow client does not keep a snapshot of the pin table open.
+ *
+ * The parts must be buffers. For a string, the response counts bytes but its socket counts characters. If only the byte
+ * count reaches the high-water mark, the response waits forever for a drain event.
  */
-async function inTurns(parts: ReturnType<typeof captureBackup>): Promise<Buffer[]> {
+async function bufferParts(parts: ReturnType<typeof captureBackup>): Promise<Buffer[]> {
   const pieces: Buffer[] = [];
   for (const part of parts) {
     pieces.push(Buffer.from(typeof part === 'string' ? part : Buffer.from(part).toString('base64')));

@@ -1,14 +1,14 @@
 /**
- * The dashboard's files at `/`: a handful, read once, served from memory. The page is a client of the API like any other
- * and brings its own token where one is needed, so the files themselves need none.
+ * Serves the dashboard's files from memory. They require no token: the dashboard is an ordinary API client and sends a
+ * token with its own requests.
  */
 import type { FastifyInstance } from 'fastify';
 import type { ApiContext } from '../context.ts';
 
-/** Nothing from elsewhere, nothing that stands in the page itself, and in nobody else's frame. */
+/** Forbids third-party resources, inline scripts and styles, and framing. */
 const DASHBOARD_POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-/** Of the page that describes the API: it is made by others, with styles in it. */
+/** The policy for Swagger UI, which needs inline styles. */
 export const API_PAGE_POLICY =
   "default-src 'self'; script-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; frame-ancestors 'none'";
 

@@ -10,11 +10,11 @@ import { auditTarget } from '../../secrets/session-names.ts';
 import { type EventKind } from '../../views/events.ts';
 import type { ApiContext } from '../context.ts';
 import { fresh, list, watchedList } from '../exchange.ts';
-import { chosenRows, JOURNAL_PARAMETERS, type JournalQuery } from '../journal-query.ts';
+import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../journal-query.ts';
 import { addRoute } from '../route.ts';
 
 const AuditQuery = closed(JOURNAL_PARAMETERS);
-const kind = oneOf(EVENT_KINDS, 'What it is about.');
+const kind = oneOf(EVENT_KINDS, 'Only events of this kind.');
 const EventsQuery = closed({
   ...JOURNAL_PARAMETERS,
   kind: Type.Optional(Type.Union([Type.Array(kind, { maxItems: EVENT_KINDS.length }), kind])),
@@ -37,7 +37,7 @@ export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
     async (request, reply) => {
       const host = await fresh(context, request, reply);
       const rows = [...host.state.audit.entries()].map(([, row]) => row).sort((a, b) => b.index - a.index);
-      const shown = chosenRows(rows, request.query as JournalQuery).map((row) => ({
+      const shown = filterRows(rows, request.query as JournalQuery).map((row) => ({
         ...row,
         target: auditTarget(host.state, row.target),
       }));
@@ -52,7 +52,7 @@ export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
       schema: {
         tags,
         summary:
-          'What happened, newest first: the audit trail, with backends and nodes that went down or came back, and new leaders. `author` is empty where nobody did it',
+          'List events, newest first: audit entries, backend and node health changes, and new leaders. `author` is empty for events that no caller caused',
         querystring: EventsQuery,
       },
     },
@@ -61,7 +61,7 @@ export function eventRoutes(app: FastifyInstance, context: ApiContext): void {
       const query = request.query as JournalQuery & { readonly kind?: EventKind | readonly EventKind[] };
       const kinds = query.kind === undefined ? EVENT_KINDS : [query.kind].flat();
       const rows = context.events.read(state).filter((row) => kinds.includes(row.kind));
-      return watchedList(context.host(), { request, reply }, chosenRows(rows, query));
+      return watchedList(context.host(), { request, reply }, filterRows(rows, query));
     },
   );
   app.get(
@@ -85,12 +85,12 @@ function watch(context: ApiContext, request: FastifyRequest, reply: FastifyReply
   context.refuseUnopened();
   const early: WatchEvent[] = [];
   let send = (event: WatchEvent): void => void early.push(event);
-  // Subscribing may refuse (GONE): before the head is sent, so that it is an ordinary error.
+  // Subscribe before sending the headers, so that a GONE error becomes an ordinary error response.
   const stream = reply.raw;
   const onEvent = (event: WatchEvent): void => {
     if (event.type !== 'session' || sessions === true) send(event);
   };
-  // It comes again with its last id, and is told that this is forgotten.
+  // If the hub ends the subscription, the client reconnects with its last id and gets GONE.
   const stop = context.watch.subscribe(since, onEvent, () => void stream.end());
   void reply.hijack();
   stream.writeHead(200, {
@@ -101,28 +101,28 @@ function watch(context: ApiContext, request: FastifyRequest, reply: FastifyReply
   stream.write('retry: 1000\n\n');
   send = ({ id, type, data }) => {
     stream.write(`id: ${id}\nevent: ${type}\ndata: ${JSON.stringify(data)}\n\n`);
-    // A watcher that does not read is cut: it can resume from its last id.
+    // Disconnect a slow watcher. It can resume from its last id.
     if (stream.writableLength > watchBacklogMaxBytes) stream.destroy();
   };
   for (const event of early) send(event);
-  // Without data it is no event, but clients keep the id: what happens before the first event is not lost either.
+  // An id without data is not an event, but clients store it. They can then resume even before the first event.
   const mark = (): void => void stream.write(`id: ${context.watch.idAfter(since)}\n: still here\n\n`);
   mark();
   const heartbeat = setInterval(mark, watchHeartbeatMs);
-  // A client that comes back is told why it may not.
+  // Close the stream if the token is revoked. The client gets the error when it reconnects.
   const end = (): void => void stream.destroy();
-  const gone = request.caller?.gone;
-  gone?.addEventListener('abort', end, { once: true });
-  if (gone?.aborted === true) end();
+  const revoked = request.caller?.revoked;
+  revoked?.addEventListener('abort', end, { once: true });
+  if (revoked?.aborted === true) end();
   stream.on('close', () => {
     clearInterval(heartbeat);
-    gone?.removeEventListener('abort', end);
+    revoked?.removeEventListener('abort', end);
     stop();
   });
   return reply;
 }
 
-/** `Last-Event-ID`, which browsers send by themselves when they reconnect, or else `from`. */
+/** Returns the resume position: the `Last-Event-ID` header, which browsers send when they reconnect, or else `from`. */
 function lastIdOf(request: FastifyRequest): string | null {
   const header = request.headers['last-event-id'];
   if (typeof header === 'string' && watchIndex(header) !== null) return header;

@@ -1,6 +1,4 @@
-/**
- * This node: alive, ready, status, measurements. Nothing here waits for anybody.
- */
+/** Routes about this node: liveness, readiness, status and metrics. */
 import { FlotillaError } from '@flotilla/shared';
 import { canonicalIp, closed, parseAddress } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
@@ -33,7 +31,7 @@ const endpoints = Type.Optional(Type.Union([Type.Array(endpoint, { maxItems: por
 const PortsQuery = closed({ tcp: ports, udp: ports, tcpAt: endpoints, udpAt: endpoints });
 type PortsParameters = Partial<Record<'tcp' | 'udp', number | number[]> & Record<'tcpAt' | 'udpAt', string | string[]>>;
 
-const numbered = (list: number | number[], udp: boolean) => [list].flat().map((one) => ({ port: one, udp }));
+const numbered = (list: number | number[], udp: boolean) => [list].flat().map((value) => ({ port: value, udp }));
 
 const addressed = (list: string | string[], udp: boolean) =>
   [list].flat().map((text) => {
@@ -62,7 +60,8 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
     (request, reply) => {
       const view = context.views.traffic();
       if (!view.ready) void reply.header('retry-after', '1');
-      // For the other nodes, which ask every second. Whatever else balancers ask with goes unheeded.
+      // Peers poll this route every second with `load=true`. Other parameters, which external load balancers may add,
+      // are ignored.
       const isPeer = (request.query as { readonly load?: string }).load === 'true';
       return reply.code(view.ready ? 200 : 503).send(isPeer ? { ...view, load: context.recentLoad() } : view);
     },
@@ -89,7 +88,7 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
       schema: {
         tags,
         summary:
-          "What this node sends to each backend: share of the pool's requests in the last minute, and open requests. Idle backends are left out",
+          "Load from this node on each backend: share of the pool's requests in the last minute, and open requests. Idle backends are left out",
         querystring: NoQuery,
       },
     },
@@ -127,13 +126,13 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
     },
     async (request) => {
       const { tcp = [], udp = [], tcpAt = [], udpAt = [] } = request.query as PortsParameters;
-      const asked = [
+      const requested = [
         ...numbered(tcp, false),
         ...numbered(udp, true),
         ...addressed(tcpAt, false),
         ...addressed(udpAt, true),
       ];
-      return { node: context.nodeId, items: await context.serving.portFaults(asked) };
+      return { node: context.nodeId, items: await context.serving.portFaults(requested) };
     },
   );
 

@@ -1,6 +1,6 @@
 /**
- * One node through any other: what it says of itself, and its restart in place. A question about another node is passed on
- * to that node on its caller's behalf, so that an operator needs to reach one API only.
+ * Routes to inspect, restart and stop a member. Requests for another node are forwarded on the caller's behalf, so an
+ * operator needs access to only one node.
  */
 import { type ApiResponse, FlotillaError, type NodeStatus } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
@@ -61,7 +61,7 @@ function endRoute(app: FastifyInstance, context: ApiContext, verb: keyof typeof 
           hint: `Drain it first: flotilla drain ${id} --wait. To skip this check, use ?force=true.`,
         });
       const { startedAt } = context.views.status().node;
-      // The answer leaves before the threads end.
+      // Send the response before stopping the threads.
       reply.raw.once('close', () => context.end(verb));
       return { id, accepted: true, startedAt };
     },

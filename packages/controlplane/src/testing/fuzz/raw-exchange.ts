@@ -1,21 +1,19 @@
-/**
- * One request as bytes over a socket of its own, and what came back: no client library corrects anything on the way.
- */
+/** Sends a request as raw bytes over a new socket, so that no HTTP client can correct it. */
 import { connect } from 'node:net';
 import type { FuzzRequest } from './request-arbitrary.ts';
 
-export interface RawAnswer {
-  /** 0: closed without an answer. */
+export interface RawResponse {
+  /** 0 if the connection closed without a response. */
   readonly status: number;
   readonly text: string;
 }
 
-/** Asks from `localAddress`, where one is given. Rejects where neither an answer nor a close came in time. */
+/** Sends the request, from `localAddress` if given. Rejects if the connection is still open after the timeout. */
 export function exchangeRaw(
   address: { readonly host: string; readonly port: number; readonly localAddress?: string },
   { method, target, headers, body, sentRatio }: FuzzRequest,
   timeoutMs: number,
-): Promise<RawAnswer> {
+): Promise<RawResponse> {
   const payload = Buffer.from(body, 'utf8');
   const lines = [
     `${method} ${target} HTTP/1.1`,
@@ -29,13 +27,13 @@ export function exchangeRaw(
     const socket = connect(address);
     const limit = setTimeout(() => {
       socket.destroy();
-      reject(new Error(`no answer within ${timeoutMs} ms`));
+      reject(new Error(`no response within ${timeoutMs} ms`));
     }, timeoutMs);
     socket.on('connect', () => {
       socket.write(`${lines.join('\r\n')}\r\n\r\n`, 'utf8');
       socket.write(payload.subarray(0, Math.floor(payload.length * sentRatio)));
-      // A body that is cut off ends with the connection.
-      if (isCut({ headers, sentRatio })) socket.end();
+      // Close the connection after a truncated body, or the server would wait for the rest.
+      if (isTruncated({ headers, sentRatio })) socket.end();
     });
     socket.on('data', (chunk: Buffer) => chunks.push(chunk));
     // The server may close before it has read everything.
@@ -47,12 +45,12 @@ export function exchangeRaw(
   });
 }
 
-/** Less arrives than was announced, for as long as the connection stands. */
-export function isCut({ headers, sentRatio }: Pick<FuzzRequest, 'headers' | 'sentRatio'>): boolean {
+/** Returns true if the server may expect more of the body than is sent. */
+export function isTruncated({ headers, sentRatio }: Pick<FuzzRequest, 'headers' | 'sentRatio'>): boolean {
   return sentRatio < 1 || headers.some(([name]) => name === 'transfer-encoding');
 }
 
-function parse(text: string): RawAnswer {
+function parse(text: string): RawResponse {
   const final = text.replace(/^HTTP\/1\.1 100 Continue\r\n\r\n/, '');
   const end = final.indexOf('\r\n\r\n');
   const status = Number(/^HTTP\/1\.1 (\d{3})/.exec(final)?.[1] ?? 0);

@@ -1,6 +1,4 @@
-/**
- * Requests that the API's own description allows, nearly allows, and does not allow at all.
- */
+/** Generates valid, nearly valid and malformed requests from the OpenAPI document. */
 import fc from 'fast-check';
 import { arbitraryOf, hostileJson, mutated, type Schema } from './schema-arbitrary.ts';
 
@@ -13,11 +11,11 @@ export interface Operation {
 
 export interface FuzzRequest {
   readonly method: string;
-  /** Path and query, as they go over the wire. */
+  /** The path and query, already encoded. */
   readonly target: string;
   readonly headers: readonly (readonly [string, string])[];
   readonly body: string;
-  /** Bytes of the body that are sent; fewer than announced: it is cut off. */
+  /** The fraction of the body that is sent. A value below 1 truncates the body. */
   readonly sentRatio: number;
 }
 
@@ -138,7 +136,7 @@ function targetOf({ path, parameters }: Operation): fc.Arbitrary<string> {
   const field = (queries.length === 0 ? fc.constant(null) : fc.constantFrom(...queries)).chain((query) => {
     if (query === null) return fc.constant('x=1');
     const usual = arbitraryOf(query.schema).map((value) => encodeURIComponent(toText(value)));
-    // A wait that is long on purpose is not a stall.
+    // Keep requested timeouts short, so that they are not mistaken for stalls.
     const value = query.name === 'timeoutMs' ? fc.constantFrom('1', '200', '-1', 'x') : fc.oneof(usual, HOSTILE_NAMES);
     return value.map((text) => `${query.name}=${text}`);
   });
@@ -150,7 +148,7 @@ function targetOf({ path, parameters }: Operation): fc.Arbitrary<string> {
 const toText = (value: unknown): string =>
   typeof value === 'string' ? value.toWellFormed() : (JSON.stringify(value) ?? '');
 
-/** What would end a header line is another attack, on another parser. */
+/** Replaces unprintable characters. Line breaks would test the HTTP parser instead of the API. */
 function printable(text: string): string {
   return text.replaceAll(/[^\x20-\x7e]/g, '?');
 }

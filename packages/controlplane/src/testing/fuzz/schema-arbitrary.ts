@@ -1,6 +1,6 @@
 /**
- * Values that a schema accepts, and values that are nearly so: the bodies of a fuzzed request. Knows the keywords that our own
- * schemas use.
+ * Generates valid and nearly valid values for a JSON schema, for use as request bodies. Supports only the keywords that
+ * our schemas use.
  */
 import fc from 'fast-check';
 
@@ -20,7 +20,7 @@ export interface Schema {
   readonly maximum?: number;
 }
 
-/** Names that the cluster under test has: most references are to meet something. */
+/** Names that exist in the cluster under test, so that most references resolve. */
 const NAMES = ['web', 'api', 'b1', 'n1', 'site'] as const;
 const ITEMS_MAX = 3;
 const DEEP_LEVELS = 2_000;
@@ -54,7 +54,9 @@ function objectOf({ properties, patternProperties, required = [] }: Schema): fc.
     const [value = {}] = Object.values(patternProperties);
     return fc.dictionary(fc.constantFrom('zone', 'x-a', 'host'), arbitraryOf(value), { maxKeys: 2 });
   }
-  const fields = Object.fromEntries(Object.entries(properties ?? {}).map(([name, one]) => [name, arbitraryOf(one)]));
+  const fields = Object.fromEntries(
+    Object.entries(properties ?? {}).map(([name, property]) => [name, arbitraryOf(property)]),
+  );
   return fc.record(fields, { requiredKeys: required.filter((name) => name in fields) });
 }
 
@@ -65,7 +67,7 @@ function stringOf({ pattern, minLength = 0, maxLength = 40 }: Schema): fc.Arbitr
   return pattern === undefined ? fc.oneof(usual, free) : fc.oneof(usual, fc.stringMatching(new RegExp(pattern)));
 }
 
-/** JSON text of something that nothing of ours is. */
+/** JSON texts with extreme or unexpected values. */
 export const hostileJson: fc.Arbitrary<string> = fc.oneof(
   fc.constantFrom(
     'null',
@@ -89,17 +91,17 @@ export const hostileJson: fc.Arbitrary<string> = fc.oneof(
   fc.json({ maxDepth: 4 }),
 );
 
-/** The JSON text of `value` with one part of it replaced, added to or taken away. */
+/** Serializes `value` to JSON with one part replaced, added or removed. */
 export function mutated(value: fc.Arbitrary<unknown>): fc.Arbitrary<string> {
   return fc.tuple(value, fc.nat(), hostileJson, fc.constantFrom('replace', 'add', 'remove')).map(mutate);
 }
 
-function mutate([value, place, hostile, how]: [unknown, number, string, string]): string {
+function mutate([value, position, hostile, how]: [unknown, number, string, string]): string {
   const mark = '@hostile@';
   const copy = { root: JSON.parse(JSON.stringify(value ?? null)) as unknown };
-  const places: (readonly [object, string])[] = [];
-  collect(copy, places);
-  const [holder, key] = places[place % places.length] ?? [copy, 'root'];
+  const slots: (readonly [object, string])[] = [];
+  collect(copy, slots);
+  const [holder, key] = slots[position % slots.length] ?? [copy, 'root'];
   if (how === 'remove' && holder !== copy) Reflect.deleteProperty(holder, key);
   else if (how === 'add') Reflect.set(holder, Array.isArray(holder) ? holder.length : `${key}x`, mark);
   else Reflect.set(holder, key, mark);
