@@ -1,6 +1,6 @@
 /**
- * Story of a private key: given once, served by the proxy threads, and found nowhere else: not in answers, history, audit,
- * backup, errors, nor on the disk. A node without the right key says so, and rotation is one request.
+ * Checks that a private key reaches the proxy threads but never appears in plain text in responses, history, audit
+ * trail, backups or on disk. Also tests a missing encryption key and key rotation.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ const LISTENER = {
   tls: { certificates: ['site'] },
   routes: [{ match: {}, redirect: { scheme: 'https' } }],
 };
-/** A line from the middle of the key: enough to find it again. */
+/** A fragment of the private key that is long enough to search for. */
 const MARK = (ONE.keyPem.split('\n')[2] ?? '').slice(4, 44);
 
 let cluster: TestCluster;
@@ -30,7 +30,7 @@ async function start(settings: ConstructorParameters<typeof TestCluster>[0]): Pr
   return node;
 }
 
-const give = (node: TestNode, headers = {}) =>
+const putCertificate = (node: TestNode, headers = {}) =>
   node.ask('/v1/certificates/site', { method: 'PUT', body: { ...ONE }, headers });
 
 const served = (node: TestNode) => node.thread.snapshot?.certificates.map(({ name, keyPem }) => [name, keyPem]);
@@ -41,14 +41,14 @@ function onDisk(directory: string): string {
 }
 
 describe('a private key', () => {
-  it('is served, and found nowhere but in the memory of the threads', async () => {
+  it('passes a private key to the proxy threads without exposing it in responses or on disk', async () => {
     const node = await start({ keys: [FIRST] });
-    const put = await give(node, { 'idempotency-key': 'once' });
+    const put = await putCertificate(node, { 'idempotency-key': 'once' });
     expect(put.status, put.text).toBe(200);
     expect(served(node)).toEqual([['site', ONE.keyPem]]);
-    const again = await give(node, { 'idempotency-key': 'once' });
+    const again = await putCertificate(node, { 'idempotency-key': 'once' });
     expect(again.body).toMatchObject({ revision: put.body.revision, replayed: true });
-    expect((await give(node)).body.changed, 'the same key again changes nothing').toBe(false);
+    expect((await putCertificate(node)).body.changed, 'the same key again changes nothing').toBe(false);
     await node.ask('/v1/listeners/secure', { method: 'PUT', body: LISTENER });
     const wrong = await node.ask('/v1/certificates/site', {
       method: 'PUT',
@@ -60,7 +60,7 @@ describe('a private key', () => {
       body: { certPem: TWO.certPem },
     });
     expect(kept.status, 'a kept key is checked, too').toBe(422);
-    const answers = [put, again, wrong, kept];
+    const responses = [put, again, wrong, kept];
     for (const path of [
       '/v1/config',
       '/v1/certificates',
@@ -72,17 +72,17 @@ describe('a private key', () => {
       '/v1/backup?secrets=true',
       '/metrics',
     ]) {
-      answers.push(await node.ask(path));
-      expect(answers.at(-1)?.status, path).toBe(200);
+      responses.push(await node.ask(path));
+      expect(responses.at(-1)?.status, path).toBe(200);
     }
-    for (const { text } of answers) expect(text).not.toContain(MARK);
+    for (const { text } of responses) expect(text).not.toContain(MARK);
     expect(onDisk(node.settings.dataDir).includes('SEALED PRIVATE KEY')).toBe(true);
     expect(onDisk(node.settings.dataDir).includes(MARK)).toBe(false);
   });
 
-  it('comes back from a backup, under the same key only', async () => {
+  it('restores a private key from a backup only with the same encryption key and name', async () => {
     const node = await start({ keys: [FIRST] });
-    await give(node);
+    await putCertificate(node);
     const { body } = await node.ask('/v1/backup?secrets=true');
     await node.ask('/v1/config', { method: 'PUT', body: {} });
     expect(served(node)).toEqual([]);
@@ -99,9 +99,9 @@ describe('a private key', () => {
     expect([unreadable.status, unreadable.body.error.details[0].path]).toEqual([422, 'certificates[0].keyPem']);
   });
 
-  it('that a node cannot decrypt is not served there; the node is not ready and says why', async () => {
+  it('reports a private key that cannot be decrypted in /ready, and recovers through key rotation', async () => {
     const node = await start({ keys: [FIRST] });
-    await give(node);
+    await putCertificate(node);
     const lost = await cluster.restart(node, { keys: [SECOND] });
     const reason = /^cannot use certificate site: its private key is encrypted with key [0-9a-f]{8}; this node has/;
     await waitFor('the reason', async () => reason.test((await lost.ask('/ready')).body.reasons[0]));

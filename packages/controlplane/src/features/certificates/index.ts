@@ -1,4 +1,7 @@
-/** Certificate maintenance: expiry metrics, and re-encryption of private keys. Certificates are stored in the configuration. */
+/**
+ * Certificate expiry metrics and re-encryption of private keys. The certificates themselves are stored in the
+ * configuration.
+ */
 import type { Feature } from '../../node/feature.ts';
 import { chainFamily, expiryFamily } from './metrics.ts';
 import { resealRoutes } from './routes.ts';

@@ -1,29 +1,30 @@
-/** The metrics of certificates: those in the configuration, and those of the node itself. */
+/** Metrics for the certificates in the configuration and for the node's own certificates. */
 import type { CertificateAge } from '@flotilla/shared';
 import { type Family, type Labels, sample } from '../../metrics/exposition.ts';
 
 /**
- * When each certificate ends; the rule to alert on is in docs/operations.md. While one authority takes the place of another, both may
- * have the same name, but Prometheus takes each sample only once: the first end counts.
+ * The expiry time of each certificate. The alert rule is in docs/operations.md. During a CA rotation, two certificates
+ * may have the same name. Prometheus rejects duplicate samples, so the earlier expiry is reported.
  */
 export function expiryFamily(ages: readonly CertificateAge[]): Family {
-  const ends = new Map<string, { readonly labels: Labels; readonly seconds: number }>();
+  const expiries = new Map<string, { readonly labels: Labels; readonly seconds: number }>();
   for (const { use, name, validTo } of ages) {
     const seconds = Date.parse(validTo) / 1_000;
-    const known = ends.get(`${use} ${name}`);
-    if (known === undefined || seconds < known.seconds) ends.set(`${use} ${name}`, { labels: { use, name }, seconds });
+    const known = expiries.get(`${use} ${name}`);
+    if (known === undefined || seconds < known.seconds)
+      expiries.set(`${use} ${name}`, { labels: { use, name }, seconds });
   }
   return {
     name: 'flotilla_certificate_expiry_timestamp_seconds',
     help: 'Expiry time of a certificate, in seconds since 1970.',
     type: 'gauge',
-    lines: [...ends.values()].map(({ labels, seconds }) =>
+    lines: [...expiries.values()].map(({ labels, seconds }) =>
       sample('flotilla_certificate_expiry_timestamp_seconds', labels, seconds),
     ),
   };
 }
 
-/** Whether each certificate of a listener comes with that of its issuer. */
+/** Reports whether each listener certificate includes the certificate of its issuer. */
 export function chainFamily(ages: readonly CertificateAge[]): Family {
   const name = 'flotilla_certificate_chain_complete';
   return {

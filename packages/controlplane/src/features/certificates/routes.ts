@@ -1,6 +1,6 @@
 /**
- * After the key that private keys are encrypted with was changed: all of them under the newest one, one certificate after the
- * other. Certificates themselves do not change, so traffic notices nothing.
+ * Re-encrypts all private keys with the newest encryption key, one certificate at a time. The certificates do not
+ * change, so traffic is unaffected.
  */
 import type { FastifyInstance } from 'fastify';
 import { addRoute } from '../../api/route.ts';
@@ -30,7 +30,7 @@ export function resealRoutes(app: FastifyInstance, context: ApiContext): void {
       for (const [name, { keyPem }] of [...host.state.certificates.entries()]) {
         if (keyPem === '' || keyring.currentId === null || sealedWith(keyPem) === keyring.currentId) continue;
         const draft: Draft = { type: 'resource.patch', kind: 'certificate', name, patch: { keyPem } };
-        // Where somebody changed anything meanwhile, nothing older takes its place.
+        // The precondition prevents overwriting a concurrent change.
         const ifMatch = host.revision;
         await host.propose({ ...sealDraft(context.sealing, draft), author, source, ifMatch } as Draft);
         resealed.push(name);

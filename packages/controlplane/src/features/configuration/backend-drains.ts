@@ -1,9 +1,12 @@
-/** Ends the drains of backends whose pool has a deadline for them: their maintenance begins. Drains of nodes are in `membership/drain.ts`. */
+/**
+ * Moves a draining backend to maintenance when its pool's drain deadline expires. Node drains are handled in
+ * `membership/drain.ts`.
+ */
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { backendIds, backendKey, type ReadonlyState } from '../../state-machine/index.ts';
 import { Durations } from '../../host/durations.ts';
 
-/** Of one round: the other tasks of the leader wait for it. */
+/** Maximum number of drains to end per run, because the other leader tasks wait for this one. */
 const ENDED_MAX_COUNT = 16;
 
 interface Drain {
@@ -15,14 +18,14 @@ interface Drain {
 export class BackendDrains {
   readonly #host: ClusterHost;
   readonly #durations = new Durations();
-  /** The pools with a drain deadline at one revision. */
+  /** Caches the names of the pools that have a drain deadline, for one revision. */
   #pools = { revision: -1, names: [] as readonly string[] };
 
   constructor(host: ClusterHost) {
     this.#host = host;
   }
 
-  /** A task of the leader. */
+  /** Runs periodically on the leader. */
   async run(): Promise<void> {
     const host = this.#host;
     for (let count = 0; count < ENDED_MAX_COUNT; count++) {
@@ -31,7 +34,7 @@ export class BackendDrains {
       const [key = ''] = this.#durations.overdue(deadlines, host.status().term, performance.now());
       const due = drains.get(key);
       if (due === undefined) return;
-      // Somebody may return it to service in the same moment.
+      // The precondition fails if an operator has just re-enabled the backend.
       const ifMatch = host.revision;
       await host.proposeOwn({ type: 'backend.set', pool: due.pool, id: due.id, state: 'maintenance', ifMatch });
     }
@@ -47,7 +50,10 @@ export class BackendDrains {
   }
 }
 
-/** A backend that was in service between two looks has another key. */
+/**
+ * Returns the draining backends. The key includes `enabledSinceMs`, so the deadline restarts if a backend was enabled
+ * between two checks.
+ */
 function drainsOf(state: ReadonlyState, pools: readonly string[]): Map<string, Drain> {
   const drains = new Map<string, Drain>();
   for (const name of pools) {

@@ -40,6 +40,8 @@ it('rejects new names of non-members unless forced, and accepts names that are c
 it('keeps an inline password out of the response and the log', async () => {
   const { status, text } = await put({ neighbors: [{ ...router, password: 'open-sesame' }] });
   expect([status, text.includes('passwordFile'), text.includes('open-sesame')]).toEqual([422, true, false]);
-  const files = readdirSync(cluster.directory, { recursive: true, withFileTypes: true }).filter((one) => one.isFile());
-  expect(files.filter((one) => readFileSync(join(one.parentPath, one.name)).includes('open-sesame'))).toEqual([]);
+  const files = readdirSync(cluster.directory, { recursive: true, withFileTypes: true }).filter((file) =>
+    file.isFile(),
+  );
+  expect(files.filter((file) => readFileSync(join(file.parentPath, file.name)).includes('open-sesame'))).toEqual([]);
 });

@@ -1,6 +1,6 @@
 /**
- * Checks of `steering.bgp` before a configuration is proposed. They are not rules of the state machine: a stored configuration must
- * stay valid when a node is removed, and the log keeps even a document that is rejected when it is applied.
+ * Checks `steering.bgp` before a configuration is proposed. The state machine cannot do this: a stored configuration
+ * must stay valid when a node is removed, and even a rejected document, with any password in it, stays in the log.
  */
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { BGP_NODES_MAX_COUNT, ID_PATTERN } from '@flotilla/shared/schema';
@@ -15,8 +15,8 @@ interface NodeReference {
 }
 
 /**
- * Throws INVALID_CONFIG for a password, and for a node name that is neither a member nor in the current configuration, unless
- * `force` is set. Returns warnings for the names of non-members that are accepted.
+ * Throws INVALID_CONFIG for an inline password. Unless `force` is set, also throws for a node name that is neither a
+ * member nor in the current configuration. Returns warnings for the accepted names of non-members.
  */
 export function checkBgpDraft(host: ClusterHost, draft: Draft, force: boolean): ErrorDetail[] {
   if (draft.type !== 'config.replace') return [];
@@ -62,7 +62,7 @@ function field(value: unknown, name: string): unknown {
   return typeof value === 'object' && value !== null ? (value as Readonly<Record<string, unknown>>)[name] : undefined;
 }
 
-/** A longer list is invalid anyway, and would make the response large. */
+/** Truncates the list: a longer one is invalid anyway, and would make the response large. */
 function items(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value.slice(0, BGP_NODES_MAX_COUNT) : [];
 }

@@ -1,4 +1,6 @@
-/** The leader task that initializes a new cluster: it creates the affinity key and applies the initial configuration. */
+/**
+ * The leader task that initializes a new cluster: it creates the affinity key and applies the initial configuration.
+ */
 import { randomBytes } from 'node:crypto';
 import { errorText, FlotillaError } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';

@@ -1,4 +1,4 @@
-/** A document without a cluster: all that is wrong with it, and what only a cluster can know. */
+/** Tests offline validation: the errors that it finds, and the checks that it leaves to the cluster. */
 import { type ErrorDetail, FlotillaError } from '@flotilla/shared';
 import { CERTIFICATE_ONE as ONE, CERTIFICATE_TWO as TWO } from '@flotilla/shared/testing';
 import { stringify } from 'yaml';
@@ -11,7 +11,7 @@ const LISTENER = { name: 'web', port: 8080, protocol: 'http', routes: [{ pool: '
 
 const check = (document: unknown) => checkDocument(stringify(document));
 
-function faultsOf(text: string): readonly ErrorDetail[] {
+function errorsOf(text: string): readonly ErrorDetail[] {
   try {
     checkDocument(text);
   } catch (error) {
@@ -21,10 +21,10 @@ function faultsOf(text: string): readonly ErrorDetail[] {
   return [];
 }
 
-const pathsOf = (document: unknown): string[] => faultsOf(stringify(document)).map(({ path }) => path);
+const pathsOf = (document: unknown): string[] => errorsOf(stringify(document)).map(({ path }) => path);
 
-describe('what is wrong', () => {
-  it('is found in the shape, in relations and in texts, in one pass', () => {
+describe('validation errors', () => {
+  it('reports schema errors, broken references and control characters in one pass', () => {
     const pools = [{ ...POOL, algorithm: 'none' }];
     const listeners = [
       { ...LISTENER, routes: [{ pool: 'other' }] },
@@ -35,7 +35,7 @@ describe('what is wrong', () => {
     );
   });
 
-  it('is found in certificates: the key of another one, and no certificate at all', () => {
+  it('reports a mismatched private key and an invalid certificate', () => {
     expect(pathsOf({ certificates: [{ name: 'one', certPem: ONE.certPem, keyPem: TWO.keyPem }] })).toEqual([
       'certificates[0].keyPem',
     ]);
@@ -44,26 +44,26 @@ describe('what is wrong', () => {
     ]);
   });
 
-  it('is found in files that were joined without a line break', () => {
+  it('reports certificates that were concatenated without a line break', () => {
     const certificates = [{ name: 'corp', certPem: ONE.certPem.trim() + TWO.certPem }];
-    expect(faultsOf(stringify({ certificates }))).toEqual([
+    expect(errorsOf(stringify({ certificates }))).toEqual([
       { path: 'certificates[0].certPem', message: 'needs a line break between two certificates' },
     ]);
   });
 
-  it('is told of what is no document', () => {
-    expect(faultsOf('pools: [')).toEqual([{ path: '', message: expect.stringContaining('invalid YAML') }]);
-    expect(faultsOf('# nothing\n')).toEqual([{ path: '', message: 'is empty' }]);
-    expect(faultsOf('[]')).not.toEqual([]);
+  it('rejects invalid YAML, an empty file and a top-level list', () => {
+    expect(errorsOf('pools: [')).toEqual([{ path: '', message: expect.stringContaining('invalid YAML') }]);
+    expect(errorsOf('# nothing\n')).toEqual([{ path: '', message: 'is empty' }]);
+    expect(errorsOf('[]')).not.toEqual([]);
   });
 });
 
-describe('what depends on the cluster', () => {
-  it('is nothing where nothing does', () => {
+describe('checks that need a cluster', () => {
+  it('lists no skipped checks if the document does not depend on the cluster', () => {
     expect(check({ pools: [POOL] })).toEqual({ warnings: [], notChecked: [] });
   });
 
-  it('is listed: ports, keys that it keeps or encrypted, fields that came later', () => {
+  it('lists ports, kept or encrypted keys and newer fields as not checked', () => {
     const keyring = new Keyring({ keys: ['ab'.repeat(32)], clusterSecret: '', clusterName: 'test' });
     const certificates = [
       { name: 'one', certPem: ONE.certPem, keyPem: '(kept)' },

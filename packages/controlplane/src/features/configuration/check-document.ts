@@ -1,6 +1,6 @@
 /**
- * A configuration document checked without a cluster, by the rules by which a node takes it, for `flotilla validate`. What only a
- * cluster can know is not guessed but listed.
+ * Validates a configuration offline for `flotilla validate`, with the same rules that a node applies. Checks that need
+ * a cluster are listed as not checked.
  */
 import { type CertificateConfig, type ErrorDetail, FlotillaError, rewordMessage } from '@flotilla/shared';
 import { checkCertificates } from '@flotilla/shared/runtime';
@@ -12,39 +12,41 @@ import { findStrayKeys } from '../../secrets/seal-draft.ts';
 import { RELEASED_LEVEL } from '../../state-machine/index.ts';
 
 export interface DocumentCheck {
-  /** Allowed, but worth a look. */
+  /** Settings that are valid but may be mistakes. */
   readonly warnings: readonly ErrorDetail[];
-  /** What depends on the cluster: where, and the question that is open. */
+  /** The checks that were skipped because they need a cluster. */
   readonly notChecked: readonly ErrorDetail[];
 }
 
-const KEPT_STAND_IN = '-----BEGIN KEPT PRIVATE KEY-----';
-/** Stands for the members in generated DNS names. */
+const KEPT_PLACEHOLDER = '-----BEGIN KEPT PRIVATE KEY-----';
+/** A placeholder for member ids in generated DNS names. */
 const TYPICAL_NODE_ID = 'n1';
 
-/** `text`: YAML or JSON. Throws INVALID_CONFIG with all that is wrong. */
+/** Validates YAML or JSON text. Throws INVALID_CONFIG with the errors found. */
 export function checkDocument(text: string): DocumentCheck {
   const document = parse(text);
   const keys = keptKeys(document);
   const validated = validateConfig(document, keys);
   refuse([...(validated.ok ? [] : validated.errors), ...findControlCharacters(document)]);
-  // Never both: whoever has faults was refused.
+  // Unreachable, because `refuse` has thrown. The check only narrows the type.
   if (!validated.ok) return { warnings: [], notChecked: [] };
   refuse(findDnsErrors(validated.config, [TYPICAL_NODE_ID]));
   const { certificates, listeners } = validated.config;
-  const readable = certificates.map((one) => (isElsewhere(one) ? { ...one, keyPem: '' } : one));
+  const readable = certificates.map((certificate) =>
+    needsCluster(certificate) ? { ...certificate, keyPem: '' } : certificate,
+  );
   const findings = checkCertificates(readable, Date.now());
   refuse(findings.errors);
   const strayKeys: ErrorDetail[] = [];
-  const withoutKeys = certificates.map((one) => ({ ...one, keyPem: '' }));
+  const withoutKeys = certificates.map((certificate) => ({ ...certificate, keyPem: '' }));
   findStrayKeys({ ...validated.config, certificates: withoutKeys }, '', strayKeys);
   const ports = { path: 'listeners', message: 'whether every node can open the ports' };
   return {
     warnings: [...validated.warnings.map(rewordMessage), ...findings.warnings, ...strayKeys],
     notChecked: [
       ...(listeners.length === 0 ? [] : [ports]),
-      ...certificates.flatMap((one, at) => openQuestion(one, `certificates[${at}].keyPem`)),
-      ...laterFields(document, keys),
+      ...certificates.flatMap((certificate, at) => skippedKeyCheck(certificate, `certificates[${at}].keyPem`)),
+      ...newerFields(document, keys),
     ],
   };
 }
@@ -57,7 +59,7 @@ function parse(text: string): unknown {
     if (error instanceof FlotillaError) refuse([{ path: '', message: error.message }]);
     throw error;
   }
-  // As an empty object it would be valid, and would delete everything.
+  // Treating an empty file as an empty configuration would delete everything.
   if (document === null || document === undefined) refuse([{ path: '', message: 'is empty' }]);
   return document;
 }
@@ -71,27 +73,31 @@ function refuse(details: readonly ErrorDetail[]): void {
   });
 }
 
-/** Keys that stay as they are in the cluster: something that looks like one stands for each. */
+/** Returns a placeholder key for each certificate that keeps the key stored in the cluster. */
 function keptKeys(document: unknown): ReadonlyMap<string, string> {
   const { certificates } = (document ?? {}) as { readonly certificates?: unknown };
   const list: readonly unknown[] = Array.isArray(certificates) ? certificates : [];
-  const kept = list.flatMap((one) => {
-    const { name, keyPem } = (one ?? {}) as Readonly<Record<string, unknown>>;
-    return typeof name === 'string' && keyPem === KEPT_KEY ? [[name, KEPT_STAND_IN] as const] : [];
+  const kept = list.flatMap((certificate) => {
+    const { name, keyPem } = (certificate ?? {}) as Readonly<Record<string, unknown>>;
+    return typeof name === 'string' && keyPem === KEPT_KEY ? [[name, KEPT_PLACEHOLDER] as const] : [];
   });
   return new Map(kept);
 }
 
-/** Its private key is in the cluster, or only the cluster can read it. */
-const isElsewhere = ({ keyPem }: CertificateConfig): boolean => keyPem === KEPT_STAND_IN || isSealed(keyPem);
+/** Returns true if the private key is stored in the cluster or only the cluster can decrypt it. */
+const needsCluster = ({ keyPem }: CertificateConfig): boolean => keyPem === KEPT_PLACEHOLDER || isSealed(keyPem);
 
-function openQuestion({ name, keyPem }: CertificateConfig, path: string): ErrorDetail[] {
-  if (keyPem === KEPT_STAND_IN) return [{ path, message: `whether the cluster has the key of certificate "${name}"` }];
+function skippedKeyCheck({ name, keyPem }: CertificateConfig, path: string): ErrorDetail[] {
+  if (keyPem === KEPT_PLACEHOLDER)
+    return [{ path, message: `whether the cluster has the key of certificate "${name}"` }];
   return isSealed(keyPem) ? [{ path, message: 'whether the nodes can decrypt it' }] : [];
 }
 
-/** What members of an older version refuse, in one line: a document with all defaults has every field that came later. */
-function laterFields(document: unknown, keys: ReadonlyMap<string, string>): ErrorDetail[] {
+/**
+ * Reports fields that older members would reject. There is at most one entry, because a document that spells out all
+ * defaults has every newer field.
+ */
+function newerFields(document: unknown, keys: ReadonlyMap<string, string>): ErrorDetail[] {
   const before = validateConfig(document, keys, RELEASED_LEVEL);
   const [first, ...others] = before.ok ? [] : before.errors;
   if (first === undefined) return [];

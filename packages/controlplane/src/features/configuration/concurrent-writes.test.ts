@@ -1,6 +1,6 @@
 /**
- * A thousand writers at three nodes, each with `If-Match`: one wins each revision, all others are told the current one, and
- * what is left is what the winners wrote.
+ * Sends 1,000 concurrent writes with `If-Match` to three nodes. One write per revision must succeed, and the others
+ * must receive the current revision.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
@@ -22,11 +22,11 @@ afterAll(() => cluster.close());
 
 const at = (index: number): TestNode => nodes[index % nodes.length] as TestNode;
 
-it('has exactly one winner for each revision', async () => {
+it('accepts exactly one of many concurrent conditional writes per revision', async () => {
   const won: number[] = [];
   let revision = Number(String((await at(0).ask('/v1/config')).headers['etag']).replaceAll('"', ''));
   for (let round = 0; round < ROUNDS_COUNT; round += 1) {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: WRITERS_COUNT }, (_, writer) =>
         at(writer).ask('/v1/pools/api/backends/b1?wait=commit', {
           method: 'PATCH',
@@ -35,15 +35,15 @@ it('has exactly one winner for each revision', async () => {
         }),
       ),
     );
-    const winners = answers.flatMap(({ status }, writer) => (status === 200 ? [writer] : []));
+    const winners = responses.flatMap(({ status }, writer) => (status === 200 ? [writer] : []));
     expect(winners).toHaveLength(1);
     const [winner = 0] = winners;
-    const next = answers[winner]?.body.revision as number;
-    const lost = answers.filter(({ status }) => status !== 200);
+    const next = responses[winner]?.body.revision as number;
+    const lost = responses.filter(({ status }) => status !== 200);
     expect(new Set(lost.map(({ status, body }) => `${status} ${body.error.code}`))).toEqual(
       new Set(['412 REVISION_MISMATCH']),
     );
-    // A loser is told where it stands now: at what the winner made.
+    // Each rejected writer receives the revision that the winner created.
     expect(new Set(lost.map(({ body }) => Number(body.error.details[0].message)))).toEqual(new Set([next]));
     for (const node of nodes) {
       expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(winner % 1_000);

@@ -1,4 +1,4 @@
-/** Text that would end a line is refused with its place; a document that has some from before can still be changed. */
+/** The API rejects new control characters, while stored ones do not block other changes. */
 import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
@@ -17,11 +17,11 @@ const documentWith = (...paths: string[]) => ({
 let cluster: TestCluster;
 afterEach(() => cluster.close());
 
-it('refuses control characters, but for those that were stored before', async () => {
+it('rejects new values with control characters and accepts stored ones', async () => {
   cluster = new TestCluster();
   const log = new TestLog();
   log.run({ type: 'config.replace', document: documentWith(OLD) });
-  // No pins, so that all parts are text.
+  // The state has no pins, so all parts of the backup are strings.
   restoreInto(join(cluster.directory, 'n1'), JSON.parse([...captureBackup(log.state, true)].join('')) as Backup);
   const [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
@@ -53,11 +53,11 @@ it('refuses control characters, but for those that were stored before', async ()
   expect((await put(documentWith(OLD, '/new'))).status).toBe(200);
 });
 
-it('refuses them in the first configuration of a cluster', async () => {
+it('rejects an initial configuration that contains control characters', async () => {
   cluster = new TestCluster({ seedConfig: documentWith('/new\nX-Evil: 1') });
   const [node] = (await cluster.start(1)) as [TestNode];
   await cluster.leader();
-  // The duties of a leader have an order: this one comes after the first configuration.
-  await waitFor('a later duty', async () => (await node.ask('/v1/audit')).text.includes('features.raise'));
+  // Leader tasks run in order, and the feature level is raised after the initial configuration is applied.
+  await waitFor('a later leader task', async () => (await node.ask('/v1/audit')).text.includes('features.raise'));
   expect((await node.ask('/v1/config')).body.listeners).toEqual([]);
 });

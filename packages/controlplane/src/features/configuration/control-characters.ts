@@ -1,18 +1,18 @@
 /**
- * Refuses text with control characters where a change comes in, by the API or as the first configuration: a line break in a redirect
- * or a host is a mistake, or worse.
+ * Rejects control characters in API requests and in the initial configuration. A line break in a redirect or host is a
+ * mistake or an injection attempt.
  *
- * Only here. Nodes that apply a change must all decide alike, those of older versions too, so they take such text, and whoever writes
- * messages makes it harmless. What was stored before may stay, so that a document that has some can still be changed.
+ * The state machine accepts them, because it must behave the same as in older versions, so code that writes protocol
+ * messages must sanitize them. Values that are already stored may stay, so that they do not block other changes.
  */
 import { FlotillaError } from '@flotilla/shared';
 import type { ErrorDetail } from '@flotilla/shared';
 import { readConfig } from '../../state-machine/index.ts';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
 
-/** PEM has lines. */
-const WITH_LINES = new Set(['certPem', 'keyPem']);
-const FAULTS_MAX_COUNT = 100;
+/** PEM fields, which may contain line breaks. */
+const MULTILINE_FIELDS = new Set(['certPem', 'keyPem']);
+const ERRORS_MAX_COUNT = 100;
 
 export function refuseControlCharacters(host: ClusterHost, draft: Draft): void {
   const found = new Map<string, string>();
@@ -23,25 +23,25 @@ export function refuseControlCharacters(host: ClusterHost, draft: Draft): void {
   const stored = new Map<string, string>();
   collect(readConfig(host.state), '', stored);
   const known = new Set(stored.values());
-  const details = faultsOf([...found].filter(([, text]) => !known.has(text)));
+  const details = errorsOf([...found].filter(([, text]) => !known.has(text)));
   if (details.length > 0)
     throw new FlotillaError('INVALID_CONFIG', 'some values contain control characters', { details });
 }
 
-/** The same of a document that no cluster has yet. */
+/** Finds control characters in a document, for offline validation. */
 export function findControlCharacters(document: unknown): ErrorDetail[] {
   const found = new Map<string, string>();
   collect(document, '', found);
-  return faultsOf([...found]);
+  return errorsOf([...found]);
 }
 
-function faultsOf(found: readonly (readonly [path: string, text: string])[]): ErrorDetail[] {
+function errorsOf(found: readonly (readonly [path: string, text: string])[]): ErrorDetail[] {
   return found
-    .slice(0, FAULTS_MAX_COUNT)
+    .slice(0, ERRORS_MAX_COUNT)
     .map(([path, text]) => ({ path, message: `must not contain control characters, but contains ${nameOf(text)}` }));
 }
 
-/** Texts by their paths. The body's reader has bounded depth and size. */
+/** Collects the strings with control characters, by path. The body parser has already limited depth and size. */
 function collect(value: unknown, path: string, found: Map<string, string>): void {
   if (typeof value === 'string') {
     if (firstControl(value) >= 0) found.set(path, value);
@@ -49,11 +49,11 @@ function collect(value: unknown, path: string, found: Map<string, string>): void
     for (const [at, item] of value.entries()) collect(item, `${path}[${at}]`, found);
   } else if (typeof value === 'object' && value !== null) {
     for (const [key, item] of Object.entries(value))
-      if (!WITH_LINES.has(key)) collect(item, fieldPath(path, key), found);
+      if (!MULTILINE_FIELDS.has(key)) collect(item, fieldPath(path, key), found);
   }
 }
 
-/** Names of fields are shown as in other messages. */
+/** Formats a field path in the same way as other validation errors. */
 function fieldPath(path: string, key: string): string {
   if (!/^\w+$/.test(key)) return `${path}[${JSON.stringify(key)}]`;
   return path === '' ? key : `${path}.${key}`;
@@ -65,7 +65,7 @@ function nameOf(text: string): string {
   return `U+${code.toString(16).toUpperCase().padStart(4, '0')}`;
 }
 
-/** Tabs are allowed in fields. */
+/** Returns the index of the first control character other than a tab, or -1. */
 function firstControl(text: string): number {
   for (let at = 0; at < text.length; at++) {
     const code = text.charCodeAt(at);

@@ -1,4 +1,7 @@
-/** `If-None-Match: *`: of many who create the same thing one succeeds, and nothing is replaced; also while members of the first release are there. */
+/**
+ * Tests `If-None-Match: *`: one of several concurrent creators succeeds and nothing is replaced, including at the
+ * feature level of the first release.
+ */
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
@@ -31,30 +34,33 @@ async function started(level: number): Promise<TestNode[]> {
 
 const outcome = ({ status, body }: Answer): string => `${status} ${body.error?.code ?? ''}`.trim();
 
-it.each([featureLevel, FIRST_RELEASE_LEVEL])('at level %i one creator wins', async (level) => {
-  const nodes = await started(level);
-  const create = (path: string, value: (at: number) => object) =>
-    Promise.all(
-      Array.from({ length: CREATORS_COUNT }, (_, at) =>
-        nodes[at % nodes.length]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(at) }),
-      ),
-    );
-  for (const [path, value] of [
-    ['/v1/pools/new', (at: number) => ({ slowStartMs: at })],
-    ['/v1/pools/api/backends/b9', (at: number) => ({ address: '10.0.0.9:80', weight: at })],
-  ] as const) {
-    const answers = await create(path, value);
-    const winners = answers.flatMap(({ status }, at) => (status === 200 ? [at] : []));
-    expect(winners, answers.map(outcome).join()).toHaveLength(1);
-    expect(answers.filter(({ status }) => status === 412)).toHaveLength(CREATORS_COUNT - 1);
-    expect((await nodes[0]!.ask(path)).body).toMatchObject(value(winners[0]!));
-    const late = await nodes[1]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(0) });
-    expect(outcome(late)).toBe('412 ALREADY_EXISTS');
-    expect((await nodes[1]!.ask(path, { method: 'PUT', body: value(0) })).status, 'without the condition').toBe(200);
-  }
-});
+it.each([featureLevel, FIRST_RELEASE_LEVEL])(
+  'accepts exactly one of several concurrent creates at feature level %i',
+  async (level) => {
+    const nodes = await started(level);
+    const create = (path: string, value: (at: number) => object) =>
+      Promise.all(
+        Array.from({ length: CREATORS_COUNT }, (_, at) =>
+          nodes[at % nodes.length]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(at) }),
+        ),
+      );
+    for (const [path, value] of [
+      ['/v1/pools/new', (at: number) => ({ slowStartMs: at })],
+      ['/v1/pools/api/backends/b9', (at: number) => ({ address: '10.0.0.9:80', weight: at })],
+    ] as const) {
+      const responses = await create(path, value);
+      const winners = responses.flatMap(({ status }, at) => (status === 200 ? [at] : []));
+      expect(winners, responses.map(outcome).join()).toHaveLength(1);
+      expect(responses.filter(({ status }) => status === 412)).toHaveLength(CREATORS_COUNT - 1);
+      expect((await nodes[0]!.ask(path)).body).toMatchObject(value(winners[0]!));
+      const late = await nodes[1]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(0) });
+      expect(outcome(late)).toBe('412 ALREADY_EXISTS');
+      expect((await nodes[1]!.ask(path, { method: 'PUT', body: value(0) })).status, 'without the condition').toBe(200);
+    }
+  },
+);
 
-it('gives whoever repeats a request with its key the first answer, and protects a whole configuration', async () => {
+it('replays a create with the same idempotency key, and never replaces an existing configuration', async () => {
   const [node] = await started(featureLevel);
   const request = { method: 'PUT', headers: { ...ABSENT, 'idempotency-key': 'once' }, body: { slowStartMs: 5 } };
   expect((await node!.ask('/v1/pools/new', request)).body).toMatchObject({ created: true, replayed: false });

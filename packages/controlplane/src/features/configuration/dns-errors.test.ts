@@ -34,6 +34,6 @@ it('rejects new CNAME loops and accepts stored ones', async () => {
   expect((await put(documentWith({ name: 'www', nodes: true }, loop('old')))).status).toBe(200);
 });
 
-it('rejects them without a cluster too', () => {
-  expect(() => checkDocument(JSON.stringify(documentWith(loop('new'))))).toThrow('the configuration has 1 fault');
+it('rejects CNAME loops in offline validation', () => {
+  expect(() => checkDocument(JSON.stringify(documentWith(loop('new'))))).toThrow('the configuration has 1 error');
 });

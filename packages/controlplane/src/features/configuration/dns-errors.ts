@@ -1,6 +1,6 @@
 /**
- * Rejects changes that add a CNAME loop or a DNS name that is too long. The state machine accepts them, because older versions do.
- * Errors that are already stored may stay, so that they block no unrelated change.
+ * Rejects changes that add a CNAME loop or a DNS name that is too long. The state machine accepts them, because older
+ * versions do. Errors that are already stored may stay, so that they do not block unrelated changes.
  */
 import { FlotillaError } from '@flotilla/shared';
 import { absolute, findDnsErrors, NAME_MAX_CHARS, recordName } from '@flotilla/shared/schema';
@@ -19,7 +19,8 @@ const GENERATED_LABEL_MAX_CHARS = 64;
 
 export function refuseDnsErrors(state: ReadonlyState, draft: Draft): void {
   if (!mayAddErrors(state, draft)) return;
-  // The log evaluates conditions. This node's state may be behind the revision that they name.
+  // Preconditions are evaluated when the command is applied. This node's state may be behind the revision that they
+  // name.
   const {
     ifMatch: _revision,
     ifAbsent: _absent,

@@ -1,6 +1,4 @@
-/**
- * The configuration as one document: read, replace, look back, go back.
- */
+/** Routes for the whole configuration: get, replace, history and rollback. */
 import { type Config, FlotillaError, type RevisionSummary } from '@flotilla/shared';
 import { closed, compact, ConfigSchema, DOCUMENT_MAX_BYTES, oneOf } from '@flotilla/shared/schema';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
@@ -31,7 +29,7 @@ import {
   ConfigQuery,
   createsOnly,
   fresh,
-  judgedLater,
+  validatedLater,
   list,
   ReadQuery,
   refuseTakenPorts,
@@ -39,7 +37,7 @@ import {
   type WriteParameters,
 } from '../../api/exchange.ts';
 import { intentOf } from './intent.ts';
-import { chosenRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/journal-query.ts';
+import { filterRows, JOURNAL_PARAMETERS, type JournalQuery } from '../../api/journal-query.ts';
 import { commitInSteps } from './large-document.ts';
 import { hasLargeBody } from '../../api/long-work.ts';
 import { etag } from '../../api/revision.ts';
@@ -52,7 +50,7 @@ const RollbackBody = closed({
     Type.Array(oneOf(['certificates', 'states']), {
       maxItems: 2,
       description:
-        'What stays as it is now: `certificates` that exist in both revisions, and `states` of backends (drained, in maintenance).',
+        'Current values to keep: `certificates` that exist in both revisions, and `states` of backends (drained, in maintenance).',
     }),
   ),
 });
@@ -62,18 +60,17 @@ const ReplaceQuery = closed({
     Type.String({
       pattern: '^(certificates|states)(,(certificates|states))?$',
       description:
-        'What stays as it is now unless the document asks to change it: renewed `certificates`, and `states` of backends. A dry run lists it in `kept`.',
+        'Current values to keep unless the document explicitly changes them: renewed `certificates`, and `states` of backends. A dry run lists them in `kept`.',
     }),
   ),
   base: Type.Optional(
     Type.Integer({
       minimum: 0,
-      description:
-        'For `keep`: the revision from which the document was saved. Only what differs from it is a request.',
+      description: 'For `keep`: the revision that the document is based on. Only differences from it count as changes.',
     }),
   ),
 });
-/** Documents can be sent as what they change. */
+/** The feature level that supports partial documents, in which unchanged items are given by name. */
 const PARTIAL_LEVEL = 5;
 const HistoryQuery = closed(JOURNAL_PARAMETERS);
 const tags = ['configuration'];
@@ -101,7 +98,7 @@ export function configRoutes(app: FastifyInstance, context: ApiContext): void {
         tags,
         summary: 'Replace the configuration; with `If-None-Match: *`, only if there is none',
         querystring: ReplaceQuery,
-        body: judgedLater(ConfigSchema),
+        body: validatedLater(ConfigSchema),
       },
       bodyLimit: DOCUMENT_MAX_BYTES,
     },
@@ -124,7 +121,10 @@ export function configRoutes(app: FastifyInstance, context: ApiContext): void {
 
 type RollbackRequest = Pick<ConfigRollback, 'revision' | 'keep'>;
 
-/** While a member does not know that anything can be kept, the document is sent as a whole: history then calls it that. */
+/**
+ * Builds the rollback command. If a member does not support `keep` yet, the resulting document is sent instead, and the
+ * history records a replacement.
+ */
 function rollbackDraft({ state }: ClusterHost, command: RollbackRequest & { readonly type: 'config.rollback' }): Draft {
   if (command.keep === undefined || clusterLevel(state) >= KEEP_LEVEL) return command;
   const document = readRollback(state, command);
@@ -142,7 +142,7 @@ function historyRoutes(app: FastifyInstance, context: ApiContext): void {
     },
     async (request, reply) => {
       const host = await fresh(context, request, reply);
-      const rows = chosenRows(readHistory(host.state), request.query as JournalQuery);
+      const rows = filterRows(readHistory(host.state), request.query as JournalQuery);
       return list(host, request, rows.map(historyItem));
     },
   );
@@ -192,7 +192,7 @@ async function write(
   const host = context.host();
   const sealed = sealDraft(context.sealing, draft);
   const given = conditions(request, host, () => host.revision > 0);
-  // Before the first configuration the revision is 0, which the log compares.
+  // The revision is 0 until there is a configuration, so `ifMatch: 0` means "create only".
   const full = { ...sealed, ...given, ...(createsOnly(request) ? { ifMatch: 0 } : {}) } as Draft;
   const { keyring } = context.sealing;
   const query = request.query as WriteParameters;

@@ -1,6 +1,6 @@
 /**
- * A change of the configuration before it is proposed: what it would do (`?dryRun=true`), and the checks that need more
- * than the replicated state may use, such as a crypto library and the time of day.
+ * Previews configuration changes (`?dryRun=true`), and runs the checks that the deterministic state machine cannot,
+ * such as those that need cryptography or the current time.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
@@ -34,7 +34,7 @@ import { revisionMismatch } from '../../api/revision.ts';
 /** The response of an endpoint that changes the configuration. */
 export type WriteResult = Serialized<WriteResponse> | DryRunResponse;
 
-/** Answers the difference; nothing is proposed. */
+/** Validates a change and returns its diff without proposing it. */
 export async function dryRun(
   host: ClusterHost,
   draft: Draft,
@@ -49,7 +49,9 @@ export async function dryRun(
   const { certificates } = preview.after;
   // Warnings about unchanged certificates are useful too, as long as there are few.
   const isWanted = (name: string): boolean => !host.hasLargeConfig || Object.hasOwn(preview.plan.certificates, name);
-  const checked = certificates.flatMap((one, at) => (isWanted(one.name) ? [[at, one] as const] : []));
+  const checked = certificates.flatMap((certificate, at) =>
+    isWanted(certificate.name) ? [[at, certificate] as const] : [],
+  );
   const findings = await certificateFindings(checked, { keyring, all: certificates });
   const { changed, created, summary, diff } = preview;
   const warnings = [...preview.warnings.map(rewordMessage), ...findings.warnings, ...warned];
@@ -57,8 +59,8 @@ export async function dryRun(
 }
 
 /**
- * Throws INVALID_CONFIG where certificates cannot be used, CONFLICT where an older member would not understand the change.
- * Costs little for changes that bring no certificate, but during an upgrade. Returns the plan of a change that brings some, or if
+ * Throws INVALID_CONFIG if a certificate is unusable, and CONFLICT if an older member would not understand the change.
+ * Cheap for changes without certificates, except during an upgrade. Returns the plan if the change has certificates or
  * `needsPlan` is set.
  */
 export async function checkBeforeProposal(
@@ -69,36 +71,36 @@ export async function checkBeforeProposal(
 ): Promise<ConfigPlan | null> {
   refuseControlCharacters(host, draft);
   const ahead = findAhead(host.state, { v: 1, ...draft } as ConfigCommand);
-  // A new cluster begins at the first level, and is raised as soon as its members have said what they speak.
+  // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
   if (ahead?.isSoon === true && ahead.isAll) await whenLevel(host, ahead.level);
   refuseAhead(host, draft);
   refuseDnsErrors(host.state, draft);
-  if (!needsPlan && !bringsCertificates(draft)) return null;
+  if (!needsPlan && !hasCertificates(draft)) return null;
   const planned = planConfigCommand(host.state, { v: 1, ...withoutConditions(draft) } as ConfigCommand);
   if (!planned.ok) throw new FlotillaError(planned.code, planned.message, { details: planned.details });
   await certificateFindings(changedCertificates(host.state, planned.plan), { keyring, all: [] });
   return planned.plan;
 }
 
-/** With their positions in the document. */
-function changedCertificates(state: ReadonlyState, plan: ConfigPlan): Placed[] {
+/** Returns the changed certificates with their positions in the document. */
+function changedCertificates(state: ReadonlyState, plan: ConfigPlan): IndexedCertificate[] {
   const order = plan.order['certificates'] ?? state.order.get('certificates') ?? [];
   const changed = new Map(Object.entries(plan.certificates));
-  const placed: Placed[] = [];
+  const indexed: IndexedCertificate[] = [];
   order.forEach((name, at) => {
     const row = changed.get(name);
-    if (row) placed.push([at, row]);
+    if (row) indexed.push([at, row]);
   });
-  return placed;
+  return indexed;
 }
 
 /** Resolves when the cluster has the level, or after `levelWaitMs`. */
 async function whenLevel(host: ClusterHost, level: number): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
-  const look = (): void => void (clusterLevel(host.state) >= level && resolve());
-  const stop = host.machine.onApplied(look);
+  const check = (): void => void (clusterLevel(host.state) >= level && resolve());
+  const stop = host.machine.onApplied(check);
   const timer = setTimeout(resolve, levelWaitMs);
-  look();
+  check();
   await promise;
   clearTimeout(timer);
   stop();
@@ -106,7 +108,10 @@ async function whenLevel(host: ClusterHost, level: number): Promise<void> {
 
 type Accepted = Extract<Preview, { readonly ok: true }>;
 
-/** In the words of this version; once proposed, all nodes can only say what the oldest would. */
+/**
+ * Rejects a change that needs a higher feature level. The state machine could only give the oldest version's less
+ * helpful error.
+ */
 function refuseAhead(host: ClusterHost, draft: Draft): void {
   const ahead = findAhead(host.state, { v: 1, ...draft } as ConfigCommand);
   if (ahead === null) return;
@@ -124,10 +129,10 @@ function previewed(host: ClusterHost, draft: Draft): Accepted {
   return preview;
 }
 
-type Placed = readonly [position: number, certificate: CertificateConfig];
+type IndexedCertificate = readonly [position: number, certificate: CertificateConfig];
 
 async function certificateFindings(
-  certificates: readonly Placed[],
+  certificates: readonly IndexedCertificate[],
   { keyring, all }: { readonly keyring: Keyring; readonly all: readonly CertificateConfig[] },
 ): Promise<CertificateFindings> {
   const authorities = all.flatMap(({ certPem, keyPem }) => (keyPem === '' ? certificatesOf(certPem) : []));
@@ -135,25 +140,25 @@ async function certificateFindings(
   let sliceEndMs = performance.now() + certificateSliceMs;
   for (const [at, certificate] of certificates) {
     const key = keyring.open(certificate.name, certificate.keyPem);
-    // One that was there before and cannot be decrypted here is told by /ready, and is no fault of this change.
+    // A stored key that this node cannot decrypt is reported by /ready, and is not an error of this change.
     const opened = { ...certificate, keyPem: key.ok ? key.text : '' };
     found.push(checkCertificate(opened, `certificates[${at}]`, { authorities, nowMs: Date.now() }));
     if (performance.now() < sliceEndMs) continue;
     await nextTurn();
     sliceEndMs = performance.now() + certificateSliceMs;
   }
-  const details = found.flatMap(({ errors: faults }) => faults).slice(0, ERRORS_MAX_COUNT);
+  const details = found.flatMap(({ errors }) => errors).slice(0, ERRORS_MAX_COUNT);
   if (details.length > 0) throw new FlotillaError('INVALID_CONFIG', 'a certificate or key is invalid', { details });
   return { errors: [], warnings: found.flatMap(({ warnings }) => warnings).slice(0, ERRORS_MAX_COUNT) };
 }
 
-/** They are for the log to judge: a repeated request may have met them the first time. */
+/** Removes the preconditions, which the state machine evaluates: a retried request may have met them the first time. */
 function withoutConditions(draft: Draft): Draft {
   const { ifMatch: _revision, ifAbsent: _absent, ...rest } = draft as Draft & { ifMatch?: number; ifAbsent?: boolean };
   return rest as Draft;
 }
 
-function bringsCertificates(draft: Draft): boolean {
+function hasCertificates(draft: Draft): boolean {
   if (draft.type === 'config.replace') {
     const { certificates } = (draft.document ?? {}) as { readonly certificates?: unknown };
     return Array.isArray(certificates) && certificates.length > 0;

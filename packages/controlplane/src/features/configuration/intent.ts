@@ -1,15 +1,18 @@
-/** What the author of a document wants to change about certificates and backend states: see `state/keep-current.ts`. */
+/**
+ * Determines which certificates and backend states the author of a document meant to change. See
+ * `state/keep-current.ts`.
+ */
 import type { Config } from '@flotilla/shared';
 import { certificateFacts } from '@flotilla/shared/runtime';
 import { backendKey, type Intent, readConfigAt, readHistory, type ReadonlyState } from '../../state-machine/index.ts';
 
-/** `base`: the revision from which the document was saved, if that is known. */
+/** `base` is the revision that the document is based on, if known. */
 export function intentOf(state: ReadonlyState, base: number | undefined): Intent {
   const original = base === undefined ? undefined : readConfigAt(state, base);
   return original === undefined ? inferredIntent(state) : editsOf(original);
 }
 
-/** Whatever differs from the original was edited. */
+/** Treats every difference from the original document as an intended change. */
 function editsOf({ certificates, pools }: Config): Intent {
   const pems = new Map(certificates.map(({ name, certPem }) => [name, certPem]));
   const states = new Map(
@@ -21,7 +24,10 @@ function editsOf({ certificates, pools }: Config): Intent {
   };
 }
 
-/** A certificate that the stored one has replaced is no request, and neither is a state that an operator has replaced. */
+/**
+ * Infers the intent from the history. A certificate that was since renewed, or a state that an operator has since
+ * changed, is treated as stale.
+ */
 function inferredIntent(state: ReadonlyState): Intent {
   const history = readHistory(state);
   const issuedMs = (pem: string): number => certificateFacts(pem)?.notBeforeMs ?? Number.NaN;

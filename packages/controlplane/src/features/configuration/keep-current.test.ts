@@ -41,14 +41,14 @@ async function current(): Promise<unknown> {
 describe.each(['known', 'unknown'])('when the revision of the document is %s', (kind) => {
   const path = (): string => `/v1/config?keep=certificates,states${kind === 'known' ? `&base=${base}` : ''}`;
 
-  it('keeps both, says so in a dry run, and applies other edits', async () => {
+  it('keeps a renewed certificate and a backend state, lists them in a dry run, and applies other edits', async () => {
     const { kept } = await write(`${path()}&dryRun=true`, documentWith('enabled', 5));
     expect(kept).toEqual(['certificates.shop', 'pools.api.backends.b1.state']);
     await write(path(), documentWith('enabled', 5));
     expect(await current()).toEqual({ state: 'maintenance', weight: 5, isRenewed: true });
   });
 
-  it('applies an edited state', async () => {
+  it('applies a backend state that was edited in the document', async () => {
     await write(path(), documentWith('draining'));
     expect(await current()).toEqual({ state: 'draining', weight: 100, isRenewed: true });
   });

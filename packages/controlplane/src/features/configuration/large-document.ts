@@ -1,6 +1,7 @@
 /**
- * Commits a large document as what it changes. Items that are the same as the stored ones are sent by name. If the rest is still too
- * large for one command, new certificates and pools go ahead in commands of their own: nothing uses them until the last one.
+ * Commits a large document as a partial one, in which unchanged items are given by name. If that is still too large for
+ * one command, new certificates and pools are committed first in separate commands. Nothing uses them until the last
+ * command.
  */
 import { LIST_NAMES, type ListName } from '@flotilla/shared';
 import type { ClusterHost, Draft } from '../../host/cluster-host.ts';
@@ -14,9 +15,12 @@ type Lists = Readonly<Record<string, unknown>>;
 
 const bytesOf = (value: unknown): number => Buffer.byteLength(JSON.stringify(value));
 
-/** `plan` is that of `draft`, whose document is therefore valid. Returns the last command, which is not proposed yet. */
+/**
+ * Commits the preliminary commands and returns the last one for the caller to propose. `plan` must be the plan of
+ * `draft`, which implies that the document is valid.
+ */
 export async function commitInSteps(host: ClusterHost, draft: Replace, plan: ConfigPlan): Promise<Draft> {
-  // A repeated request must make the same command, which only the whole document does.
+  // A retry with an idempotency key must produce the same command, which only the full document guarantees.
   if (draft.key !== undefined && bytesOf(draft) <= commandMaxBytes) return draft;
   const { key: _key, ...envelope } = draft;
   const given = draft.document as Partial<Record<ListName, readonly Item[]>>;
@@ -65,7 +69,7 @@ function batchesOfNew(state: ReadonlyState, given: Partial<Record<ListName, read
 }
 
 function currentWith(state: ReadonlyState, list: ListName, items: readonly Item[]): Lists {
-  const lists = Object.fromEntries(LIST_NAMES.map((one) => [one, state.order.get(one) ?? []]));
+  const lists = Object.fromEntries(LIST_NAMES.map((name) => [name, state.order.get(name) ?? []]));
   const rest = { settings: readSettings(state), steering: steeringOf(state) };
   return { ...rest, ...lists, [list]: [...(lists[list] ?? []), ...items] };
 }

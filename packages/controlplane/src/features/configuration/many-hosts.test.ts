@@ -1,4 +1,7 @@
-/** A configuration with more hosts than feature level 4 allows: it can be saved and applied again, and changes stay small. */
+/**
+ * Tests a configuration with more hosts than feature level 4 allows: it can be exported and applied again, and updates
+ * stay small.
+ */
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { TestCluster, type TestNode } from '../../testing/index.ts';
@@ -22,16 +25,16 @@ beforeAll(async () => {
   const body = { listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }], pools };
   const { status, text } = await node.ask('/v1/config?wait=applied', { method: 'PUT', body });
   if (status !== 200) throw new Error(text);
-  await waitFor('the proxy thread to follow', () => node.thread.snapshot?.pools.length === HOSTS_COUNT);
+  await waitFor('the proxy thread to apply the change', () => node.thread.snapshot?.pools.length === HOSTS_COUNT);
 });
 afterAll(() => cluster.close());
 
-/** The names of the items that the proxy thread was sent because of a request. */
+/** Sends a request and returns the names of the items that were published to the proxy thread as a result. */
 async function sentBy(path: string, request: Parameters<TestNode['ask']>[1]): Promise<string[]> {
   const before = node.thread.messages.length;
   const { status, text, body } = await node.ask(path, request);
   expect(status, text).toBe(200);
-  await waitFor('the proxy thread to follow', () => node.thread.snapshot?.revision === body.revision);
+  await waitFor('the proxy thread to apply the change', () => node.thread.snapshot?.revision === body.revision);
   return node.thread.messages.slice(before).flatMap((message) => {
     if (message.type !== 'snapshot') return [];
     expect(message.parts).toBeUndefined();
@@ -40,12 +43,12 @@ async function sentBy(path: string, request: Parameters<TestNode['ask']>[1]): Pr
   });
 }
 
-it('sends only its pool to the proxy threads when a backend is added', async () => {
+it('publishes only the affected pool when a backend is added', async () => {
   const body = { address: '127.0.0.1:10' };
   expect(await sentBy('/v1/pools/p7/backends/b2', { method: 'PUT', body })).toEqual(['p7']);
 });
 
-it('accepts the YAML that it wrote, and publishes only what was edited in it', async () => {
+it('accepts its own YAML export and publishes only the edited items', async () => {
   const { text } = await node.ask('/v1/config', { headers: { accept: YAML } });
   expect(text.length).toBeGreaterThan(1_048_576);
   const request = { method: 'PUT', headers: { 'content-type': YAML } };
@@ -55,7 +58,7 @@ it('accepts the YAML that it wrote, and publishes only what was edited in it', a
   expect((await node.ask('/v1/pools/p12')).body.algorithm).toBe('random');
 });
 
-it('still checks a single change against the rest', async () => {
+it('validates a single change against the rest of a large configuration', async () => {
   expect((await node.ask('/v1/pools/p1499', { method: 'DELETE' })).text).toContain('routes[1499]');
   const body = { ...pools[0], upstream: { tls: { ca: 'missing' } } };
   expect((await node.ask('/v1/pools/p0', { method: 'PUT', body })).status).toBe(422);

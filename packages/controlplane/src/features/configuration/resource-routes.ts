@@ -1,6 +1,6 @@
 /**
- * Listeners, pools, backends and certificates, one resource at a time: read, put, merge-patch, delete. All kinds share
- * these few handlers; what a valid resource is, is the state machine's business.
+ * GET, PUT, PATCH and DELETE routes for individual listeners, pools, backends and certificates. All kinds share the
+ * same handlers, and the state machine validates the resources.
  */
 import { type ApiResponse, FlotillaError, KIND_OF, LIST_NAMES } from '@flotilla/shared';
 import { BackendPatchSchema, BackendSchema, checkShape, closed, ErrorCollector } from '@flotilla/shared/schema';
@@ -30,7 +30,7 @@ import {
   createsOnly,
   fresh,
   idParameter,
-  judgedLater,
+  validatedLater,
   list as listed,
   ReadQuery,
   refuseTakenPorts,
@@ -43,10 +43,13 @@ import { etag } from '../../api/revision.ts';
 
 type ResourcePath = `/v1/${(typeof LIST_NAMES)[number]}/:name` | '/v1/pools/:pool/backends/:name';
 
-/** `level`: what the cluster speaks. What is read here may be written back through an older node. */
+/**
+ * Reads one kind of resource. Fields above the cluster's feature `level` are omitted, because the result may be written
+ * back through an older node.
+ */
 interface Kind {
   readonly kind: ResourceRef['kind'];
-  readonly one: (
+  readonly read: (
     state: ReadonlyState,
     ref: ResourceRef,
     level: number,
@@ -55,7 +58,7 @@ interface Kind {
 
 const BACKEND: Kind = {
   kind: 'backend',
-  one: (state, { pool, name }, level) => readBackend(state, pool ?? '', name, level),
+  read: (state, { pool, name }, level) => readBackend(state, pool ?? '', name, level),
 };
 
 const NameParameters = closed({ name: idParameter });
@@ -79,19 +82,19 @@ export function resourceRoutes(app: FastifyInstance, context: ApiContext): void 
         return listed(host, request, items.map(redactItem)) as ApiResponse<`GET ${typeof path}`>;
       },
     );
-    oneResource(app, context, {
+    itemRoutes(app, context, {
       kind,
       path: `${path}/:name`,
       parameters: NameParameters,
       schema: KINDS[list].schema,
-      one: (state, { name }, level) => {
+      read: (state, { name }, level) => {
         const item = readItem(state, list, name, level);
         return item === undefined ? undefined : redactItem(item);
       },
     });
   }
   backendList(app, context);
-  oneResource(app, context, {
+  itemRoutes(app, context, {
     ...BACKEND,
     path: '/v1/pools/:pool/backends/:name',
     parameters: BackendParameters,
@@ -107,7 +110,7 @@ function backendList(app: FastifyInstance, context: ApiContext): void {
       config: { role: 'viewer' },
       schema: {
         tags: ['configuration'],
-        summary: 'List the backends of a pool, including those that it discovers',
+        summary: 'List the backends of a pool, including discovered ones',
         params: NameParameters,
         querystring: ReadQuery,
       },
@@ -130,8 +133,8 @@ interface ResourceRoute extends Kind {
   readonly schema: TSchema;
 }
 
-function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceRoute): void {
-  const { path, kind, parameters, one } = route;
+function itemRoutes(app: FastifyInstance, context: ApiContext, route: ResourceRoute): void {
+  const { path, kind, parameters, read } = route;
   const common = { tags: ['configuration'], params: parameters };
   const write = { ...common, querystring: kind === 'listener' ? ConfigQuery : WriteQuery };
   addRoute(
@@ -141,7 +144,7 @@ function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceR
     async (request, reply) => {
       const host = await fresh(context, request, reply);
       const ref = refOf(kind, request);
-      const found = one(host.state, ref, clusterLevel(host.state));
+      const found = read(host.state, ref, clusterLevel(host.state));
       if (found === undefined) throw notFound(ref);
       void reply.header('etag', etag(host.revision));
       return found;
@@ -155,7 +158,7 @@ function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceR
       schema: {
         ...write,
         summary: `Create or replace a ${kind}; with \`If-None-Match: *\`, only create`,
-        body: judgedLater(route.schema),
+        body: validatedLater(route.schema),
       },
     },
     (request, reply) =>
@@ -173,7 +176,7 @@ function oneResource(app: FastifyInstance, context: ApiContext, route: ResourceR
       schema: {
         ...write,
         summary: `Change a ${kind} (JSON merge patch)`,
-        body: judgedLater(kind === 'backend' ? BackendPatchSchema : route.schema),
+        body: validatedLater(kind === 'backend' ? BackendPatchSchema : route.schema),
       },
     },
     (request, reply) => change(context, route, { request, reply }, (ref) => patchDraft(ref, request)),
@@ -200,13 +203,13 @@ function change(
   const host = context.host();
   const ref = refOf(route.kind, request);
   const sealed = sealDraft(context.sealing, draft(ref));
-  const exists = (): boolean => route.one(host.state, ref, clusterLevel(host.state)) !== undefined;
+  const exists = (): boolean => route.read(host.state, ref, clusterLevel(host.state)) !== undefined;
   const absent = createsOnly(request) ? ifAbsent(host, ref, exists) : {};
   const full = { ...sealed, ...absent, ...conditions(request, host, exists) } as Draft;
   const { keyring } = context.sealing;
   if ((request.query as WriteParameters).dryRun === true)
     return takenPorts(context, request, full).then((warned) => dryRun(host, full, { keyring, warned }));
-  // The frequent change waits for nothing but its commit.
+  // Fast path: weight and state changes need no checks before the commit.
   if (!touchesListeners(full)) return commit(context, request, reply, full);
   return checkBeforeProposal(host, full, keyring)
     .then(() => refuseTakenPorts(context, request, full))
@@ -214,8 +217,9 @@ function change(
 }
 
 /**
- * The log decides, so that of several who create the same thing one succeeds. Members of the first release do not know the question.
- * While there are some, the thing must be absent at this revision, and the revision must still be the current one.
+ * Returns the precondition for a create-only write. The state machine evaluates it, so only one concurrent creator
+ * succeeds. The first release does not support `ifAbsent`. While it is in the cluster, absence is checked here and the
+ * revision must not change.
  */
 function ifAbsent(host: ClusterHost, ref: ResourceRef, exists: () => boolean): object {
   if (clusterLevel(host.state) >= IF_ABSENT_LEVEL) return { ifAbsent: true };
@@ -223,12 +227,15 @@ function ifAbsent(host: ClusterHost, ref: ResourceRef, exists: () => boolean): o
   return { ifMatch: host.revision };
 }
 
-/** Weights and states have a small command of their own: it is the hot one, and the only one that operators may give. */
+/**
+ * Builds the command for a PATCH. Weight and state changes use a smaller command, which is the most frequent one and
+ * the only one allowed for operators.
+ */
 function patchDraft(ref: ResourceRef, request: FastifyRequest): Draft {
   const body = objectBody(request);
   const { name, pool = '' } = ref;
-  if (ref.kind === 'backend' && isNumbersOnly(body)) {
-    checkNumbers(body);
+  if (ref.kind === 'backend' && isWeightOrStateOnly(body)) {
+    checkWeightAndState(body);
     return { type: 'backend.set', pool, id: name, ...body } as Draft;
   }
   if (request.caller?.role !== 'admin')
@@ -236,18 +243,18 @@ function patchDraft(ref: ResourceRef, request: FastifyRequest): Draft {
   return { type: 'resource.patch', ...ref, patch: body };
 }
 
-function isNumbersOnly(body: Readonly<Record<string, unknown>>): boolean {
+function isWeightOrStateOnly(body: Readonly<Record<string, unknown>>): boolean {
   for (const [field, value] of Object.entries(body)) {
     if (value === null || (field !== 'weight' && field !== 'state')) return false;
   }
   return true;
 }
 
-/** Same rules as in the whole document, so the same answer. */
-function checkNumbers(body: Readonly<Record<string, unknown>>): void {
-  const faults = new ErrorCollector();
-  checkShape(BackendPatchSchema, body, faults);
-  if (faults.any) throw new FlotillaError('INVALID_CONFIG', 'weight or state is not valid', { details: faults.all() });
+/** Validates weight and state with the rules for a whole document, so that the errors are the same. */
+function checkWeightAndState(body: Readonly<Record<string, unknown>>): void {
+  const errors = new ErrorCollector();
+  checkShape(BackendPatchSchema, body, errors);
+  if (errors.any) throw new FlotillaError('INVALID_CONFIG', 'weight or state is not valid', { details: errors.all() });
 }
 
 function objectBody(request: FastifyRequest): Readonly<Record<string, unknown>> {

@@ -1,6 +1,4 @@
-/**
- * Where a request would go and why, with the state of this node: `GET /v1/explain`.
- */
+/** Explains where a request would be sent and why, based on this node's state. */
 import { canonicalIp, type ExplainRequest, type Explanation, FlotillaError } from '@flotilla/shared';
 import { virtualAddressesOf } from '@flotilla/shared/schema';
 import type { Member } from '../../node/member.ts';
@@ -20,28 +18,28 @@ export function explainLocally(
   if (explain === undefined || member === null || snapshot === null)
     throw new FlotillaError('NOT_FOUND', 'this node has no proxy threads that could explain the request');
   const pinOf = (pool: string, key: string) => readSession(member.host.state, pool, key)?.backend ?? null;
-  const answer = explain(snapshot, { ...request, pinOf });
-  if (answer === null) throw new FlotillaError('NOT_FOUND', `there is no listener ${request.listener}`);
+  const result = explain(snapshot, { ...request, pinOf });
+  if (result === null) throw new FlotillaError('NOT_FOUND', `there is no listener ${request.listener}`);
   const { state } = member.host;
   // The index is omitted because it advances by itself, and all nodes must give the same response.
-  const { index: _index, pools, ...route } = answer;
-  // What a pool without sessions hashes by is the caller's own question.
+  const { index: _index, pools, ...route } = result;
+  // Only learned cookies are secret. Other hash keys come from the caller's own query.
   const isLearned = (pool: string): boolean => state.pools.get(pool)?.affinity?.type === 'cookie-learn';
-  const shown = pools.map((one) =>
-    isLearned(one.pool) ? { ...one, key: sessionName(state, one.pool, one.key) } : one,
+  const shown = pools.map((item) =>
+    isLearned(item.pool) ? { ...item, key: sessionName(state, item.pool, item.key) } : item,
   );
   const services = kernelServices(state).filter(({ listener }) => listener === request.listener);
   const clientIp = canonicalIp(request.clientIp);
-  const choices = clientIp === null ? [] : services.flatMap((one) => kernelChoice?.(one, clientIp) ?? []);
+  const choices = clientIp === null ? [] : services.flatMap((item) => kernelChoice?.(item, clientIp) ?? []);
   // A listener of the kernel engine has one pool.
   const byKernel =
     choices.length === 0 || clientIp === null ? {} : { choice: choices[0] ?? null, key: clientIp, deterministic: true };
-  // The way of a request begins with its name, and at the node that its address leads to.
+  // A request's path starts with its DNS name and the node that holds its virtual address.
   const { addresses, dns } = steeringStatus(state, member.service('steering').dns.overlay);
   const resolvedBy = dnsNameOf(dns, request.host.replace(/:\d+$/, ''));
-  const listeners = [...state.listeners.entries()].map(([, one]) => one);
-  const asked = state.listeners.get(request.listener);
-  const own = asked === undefined ? [] : virtualAddressesOf(asked, listeners, addresses);
+  const listeners = [...state.listeners.entries()].map(([, item]) => item);
+  const requested = state.listeners.get(request.listener);
+  const own = requested === undefined ? [] : virtualAddressesOf(requested, listeners, addresses);
   const reachedBy = own.map(({ name, address, holders }) => ({ name, address, holders }));
-  return { resolvedBy, reachedBy, ...route, pools: shown.map((one) => ({ ...one, ...byKernel })) };
+  return { resolvedBy, reachedBy, ...route, pools: shown.map((item) => ({ ...item, ...byKernel })) };
 }

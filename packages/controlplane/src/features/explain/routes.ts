@@ -39,12 +39,12 @@ export function explainRoutes(app: FastifyInstance, context: ExplainContext): vo
     },
     async (request, reply) => {
       await fresh(context, request, reply);
-      return context.explain(explained(request));
+      return context.explain(parseExplainRequest(request));
     },
   );
 }
 
-function explained(request: FastifyRequest): ExplainRequest {
+function parseExplainRequest(request: FastifyRequest): ExplainRequest {
   const query = request.query as {
     readonly listener: string;
     readonly method?: string;

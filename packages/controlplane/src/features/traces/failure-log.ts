@@ -6,7 +6,7 @@ import type { FailureFilter } from './types.ts';
 
 export class FailureLog {
   readonly #nodeId: string;
-  /** A ring. */
+  /** A ring buffer. */
   readonly #lines: FailedRequest[] = [];
   #count = 0;
 

@@ -1,4 +1,4 @@
-/** Recent failed requests of all nodes. Nothing of it is replicated, so the node that is asked asks the others. */
+/** Lists recent failed requests of all nodes. They are not replicated, so the receiving node queries its peers. */
 import type { FailedRequest } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
@@ -19,7 +19,7 @@ const FailuresQuery = closed({
   requestId: text('`X-Request-Id` of the request or of its response, or the id of its trace.'),
   client: text('IP address of the client.'),
   host: text('Host header.'),
-  path: text('What the path begins with.'),
+  path: text('Path prefix.'),
   pool: text('Pool.'),
   backend: text('Id of the backend.'),
   status: Type.Optional(Type.Integer({ minimum: 500, maximum: 999 })),
@@ -48,7 +48,7 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
       const query = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
       const call = { method: 'GET', path: `/v1/failures?${query}` } as const;
       const others = here ? [] : await fanOut<{ items: FailedRequest[] }>(context, request, call);
-      const all = [...context.failures.find(filter, limit), ...others.flatMap(({ answer }) => answer?.items ?? [])];
+      const all = [...context.failures.find(filter, limit), ...others.flatMap(({ response }) => response?.items ?? [])];
       const items = all.sort((a, b) => b.time.localeCompare(a.time)).slice(0, limit);
       return { items, nodes: others.map(({ id, error }) => ({ id, error })) };
     },

@@ -1,4 +1,6 @@
-/** Request traces and the log of recent failed requests. Both are kept in memory on each node and are not replicated. */
+/**
+ * Request traces and the log of recent failed requests. Both are kept in memory on each node and are not replicated.
+ */
 import type { Feature } from '../../node/feature.ts';
 import { FailureLog } from './failure-log.ts';
 import { failureRoutes } from './failure-routes.ts';

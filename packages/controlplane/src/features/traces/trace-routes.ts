@@ -1,6 +1,6 @@
 /**
- * Following the requests of one client, path or id on all nodes for some minutes. Nothing of it is replicated: it must work while the
- * cluster has no quorum, so the node that is asked asks the others.
+ * Routes that trace requests by client, path or request id on all nodes for a few minutes. Traces must work without a
+ * quorum, so they are not replicated: the receiving node queries its peers.
  */
 import { randomBytes } from 'node:crypto';
 import { type ApiResponse, FlotillaError, type Trace, type TracedRequest } from '@flotilla/shared';
@@ -9,7 +9,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { NoQuery } from '../../api/exchange.ts';
-import { fanOut, type Told } from '../../api/fan-out.ts';
+import { fanOut, type PeerResult } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
 import { traceDefaultSeconds, traceMaxSeconds } from '../../limits.ts';
 import type { TraceStore } from './trace-store.ts';
@@ -30,7 +30,7 @@ const ReadQuery = closed({
     Type.String({
       maxLength: 4_096,
       pattern: '^[a-z0-9-]+:\\d{1,15}(,[a-z0-9-]+:\\d{1,15})*$',
-      description: 'Last `number` that is known of each node: `n1:12,n2:7`.',
+      description: 'The last `number` already received from each node, such as `n1:12,n2:7`.',
     }),
   ),
 });
@@ -39,7 +39,7 @@ const text = (maxLength: number, description: string) =>
 const StartBody = closed({
   id: Type.Optional(traceId),
   client: text(64, 'Address or network of clients, such as 203.0.113.7 or 2001:db8::/64.'),
-  path: text(1_024, 'What the path begins with.'),
+  path: text(1_024, 'Path prefix.'),
   requestId: text(128, '`X-Request-Id` as the client or a trusted proxy sends it.'),
   seconds: Type.Optional(
     Type.Integer({ minimum: 1, maximum: traceMaxSeconds, description: `Default: ${traceDefaultSeconds}.` }),
@@ -54,19 +54,19 @@ export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
     'POST /v1/traces',
     {
       config: { role },
-      schema: { tags, summary: 'Follow requests on all nodes', querystring: HereQuery, body: StartBody },
+      schema: { tags, summary: 'Start tracing requests on all nodes', querystring: HereQuery, body: StartBody },
     },
     async (request) => {
-      const terms = termsOf(request.body as Partial<TraceTerms>);
+      const terms = parseTerms(request.body as Partial<TraceTerms>);
       const call = { method: 'POST', path: '/v1/traces?here=true', body: terms } as const;
       const own = context.traces.start(terms);
-      return { ...own, nodes: nodesOf(await others(context, request, call)) };
+      return { ...own, nodes: nodesOf(await callPeers(context, request, call)) };
     },
   );
   addRoute(
     app,
     'GET /v1/traces',
-    { config: { role }, schema: { tags, summary: 'List the traces that this node knows', querystring: NoQuery } },
+    { config: { role }, schema: { tags, summary: 'List the traces on this node', querystring: NoQuery } },
     () => ({ items: context.traces.list() }),
   );
   addRoute(
@@ -88,20 +88,25 @@ export function traceRoutes(app: FastifyInstance, context: TraceContext): void {
     'POST /v1/traces/:id/end',
     {
       config: { role },
-      schema: { tags, summary: 'End a trace; its requests stay', params: IdParameters, querystring: HereQuery },
+      schema: {
+        tags,
+        summary: 'End a trace; its recorded requests are kept',
+        params: IdParameters,
+        querystring: HereQuery,
+      },
     },
     async (request) => {
       const { id } = request.params as { id: string };
-      const told = await others(context, request, { method: 'POST', path: `/v1/traces/${id}/end?here=true` });
-      return { ...context.traces.end(id), nodes: nodesOf(told) };
+      const results = await callPeers(context, request, { method: 'POST', path: `/v1/traces/${id}/end?here=true` });
+      return { ...context.traces.end(id), nodes: nodesOf(results) };
     },
   );
 }
 
-function termsOf(given: Partial<TraceTerms>): TraceTerms {
+function parseTerms(given: Partial<TraceTerms>): TraceTerms {
   const { client = null, path = null, requestId = null, seconds = traceDefaultSeconds } = given;
   if (client === null && path === null && requestId === null)
-    throw new FlotillaError('BAD_REQUEST', 'name a client, a path or a request id to follow');
+    throw new FlotillaError('BAD_REQUEST', 'specify a client, a path or a request id to trace');
   if (client !== null && !isCidr(client))
     throw new FlotillaError('BAD_REQUEST', `client: "${client}" is not an IP address or network`);
   return { id: given.id ?? randomBytes(ID_BYTES).toString('hex'), client, path, requestId, seconds };
@@ -119,30 +124,33 @@ async function read(context: TraceContext, request: FastifyRequest): Promise<Api
       .find((part) => part.startsWith(`${context.nodeId}:`))
       ?.split(':')[1] ?? 0,
   );
-  const told = await others<Reading>(context, request, { method: 'GET', path: `/v1/traces/${id}?here=true${known}` });
-  const found = told.flatMap(({ answer }) => answer ?? []);
-  // This one may have restarted since: whoever still has the trace speaks for it.
+  const results = await callPeers<Reading>(context, request, {
+    method: 'GET',
+    path: `/v1/traces/${id}?here=true${known}`,
+  });
+  const found = results.flatMap(({ response }) => response ?? []);
+  // This node may have lost the trace in a restart. In that case, use the copies of its peers.
   const isHere = context.traces.list().some((trace) => trace.id === id);
   const all = isHere || found.length === 0 ? [context.traces.read(id, number), ...found] : found;
   const [first] = all as [Reading];
-  const sum = (of: (one: Reading) => number): number => all.reduce((total, one) => total + of(one), 0);
+  const sum = (of: (reading: Reading) => number): number => all.reduce((total, reading) => total + of(reading), 0);
   return {
     ...first,
     active: all.some(({ active }) => active),
     count: sum(({ count }) => count),
     skipped: sum(({ skipped }) => skipped),
     items: all.flatMap(({ items }) => items).sort((a, b) => (a.time < b.time ? -1 : Number(a.time > b.time))),
-    nodes: nodesOf(told),
+    nodes: nodesOf(results),
   };
 }
 
-/** None where the caller is one of them. */
-async function others<T = object>(
+/** Forwards the call to all peers, unless it came from a peer (`here=true`). */
+async function callPeers<T = object>(
   context: TraceContext,
   request: FastifyRequest,
   call: { readonly method: 'GET' | 'POST'; readonly path: string; readonly body?: object },
-): Promise<readonly Told<T>[]> {
+): Promise<readonly PeerResult<T>[]> {
   return (request.query as { here?: boolean }).here === true ? [] : fanOut<T>(context, request, call);
 }
 
-const nodesOf = (told: readonly Told<unknown>[]) => told.map(({ id, error }) => ({ id, error }));
+const nodesOf = (results: readonly PeerResult<unknown>[]) => results.map(({ id, error }) => ({ id, error }));

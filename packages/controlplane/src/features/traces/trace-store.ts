@@ -1,6 +1,6 @@
 /**
- * Requests of this node that somebody follows for some minutes: what the proxy threads are to report, and what they reported. In
- * memory only, and bounded: the newest lines of a few traces.
+ * Stores this node's traces: the filters for the proxy threads, and the requests that they reported. The store is in
+ * memory and keeps only the newest lines of a few traces.
  */
 import {
   type AccessRecord,
@@ -25,7 +25,7 @@ interface StoredTrace {
 export class TraceStore {
   readonly #nodeId: string;
   readonly #publisher: Publisher;
-  /** The oldest first. */
+  /** Ordered oldest first. */
   readonly #traces = new Map<string, StoredTrace>();
 
   constructor(nodeId: string, publisher: Publisher) {
@@ -39,7 +39,7 @@ export class TraceStore {
     if (this.#traces.size >= tracesMaxCount) {
       const over = [...this.#traces.values()].find((trace) => !isActive(trace));
       if (over === undefined)
-        throw new FlotillaError('CONFLICT', `${this.#nodeId} already follows ${tracesMaxCount} traces`, {
+        throw new FlotillaError('CONFLICT', `${this.#nodeId} already has ${tracesMaxCount} active traces`, {
           hint: `End one of them: flotilla trace ${[...this.#traces.keys()][0]} --end`,
         });
       this.#traces.delete(over.terms.id);
@@ -71,7 +71,7 @@ export class TraceStore {
     const trace = this.#traces.get(id);
     if (trace !== undefined) return trace;
     throw new FlotillaError('NOT_FOUND', `${this.#nodeId} has no trace ${id}`, {
-      hint: 'Traces are kept in memory: a node that restarts forgets them, and new ones take the place of old ones.',
+      hint: 'Traces are kept in memory: they are lost when a node restarts, and new ones replace old ones.',
     });
   }
 
@@ -102,7 +102,7 @@ function view(trace: StoredTrace): Trace {
   return { id, client, path, requestId, active: isActive(trace), until, count, skipped };
 }
 
-/** Clients choose how long a target is. */
+/** Truncates long strings in a record, since clients control the length of fields such as the target. */
 export function shortened(line: AccessRecord, maxChars = traceTextMaxChars): AccessRecord {
   const cut = (value: unknown): unknown =>
     typeof value === 'string' && value.length > maxChars ? `${value.slice(0, maxChars)}…` : value;

@@ -1,6 +1,4 @@
-/**
- * Requests that somebody follows, and those that failed, as the API shows them: types only.
- */
+/** Filter types for traces and for the failure log. */
 
 export interface TraceTerms {
   readonly id: string;

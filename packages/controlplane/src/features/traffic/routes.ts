@@ -1,6 +1,6 @@
 /**
- * The traffic of the last quarter of an hour, for charts. Each node knows its own backends: the one that is asked asks the others
- * and adds up. Nothing of it is replicated, so it also works without a quorum.
+ * Routes for the traffic charts of the last 15 minutes. Each node has only its own samples, so the receiving node
+ * queries its peers and sums the results. Nothing is replicated, so this works without a quorum.
  */
 import { FlotillaError, type TrafficSeries } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
@@ -19,7 +19,7 @@ import {
   seriesStepsCount,
 } from '../../limits.ts';
 import type { TrafficSampler } from './sampler.ts';
-import type { SeriesQuestion, SeriesScope } from './series-store.ts';
+import type { SeriesSelection, SeriesScope } from './series-store.ts';
 import { nodeSeries, seriesView, type Source } from './series-view.ts';
 
 export interface TrafficContext extends ApiContext {
@@ -38,7 +38,7 @@ const show = Type.Optional(
   }),
 );
 const SeriesQuery = closed({
-  node: Type.Optional(Type.String({ ...idParameter, description: 'Only what this node carried.' })),
+  node: Type.Optional(Type.String({ ...idParameter, description: 'Only the traffic of this node.' })),
   ...scope,
   show,
   since: Type.Optional(
@@ -70,7 +70,7 @@ export function seriesRoutes(app: FastifyInstance, context: TrafficContext): voi
       schema: {
         tags,
         summary:
-          'Traffic of the last 15 minutes in steps of `stepMs`: of the cluster, of each node, of the backends with the most requests. `requests` and `errors` are per second; `null`: not known',
+          'Traffic of the last 15 minutes in steps of `stepMs`: for the cluster, each node and the busiest backends. `requests` and `errors` are per second; `null` means unknown',
         querystring: SeriesQuery,
       },
     },
@@ -100,12 +100,12 @@ export function seriesRoutes(app: FastifyInstance, context: TrafficContext): voi
 }
 
 async function seriesOf(context: TrafficContext, request: FastifyRequest): Promise<TrafficSeries> {
-  const { node, pool, backend, since = 0, show: asked } = request.query as SeriesParameters;
+  const { node, pool, backend, since = 0, show: requested } = request.query as SeriesParameters;
   if (backend !== undefined && pool === undefined)
-    throw new FlotillaError('BAD_REQUEST', 'backend: its pool is missing', { hint: 'Name both: ?pool=api&backend=b1' });
+    throw new FlotillaError('BAD_REQUEST', 'backend requires pool', { hint: 'Specify both: ?pool=api&backend=b1' });
   const newest = Math.floor((Date.now() - seriesLagMs) / seriesStepMs);
   const count = Math.min(seriesStepsCount, Math.max(0, newest - Math.floor(since / seriesStepMs)));
-  const chosen = backend === undefined ? asked : `${pool}/${backend}`;
+  const chosen = backend === undefined ? requested : `${pool}/${backend}`;
   const only = { pool, backend };
   const shown = chosen === undefined ? await ranked(context, request, only) : [chosen].flat();
   const sources = await sourcesOf(context, request, { ...only, shown, steps: Math.min(seriesStepsCount, count + 1) });
@@ -113,14 +113,14 @@ async function seriesOf(context: TrafficContext, request: FastifyRequest): Promi
   return seriesView(sources, shown, { newest, count });
 }
 
-/** Backends with the most traffic in the cluster, or on the node that is meant. */
+/** Returns the busiest backends of the cluster, or of the node selected in the query. */
 async function ranked(context: TrafficContext, request: FastifyRequest, only: SeriesScope): Promise<string[]> {
   const { node } = request.query as SeriesParameters;
   const path = `/v1/series/ranking${search({ ...only })}`;
-  const told = await fanOut<{ readonly items?: unknown }>(context, request, { ...GET, path }, node);
+  const results = await fanOut<{ readonly items?: unknown }>(context, request, { ...GET, path }, node);
   const own = node === undefined || node === context.nodeId ? context.series.ranking(only) : [];
   const traffic = new Map<string, number>();
-  for (const item of [own, ...told.map(({ answer }) => answer?.items)].flat()) {
+  for (const item of [own, ...results.map(({ response }) => response?.items)].flat()) {
     const [name, count] = Array.isArray(item) ? (item as unknown[]) : [];
     if (typeof name === 'string' && KEY.test(name)) traffic.set(name, (traffic.get(name) ?? 0) + (Number(count) || 0));
   }
@@ -128,33 +128,29 @@ async function ranked(context: TrafficContext, request: FastifyRequest, only: Se
   return sorted.slice(0, seriesShownCount).map(([name]) => name);
 }
 
-async function sourcesOf(
-  context: TrafficContext,
-  request: FastifyRequest,
-  question: SeriesQuestion,
-): Promise<Source[]> {
+async function sourcesOf(context: TrafficContext, request: FastifyRequest, query: SeriesSelection): Promise<Source[]> {
   const { node } = request.query as SeriesParameters;
-  const { shown, ...rest } = question;
+  const { shown, ...rest } = query;
   const path = `/v1/series/own${search({ ...rest, show: shown })}`;
-  const told = await fanOut(context, request, { ...GET, path }, node);
-  // Alone, it has no list of members yet.
+  const results = await fanOut(context, request, { ...GET, path }, node);
+  // The member list is empty until the node has joined a cluster.
   const members = context.views.members().filter(({ witness }) => !witness);
   const ids = members.length === 0 ? [context.nodeId] : members.map(({ id }) => id);
   return ids
     .filter((id) => node === undefined || id === node)
     .map((id) => {
-      if (id === context.nodeId) return { id, error: null, series: context.series.read(question), remembered: null };
-      const remembered = question.pool === undefined ? context.series.remembered(id, question.steps) : null;
-      const { answer = null, error = 'down', code = null } = told.find((one) => one.id === id) ?? {};
-      const series = nodeSeries(answer);
-      const why = code === 'NOT_FOUND' ? 'its version has no charts' : error;
-      return { id, error: why ?? (series === null ? 'unknown response' : null), series, remembered };
+      if (id === context.nodeId) return { id, error: null, series: context.series.read(query), remembered: null };
+      const remembered = query.pool === undefined ? context.series.remembered(id, query.steps) : null;
+      const { response = null, error = 'down', code = null } = results.find((item) => item.id === id) ?? {};
+      const series = nodeSeries(response);
+      const reason = code === 'NOT_FOUND' ? 'its version has no charts' : error;
+      return { id, error: reason ?? (series === null ? 'unknown response' : null), series, remembered };
     });
 }
 
 function search(parameters: Readonly<Record<string, string | number | readonly string[] | undefined>>): string {
   const pairs = Object.entries(parameters).flatMap(([name, value]) =>
-    value === undefined ? [] : [value].flat().map((one) => [name, String(one)]),
+    value === undefined ? [] : [value].flat().map((item) => [name, String(item)]),
   );
   return pairs.length === 0 ? '' : `?${new URLSearchParams(pairs)}`;
 }

@@ -1,34 +1,36 @@
 /**
- * Takes a sample of this node's traffic every few seconds, when all nodes do, and remembers the totals that the others tell of
- * theirs: a node that is gone cannot be asked what it had carried.
+ * Samples this node's traffic every few seconds, at the same wall-clock times as all other nodes. Also stores the
+ * totals that peers report, so that their history is still available after they fail.
  */
 import type { NodeSeries, ProxyStats, SharedMemory } from '@flotilla/shared';
 import { seriesCollectMs, seriesStepMs } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { RecentLoad } from '../../rpc/peers.ts';
-import { type NodeNow, SeriesIntake } from './series-intake.ts';
-import { type SeriesQuestion, type SeriesScope, SeriesStore } from './series-store.ts';
+import { type NodeGauges, SeriesIntake } from './series-intake.ts';
+import { type SeriesSelection, type SeriesScope, SeriesStore } from './series-store.ts';
 import { WallTicker } from './wall-ticker.ts';
 
 export interface TrafficSamplerOptions {
   readonly publisher: Publisher;
   readonly memory: SharedMemory;
-  /** Null while there is no complete state. */
+  /** Returns null until the node has loaded its state. */
   readonly member: () => Member | null;
-  /** Of clients. */
+  /** Returns the number of open client connections. */
   readonly connections: () => number;
-  /** What a sample was made of. */
+  /** Receives the raw statistics of each sample. */
   readonly onStats: (stats: readonly ProxyStats[]) => void;
 }
 
-interface Remembered {
+interface PeerHistory {
   readonly store: SeriesStore;
-  /** Of the node's own count. */
+  /** The last step that the peer reported, by its own clock. */
   step: number;
 }
 
-/** Samples are taken at the full step, the others' are read half a step later: each has told its newest one by then. */
+/**
+ * Samples are taken on the full step. Those of peers are read half a step later, when each has reported its newest one.
+ */
 const HALF_STEP_MS = seriesStepMs / 2;
 
 export class TrafficSampler {
@@ -36,7 +38,7 @@ export class TrafficSampler {
   readonly #inFlight: Int32Array;
   readonly #intake = new SeriesIntake();
   readonly #store = new SeriesStore();
-  readonly #others = new Map<string, Remembered>();
+  readonly #peers = new Map<string, PeerHistory>();
   readonly #ticker = new WallTicker(HALF_STEP_MS, (halves) => {
     if (halves % 2 === 0) void this.#sample(halves / 2);
     else this.#remember((halves - 1) / 2);
@@ -61,8 +63,8 @@ export class TrafficSampler {
     return this.#last;
   }
 
-  read(question: SeriesQuestion): NodeSeries {
-    return this.#store.read(question);
+  read(query: SeriesSelection): NodeSeries {
+    return this.#store.read(query);
   }
 
   /** The backends with the most traffic on this node. */
@@ -72,7 +74,7 @@ export class TrafficSampler {
 
   /** The latest totals that another node has reported, without its backends. */
   remembered(id: string, steps: number): NodeSeries {
-    return (this.#others.get(id)?.store ?? new SeriesStore()).read({ steps, shown: [] });
+    return (this.#peers.get(id)?.store ?? new SeriesStore()).read({ steps, shown: [] });
   }
 
   async #sample(step: number): Promise<void> {
@@ -90,7 +92,7 @@ export class TrafficSampler {
     this.#last = { step, total: frame.total };
   }
 
-  #now(): NodeNow {
+  #now(): NodeGauges {
     const state = this.#options.member()?.host.state;
     const backends: [string, number][] = [];
     for (const [key, { slot }] of state?.backends.entries() ?? []) {
@@ -105,20 +107,20 @@ export class TrafficSampler {
     };
   }
 
-  /** By this node's clock: that of another may be wrong. */
+  /** Stores the peers' latest totals under this node's step number, because their clocks may be wrong. */
   #remember(step: number): void {
     const member = this.#options.member();
     if (member === null) return;
     const { state, nodeId } = member.host;
-    for (const id of this.#others.keys()) if (state.members.get(id) === undefined) this.#others.delete(id);
+    for (const id of this.#peers.keys()) if (state.members.get(id) === undefined) this.#peers.delete(id);
     for (const [id] of state.members.entries()) {
       if (id === nodeId) continue;
       const { load } = member.peers.view(id);
-      const known = this.#others.get(id) ?? { store: new SeriesStore(), step: 0 };
+      const known = this.#peers.get(id) ?? { store: new SeriesStore(), step: 0 };
       const isNew = load !== null && load.step !== known.step;
       known.store.add(step, isNew ? { total: load.total, keys: [], rows: new Uint32Array(0) } : null);
       known.step = load?.step ?? 0;
-      this.#others.set(id, known);
+      this.#peers.set(id, known);
     }
   }
 }

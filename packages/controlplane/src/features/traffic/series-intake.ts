@@ -1,31 +1,31 @@
 /**
- * From the counters of the proxy threads, which only grow, to what was carried since the last look. Counters that are seen for the
- * first time by a control thread that has just started say nothing of the present: they are only what the next look is compared with.
+ * Converts the cumulative counters of the proxy threads to per-step deltas. The first reading after the control thread
+ * starts is only a baseline, because the counters may include older traffic.
  */
 import type { ProxyStats } from '@flotilla/shared';
 import { seriesBackendsMax } from '../../limits.ts';
 import { BUCKETS_COUNT, Load, packedTraffic } from '../../metrics/load.ts';
 
-/** What is known beside the counters. */
-export interface NodeNow {
-  /** Of clients. */
+/** The current state of the node, which complements the counters. */
+export interface NodeGauges {
+  /** The number of open client connections. */
   readonly connections: number;
-  /** To backends that have any, by `pool/backend`. */
+  /** Open connections by `pool/backend`. Backends without any are omitted. */
   readonly backends: readonly (readonly [key: string, connections: number])[];
   readonly isDown: (key: string) => boolean;
-  /** Listeners without requests and responses: their failures have no status, only a reason. */
+  /** Returns true for non-HTTP listeners, whose failures have a reason but no status code. */
   readonly isStream: (listener: string) => boolean;
 }
 
-/** One step of this node. */
+/** The traffic of this node in one step. */
 export interface Frame {
   readonly total: readonly number[];
-  /** Of each row: `pool/backend`, or `pool/` for what no backend got. */
+  /** The key of each row: `pool/backend`, or `pool/` for requests that reached no backend. */
   readonly keys: readonly string[];
   readonly rows: Uint32Array;
 }
 
-/** Where backends come together that are too many. */
+/** The key of the row that sums all backends beyond the limit. */
 export const REST_KEY = '*/*';
 const REQUESTS = 0;
 const ERRORS = 1;
@@ -40,15 +40,15 @@ class Counter {
     this.key = key;
   }
 
-  add(place: number, count: number): void {
-    this.#now[place] = (this.#now[place] ?? 0) + count;
+  add(index: number, count: number): void {
+    this.#now[index] = (this.#now[index] ?? 0) + count;
   }
 
-  /** What came since the last call, per step. */
-  grown(steps: number): Load {
+  /** Returns the increase since the last call, per step. */
+  takeDelta(steps: number): Load {
     const load = new Load();
-    const growth = (place: number): number =>
-      Math.max(0, Math.round(((this.#now[place] ?? 0) - (this.#before[place] ?? 0)) / steps));
+    const growth = (index: number): number =>
+      Math.max(0, Math.round(((this.#now[index] ?? 0) - (this.#before[index] ?? 0)) / steps));
     load.requests = growth(REQUESTS);
     load.errors = growth(ERRORS);
     for (let bucket = 0; bucket < BUCKETS_COUNT; bucket++) load.buckets[bucket] = growth(FIRST_BUCKET + bucket);
@@ -58,17 +58,17 @@ class Counter {
 }
 
 export class SeriesIntake {
-  /** As many as the proxy threads have, and their strings are those of all frames. */
+  /** One counter per key that the proxy threads report. All frames share these key strings. */
   readonly #counters = new Map<string, Counter>();
   #started = false;
 
-  /** `steps`: how many have passed since the last call. Null: there is nothing yet to compare with. */
-  take(stats: readonly ProxyStats[], now: NodeNow, steps: number): Frame | null {
-    for (const one of stats) this.#count(one, now.isStream);
+  /** Returns the next frame, or null on the first call. `steps` is the number of steps since the last call. */
+  take(stats: readonly ProxyStats[], now: NodeGauges, steps: number): Frame | null {
+    for (const threadStats of stats) this.#count(threadStats, now.isStream);
     const total = new Load();
     const rows = new Map<string, Load>();
     for (const counter of this.#counters.values()) {
-      const load = counter.grown(steps);
+      const load = counter.takeDelta(steps);
       if (!load.isIdle) rows.set(counter.key, load);
       total.add(load.packed());
     }
@@ -93,7 +93,7 @@ export class SeriesIntake {
     return counter;
   }
 
-  #count({ requests, latencies, errors }: ProxyStats, isStream: NodeNow['isStream']): void {
+  #count({ requests, latencies, errors }: ProxyStats, isStream: NodeGauges['isStream']): void {
     for (const [, pool, backend, codeClass, count] of requests) {
       const counter = this.#counter(`${pool}/${backend}`);
       counter.add(REQUESTS, count);
@@ -107,7 +107,7 @@ export class SeriesIntake {
   }
 }
 
-/** More than there is room for are added up. */
+/** Packs the rows of a frame. If there are too many, the least busy ones are summed into one row. */
 function packRows(loads: ReadonlyMap<string, Load>): Pick<Frame, 'keys' | 'rows'> {
   let rows = [...loads].map(([key, load]) => [key, load.packed()] as const);
   if (rows.length > seriesBackendsMax) {

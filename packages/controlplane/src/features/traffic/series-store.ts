@@ -1,34 +1,34 @@
 /**
- * The last quarter of an hour of this node in memory, one frame per step. A frame has only backends with traffic, so that an idle
- * node costs next to nothing and a busy one at most what limits.ts says.
+ * Keeps this node's traffic of the last 15 minutes in memory, one frame per step. A frame holds only backends with
+ * traffic, so an idle node uses almost no memory. The upper bound is set in limits.ts.
  */
 import type { NodeSeries } from '@flotilla/shared';
 import { seriesRankedMax, seriesStepsCount } from '../../limits.ts';
 import { Load, packedEnd, packedTraffic } from '../../metrics/load.ts';
 import { type Frame, REST_KEY } from './series-intake.ts';
 
-/** What a node says of one step: packed figures (load.ts), 0 where nothing happened, null where it does not know. */
+/** A node's value for one step: packed figures (see load.ts), 0 if it was idle, or null if unknown. */
 export type Step = readonly number[] | 0 | null;
 
-/** Which backends are meant: one, those of a pool, or all. */
+/** Selects one backend, the backends of a pool, or all backends. */
 export interface SeriesScope {
   readonly pool?: string | undefined;
   readonly backend?: string | undefined;
 }
 
-export interface SeriesQuestion extends SeriesScope {
-  /** The newest so many steps, at least one. */
+export interface SeriesSelection extends SeriesScope {
+  /** The number of most recent steps to return, at least one. */
   readonly steps: number;
-  /** Backends to be shown by name, as `pool/backend`. */
+  /** The backends to list individually, as `pool/backend`. */
   readonly shown: readonly string[];
 }
 
 export class SeriesStore {
-  /** Null: a step that this node missed. The last one is `#newest`. */
+  /** The frames, ending with step `#newest`. Null marks a step that was missed. */
   readonly #frames: (Frame | null)[] = [];
   #newest = 0;
 
-  /** A clock that was set back takes the past along: frames stay in order. */
+  /** Appends a frame. If the clock was set back, the history shifts with it, so that frames stay in order. */
   add(step: number, frame: Frame | null): void {
     const missed = this.#frames.length === 0 ? 0 : Math.min(step - this.#newest - 1, seriesStepsCount);
     for (let at = 0; at < missed; at++) this.#frames.push(null);
@@ -37,7 +37,7 @@ export class SeriesStore {
     this.#newest = step;
   }
 
-  read({ steps, shown, ...scope }: SeriesQuestion): NodeSeries {
+  read({ steps, shown, ...scope }: SeriesSelection): NodeSeries {
     const isWhole = scope.pool === undefined;
     const rows = Object.fromEntries(shown.map((key) => [key, [] as Step[]]));
     const total: Step[] = [];
@@ -58,7 +58,7 @@ export class SeriesStore {
         }
         at = packedEnd(frame.rows, at);
       }
-      // Of several backends some may be down.
+      // A sum is never marked as down, even if some of its backends are.
       sum.isDown = rest.isDown = false;
       total.push(isWhole ? frame.total : stepOf(sum));
       others.push(stepOf(rest));
@@ -67,7 +67,7 @@ export class SeriesStore {
     return { newest: this.#newest, total, rows, others };
   }
 
-  /** Backends with the most traffic of the whole time, and how much that was. */
+  /** Returns the busiest backends over all stored frames, with their traffic. */
   ranking(scope: SeriesScope): (readonly [key: string, traffic: number])[] {
     const traffic = new Map<string, number>();
     for (const frame of this.#frames) {
@@ -85,7 +85,7 @@ export class SeriesStore {
 
 const stepOf = (load: Load): Step => (load.isIdle ? 0 : load.packed());
 
-/** Requests for which there was no backend have a row, too. */
+/** Returns false for the rows of requests that reached no backend. */
 const isBackend = (key: string): boolean => !key.endsWith('/');
 
 function inScope(key: string, { pool, backend }: SeriesScope): boolean {

@@ -1,51 +1,47 @@
-/**
- * The series of several nodes as one picture: figures added up step by step, percentiles told from the sums. Pure.
- */
+/** Merges the series of several nodes: sums their figures per step and computes percentiles from the sums. */
 import type { NodeSeries, TrafficFigures, TrafficSeries } from '@flotilla/shared';
 import { seriesStepMs } from '../../limits.ts';
 import { isPacked, Load } from '../../metrics/load.ts';
 import type { Step } from './series-store.ts';
 
-/** Steps of time that an answer covers. */
+/** The range of steps that a response covers. */
 export interface Span {
-  /** The newest one, counted from 1970. */
+  /** The number of the newest step, counted from the Unix epoch. */
   readonly newest: number;
   readonly count: number;
 }
 
-/** One value per step; null: not known, or there was none. */
+/** One value per step. Null means that the value is unknown or does not apply. */
 type Column = readonly (number | null)[];
 
 interface SharedFigures extends TrafficFigures {
-  /** Of all requests, 0–1. */
+  /** The fraction of all requests, from 0 to 1. */
   readonly share: Column;
 }
 
-/** The steps of one node, known by their numbers. */
+/** Looks up a node's value by step number. */
 type Track = (step: number) => Step;
 
-/** What is known of one node. */
+/** The data available for one node. */
 export interface Source {
   readonly id: string;
-  /** Why it does not say more; null where it said all. */
+  /** The reason why the node's series is missing, or null if it was received. */
   readonly error: string | null;
   readonly series: NodeSeries | null;
-  /** Totals that it told while it could; null where only some backends are asked for. */
+  /** The totals that the node reported earlier. Null if the query selects a pool or backend. */
   readonly remembered: NodeSeries | null;
 }
 
-const KNOWS_NOTHING: Track = () => null;
+const EMPTY_TRACK: Track = () => null;
 
-/** `shown`: backends by `pool/backend`. */
+/** Builds the response. `shown` lists the backends to show individually, as `pool/backend`. */
 export function seriesView(sources: readonly Source[], shown: readonly string[], span: Span): TrafficSeries {
   const { newest, count } = span;
   const tracks = (stepsOf: (series: NodeSeries) => readonly Step[] | undefined): Track[] =>
-    sources.map(({ series }) =>
-      series === null ? KNOWS_NOTHING : trackOf(stepsOf(series) ?? [], series.newest, span),
-    );
+    sources.map(({ series }) => (series === null ? EMPTY_TRACK : trackOf(stepsOf(series) ?? [], series.newest, span)));
   const now = tracks(({ total }) => total);
   const totals = sources.map(({ remembered }, at): Track => {
-    const before = remembered === null ? KNOWS_NOTHING : trackOf(remembered.total, remembered.newest, span);
+    const before = remembered === null ? EMPTY_TRACK : trackOf(remembered.total, remembered.newest, span);
     return (step) => now[at]?.(step) ?? before(step);
   });
   const total = sumOf(totals, span);
@@ -78,16 +74,19 @@ export function seriesView(sources: readonly Source[], shown: readonly string[],
   };
 }
 
-/** What is down counts for nothing. */
+/** Adds `loads` to `sums` step by step, skipping backends that are down. */
 function joined(sums: readonly (Load | null)[], loads: readonly (Load | null)[]): (Load | null)[] {
   return loads.map((load, at) => {
     const sum = new Load();
-    for (const one of [sums[at] ?? null, load]) if (one?.isDown === false) sum.add(one.packed());
+    for (const part of [sums[at] ?? null, load]) if (part?.isDown === false) sum.add(part.packed());
     return sum;
   });
 }
 
-/** Wall clocks of nodes differ a little, and their newest steps by one. More than that is a wrong clock: its steps are moved. */
+/**
+ * Normal clock skew shifts a node's newest step by one. Beyond this limit, its clock is considered wrong and its steps
+ * are realigned.
+ */
 const SKEW_MAX_STEPS = 2;
 
 function trackOf(steps: readonly Step[], newest: number, span: Span): Track {
@@ -96,7 +95,7 @@ function trackOf(steps: readonly Step[], newest: number, span: Span): Track {
   return (step) => steps[steps.length - 1 - (last - step)] ?? null;
 }
 
-/** What the nodes carried together. A step is known where one of them knows it. */
+/** Sums the tracks. A step is null only if no node has a value for it. */
 function sumOf(tracks: readonly Track[], { newest, count }: Span): (Load | null)[] {
   return Array.from({ length: count }, (_, at) => {
     const known = tracks.map((track) => track(newest - count + 1 + at)).filter((step) => step !== null);
@@ -122,7 +121,7 @@ function figuresOf(loads: readonly (Load | null)[]): TrafficFigures {
   };
 }
 
-/** What is down has no share, whatever is still counted for it. */
+/** Adds each step's share of all requests. A backend that is down has no share, even if it still has requests. */
 function sharedFigures(loads: readonly (Load | null)[], whole: readonly (Load | null)[]): SharedFigures {
   const share = loads.map((load, at) => {
     const all = whole[at]?.requests ?? 0;
@@ -131,9 +130,9 @@ function sharedFigures(loads: readonly (Load | null)[], whole: readonly (Load | 
   return { ...figuresOf(loads), share };
 }
 
-/** What another node answered, made harmless; null where it is something else. */
-export function nodeSeries(answer: unknown): NodeSeries | null {
-  const { newest, total, rows, others } = (answer ?? {}) as Partial<Record<keyof NodeSeries, unknown>>;
+/** Validates a peer's response. Returns null if it is malformed. */
+export function nodeSeries(response: unknown): NodeSeries | null {
+  const { newest, total, rows, others } = (response ?? {}) as Partial<Record<keyof NodeSeries, unknown>>;
   const named = Object.entries(typeof rows === 'object' && rows !== null ? rows : {});
   const lists = [total, others, ...named.map(([, steps]) => steps)];
   if (!Number.isSafeInteger(newest) || !lists.every(isSteps)) return null;
@@ -146,7 +145,7 @@ function isSteps(value: unknown): value is readonly Step[] {
 
 const perSecond = (count: number): number => (count * 1000) / seriesStepMs;
 
-/** Three digits are more than a chart can show. */
+/** Rounds values below 100 to three significant digits, and others to integers. A chart cannot show more. */
 function rounded(value: number): number {
   return value >= 100 ? Math.round(value) : Number(value.toPrecision(3));
 }

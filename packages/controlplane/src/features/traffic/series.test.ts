@@ -1,17 +1,20 @@
-/** From counters that only grow to what was carried when, on one node and on all together. */
+/** Tests the conversion of cumulative counters to traffic series, on one node and across nodes. */
 import type { NodeSeries, ProxyStats } from '@flotilla/shared';
 import { expect, it } from 'vitest';
 import { seriesBackendsMax, seriesStepsCount } from '../../limits.ts';
 import { NO_STATS } from '../../testing/proxy-thread.ts';
 import { BUCKETS_COUNT } from '../../metrics/load.ts';
-import { type NodeNow, SeriesIntake } from './series-intake.ts';
+import { type NodeGauges, SeriesIntake } from './series-intake.ts';
 import { SeriesStore } from './series-store.ts';
 import { seriesView, type Source } from './series-view.ts';
 
-const NOW: NodeNow = { connections: 0, backends: [], isDown: () => false, isStream: () => false };
+const NOW: NodeGauges = { connections: 0, backends: [], isDown: () => false, isStream: () => false };
 const FAST = [0, 1];
 
-/** Counters of one thread: requests by backend of pool `api`, in the second bucket. */
+/**
+ * Builds the counters of one thread from request counts per backend of pool `api`. All latencies are in the second
+ * bucket.
+ */
 function counted(requests: Readonly<Record<string, number>>, errors = 0): ProxyStats {
   return {
     ...NO_STATS,
@@ -30,17 +33,17 @@ function counted(requests: Readonly<Record<string, number>>, errors = 0): ProxyS
 const requestsOf = (steps: NodeSeries['total'] | undefined) =>
   steps?.map((step) => (step === null ? null : step === 0 ? 0 : step[0]));
 
-it('a control thread that starts anew takes the counters of old threads for no traffic', () => {
+it('uses the first counter reading as a baseline and reports only later increases', () => {
   const intake = new SeriesIntake();
   expect(intake.take([counted({ b1: 1_000_000 })], NOW, 1)).toBe(null);
   expect(intake.take([counted({ b1: 1_000_010 })], NOW, 1)?.total[0]).toBe(10);
-  // A thread that takes the place of another begins at nothing; what the former counted stays.
+  // A replacement thread starts at zero, and the counts of the previous thread are retained.
   expect(intake.take([counted({ b1: 1_000_010 }), counted({ b1: 5, b2: 1 })], NOW, 1)?.total[0]).toBe(6);
   expect(intake.take([counted({ b1: 1_000_010 }), counted({ b1: 25, b2: 1 })], NOW, 2)?.total[0]).toBe(10);
   expect(intake.take([counted({ b1: 3 })], NOW, 1)?.total[0], 'counters that fell').toBe(0);
 });
 
-it('keeps a quarter of an hour, with gaps where nothing was sampled', () => {
+it('keeps 15 minutes of samples, with gaps for missed steps', () => {
   const [intake, store] = [new SeriesIntake(), new SeriesStore()];
   intake.take([], NOW, 1);
   const add = (step: number, b1: number): void => store.add(step, intake.take([counted({ b1 })], NOW, 1));
@@ -53,7 +56,7 @@ it('keeps a quarter of an hour, with gaps where nothing was sampled', () => {
   expect(requestsOf(read(3).rows['api/b1'])).toEqual([null, null, 3]);
   for (let step = 105; step < 105 + seriesStepsCount * 2; step++) add(step, 6);
   expect(requestsOf(read(seriesStepsCount).total)).toEqual(new Array(seriesStepsCount).fill(0));
-  // A clock that is set back, or far ahead.
+  // The clock jumps backward, and then far ahead.
   add(200, 7);
   expect(read(1).newest).toBe(200);
   add(1e9, 8);
@@ -61,11 +64,11 @@ it('keeps a quarter of an hour, with gaps where nothing was sampled', () => {
   expect(read(seriesStepsCount * 2).total).toHaveLength(seriesStepsCount);
 });
 
-it('tells pools and backends apart, and adds up those that are not named', () => {
+it('filters traffic by pool and backend, and sums the backends that are not listed', () => {
   const [intake, store] = [new SeriesIntake(), new SeriesStore()];
   intake.take([], NOW, 1);
   const other = { ...NO_STATS, requests: [['web', 'shop', 's1', '2xx', 100]] } as const;
-  const now: NodeNow = { ...NOW, connections: 9, backends: [['api/b3', 4]], isDown: (key) => key === 'api/b2' };
+  const now: NodeGauges = { ...NOW, connections: 9, backends: [['api/b3', 4]], isDown: (key) => key === 'api/b2' };
   store.add(1, intake.take([counted({ b1: 5, b2: 2 }, 3), other], now, 1));
   const all = store.read({ steps: 1, shown: ['api/b1'] });
   expect([all.total[0], all.rows['api/b1']?.[0]]).toEqual([
@@ -84,7 +87,7 @@ it('tells pools and backends apart, and adds up those that are not named', () =>
   expect(store.ranking({ pool: 'shop' })).toEqual([['shop/s1', 100]]);
 });
 
-it('has room for so many backends and adds up the rest', () => {
+it('sums the backends beyond the limit into one row', () => {
   const intake = new SeriesIntake();
   intake.take([], NOW, 1);
   const many = Object.fromEntries(Array.from({ length: seriesBackendsMax + 50 }, (_, at) => [`b${at}`, at + 1]));
@@ -110,11 +113,11 @@ const source = (id: string, own: NodeSeries | null, remembered: NodeSeries | nul
 });
 const step = (requests: number, isDown = false): readonly number[] => [requests, 0, 0, isDown ? 1 << BUCKETS_COUNT : 0];
 
-it('shows what a node had carried before it died, and then a gap', () => {
+it('shows the traffic of a failed node up to its failure, followed by a gap', () => {
   const view = seriesView(
     [
       source('n1', series(10, [step(50), step(50), step(100)])),
-      // Its newest step is one more, as its clock is a little ahead.
+      // The clock of n2 is slightly ahead, so it has one more step.
       source('n2', series(11, [step(50), step(50), step(100), step(999)])),
       source('n3', null, series(10, [step(100), null, null])),
     ],
@@ -134,7 +137,7 @@ it('shows what a node had carried before it died, and then a gap', () => {
   });
 });
 
-it('a backend that is down has no share, and a node with a wrong clock keeps its place', () => {
+it('gives no share to a backend that is down, and realigns a node with a wrong clock', () => {
   const rows = { 'api/b1': [step(30), step(30)], 'api/b2': [step(10), step(1, true)] };
   const view = seriesView([source('n1', series(7_000, [step(40), step(31)], rows))], ['api/b1', 'api/b2'], {
     newest: 10,

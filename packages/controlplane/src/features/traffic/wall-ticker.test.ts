@@ -1,4 +1,4 @@
-/** Timers and the wall clock disagree: no period may be counted twice for that. */
+/** Checks that no period is reported twice when timers and the wall clock disagree. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { WallTicker } from './wall-ticker.ts';
 
@@ -9,7 +9,7 @@ it.each([
   { when: 'a millisecond early', shiftMs: -1, periods: [11, 12, 13] },
   { when: 'most of a period late', shiftMs: 700, periods: [11, 12, 13, 14] },
   { when: 'after the clock was set back', shiftMs: -5000, periods: [6, 7, 8] },
-])('ticks once in each period where a timer fires $when', ({ shiftMs, periods }) => {
+])('ticks once per period if the timer fires $when', ({ shiftMs, periods }) => {
   vi.useFakeTimers({ now: 10_400 });
   const seen: number[] = [];
   const ticker = new WallTicker(1000, (period) => seen.push(period));

@@ -4,7 +4,10 @@ export class WallTicker {
   readonly #onTick: (period: number) => void;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `onTick` gets the period that has begun, counted from 1970, and never the same one twice in a row. */
+  /**
+   * `onTick` receives the number of the new period, counted from the Unix epoch. It never receives the same number
+   * twice in a row.
+   */
   constructor(periodMs: number, onTick: (period: number) => void) {
     this.#periodMs = periodMs;
     this.#onTick = onTick;
@@ -25,7 +28,7 @@ export class WallTicker {
       const nowMs = Date.now();
       this.#wait(nowMs);
       const period = Math.floor(nowMs / periodMs);
-      // Timers follow another clock: by this one they are often a millisecond early.
+      // Timers use the monotonic clock, and often fire a millisecond early by the wall clock.
       if (period !== Math.floor(sinceMs / periodMs)) this.#onTick(period);
     }, waitMs).unref();
   }
