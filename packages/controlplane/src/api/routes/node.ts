@@ -42,8 +42,14 @@ const addressed = (list: string | string[], udp: boolean) =>
     return { port: parsed.port, udp, address };
   });
 
+const tags = ['node'];
+
 export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
-  const tags = ['node'];
+  publicRoutes(app, context);
+  statusRoutes(app, context);
+}
+
+function publicRoutes(app: FastifyInstance, context: ApiContext): void {
   addRoute(
     app,
     'GET /live',
@@ -71,7 +77,9 @@ export function nodeRoutes(app: FastifyInstance, context: ApiContext): void {
     const text = await context.metrics();
     return reply.type('text/plain; version=0.0.4; charset=utf-8').send(text);
   });
+}
 
+function statusRoutes(app: FastifyInstance, context: ApiContext): void {
   const viewer = { config: { role: 'viewer' as const } };
   addRoute(
     app,
