@@ -1,7 +1,7 @@
 /**
- * Clearer wording for texts that the replicated state machine produces.
+ * Clearer wording for the errors and warnings that the replicated state machine produces.
  *
- * Those texts cannot be edited where they are written. Results and audit entries are part of the state, so during a
+ * Those texts cannot be edited where they are written. Results are part of the state, so during a
  * rolling upgrade every version must produce the same bytes. They are reworded when they are shown instead.
  */
 
@@ -12,7 +12,7 @@ const REWORDINGS: readonly (readonly [stored: string | RegExp, shown: string])[]
   ['is not a field that is known here', 'is not a known field'],
   ['is not a name that is allowed here', 'is not a valid key'],
   [/^(must .*?)[,;] is (?=["\d-]|a |an |true|false|null)/, '$1, got '],
-  [/^(the configuration has \d+|and \d+ more) fault/, '$1 error'],
+  [/( has \d+|^and \d+ more) fault/, '$1 error'],
   [/ together; at most /, ' in total; the limit is '],
   ['; only one can be', '; use only one of them'],
 
@@ -38,21 +38,20 @@ const REWORDINGS: readonly (readonly [stored: string | RegExp, shown: string])[]
   ['is for the kernel engine; with engine proxy, answers pass the proxy', 'applies only to the kernel engine'],
   ['it cannot speak TLS with backends', 'it cannot use TLS to backends'],
   ['cannot be below a name with a star', 'cannot be below a wildcard name'],
-  [/^(\S+) gave it back/, '$1 released it'],
 
   // Resources, members and leases.
   ['the name that it is addressed by, or be left out', 'the name in the URL, or be omitted'],
+  ['" is not a name: ', '" is not a valid name; it must match '],
+  ['was deleted meanwhile', 'has since been deleted'],
+  ['until every member runs a version that knows it', 'until every member is upgraded'],
+  [/^(\S+) is not drained: /, 'cannot drain $1: '],
   [', which is the most', ', which is the limit'],
-  ['every member speaks it, the leader is about to raise it', 'all members support it; retry in a moment'],
   ['not every member speaks feature level', 'not every member supports feature level'],
   [/ speaks feature level (\d+), the cluster /, ' supports feature level $1, but the cluster uses '],
   ['force=true does it nevertheless', 'use force=true to override this check'],
   ['no other node is ready, nobody would take its traffic', 'no other node is ready to take over its traffic'],
   ['is being drained, and it is one at a time', 'is being drained, and only one node can drain at a time'],
   ['would be left, which is no quorum once', 'would be left, which is less than a quorum, once'],
-  [/^(\S+) is there: raft /, '$1 started: raft '],
-  [/^drain undone/, 'drain canceled'],
-  [/^leads since term /, 'became the leader in term '],
   ['look at its memory and its disk', 'check its memory and its disk'],
 ];
 
