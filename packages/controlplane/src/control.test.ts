@@ -1,6 +1,6 @@
 /**
- * Control threads of a cluster, over real TCP, disks and HTTP: writes through any node, conditions, verdicts by majority,
- * no quorum, restart from disk.
+ * Tests the control threads of a cluster over real TCP, disks and HTTP: writes through any node, conditional requests,
+ * majority verdicts, loss of quorum, and restarts.
  */
 import { rmSync } from 'node:fs';
 import { waitFor } from '@flotilla/shared/testing';
@@ -25,7 +25,7 @@ function document(addresses: readonly string[], health: object = NO_PROBES): obj
   };
 }
 
-async function started(count: number, seedConfig: unknown = null): Promise<TestNode[]> {
+async function startCluster(count: number, seedConfig: unknown = null): Promise<TestNode[]> {
   cluster = new TestCluster({ seedConfig });
   const nodes = await cluster.start(count);
   await Promise.all(nodes.map((node) => node.whenReady()));
@@ -33,9 +33,9 @@ async function started(count: number, seedConfig: unknown = null): Promise<TestN
 }
 
 async function backend(): Promise<TestBackend> {
-  const one = await new TestBackend().start();
-  backends.push(one);
-  return one;
+  const server = await new TestBackend().start();
+  backends.push(server);
+  return server;
 }
 
 const put = (node: TestNode, path: string, body: unknown, headers: Record<string, string> = {}): Promise<Answer> =>
@@ -49,8 +49,8 @@ async function follower(nodes: readonly TestNode[]): Promise<TestNode> {
 }
 
 describe('three control threads', () => {
-  it('take a configuration through a follower and serve it everywhere', async () => {
-    const nodes = await started(3);
+  it('accepts a configuration through a follower and serves it on all nodes', async () => {
+    const nodes = await startCluster(3);
     const written = await put(await follower(nodes), '/v1/config?wait=all', document(['10.0.0.1:80', '10.0.0.2:80']));
     expect(written.status, written.text).toBe(200);
     expect(written.headers['etag']).toBe(`"${written.body.revision}"`);
@@ -63,28 +63,28 @@ describe('three control threads', () => {
     }
   });
 
-  it('let exactly one of many writers win per revision, through different nodes', async () => {
-    const nodes = await started(3, document(['10.0.0.1:80']));
+  it('accepts exactly one of many conditional writes for the same revision across nodes', async () => {
+    const nodes = await startCluster(3, document(['10.0.0.1:80']));
     const { headers } = await waitFor('the first configuration', async () => {
-      const answer = await nodes[0]!.ask('/v1/config');
-      return answer.headers['etag'] === '"0"' ? null : answer;
+      const response = await nodes[0]!.ask('/v1/config');
+      return response.headers['etag'] === '"0"' ? null : response;
     });
     const ifMatch = { 'if-match': String(headers['etag']) };
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       Array.from({ length: 30 }, (_, at) =>
         patch(nodes[at % 3]!, '/v1/pools/api/backends/b1', { weight: at }, ifMatch),
       ),
     );
-    const winners = answers.filter(({ status }) => status === 200);
-    const losers = answers.filter(({ status }) => status === 412);
+    const winners = responses.filter(({ status }) => status === 200);
+    const losers = responses.filter(({ status }) => status === 412);
     expect([winners.length, losers.length]).toEqual([1, 29]);
     expect(losers[0]!.body.error).toMatchObject({ code: 'REVISION_MISMATCH', retry: 'no' });
     expect(losers[0]!.body.error.details).toEqual([{ path: 'revision', message: String(winners[0]!.body.revision) }]);
   });
 
-  it('agree on health by majority and bring verdicts to every proxy thread', async () => {
+  it('decides backend health by majority and publishes the verdicts to every proxy thread', async () => {
     const [first, second] = [await backend(), await backend()];
-    const nodes = await started(3, document([first.address, second.address], QUICK));
+    const nodes = await startCluster(3, document([first.address, second.address], QUICK));
     const verdict = (node: TestNode, id: string): string | undefined =>
       node.thread.deltas.findLast((delta) => delta.id === id)?.verdict ??
       node.thread.snapshot?.pools[0]?.backends.find((each) => each.id === id)?.verdict;
@@ -102,8 +102,8 @@ describe('three control threads', () => {
     await waitFor('b1 up again', () => nodes.every((node) => verdict(node, 'b1') === 'up'));
   });
 
-  it('refuse writes and linearizable reads in time without a quorum, and go on answering what they know', async () => {
-    const nodes = await started(3, document(['10.0.0.1:80']));
+  it('rejects writes and linearizable reads without a quorum, but still serves local reads', async () => {
+    const nodes = await startCluster(3, document(['10.0.0.1:80']));
     await waitFor('a configuration', async () => (await nodes[2]!.ask('/v1/config')).headers['etag'] !== '"0"');
     await Promise.all([nodes[0]!.stop(), nodes[1]!.stop()]);
     const alone = nodes[2]!;
@@ -112,10 +112,10 @@ describe('three control threads', () => {
       patch(alone, '/v1/pools/api/backends/b1', { weight: 1 }),
       alone.ask('/v1/config'),
     ]);
-    for (const answer of [write, read]) {
-      expect(answer.status).toBe(503);
-      expect(answer.body.error).toMatchObject({ code: 'NO_QUORUM', retry: 'after' });
-      expect(answer.headers['retry-after']).toMatch(/^\d+$/);
+    for (const response of [write, read]) {
+      expect(response.status).toBe(503);
+      expect(response.body.error).toMatchObject({ code: 'NO_QUORUM', retry: 'after' });
+      expect(response.headers['retry-after']).toMatch(/^\d+$/);
     }
     const local = await alone.ask('/v1/pools/api/backends/b1?consistency=local');
     expect(local.body).toMatchObject({ id: 'b1', weight: 100 });
@@ -125,11 +125,11 @@ describe('three control threads', () => {
     expect((await alone.ask('/ready')).body).toMatchObject({ ready: true, stale: true });
   });
 
-  it('boot from the disk alone and serve what was committed', async () => {
-    const nodes = await started(3, document(['10.0.0.1:80']));
+  it('serves the committed configuration from disk after restarting without its peers', async () => {
+    const nodes = await startCluster(3, document(['10.0.0.1:80']));
     const written = await patch(nodes[0]!, '/v1/pools/api/backends/b1?wait=all', { weight: 7 });
     expect(written.status, written.text).toBe(200);
-    // Entries after it carry to the disk that it was committed.
+    // Later entries cause the commit index that covers this write to be persisted.
     await waitFor('later entries', async () => {
       const { body } = await nodes[0]!.ask('/v1/status');
       return body.commitIndex >= written.body.revision + 2;
@@ -148,7 +148,7 @@ describe('three control threads', () => {
 });
 
 describe('one control thread', () => {
-  it('answers before there is a cluster', async () => {
+  it('responds to API requests before the cluster has formed', async () => {
     cluster = new TestCluster({
       peers: [
         { id: 'n1', host: '127.0.0.1', port: 1 },
@@ -166,12 +166,12 @@ describe('one control thread', () => {
     expect([config.status, config.body.error.code]).toEqual([503, 'NO_LEADER']);
   });
 
-  it('validates, shows the difference, keeps history and goes back', async () => {
-    const [node] = (await started(1, document(['10.0.0.1:80']))) as [TestNode];
-    // Fields of the present feature level are shown once the cluster has it, a moment after it was formed.
+  it('validates, dry-runs, records and rolls back configuration changes', async () => {
+    const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
+    // Fields of the current feature level appear once the cluster has reached that level, shortly after it forms.
     const before = await waitFor('a configuration with all fields', async () => {
-      const answer = await node.ask('/v1/config');
-      return answer.body.pools?.[0]?.closeWhenDown === undefined ? null : answer;
+      const response = await node.ask('/v1/config');
+      return response.body.pools?.[0]?.closeWhenDown === undefined ? null : response;
     });
     const bad = await put(node, '/v1/config', {
       listeners: [{ name: 'web', port: 0, protocol: 'http', colour: 1 }],
@@ -193,8 +193,8 @@ describe('one control thread', () => {
     expect((await node.ask('/v1/config')).body).toEqual(before.body);
   });
 
-  it('speaks YAML both ways', async () => {
-    const [node] = (await started(1)) as [TestNode];
+  it('accepts and returns the configuration as YAML', async () => {
+    const [node] = (await startCluster(1)) as [TestNode];
     const yaml = { 'content-type': 'application/yaml' };
     const text = 'pools:\n  - name: api\n    backends: [{ id: b1, address: "10.0.0.1:80" }]\n';
     const written = await node.ask('/v1/config', { method: 'PUT', headers: yaml, body: text });
@@ -204,8 +204,8 @@ describe('one control thread', () => {
     expect(read.text).toContain('address: 10.0.0.1:80');
   });
 
-  it('refuses what it does not understand, in one form, and never with 500', async () => {
-    const [node] = (await started(1, document(['10.0.0.1:80']))) as [TestNode];
+  it('rejects invalid requests with a uniform error body and never with status 500', async () => {
+    const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
     await waitFor('a configuration', async () => (await node.ask('/v1/config')).headers['etag'] !== '"0"');
     const deep = '{"a":'.repeat(5_000) + '1' + '}'.repeat(5_000);
     const cases: [string, Parameters<TestNode['ask']>[1], number][] = [
@@ -238,36 +238,43 @@ describe('one control thread', () => {
       ['/%00', {}, 404],
       ['/v1/pools/%E0%A4%A', {}, 400],
     ];
-    for (const [path, ask, status] of cases) {
-      const answer = await node.ask(path, ask);
-      expect([path, ask, answer.status, answer.text].slice(0, 3), answer.text).toEqual([path, ask, status]);
-      expect(answer.body.error, answer.text).toMatchObject({ code: expect.any(String), message: expect.any(String) });
-      expect(answer.body.error).toHaveProperty('hint');
-      expect(answer.body.error).toHaveProperty('retry');
-      expect(answer.body.error).toHaveProperty('details');
+    for (const [path, request, status] of cases) {
+      const response = await node.ask(path, request);
+      expect([path, request, response.status, response.text].slice(0, 3), response.text).toEqual([
+        path,
+        request,
+        status,
+      ]);
+      expect(response.body.error, response.text).toMatchObject({
+        code: expect.any(String),
+        message: expect.any(String),
+      });
+      expect(response.body.error).toHaveProperty('hint');
+      expect(response.body.error).toHaveProperty('retry');
+      expect(response.body.error).toHaveProperty('details');
     }
   });
 
-  it('does the same thing once for one idempotency key', async () => {
-    const [node] = (await started(1, document(['10.0.0.1:80']))) as [TestNode];
+  it('applies a write only once per idempotency key', async () => {
+    const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
     await waitFor('a configuration', async () => (await node.ask('/v1/config')).headers['etag'] !== '"0"');
     const key = { 'idempotency-key': 'once-1' };
-    const [one, two] = [
+    const [first, second] = [
       await patch(node, '/v1/pools/api/backends/b1', { weight: 5 }, key),
       await patch(node, '/v1/pools/api/backends/b1', { weight: 5 }, key),
     ];
-    expect(two.body).toMatchObject({ revision: one.body.revision, index: one.body.index, replayed: true });
+    expect(second.body).toMatchObject({ revision: first.body.revision, index: first.body.index, replayed: true });
   });
 
-  it('describes itself and measures itself', async () => {
-    const [node] = (await started(1, document(['10.0.0.1:80']))) as [TestNode];
+  it('serves its OpenAPI document, API docs and metrics', async () => {
+    const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
     const { body } = await node.ask('/openapi.json');
     expect(body.openapi).toBe('3.1.0');
     expect(Object.keys(body.paths)).toEqual(
       expect.arrayContaining(['/v1/config', '/v1/pools/{pool}/backends/{name}', '/live']),
     );
     expect((await node.ask('/docs')).status).toBeLessThan(400);
-    const metrics = await waitFor('figures of the pool', async () => {
+    const metrics = await waitFor('metrics of the pool', async () => {
       const { text } = await node.ask('/metrics');
       return text.includes('flotilla_backend_weight{pool="api",backend="b1"} 100') ? text : null;
     });
@@ -283,7 +290,7 @@ describe('one control thread', () => {
     expect(metrics).toContain('process_cpu_user_seconds_total');
   });
 
-  it('asks for tokens where it has some', async () => {
+  it('requires a token with a sufficient role if tokens are configured', async () => {
     cluster = new TestCluster({
       tokens: [testToken('admin', 'alpha'), testToken('viewer', 'vega')],
     });
@@ -298,9 +305,9 @@ describe('one control thread', () => {
   });
 });
 
-describe('members', () => {
-  it('join, follow, vote, drain and leave', async () => {
-    const nodes = await started(3, document(['10.0.0.1:80']));
+describe('cluster membership', () => {
+  it('lets a new node join, become a voter, drain and leave', async () => {
+    const nodes = await startCluster(3, document(['10.0.0.1:80']));
     const fourth = await cluster!.join('n4', nodes[1]!);
     await fourth.whenReady();
     expect(fourth.thread.snapshot?.pools[0]?.name).toBe('api');
@@ -329,22 +336,22 @@ describe('members', () => {
     ]);
   });
 
-  it.each(['leader', 'follower'])('can be told to remove themselves: a %s', async (role) => {
-    const nodes = await started(3, document(['10.0.0.1:80']));
+  it.each(['leader', 'follower'])('lets a %s remove itself from the cluster', async (role) => {
+    const nodes = await startCluster(3, document(['10.0.0.1:80']));
     await Promise.all(nodes.map((node) => node.whenReady()));
     const leader = await cluster!.leader();
-    const asked = role === 'leader' ? leader : nodes.find((node) => node !== leader)!;
-    const id = asked.settings.nodeId;
-    const answer = await asked.ask(`/v1/members/${id}`, { method: 'DELETE' });
-    expect([answer.status, answer.text]).toEqual([200, expect.stringContaining('"removed":true')]);
-    for (const other of nodes.filter((node) => node !== asked)) {
+    const target = role === 'leader' ? leader : nodes.find((node) => node !== leader)!;
+    const id = target.settings.nodeId;
+    const response = await target.ask(`/v1/members/${id}`, { method: 'DELETE' });
+    expect([response.status, response.text]).toEqual([200, expect.stringContaining('"removed":true')]);
+    for (const other of nodes.filter((node) => node !== target)) {
       const { items } = (await other.ask('/v1/members')).body;
       expect(items.map((each: { id: string }) => each.id)).not.toContain(id);
     }
   });
 
-  it('with a lost disk are refused under their old name, and come back as new members', async () => {
-    const nodes = await started(3, document(['10.0.0.1:80']));
+  it('rejects a node that lost its disk until it is removed and joins as a new member', async () => {
+    const nodes = await startCluster(3, document(['10.0.0.1:80']));
     const lost = nodes[2]!;
     await lost.stop();
     rmSync(lost.settings.dataDir, { recursive: true });
@@ -362,12 +369,12 @@ describe('members', () => {
     expect(written.status, written.text).toBe(200);
   });
 
-  it('hand leadership over on request through any node', async () => {
-    const nodes = await started(3);
-    const asked = await follower(nodes);
-    const answer = await asked.ask('/v1/leader/transfer', { method: 'POST', body: { to: asked.settings.nodeId } });
-    expect(answer.status, answer.text).toBe(200);
-    expect(answer.body.id).toBe(asked.settings.nodeId);
-    await waitFor('the new leader', async () => (await nodes[0]!.ask('/v1/leader')).body.id === asked.settings.nodeId);
+  it('transfers leadership on a request to a follower', async () => {
+    const nodes = await startCluster(3);
+    const target = await follower(nodes);
+    const response = await target.ask('/v1/leader/transfer', { method: 'POST', body: { to: target.settings.nodeId } });
+    expect(response.status, response.text).toBe(200);
+    expect(response.body.id).toBe(target.settings.nodeId);
+    await waitFor('the new leader', async () => (await nodes[0]!.ask('/v1/leader')).body.id === target.settings.nodeId);
   });
 });

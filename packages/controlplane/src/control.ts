@@ -1,9 +1,10 @@
 /**
- * The control thread: opens what it needs in order, wires the parts to one another, and closes them in reverse. The parts
- * know nothing of each other but what they are given here.
+ * The control thread. Creates and connects its components in order, and closes them in reverse order. The components
+ * depend on each other only through what they are passed here.
  *
- * The API listens first. Everything that may take long (opening the store, forming or joining the cluster) happens behind
- * it and shows in /ready; what this node has on its own disk is served as soon as it is read, whoever else is there.
+ * The API starts listening first. Slow steps (opening the store, forming or joining the cluster) run in the background
+ * and are reported by /ready. The state on the local disk is served as soon as it has been read, even if no peer is
+ * reachable.
  */
 import { hostname } from 'node:os';
 import type { MessagePort } from 'node:worker_threads';
@@ -16,7 +17,7 @@ import { coreRoutes } from './api/routes/index.ts';
 import { createServer, type Noted, renewCertificate } from './api/server.ts';
 import { FEATURES } from './features/index.ts';
 import { WatchHub } from './host/watch-hub.ts';
-import { apiCloseMs, expiryWarnEveryMs, threadsHeardMs } from './limits.ts';
+import { apiCloseMs, expiryWarnEveryMs, threadReportTimeoutMs } from './limits.ts';
 import { ControlMetrics } from './metrics/control-metrics.ts';
 import { Boot } from './node/boot.ts';
 import type { FeatureHooks } from './node/feature-hooks.ts';
@@ -83,7 +84,7 @@ class Control implements ControlHandle {
     this.#boot = new Boot(settings, {
       log,
       metrics: this.#metrics.raft,
-      followed: () => this.#publisher.followedIndex(threadsHeardMs),
+      activeIndex: () => this.#publisher.followedIndex(threadReportTimeoutMs),
       openLog: links.openLog,
     });
     const onSpace = (): void => links.onStartAgain?.();
@@ -181,9 +182,9 @@ class Control implements ControlHandle {
 
   async #open(api: string): Promise<void> {
     const opened = await this.#boot.open(api);
-    // Closed meanwhile: nothing was started that would have to be stopped, except the store.
+    // The node was closed during startup. Boot has already closed the store, and nothing else was started.
     if (opened === null) return;
-    // In the last moment: the state would be read for nobody.
+    // The node began to stop just as the store was opened, so there is no need to read the state.
     if (this.#node.gate.stopping) return opened.raft.close({ transfer: false });
     this.#member = new Member({
       ...opened,
@@ -245,7 +246,7 @@ class Control implements ControlHandle {
     this.#fullDisk.close();
     clearInterval(this.#expiry);
     this.#boot.abort();
-    // A state that is still being read is not waited for.
+    // Abort reading the state instead of waiting for it to finish.
     if (this.#member?.opened === false) await this.#member.close();
     await this.#opening;
     await this.#member?.close();
@@ -257,13 +258,16 @@ class Control implements ControlHandle {
   }
 }
 
-/** Those that its settings give the node, and that of the machine, by which it is announced where it listens on all addresses. */
+/**
+ * The host names of this node: those from its settings, and the machine's, which is advertised if it listens on all
+ * addresses.
+ */
 function ownNames({ nodeId, apiListen, apiAdvertise, raftAdvertise }: ControlSettings): string[] {
-  const hosts = [apiListen, apiAdvertise, raftAdvertise].flatMap((place) => (place === null ? [] : [place.host]));
+  const hosts = [apiListen, apiAdvertise, raftAdvertise].flatMap((address) => (address === null ? [] : [address.host]));
   return [nodeId, hostname(), ...hosts];
 }
 
-/** What a new control thread would meet again. */
+/** Exit codes for errors that restarting the control thread would not fix. */
 const EXIT_CODES: Readonly<Record<string, number>> = {
   DISK: EXIT.disk,
   DAMAGED: EXIT.disk,
@@ -273,7 +277,7 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
   WRONG_CLUSTER: EXIT.configuration,
   NOT_MEMBER: EXIT.configuration,
   CONF_INVALID: EXIT.configuration,
-  // How the raft node says that an invariant is broken: going on could do harm.
+  // The Raft node reports a violated invariant with this code. It is not safe to continue.
   STOPPED: EXIT.internal,
 };
 

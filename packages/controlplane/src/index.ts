@@ -1,4 +1,7 @@
-/** The control thread: Raft, replicated state, API, probes, publishing. The state machine alone is at `./state`. */
+/**
+ * The control thread: Raft, replicated state, API, health checks and publishing. `./state` exports only the state
+ * machine.
+ */
 export { startControl } from './control.ts';
 export type * from './ports.ts';
 export { checkDocument, type DocumentCheck } from './features/configuration/check-document.ts';

@@ -1,25 +1,23 @@
-/**
- * Every bound of the control thread, with its unit in its name.
- */
+/** All limits and timeouts of the control thread. Each name includes its unit. */
 
-/** A proposal or a linearizable read that has no answer by then is refused or declared of unknown outcome. */
+/** After this timeout, a proposal or linearizable read fails or is reported as having an unknown outcome. */
 export const proposalTimeoutMs = 4_000;
-/** On top of it for each MiB of a command: all nodes read, check and store it before there is an answer. */
+/** Added to the proposal timeout per MiB of a command, because all nodes must read, validate and store it first. */
 export const proposalTimeoutPerMibMs = 2_000;
-/** And for each item of the configuration, if the command works on all of it. */
+/** Added to the proposal timeout per configuration item, if the command affects the whole configuration. */
 export const proposalTimeoutPerItemMs = 0.25;
-/** A body of this size is worked on in turns, between which heartbeats leave. */
+/** Request bodies of this size are processed in steps, so that heartbeats can be sent in between. */
 export const largeBodyBytes = 262_144;
-/** The longest `timeoutMs` that a caller may ask for. */
+/** The largest `timeoutMs` that a client may request. */
 export const waitMaxMs = 60_000;
 export const waitDefaultMs = 10_000;
-/** Before a node that could not be asked whether it serves a revision is asked again. */
+/** Delay before retrying a failed request that checks whether a peer serves a revision. */
 export const servedRetryMs = 50;
-/** Beyond what the asked node may take itself. */
+/** The timeout of that request exceeds the time that the peer may wait by this margin. */
 export const servedSlackMs = 1_000;
-/** Listeners named in that question; more are all of them. */
+/** Maximum number of listeners named in that request. With more, all listeners are checked. */
 export const servedListenersMax = 50;
-/** A node that does not say in time whether it could open a port is not waited for: it tells when it follows. */
+/** Timeout for a peer's port check. A slow peer is skipped, and reports any error when it applies the change. */
 export const portCheckTimeoutMs = 1_500;
 export const portsCheckedMax = 256;
 export const peerPollMs = 1_000;
@@ -27,165 +25,195 @@ export const peerPollTimeoutMs = 1_000;
 
 export const bodyLimitBytes = 16 * 1024 * 1024;
 export const bodyDepthMax = 32;
-/** Entries of one list or map, and lists and maps in all. The largest valid document has half as many of each. */
+/**
+ * Maximum entries per list or map in a body, and maximum lists and maps in total. Both are twice what a valid document
+ * can have.
+ */
 export const bodyItemsMaxCount = 100_000;
 export const bodyContainersMaxCount = 2_000_000;
-/** A request is to have arrived by then. */
+/** Timeout for receiving a complete API request. */
 export const apiRequestTimeoutMs = 60_000;
-/** Further ones are closed at once: whoever opens and says nothing must not use up the descriptors of the node. */
+/** Further API connections are closed immediately, so that idle clients cannot exhaust the node's file descriptors. */
 export const apiConnectionsMax = 4_096;
-/** What clients are told that a connection may rest between two requests. */
+/** The keep-alive timeout that the API advertises to clients. */
 export const apiKeepAliveMs = 72_000;
-/** A connection on which nothing moved for so long is closed: more than clients are told, and than they may wait for an answer. */
+/**
+ * Idle API connections are closed after this time. It exceeds both the keep-alive timeout and the longest wait for a
+ * response.
+ */
 export const apiIdleMs = apiKeepAliveMs + 1_000;
 export const urlParameterMaxBytes = 300;
 
-/** A certificate that ends soon is logged this often. */
+/** Interval between log warnings about a certificate that expires soon. */
 export const expiryWarnEveryMs = 24 * 3_600_000;
 
-/** Wrong tokens from one address within the window before it gets 429. */
+/** Invalid tokens allowed from one address per window before it gets status 429. */
 export const loginFailuresMax = 20;
 export const loginWindowMs = 60_000;
-/** Addresses remembered for that; the oldest are forgotten first. */
+/** Maximum number of addresses whose failed logins are tracked. The oldest are evicted first. */
 export const loginAddressesMax = 10_000;
 
 export const idempotencyKeyMaxBytes = 200;
 
-/** Probes that start together, and the pause before more do. */
+/** Health probes start in bursts of this size, with this interval between bursts. */
 export const probeBurstCount = 128;
 export const probeBurstEveryMs = 8;
-/** Probes that are under way. The second half is only for pools that have few of them. */
+/** Maximum concurrent probes. The second half is reserved for pools with few probes in flight. */
 export const probesOpenMaxCount = 16_384;
 export const probesOpenPerPoolCount = 8;
 export const probeJitterRatio = 0.1;
 export const probeBodyMaxBytes = 65_536;
 export const probeDetailMaxBytes = 120;
-/** An opinion that changes after a quiet while is proposed after this long: others of the same moment go with it. */
+/**
+ * After an idle period, a changed observation is proposed after this delay, so that simultaneous changes share a
+ * command.
+ */
 export const observeSoonMs = 2;
-/** Further ones are proposed together after this long. */
+/** Subsequent observations are batched for this long. */
 export const observeBatchMs = 25;
 export const observeBatchMax = 500;
 export const observeRetryMs = 1_000;
 
-/** Weights, states and verdicts reach the proxy threads within this time after a quiet moment, at once where a caller waits for them. */
+/**
+ * After an idle period, changed weights, states and verdicts are published after this delay, or at once if a client is
+ * waiting.
+ */
 export const publishDelayMs = 2;
-/** Where they keep coming they are published so often: each time wakes every proxy thread. */
+/** Publishing interval under continuous changes. Each publication wakes every proxy thread. */
 export const publishEveryMs = 8;
 /** How long a scrape waits for the counters of the proxy threads. */
 export const collectTimeoutMs = 250;
-/** No quorum for this long: local probe results override the stale verdicts. */
+/** After this long without a quorum, local probe results override the stale verdicts. */
 export const overlayAfterMs = 2_000;
-/** A control thread that starts waits so long for the proxy threads to say what they follow. */
-export const threadsHeardMs = 1_000;
-/** The leader takes a member for dead after this long without a sign of life. */
+/** How long a starting control thread waits for the proxy threads to report their active index. */
+export const threadReportTimeoutMs = 1_000;
+/** The leader considers a member dead after this long without a heartbeat. */
 export const livenessTimeoutMs = 3_000;
-/** The same where its connection is broken, too. */
+/** The shorter liveness timeout that applies if the connection to the member is also down. */
 export const livenessUnlinkedMs = 1_000;
 export const livenessCheckMs = 500;
 
 export const watchClientsMax = 256;
-/** Events kept for watchers that come back. */
+/** Number of events buffered for watchers that reconnect. */
 export const watchBufferCount = 4_096;
 export const watchHeartbeatMs = 15_000;
 
-/** Things that befell the cluster, for people; what was done has the audit trail. */
+/** Number of cluster events kept for the event list. Actions are recorded separately, in the audit trail. */
 export const eventsKeptCount = 1_000;
-/** So many backends of a pool that go down, or come back, at once are one event. */
+/** If this many backends of a pool go down or recover at once, they are reported as one event. */
 export const eventsSummedCount = 4;
-/** Without a quorum for so long, a node lists that. */
+/** A node records an event after this long without a quorum. */
 export const quorumMissedMs = 2_000;
 
-/** The longest wait between readiness down and closing connections. */
+/** Maximum time between failing the readiness check and closing connections in a drain. */
 export const drainPropagationMaxMs = 600_000;
-/** Longer YAML is converted in a thread, whose heap may have a base size plus a multiple of the text. */
+/** Longer YAML is parsed in a worker thread, whose heap is limited to a base size plus a multiple of the text size. */
 export const yamlInlineMaxChars = 32_768;
 export const yamlHeapBaseMb = 256;
 export const yamlHeapRatio = 16;
 export const yamlJobsMaxCount = 8;
-/** A node that has nothing new to say of its probes says so this often; the state forgets observers after 15 s. */
+/** Heartbeat interval of a node whose observations have not changed. The state drops observers after 15 s. */
 export const observeHeartbeatMs = 4_000;
-/** Replicated time goes on at least this often. */
+/** Log time advances at least this often. */
 export const leaderTickMs = 1_000;
 export const affinityKeyBytes = 32;
-/** Pins that arrive within this time are committed together; the proxy threads wait as long before. */
+/** Pins that arrive within this time are committed together. The proxy threads batch them for the same time first. */
 export const pinBatchMs = 4;
-/** Applied in one go: few enough that code which is not optimised yet holds the loop for no more than some ten milliseconds. */
+/**
+ * Maximum pins per command. Keeps even unoptimized code from blocking the event loop for more than a few tens of
+ * milliseconds.
+ */
 export const pinBatchMax = 1_024;
-/** Commands with pins that are under way at the same time. */
+/** Maximum number of pin commands in flight. */
 export const pinCommandsMax = 8;
-/** Pins that wait; beyond it only those are taken that are needed, up to twice as many. */
+/** Maximum number of queued pins. Beyond it only required pins are accepted, up to twice this number. */
 export const pinQueueMax = 32_768;
-/** Without a leader, and after a command with pins failed. */
+/** Retry delay if there is no leader or a pin command has failed. */
 export const pinRetryMs = 100;
-/** A command with pins that takes longer means that the log does not keep up. */
+/** If a pin command takes longer than this, the log is considered overloaded. */
 export const pinLagMaxMs = 500;
-/** Parts of the pin table that one request clears at the same time. */
+/** Number of pin table segments that one request clears concurrently. */
 export const sessionClearsConcurrent = 16;
 /** The highest feature level that this version supports. Lower levels are released and frozen: see docs/versions.md. */
 export const featureLevel = 5;
-/** A change that needs the next feature level waits so long for the leader to raise it, where every member speaks it. */
+/**
+ * How long a change that needs the next feature level waits for the leader to raise it, if all members support that
+ * level.
+ */
 export const levelWaitMs = 3_000;
 /** Random part of a replica id. */
 export const incarnationBytes = 8;
-/** How often a node whose disk is full looks whether there is space, and how much it wants before it opens its store again. */
+/** How often a node with a full disk checks for free space, and how much it needs to reopen its store. */
 export const spaceCheckMs = 1_000;
 export const spaceToReturnBytes = 64 * 1024 * 1024;
-/** How often a fenced node looks whether it can go on healing itself. */
+/** How often a fenced node checks whether it can take the next step of healing. */
 export const healingCheckMs = 250;
-/** How often, and how many times, it tells what its state looks like, until somebody has compared. */
+/** Interval and maximum number of attempts with which a fenced node sends a summary of its state for comparison. */
 export const inspectionSentMs = 1_000;
 export const inspectionsSentCount = 5;
-/** Stores of fenced replicas that stay beside the data; the oldest go first. */
+/** Number of stores of fenced replicas that are kept in the data directory. The oldest are deleted first. */
 export const fencedStoresKeptCount = 2;
-/** Entries that a learner may lack when it gets its vote: what arrives while the change is made. */
+/**
+ * Maximum number of entries that a learner may lag behind when it is promoted. Allows for entries that arrive
+ * meanwhile.
+ */
 export const promotionLagMax = 512;
-/** A learner that was silent for so long gets no vote yet. */
+/** A learner is not promoted if it has not responded for this long. */
 export const promotionSilenceMs = 1_000;
 export const nodeTasksMs = 500;
-/** Reasons for not being ready that are told to the others. */
+/** Maximum number of reasons for not being ready that are shared between nodes. */
 export const reasonsMaxCount = 10;
 /** The same backend is proposed for ejection at most this often by one node. */
 export const outlierRepeatMs = 1_000;
 export const shareWindowMs = 60_000;
-/** Proxy threads are there by then, and have hardly any traffic yet. */
+/** Delay of the first sample for backend shares. By then the proxy threads are running but have had little traffic. */
 export const shareFirstSampleMs = 250;
-/** For requests under way when the node stops. */
+/** Grace period for API requests in flight when the node stops. */
 export const apiCloseMs = 1_000;
 export const joinRetryMs = 1_000;
-/** How often a node that finds none of its cluster looks anew, and from when on and how often it says so. */
+/**
+ * How often a node that cannot reach its cluster searches for it, when it first logs this, and how often it logs it
+ * again.
+ */
 export const searchEveryMs = 1_000;
 export const searchPatienceMs = 2_000;
 export const searchLogEveryMs = 10_000;
-/** Members that a node which they refuse asks whether it was removed. */
+/** Number of members that a rejected node queries to find out whether it was removed. */
 export const removalAskedCount = 5;
-/** Before a membership change is asked for again that came upon another one. */
+/** Delay before retrying a membership change that conflicted with a pending one. */
 export const confPendingRetryMs = 20;
-/** One request to another node's API. */
+/** Timeout for a request to another node's API. */
 export const nodeCallTimeoutMs = 6_000;
-/** A signed call between nodes is taken for so long, by log time: whoever copied it from the network cannot use it later. */
+/** Maximum age of a signed call between nodes, in log time. Limits replay of captured requests. */
 export const nodeCallAgeMaxMs = 60_000;
-/** Another node removes this one: two proposals, one after the other. */
+/** Timeout for having a peer remove this node, which takes two consecutive proposals. */
 export const removalTimeoutMs = 2 * proposalTimeoutMs + 2_000;
 export const nodeResponseMaxBytes = 4 * 1024 * 1024;
 export const transferTimeoutMs = 3_000;
-/** What one command carries of a document that needs several. */
+/** Size of each part if a document is split across several commands. */
 export const documentStepBytes = 6 * 1024 * 1024;
-/** From this many pools, backends, certificates and routes on, work on the whole configuration is announced to the other nodes. */
+/**
+ * With at least this many pools, backends, certificates and routes, work on the whole configuration is announced to the
+ * peers.
+ */
 export const largeConfigCount = 1_000;
-/** After a long command, and again for each MiB of it: the time for publishing what it changed, and for the first health checks. */
+/**
+ * How long a node counts as busy after a long command, and again per MiB of it. Covers publishing and the first health
+ * checks.
+ */
 export const busyAfterApplyMs = 1_500;
-/** Checks of certificates give the event loop a turn this often. */
+/** Certificate validation yields to the event loop at this interval. */
 export const certificateSliceMs = 10;
-/** Largest command that the log takes. */
+/** Maximum size of a command in the log. */
 export const commandMaxBytes = 12 * 1024 * 1024;
 /**
- * Digests are compared at every multiple of this index, and twice a second of log time, which is enough: a row that is gone by then
- * is never hashed, and of a busy cluster's history most rows are.
+ * Digests are compared at every multiple of this index, and twice per second of log time. Hashing this rarely is cheap:
+ * in a busy cluster, most history rows are deleted before they would be hashed.
  */
 export const digestEveryCount = 16_384;
-/** The newest half minute. */
+/** Enough digests to cover the last half minute. */
 export const digestsKeptCount = 64;
-/** How often writes look whether this leader still has its quorum. */
+/** How often writes check whether the leader still has a quorum. */
 export const quorumLookMs = 5;
 export const explainHeadersMax = 64;
 export const watchBacklogMaxBytes = 1024 * 1024;
@@ -194,37 +222,48 @@ export const clusterIdBytes = 16;
 export const recoveryBatchCount = 1_024;
 /** Entries that `flotilla log` decodes at once. */
 export const logReadBatchCount = 256;
-/** Names that stand for backends and are looked up at the same time. */
+/** Maximum number of concurrent DNS lookups for backend discovery. */
 export const lookupsConcurrentMax = 32;
-/** One question to one DNS server, and how often it is asked. */
+/** Timeout for one query to one DNS server, and the number of attempts. */
 export const lookupTimeoutMs = 2_000;
 export const lookupAttemptsCount = 2;
-/** Hosts of SRV records whose addresses one lookup asks for, and how many at the same time. */
+/** Maximum number of SRV targets that one lookup resolves, in total and concurrently. */
 export const lookupTargetsMax = 1_000;
 export const lookupTargetsConcurrent = 16;
-/** An address is not removed before so many answers in a row lacked it. */
+/** An address is removed only after it was missing from this many consecutive DNS answers. */
 export const missedAnswersMin = 3;
-/** Where addresses have come back after a while, others get this many times that while, up to a bound. */
+/**
+ * If addresses have returned after an absence, missing addresses are kept for this multiple of that absence, up to a
+ * maximum.
+ */
 export const patienceRatio = 3;
 export const patienceMaxMs = 1_800_000;
-/** A name that has no answer for so long is reported. */
+/** A DNS name is reported as failing after this long without an answer. */
 export const nameFaultAfterMs = 10_000;
 
 /** How often a node renews the leases of its addresses; the shortest lease lasts six times as long. */
 export const renewEveryMs = 250;
-/** Renewals under way at the same time: without a leader they would pile up. */
+/** Maximum number of renewals in flight. Without a leader they would otherwise pile up. */
 export const renewalsMax = 6;
-/** The keep-alive thread sends by itself if the control thread is this late with a renewal. */
+/** The keep-alive thread sends keep-alives on its own if the control thread is this late with a renewal. */
 export const keepAliveLateMs = 50;
-/** It stops if the control thread has been blocked for this long, which is more than the largest change takes. */
+/**
+ * The keep-alive thread stops if the control thread is blocked for this long, which is longer than the largest change
+ * takes.
+ */
 export const controlBlockedMaxMs = 10_000;
 /** Keeps a datagram below the minimum MTU of IPv6. */
 export const keepAliveTokensMaxCount = 48;
 /** Votes and terms are proposed again after this time, until the state shows them. */
 export const leaseProposalRetryMs = 250;
-/** Voters give up on a holder whose renewals have been missing from a working log for this long: it follows no changes. */
+/**
+ * Voters stop acknowledging a holder whose renewals have been missing from a working log for this long, since it is not
+ * applying changes.
+ */
 export const leaseUnloggedMaxMs = 5_000;
-/** With the log in a database: how long keep-alives bridge its absence, and how many nodes acknowledge them. */
+/**
+ * With an external store: how long keep-alives can bridge an outage of the store, and how many nodes acknowledge them.
+ */
 export const storeAbsentMaxMs = 30_000;
 export const storeVotersMaxCount = 7;
 /** How often the host names of other nodes are resolved for keep-alives. */
@@ -235,73 +274,93 @@ export const keepAliveWarnAfterMs = 15_000;
 export const renewalReadersMaxCount = 8;
 /** With `takeWithoutQuorum`, a holder continues without its lease from this long before the kernel would remove the address. */
 export const overdueLeadMs = 400;
-/** It does not continue for this long after a voter has reported the lease as lost. */
+/** A holder does not continue without its lease for this long after a voter has reported the lease as lost. */
 export const leaseLostMs = 10_000;
 export const steeringCheckMs = 250;
-/** How often a node with the kernel engine looks for silent holders, and for how long it may act on what it has found. */
+/**
+ * How often a node with the kernel engine checks for unresponsive holders, and how long the result is valid for early
+ * takeover.
+ */
 export const standInLookMs = 40;
 export const standInValidMs = 400;
-/** What one node lacks: more would not fit into its report. */
+/** Maximum number of reasons why a node cannot hold addresses. More would not fit into its report. */
 export const steeringReasonsMax = 256;
-/** How often a node that stops looks whether others have its addresses, and how long neighbours take to hear of it. */
+/**
+ * How often a stopping node checks whether peers have taken over its addresses, and how long neighbors need to learn of
+ * the move.
+ */
 export const steeringLookMs = 10;
 export const steeringHeardMs = 200;
-/** For the rule by which nobody begins a connection any more, and then for those that were just begun. */
+/** How long a stopping node waits for the rule that blocks new connections, and then for handshakes in progress. */
 export const steeringClosingMaxMs = 600;
 export const steeringBegunMs = 20;
-/** An anycast address stays this long without a word from the control thread. */
+/** An anycast address is withdrawn after this long without a message from the control thread. */
 export const anycastLifeMs = 2_500;
-/** After its start a node takes no address for this long: an earlier process of it may still have one. */
+/** A node acquires no address for this long after it starts, because its previous process may still hold one. */
 export const steeringSettledMs = 1_300;
-/** How soon, and how seldom, the leader looks whether a lease is over. */
+/** Minimum and maximum interval at which the leader checks for expired leases. */
 export const leaseLookMinMs = 10;
 export const leaseLookMaxMs = 250;
-/** What DNS answers with is gathered again after so many times the time that it took: at most a twentieth of a thread's time. */
+/**
+ * After rebuilding the DNS records, wait this multiple of the time it took. Limits the cost to about 5% of the thread's
+ * time.
+ */
 export const dnsRestRatio = 20;
 /** How often a DNS server confirms that its state is current, and for how long it may then answer NXDOMAIN. */
 export const dnsConfirmEveryMs = 1_000;
 export const dnsCurrentForMs = 4_000;
-/** Another node is asked for what it remembers of connections, a listener at a time: long lists take their time. */
+/**
+ * Timeout and retry delay for fetching a peer's flow table. It is fetched one listener at a time, and large tables are
+ * slow.
+ */
 export const recallMaxMs = 35_000;
 export const recallAgainMs = 250;
-/** How often it is looked whether there is an answer, or whoever is asked has died. */
+/** How often flow sync checks whether the response has arrived or the peer has died. */
 export const recallLookMs = 10;
-/** A node that stops waits so long for others to take its addresses. */
+/** How long a stopping node waits for peers to take over its addresses. */
 export const withdrawMaxMs = 2_000;
-/** … and so much longer for routers and resolvers. Whoever sent the signal does not wait for ever; a drain does. */
+/**
+ * Maximum additional wait for routers and resolvers. Unlike a drain, the sender of a stop signal does not wait
+ * indefinitely.
+ */
 export const withdrawWaitMaxMs = 60_000;
-/** How long requests are followed, where nobody says and at most. */
+/** Default and maximum duration of a request trace. */
 export const traceDefaultSeconds = 300;
 export const traceMaxSeconds = 3_600;
-/** Traces that a node keeps, those that are over included, and of each the newest lines. */
+/** Number of traces that a node keeps, including finished ones, and the number of most recent lines kept per trace. */
 export const tracesMaxCount = 5;
 export const traceLinesMaxCount = 1_000;
-/** Of a text in such a line: what a client sent may be long. */
+/** Maximum length of a string in a trace line, since clients can send long values. */
 export const traceTextMaxChars = 1_024;
 /** Failed requests that a node keeps, the length of each text in them, and how many one response has. */
 export const failuresKeptCount = 10_000;
 export const failureTextMaxChars = 256;
 export const failuresShownCount = 100;
 export const failuresShownMaxCount = 1_000;
-/** A drain waits so much longer for virtual addresses to move. */
+/** Additional time that a drain waits for virtual addresses to move. */
 export const addressesMoveMaxMs = 10_000;
-/** Without a majority for so long beyond the longest lease, a node takes addresses that nobody holds, where it is told to. */
+/**
+ * With `takeWithoutQuorum`, a node takes over unheld addresses once it has had no quorum for this long beyond the
+ * longest lease.
+ */
 export const orphanAfterMs = 10_000;
-/** Survivors do so in turn, so that the second finds what the first took. */
+/** Surviving nodes take turns at this interval, so that each one sees the addresses that the previous one took. */
 export const orphanTurnMs = 5_000;
-/** Charts: one sample of the traffic every so often, of the last quarter of an hour. */
+/** Sampling interval and number of samples for the traffic charts, which cover 15 minutes. */
 export const seriesStepMs = 5_000;
 export const seriesStepsCount = 180;
-/** Backends with figures of their own in a sample, those with the most traffic; the others are added up. About 45 bytes each. */
+/** The busiest backends are stored individually in a sample, at about 45 bytes each. The rest are summed. */
 export const seriesBackendsMax = 1_000;
 /** How long a sample waits for the counters of the proxy threads. */
 export const seriesCollectMs = 1_000;
-/** A sample is asked for only when every node has taken it. */
+/** Samples are requested only after this delay, so that every node has taken them. */
 export const seriesLagMs = 1_500;
-/** Backends of a node that may be among the cluster's first. */
+/** Number of its busiest backends that a node offers as candidates for the cluster-wide ranking. */
 export const seriesRankedMax = 100;
-/** Backends that one answer shows by name: as many as can be told apart in a chart, and as many as may be asked for. */
+/**
+ * Default and maximum number of backends listed by name in a response. The default is what a chart can show legibly.
+ */
 export const seriesShownCount = 7;
 export const seriesShownMax = 20;
-/** How long the others are waited for. */
+/** Timeout for fetching the samples of peers. */
 export const seriesAskMs = 1_500;

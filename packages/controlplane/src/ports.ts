@@ -1,5 +1,6 @@
 /**
- * What the process gives the control thread and what it gets back. The only types that packages/node needs to compose it.
+ * The interface between the process and the control thread. These are the only types that packages/node needs to start
+ * it.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { RaftLogger, RaftNodeOptions, Recovered, ReplicatedLog } from '@flotilla/raft';
@@ -16,12 +17,12 @@ import type {
 
 export type ApiRole = 'viewer' | 'operator' | 'admin';
 
-/** A token as far as it is kept: what was hashed is known to its owner only. */
+/** An API token. Only its hash is kept. */
 export interface ApiToken {
   readonly role: ApiRole;
   /** Hex SHA-256 of the token. */
   readonly hash: string;
-  /** Whose it is, for the audit trail; '' where nobody said. */
+  /** The token's owner, for the audit trail, or '' if not specified. */
   readonly label: string;
 }
 
@@ -30,56 +31,62 @@ export interface TlsFiles {
   readonly keyPem: string;
 }
 
-/** What callers and nodes are known by. Can be replaced while the node runs, except that what is null stays null. */
+/**
+ * Tokens and certificates that authenticate clients and nodes. They can be replaced at runtime, but a null field must
+ * stay null.
+ */
 export interface Credentials {
-  /** None: the API asks for no token (the caller allows that on loopback only, or where told to be insecure). */
+  /** If empty, the API requires no token. The caller allows this only on loopback or in insecure mode. */
   readonly tokens: readonly ApiToken[];
   /** Mutual TLS between nodes. */
   readonly raftTls: (TlsFiles & { readonly caPem: string }) | null;
   readonly apiTls: TlsFiles | null;
-  /** CA of the other nodes' APIs; null: that of the nodes, and the authorities that Node trusts. */
+  /** CA for the APIs of other nodes. If null, the cluster's CA and the CAs that Node.js trusts are used. */
   readonly apiTlsCa?: string | null;
 }
 
-/** Everything that is this node's own and not replicated. Checked by the caller before it gets here. */
+/** The local settings of this node, which are not replicated. The caller has already validated them. */
 export interface ControlSettings extends Credentials {
   readonly nodeId: string;
   readonly clusterName: string;
   readonly dataDir: string;
   readonly apiListen: HostPort;
-  /** What other nodes and clients should use; null: what it listens on. */
+  /** The API address advertised to peers and clients. If null, the listen address is used. */
   readonly apiAdvertise: HostPort | null;
-  /** Where the proxy threads of this node open the ports of listeners, and what is added to their numbers. */
+  /** The address to which the proxy threads bind listeners, and the offset added to their port numbers. */
   readonly bindAddress: string;
   readonly portOffset: number;
   /** IP addresses by which clients reach this node. */
   readonly publicAddresses?: readonly string[];
   readonly raftListen: HostPort;
   readonly raftAdvertise: HostPort | null;
-  /** The first members of a new cluster, this node among them. */
+  /** The initial members of a new cluster, including this node. */
   readonly peers: readonly { readonly id: string; readonly host: string; readonly port: number }[];
-  /** API address of any member: join that cluster instead of forming one. */
+  /** The API address of any member. If set, the node joins that cluster instead of forming one. */
   readonly join: HostPort | null;
-  /** Shown to the member that is asked to let this node join; null where none is needed. */
+  /** The token sent with the join request, or null if none is needed. */
   readonly joinToken?: string | null;
-  /** What private keys of certificates are encrypted with at rest: 32 bytes each as hex, the newest first. The same on all nodes. */
+  /**
+   * Keys that encrypt certificate private keys at rest: 32 bytes each in hex, newest first. Must be the same on all
+   * nodes.
+   */
   readonly keys?: readonly string[];
-  /** Authenticates nodes to one another where there is no mutual TLS; '' where there is none. */
+  /** Authenticates nodes to each other if mutual TLS is not used. '' if not set. */
   readonly clusterSecret: string;
-  /** A configuration document that is proposed once, where the cluster has none yet; null for none. */
+  /** A configuration document that is proposed once if the cluster has none yet, or null. */
   readonly seedConfig: unknown;
-  /** Votes only: no traffic, no health checks, no addresses. */
+  /** A witness only votes. It serves no traffic, runs no health checks and holds no addresses. */
   readonly witness?: boolean;
   readonly version: string;
-  /** With the log in a database: members that are away for longer leave the list; 0 or absent: never. */
+  /** With an external store, members that are down for longer than this are removed. 0 or undefined disables this. */
   readonly forgetAfterMs?: number;
-  /** Entries of the log from one snapshot to the next; null: as raft does by itself. */
+  /** Number of log entries between snapshots. If null, the Raft default is used. */
   readonly snapshotEvery?: number | null;
-  /** What this version speaks, see state/feature-level.ts. Given only where an older version is played. */
+  /** Overrides the supported feature level to simulate an older version. See state/feature-level.ts. */
   readonly featureLevel?: number;
 }
 
-/** Opens the log where it is in a database outside. What the disk of this node holds is served whether that answers or not. */
+/** Opens a log in an external store. The state on the local disk is served even if the store is unreachable. */
 export type OpenOutsideLog = (
   options: Omit<RaftNodeOptions, 'transport' | 'core' | 'clock' | 'random'> & {
     readonly replica: string;
@@ -87,14 +94,14 @@ export type OpenOutsideLog = (
     readonly clusterSecret: string;
     readonly logger: RaftLogger;
     readonly signal: AbortSignal;
-    /** What it waits for, for people. */
+    /** Reports a human-readable description of the current step. */
     readonly onProgress: (text: string) => void;
   },
 ) => Promise<{ readonly log: ReplicatedLog; readonly recovered: Recovered }>;
 
-/** A file that the API serves as it is, e.g. the dashboard's. */
+/** A static file that the API serves, such as a file of the dashboard. */
 export interface StaticPage {
-  /** `/`, `/app.js` … */
+  /** The URL path, such as `/` or `/app.js`. */
   readonly path: string;
   readonly type: string;
   readonly body: string | Buffer;
@@ -103,41 +110,50 @@ export interface StaticPage {
 export interface ControlLinks {
   readonly memory: SharedMemory;
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
-  /** The data plane's own choice, as a pure function of the snapshot; null where there is no such listener. */
+  /** Computes the data plane's routing decision from a snapshot. Returns null if the listener does not exist. */
   readonly explain?: (snapshot: RoutingSnapshot, request: ExplainRequest) => RouteExplanation | null;
-  /** The backend to which the kernel engine sends that client; null where its address does not decide. */
+  /**
+   * Returns the backend that the kernel engine picks for a client, or null if that does not depend on the client's
+   * address.
+   */
   readonly kernelChoice?: (service: KernelService, clientIp: string) => string | null;
   readonly pages?: readonly StaticPage[];
-  /** Starts the process that holds virtual addresses; without it this node holds none. */
+  /** Starts the process that holds virtual addresses. Without it, this node holds none. */
   readonly steering?: StartSteering;
-  /** Absent where the nodes keep the log themselves. */
+  /** Undefined if the nodes keep the log themselves. */
   readonly openLog?: OpenOutsideLog;
-  /** End all threads of this node; start them again in the same process, or end it, too. */
+  /** Stops all threads of this node, then either restarts them in the same process or exits. */
   readonly onEnd?: (how: 'restart' | 'stop') => void;
-  /** End this thread and start it again; the proxy threads go on. */
+  /** Restarts the control thread while the proxy threads keep running. */
   readonly onStartAgain?: () => void;
-  /** Work that may block this thread for seconds has begun, or all of it has ended. */
+  /**
+   * Called with true when work begins that may block this thread for seconds, and with false when all such work has
+   * ended.
+   */
   readonly onLongWork?: (isActive: boolean) => void;
-  /** The process must end with this exit code. Called at most once; `close` is still to be called. */
+  /** Called at most once, if the process must exit with this code. The caller must still call `close`. */
   readonly onFatal?: (exitCode: number, message: string) => void;
 }
 
 export interface ControlHandle {
-  /** Where the API listens, e.g. `http://127.0.0.1:7400`. */
+  /** The URL at which the API listens, such as `http://127.0.0.1:7400`. */
   readonly apiUrl: string;
   readonly raftAddress: HostPort;
   readonly condition: NodeCondition;
-  /** A proxy thread (re)started. Replaces an earlier port of the same thread. */
+  /** Connects a proxy thread that has started or restarted. Replaces any previous port of that thread. */
   addProxyPort(threadId: number, port: MessagePort): void;
-  /** Debug only: makes this node's state differ from that of the others, to see that it is found and fenced. */
+  /** For debugging: makes this node's state diverge from its peers, to test that it is detected and fenced. */
   diverge(by?: number): void;
   /**
-   * From now on these tokens are valid, and no others, and new connections use these certificates. Throws where a certificate
-   * cannot be used; nothing changes then.
+   * Replaces the valid tokens, and the certificates for new connections. Throws without changing anything if a
+   * certificate is unusable.
    */
   renew(credentials: Credentials): void;
-  /** Steers clients to other nodes. `onWait`: called at once where routers or resolvers need time for it, with how much. */
+  /**
+   * Steers clients to other nodes. If routers or resolvers need time to follow, `onWait` is called at once with that
+   * time.
+   */
   withdraw(onWait: (waitMs: number) => void): Promise<void>;
-  /** Hands leadership over, stops everything in reverse order. Idempotent; resolves within `deadlineMs`. */
+  /** Transfers leadership and stops all components in reverse order. Idempotent; resolves within `deadlineMs`. */
   close(options: { readonly deadlineMs: number }): Promise<void>;
 }

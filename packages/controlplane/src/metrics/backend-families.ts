@@ -1,6 +1,4 @@
-/**
- * Prometheus families about backends: what the cluster decided about them and what this node has open to them.
- */
+/** Prometheus metric families for backends: their health and weight in the cluster, and their load on this node. */
 import type { BackendLoad, RoutingSnapshot, SharedMemory } from '@flotilla/shared';
 import { type Family, sample } from './exposition.ts';
 import type { Shares } from './shares.ts';

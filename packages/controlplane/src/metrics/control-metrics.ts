@@ -1,6 +1,6 @@
 /**
- * Measurements of the control thread, under the names of the contract. What the proxy threads count arrives as text from
- * exposition.ts; what can be read at the moment of a scrape is read then, not tracked.
+ * The metrics of the control thread. The counters of the proxy threads are rendered by exposition.ts. Values that can
+ * be read at scrape time are not tracked in between.
  */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { RaftMetrics } from '@flotilla/raft';
@@ -15,17 +15,17 @@ const PROBES = {
   help: 'Duration of health checks by this node.',
   buckets: FAST_BUCKETS,
 };
-/** Each sample wakes the thread: at 10 ms, they were nearly half of the wake-ups of an idle node. */
+/** Each sample wakes the thread. At 10 ms, sampling would cause nearly half of the wake-ups of an idle node. */
 const LOOP_RESOLUTION_MS = 25;
 const NS_PER_S = 1e9;
 
-export interface RaftFigures {
+export interface RaftGauges {
   readonly isLeader: boolean;
   readonly hasLeader: boolean;
   readonly term: number;
   readonly commitIndex: number;
   readonly appliedIndex: number;
-  /** Leader only: entries that each other member lacks. */
+  /** Number of entries that each peer lags behind. Only known on the leader. */
   readonly peerLags: readonly (readonly [peer: string, entries: number])[];
   readonly revision: number;
   /** Members whose state differs from that of the majority. */
@@ -42,13 +42,11 @@ export class ControlMetrics {
     'config_propagation_seconds',
     'Time until all proxy threads use a configuration change.',
   );
-  readonly #figures: Readonly<
-    Record<'leader' | 'known' | 'term' | 'commit' | 'applied' | 'revision' | 'fenced', Gauge>
-  >;
+  readonly #gauges: Readonly<Record<'leader' | 'known' | 'term' | 'commit' | 'applied' | 'revision' | 'fenced', Gauge>>;
   readonly #pinsSkipped: Counter;
   readonly #lag: Gauge;
   readonly #delay: Gauge;
-  /** To be given to the raft node and its transport. */
+  /** Callbacks for the Raft node and its transport. */
   readonly raft: RaftMetrics;
 
   constructor(version: string) {
@@ -99,7 +97,7 @@ export class ControlMetrics {
       messageDropped: (lane, reason) => dropped.inc({ lane, reason }),
       connectionRefused: (code) => refused.inc({ code }),
     };
-    this.#figures = {
+    this.#gauges = {
       leader: gauge('raft_is_leader', '1 on the leader.'),
       known: gauge('raft_has_leader', '1 if this node knows a leader.'),
       term: gauge('raft_term', 'Raft term.'),
@@ -108,8 +106,8 @@ export class ControlMetrics {
       revision: gauge('config_revision', 'Index of the last configuration change.'),
       fenced: gauge('members_fenced', 'Nodes whose state differs from the majority, including those that are healing.'),
     };
-    // Zero would say that there is a state and that it is empty.
-    for (const unknown of ['term', 'commit', 'applied', 'revision'] as const) this.#figures[unknown].remove();
+    // Omit these gauges until the state is known, because zero would look like an empty state.
+    for (const unknown of ['term', 'commit', 'applied', 'revision'] as const) this.#gauges[unknown].remove();
     this.#lag = new Gauge({
       name: 'flotilla_raft_peer_lag_entries',
       help: 'Log entries that a member has yet to receive; only on the leader.',
@@ -143,14 +141,14 @@ export class ControlMetrics {
     this.#propagation.observe(seconds);
   }
 
-  /** Mean delay of the loop beyond its sampling interval, in ms. */
+  /** Mean event loop delay in ms, excluding the sampling interval. */
   get eventLoopDelayMs(): number {
     const meanMs = this.#loop.mean / 1e6;
     return Number.isFinite(meanMs) ? Math.max(0, Math.round((meanMs - LOOP_RESOLUTION_MS) * 100) / 100) : 0;
   }
 
-  async text(figures: RaftFigures | null, families: readonly Family[]): Promise<string> {
-    if (figures !== null) this.#set(figures);
+  async text(values: RaftGauges | null, families: readonly Family[]): Promise<string> {
+    if (values !== null) this.#set(values);
     for (const [quantile, percentile] of [
       ['0.5', 50],
       ['0.99', 99],
@@ -161,7 +159,7 @@ export class ControlMetrics {
         Math.max(0, this.#loop.percentile(percentile) / NS_PER_S - LOOP_RESOLUTION_MS / 1000),
       );
     this.#loop.reset();
-    const own = [this.#commits, this.#fsyncs, this.#propagation].map((one) => one.family());
+    const own = [this.#commits, this.#fsyncs, this.#propagation].map((histogram) => histogram.family());
     const lines = [...this.#probesByPool].flatMap(([pool, histogram]) => histogram.lines({ pool }));
     own.push({ name: PROBES.name, help: PROBES.help, type: 'histogram', lines });
     return `${await this.registry.metrics()}\n${render([...own, ...families])}`;
@@ -172,16 +170,16 @@ export class ControlMetrics {
     this.registry.clear();
   }
 
-  #set(figures: RaftFigures): void {
-    this.#figures.leader.set(figures.isLeader ? 1 : 0);
-    this.#figures.known.set(figures.hasLeader ? 1 : 0);
-    this.#figures.term.set(figures.term);
-    this.#figures.commit.set(figures.commitIndex);
-    this.#figures.applied.set(figures.appliedIndex);
-    this.#figures.revision.set(figures.revision);
-    this.#figures.fenced.set(figures.fencedCount);
+  #set(values: RaftGauges): void {
+    this.#gauges.leader.set(values.isLeader ? 1 : 0);
+    this.#gauges.known.set(values.hasLeader ? 1 : 0);
+    this.#gauges.term.set(values.term);
+    this.#gauges.commit.set(values.commitIndex);
+    this.#gauges.applied.set(values.appliedIndex);
+    this.#gauges.revision.set(values.revision);
+    this.#gauges.fenced.set(values.fencedCount);
     this.#lag.reset();
-    for (const [peer, entries] of figures.peerLags) this.#lag.set({ peer }, entries);
+    for (const [peer, entries] of values.peerLags) this.#lag.set({ peer }, entries);
   }
 }
 

@@ -1,10 +1,10 @@
-/** Durations are counted as prom-client counts them, a bound being part of its bucket. */
+/** Checks that durations are bucketed as in prom-client, with inclusive upper bounds. */
 import { Histogram, Registry } from 'prom-client';
 import { expect, it } from 'vitest';
 import { DurationHistogram } from './duration-histogram.ts';
 import { render } from './exposition.ts';
 
-it('says the same as prom-client', async () => {
+it('renders the same histogram text as prom-client', async () => {
   const options = { name: 'flotilla_test_seconds', help: 'Durations.', buckets: [0.001, 0.01, 0.5] };
   const registry = new Registry();
   const theirs = new Histogram({ ...options, registers: [registry] });

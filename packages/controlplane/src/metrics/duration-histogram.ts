@@ -1,19 +1,19 @@
 /**
- * A histogram of durations that costs an addition per observation: for what every write and health check measures. prom-client's
- * own looks its labels up each time.
+ * A cheap duration histogram for values that are measured on every write and health check. prom-client's histogram
+ * looks up its labels on each observation.
  */
 import { type Family, type Labels, sample } from './exposition.ts';
 
 export interface DurationHistogramOptions {
   readonly name: string;
   readonly help: string;
-  /** Upper bounds in seconds, rising. */
+  /** Upper bounds in seconds, in ascending order. */
   readonly buckets: readonly number[];
 }
 
 export class DurationHistogram {
   readonly #options: DurationHistogramOptions;
-  /** One for each bound, not cumulative; the last is for what lies above all of them. */
+  /** Non-cumulative count per bucket. The last element counts values above the highest bound. */
   readonly #counts: Float64Array;
   #sumSeconds = 0;
 

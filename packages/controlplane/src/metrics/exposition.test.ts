@@ -1,4 +1,4 @@
-/** Prometheus text: threads added up, histograms cumulative, labels escaped; shares of the last minute. */
+/** Tests the Prometheus text format (sums over threads, cumulative buckets, label escaping) and backend shares. */
 import { DURATION_BUCKETS_SECONDS, type ProxyStats } from '@flotilla/shared';
 import { describe, expect, it } from 'vitest';
 import { NO_STATS } from '../testing/proxy-thread.ts';
@@ -10,7 +10,7 @@ function stats(rest: Partial<ProxyStats>): ProxyStats {
 }
 
 describe('exposition', () => {
-  it('adds the threads up', () => {
+  it('sums the counters of all proxy threads', () => {
     const thread = stats({
       requests: [['web', 'api', 'b1', '2xx', 3]],
       connections: [['web', 2]],
@@ -32,7 +32,7 @@ describe('exposition', () => {
       expect(text).toContain(line);
   });
 
-  it('makes buckets cumulative', () => {
+  it('renders histogram buckets cumulatively', () => {
     const buckets = new Array<number>(DURATION_BUCKETS_SECONDS.length + 1).fill(1);
     const text = render(trafficFamilies([stats({ durations: [['web', 'api', buckets, 1.5]] })]));
     expect(text).toContain('flotilla_request_duration_seconds_bucket{listener="web",pool="api",le="0.0005"} 1');
@@ -41,13 +41,13 @@ describe('exposition', () => {
     expect(text).toContain(`flotilla_request_duration_seconds_count{listener="web",pool="api"} ${buckets.length}`);
   });
 
-  it('escapes what labels may hold', () => {
+  it('escapes quotes, backslashes and newlines in label values', () => {
     expect(sample('x', { reason: 'a"b\\c\nd' }, 1)).toBe('x{reason="a\\"b\\\\c\\nd"} 1');
   });
 });
 
-describe('shares', () => {
-  it('count what was asked within the last minute', () => {
+describe('backend shares', () => {
+  it('computes backend shares from the requests of the last minute', () => {
     const shares = new Shares();
     const at = (b1: number, b2: number): ProxyStats[] => [
       stats({

@@ -1,6 +1,6 @@
 /**
- * Prometheus text from the counters of the proxy threads: adds the threads up and writes the families of the contract.
- * Not prom-client, because that one counts by itself and cannot take finished histograms.
+ * Sums the counters of the proxy threads and renders them in the Prometheus text format. prom-client is not used
+ * because it cannot import histograms that were counted elsewhere.
  */
 import { DURATION_BUCKETS_SECONDS, type ProxyStats } from '@flotilla/shared';
 
@@ -33,7 +33,7 @@ class Sums {
   }
 }
 
-/** One line of the exposition format. */
+/** Formats one sample line of the Prometheus text format. */
 export function sample(name: string, labels: Labels, value: number): string {
   const pairs = Object.entries(labels).map(([key, text]) => `${key}="${escape(text)}"`);
   return pairs.length === 0 ? `${name} ${value}` : `${name}{${pairs.join(',')}} ${value}`;
@@ -45,23 +45,23 @@ export function render(families: readonly Family[]): string {
     .join('\n');
 }
 
-/** The families that come from proxy threads. */
+/** Builds the metric families from the counters of the proxy threads. */
 export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
   const requests = new Sums();
   const connections = new Sums();
   const retries = new Sums();
   const errors = new Sums();
   const bytes = new Sums();
-  for (const one of stats) {
-    for (const [listener, pool, backend, codeClass, count] of one.requests)
+  for (const thread of stats) {
+    for (const [listener, pool, backend, codeClass, count] of thread.requests)
       requests.add({ listener, pool, backend, code_class: codeClass }, count);
-    for (const [listener, open] of one.connections) connections.add({ listener }, open);
-    for (const [pool, reason, count] of one.retries) retries.add({ pool, reason }, count);
-    for (const [listener, reason, count] of one.errors) errors.add({ listener, reason }, count);
-    for (const [listener, direction, count] of one.bytes) bytes.add({ listener, direction }, count);
+    for (const [listener, open] of thread.connections) connections.add({ listener }, open);
+    for (const [pool, reason, count] of thread.retries) retries.add({ pool, reason }, count);
+    for (const [listener, reason, count] of thread.errors) errors.add({ listener, reason }, count);
+    for (const [listener, direction, count] of thread.bytes) bytes.add({ listener, direction }, count);
   }
   return [
-    requests.family('flotilla_requests_total', 'counter', 'Requests answered, by status class.'),
+    requests.family('flotilla_requests_total', 'counter', 'Completed requests, by status class.'),
     durations(stats),
     connections.family('flotilla_connections', 'gauge', 'Open client connections.'),
     retries.family('flotilla_retries_total', 'counter', 'Retried requests.'),
@@ -78,7 +78,7 @@ export function trafficFamilies(stats: readonly ProxyStats[]): Family[] {
 function durations(stats: readonly ProxyStats[]): Family {
   const name = 'flotilla_request_duration_seconds';
   const rows = new Map<string, { labels: Labels; buckets: number[]; sum: number }>();
-  for (const [listener, pool, buckets, sumSeconds] of stats.flatMap((one) => one.durations)) {
+  for (const [listener, pool, buckets, sumSeconds] of stats.flatMap((thread) => thread.durations)) {
     const key = `${listener}\n${pool}`;
     const row = rows.get(key) ?? { labels: { listener, pool }, buckets: buckets.map(() => 0), sum: 0 };
     buckets.forEach((count, at) => (row.buckets[at] = (row.buckets[at] ?? 0) + count));
@@ -105,7 +105,7 @@ function durations(stats: readonly ProxyStats[]): Family {
 
 function gauges(stats: readonly ProxyStats[]): Family[] {
   const byName = new Map<string, Sums>();
-  for (const [name, labels, value] of stats.flatMap((one) => one.gauges)) {
+  for (const [name, labels, value] of stats.flatMap((thread) => thread.gauges)) {
     const sums = byName.get(name) ?? new Sums();
     sums.add(labels, value);
     byName.set(name, sums);

@@ -1,15 +1,13 @@
-/**
- * Free space of the file system that holds the data directory: for the metrics page, and for a node that waits for some.
- */
+/** Reads the free space of the data directory's file system, for metrics and for recovery from a full disk. */
 import { statfs } from 'node:fs/promises';
 
-/** Null where the file system does not say. */
+/** Returns null if the free space cannot be determined. */
 export async function freeBytesOf(directory: string): Promise<number | null> {
   try {
     const { bavail, bsize } = await statfs(directory);
     return bavail * bsize;
   } catch {
-    // It may be gone, or not made yet.
+    // The directory may have been deleted, or may not exist yet.
     return null;
   }
 }

@@ -1,4 +1,4 @@
-/** Latencies of several nodes are added up by bucket: percentiles of the sum are those of all answers, to the width of a bucket. */
+/** Tests packing and merging of load samples. Merged percentiles must be accurate to the width of a bucket. */
 import { DURATION_BUCKETS_SECONDS } from '@flotilla/shared';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -20,20 +20,20 @@ function loadOf(durationsMs: readonly number[]): Load {
 
 const durations = fc.array(fc.double({ min: 0, max: LAST_MS * 2, noNaN: true }), { maxLength: 50 });
 
-/** The bucket of the duration that this share of all did not exceed. */
-function exactly(durationsMs: readonly number[], ratio: number): readonly [number, number] {
+/** Returns the bounds of the bucket that contains the exact percentile. */
+function exactBucket(durationsMs: readonly number[], ratio: number): readonly [number, number] {
   const exact = durationsMs.toSorted((a, b) => a - b)[Math.max(1, Math.ceil(durationsMs.length * ratio)) - 1]!;
   const upper = BOUNDS_MS.findIndex((bound, at) => at > 0 && exact <= bound);
   return upper === -1 ? [LAST_MS, LAST_MS] : [BOUNDS_MS[upper - 1]!, BOUNDS_MS[upper]!];
 }
 
-it('merged percentiles are those of the joined samples, to the width of a bucket', () => {
-  const nodes = fc.array(durations, { minLength: 1, maxLength: 5 }).filter((one) => one.flat().length > 0);
+it('computes percentiles of merged loads to within one bucket', () => {
+  const nodes = fc.array(durations, { minLength: 1, maxLength: 5 }).filter((load) => load.flat().length > 0);
   fc.assert(
-    fc.property(nodes, fc.constantFrom(0.5, 0.9, 0.99, 1), (ofNodes, ratio) => {
+    fc.property(nodes, fc.constantFrom(0.5, 0.9, 0.99, 1), (perNode, ratio) => {
       const merged = new Load();
-      for (const one of ofNodes) merged.add(loadOf(one).packed());
-      const [lower, upper] = exactly(ofNodes.flat(), ratio);
+      for (const load of perNode) merged.add(loadOf(load).packed());
+      const [lower, upper] = exactBucket(perNode.flat(), ratio);
       expect(merged.percentileMs(ratio)).toBeGreaterThanOrEqual(lower);
       expect(merged.percentileMs(ratio)).toBeLessThanOrEqual(upper);
     }),
@@ -41,19 +41,19 @@ it('merged percentiles are those of the joined samples, to the width of a bucket
   expect(new Load().percentileMs(0.5)).toBe(null);
 });
 
-it('what is packed comes out again, one after the other', () => {
-  const [one, other] = [loadOf([1, 70_000, 3]), loadOf([])];
-  Object.assign(one, { errors: 2, connections: 5 });
+it('unpacks consecutive packed loads to their original values', () => {
+  const [load, other] = [loadOf([1, 70_000, 3]), loadOf([])];
+  Object.assign(load, { errors: 2, connections: 5 });
   Object.assign(other, { requests: 9, isDown: true });
-  const packed = [...one.packed(), ...other.packed()];
+  const packed = [...load.packed(), ...other.packed()];
   const again = [new Load(), new Load()] as const;
   again[0].add(packed);
   again[1].add(packed, packedEnd(packed, 0));
-  expect(again).toEqual([one, other]);
+  expect(again).toEqual([load, other]);
   expect(packedEnd(packed, packedEnd(packed, 0))).toBe(packed.length);
 });
 
-it('takes from other nodes only what it could have packed itself', () => {
+it('accepts a valid packed load and rejects malformed ones', () => {
   expect(isPacked(loadOf([1, 2]).packed())).toBe(true);
   for (const junk of [
     null,

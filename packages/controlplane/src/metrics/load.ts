@@ -1,24 +1,24 @@
 /**
- * What was carried within one step of time: a few figures that can be added up over backends and nodes. Latencies are counted
- * by bucket, since percentiles cannot be added; they are told from the sums.
+ * The traffic of one sampling interval, in a form that can be summed over backends and nodes. Percentiles cannot be
+ * summed, so latencies are counted in buckets and percentiles are derived from the totals.
  *
- * Packed, it is a short list of numbers: requests, errors, connections, flags, and the counts of those buckets that have any.
+ * The packed form is a list of numbers: requests, errors, connections, flags, and the counts of the non-empty buckets.
  */
 import { DURATION_BUCKETS_SECONDS } from '@flotilla/shared';
 
 export const BUCKETS_COUNT = DURATION_BUCKETS_SECONDS.length + 1;
 const HEAD_COUNT = 4;
-/** Flags: one for each bucket that has a count, and one more. */
+/** The flags have one bit per non-empty bucket, followed by this bit. */
 const DOWN = 1 << BUCKETS_COUNT;
-/** Numbers in the longest list. */
+/** Maximum length of a packed load. */
 export const packedMaxCount = HEAD_COUNT + BUCKETS_COUNT;
 
 export class Load {
   requests = 0;
   errors = 0;
-  /** Open at the end of the step. */
+  /** Connections that were open at the end of the interval. */
   connections = 0;
-  /** Of a backend: its verdict was not `up`. */
+  /** For the load of a backend: true if its verdict was not `up`. */
   isDown = false;
   readonly buckets: number[] = new Array<number>(BUCKETS_COUNT).fill(0);
 
@@ -26,7 +26,7 @@ export class Load {
     return this.requests === 0 && this.errors === 0 && this.connections === 0;
   }
 
-  /** Adds what is packed in `from` at this place. */
+  /** Adds the packed load that starts at offset `at` of `from`. */
   add(from: ArrayLike<number>, at = 0): void {
     this.requests += from[at] ?? 0;
     this.errors += from[at + 1] ?? 0;
@@ -51,8 +51,8 @@ export class Load {
   }
 
   /**
-   * The duration that this share of the answers did not exceed, in ms; null without answers. Exact to the width of its bucket;
-   * of what took longer than the last bound only that is known.
+   * Returns the latency percentile in ms, or null if there were no responses. The result is accurate to the width of
+   * its bucket, and is capped at the highest bucket bound.
    */
   percentileMs(ratio: number): number | null {
     const total = this.buckets.reduce((sum, count) => sum + count, 0);
@@ -72,20 +72,23 @@ export class Load {
   }
 }
 
-/** The place after what is packed at this one. */
+/** Returns the offset just past the packed load that starts at `at`. */
 export function packedEnd(from: ArrayLike<number>, at: number): number {
   let end = at + HEAD_COUNT;
   for (let flags = (from[at + 3] ?? 0) & (DOWN - 1); flags !== 0; flags &= flags - 1) end++;
   return end;
 }
 
-/** What a backend is ranked by: streams are counted as requests only when they end. */
+/**
+ * The value by which backends are ranked. Includes open connections, because streams count as requests only when they
+ * end.
+ */
 export function packedTraffic(from: ArrayLike<number>, at = 0): number {
   return (from[at] ?? 0) + (from[at + 2] ?? 0);
 }
 
-/** Of another node: somebody else may answer at its address. */
+/** Validates a packed load received from a peer. An unrelated server may be listening at the peer's address. */
 export function isPacked(value: unknown): value is readonly number[] {
   if (!Array.isArray(value) || value.length < HEAD_COUNT || value.length > packedMaxCount) return false;
-  return value.every((one) => Number.isSafeInteger(one) && (one as number) >= 0);
+  return value.every((item) => Number.isSafeInteger(item) && (item as number) >= 0);
 }

@@ -1,4 +1,4 @@
-/** The page of metrics as `promtool check metrics` sees it. */
+/** Checks the metrics page against the rules of `promtool check metrics`. */
 import { DURATION_BUCKETS_SECONDS } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
@@ -7,10 +7,10 @@ import { TestCluster } from '../testing/index.ts';
 import { metricFaults } from '../testing/metric-faults.ts';
 import { render } from './exposition.ts';
 
-/** Released: a metric keeps its name, type and labels. */
-const RELEASED_FAULTS = [
+/** Violations that must stay, because a released metric keeps its name, type and labels. */
+const RELEASED_VIOLATIONS = [
   'flotilla_event_loop_delay_seconds: has the label quantile, but is no summary',
-  // Of prom-client.
+  // These metrics come from prom-client.
   'nodejs_active_handles_total: is no counter, but has _total',
   'nodejs_active_requests_total: is no counter, but has _total',
   'nodejs_active_resources_total: is no counter, but has _total',
@@ -22,7 +22,7 @@ afterEach(async () => {
   cluster = null;
 });
 
-it('has nothing against the metrics of a node but what was released', async () => {
+it('finds no rule violations in the metrics of a node other than the released ones', async () => {
   const backends = [{ id: 'b1', address: '10.0.0.1:80' }];
   const affinity = { type: 'source-ip', ttlMs: 30_000 };
   cluster = new TestCluster({
@@ -40,14 +40,14 @@ it('has nothing against the metrics of a node but what was released', async () =
     bytes: [['web', 'in', 10]],
     gauges: [],
   };
-  const text = await waitFor('the figures of the pool', async () => {
+  const text = await waitFor('the metrics of the pool', async () => {
     const page = (await node!.ask('/metrics')).text;
     return page.includes('flotilla_backend_up{') && page.includes('flotilla_requests_total{') ? page : null;
   });
-  expect(metricFaults(text).filter((fault) => !RELEASED_FAULTS.includes(fault))).toEqual([]);
+  expect(metricFaults(text).filter((violation) => !RELEASED_VIOLATIONS.includes(violation))).toEqual([]);
 });
 
-it('tells the first end of two authorities of one name, as while one takes the place of the other', () => {
+it('reports the earlier expiry if two certificate authorities have the same name', () => {
   const age = (validTo: string) => ({ use: 'authority', name: 'CN=ca', validTo, daysLeft: 1 }) as const;
   const text = render([expiryFamily([age('2030-01-01T00:00:00.000Z'), age('2029-01-01T00:00:00.000Z')])]);
   expect(metricFaults(text)).toEqual([]);
@@ -70,6 +70,6 @@ it.each([
     '# HELP a_seconds A.\n# TYPE a_seconds histogram\na_seconds_bucket{le="+Inf"} 1\na_seconds_sum 1\na_seconds_count 1',
     '',
   ],
-])('finds in %j: %s', (text, fault) => {
-  expect(metricFaults(text).join()).toBe(fault);
+])('lints the metrics text %j and reports "%s"', (text, violation) => {
+  expect(metricFaults(text).join()).toBe(violation);
 });

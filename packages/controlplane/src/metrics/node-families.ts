@@ -1,27 +1,28 @@
 /**
- * What a node is at the moment of a scrape: in service or not, and how much space its disk has.
+ * Prometheus metric families for the node itself: readiness, drain and fence state, store availability and free disk
+ * space.
  */
 import { type Family, sample } from './exposition.ts';
 
-export interface NodeFigures {
-  /** `GET /ready` answers 200. Null on a witness, which never is, and which nobody is to be woken for. */
+export interface NodeGauges {
+  /** Whether `GET /ready` returns 200. Null on a witness, which is never ready and must not trigger alerts. */
   readonly ready: boolean | null;
-  /** Null while the node has no complete state: it cannot know. */
+  /** Null until the node's state is complete. */
   readonly service: { readonly draining: boolean; readonly fenced: boolean } | null;
-  /** The database that keeps the log answers. Null where the nodes keep it themselves. */
+  /** Whether the external store is usable. Null if the nodes keep the log themselves. */
   readonly isStoreUp: boolean | null;
-  /** Null where the file system does not say. */
+  /** Null if the free space cannot be determined. */
   readonly freeBytes: number | null;
 }
 
-export function nodeFamilies({ ready, service, isStoreUp, freeBytes }: NodeFigures): Family[] {
-  const of = (value: boolean | null | undefined): number | null =>
+export function nodeFamilies({ ready, service, isStoreUp, freeBytes }: NodeGauges): Family[] {
+  const toNumber = (value: boolean | null | undefined): number | null =>
     value === undefined || value === null ? null : Number(value);
   return [
-    gauge('node_ready', '1 if this node should receive traffic.', of(ready)),
-    gauge('node_draining', '1 from the start of a drain of this node until its end.', of(service?.draining)),
-    gauge('node_fenced', '1 if the state of this node differs from the majority.', of(service?.fenced)),
-    gauge('store_up', '1 if the database that keeps the log can be used.', of(isStoreUp)),
+    gauge('node_ready', '1 if this node should receive traffic.', toNumber(ready)),
+    gauge('node_draining', '1 from the start of a drain of this node until its end.', toNumber(service?.draining)),
+    gauge('node_fenced', '1 if the state of this node differs from the majority.', toNumber(service?.fenced)),
+    gauge('store_up', '1 if the database that keeps the log can be used.', toNumber(isStoreUp)),
     gauge('disk_free_bytes', 'Free space on the disk of the data directory.', freeBytes),
   ];
 }

@@ -1,6 +1,4 @@
-/**
- * Which share of its pool's requests each backend got in the last minute on this node: the figure that shows skew.
- */
+/** Tracks each backend's share of its pool's requests on this node over the last minute, to reveal uneven load. */
 import type { ProxyStats } from '@flotilla/shared';
 import { shareWindowMs } from '../limits.ts';
 
@@ -22,11 +20,11 @@ export class Shares {
       counts.set(pool, backends);
     }
     this.#samples.push({ atMs: nowMs, counts });
-    // One sample older than the window stays: it is what the window is measured from.
+    // Keep one sample older than the window as the baseline.
     while ((this.#samples[1]?.atMs ?? Infinity) <= nowMs - shareWindowMs) this.#samples.shift();
   }
 
-  /** Share of each backend of the pool, 0–1; empty where nothing was asked of the pool. */
+  /** Returns the share of each backend, from 0 to 1. The map is empty if the pool had no requests. */
   of(pool: string): ReadonlyMap<string, number> {
     const first = this.#samples[0]?.counts.get(pool);
     const last = this.#samples.at(-1)?.counts.get(pool) ?? new Map<string, number>();

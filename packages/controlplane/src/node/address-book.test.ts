@@ -1,17 +1,17 @@
-/** Addresses of the other replicas: which source wins. */
+/** Tests which source provides the address of each replica. */
 import { EMPTY_CONF } from '@flotilla/raft';
 import { describe, expect, it } from 'vitest';
 import { ClusterStateMachine } from '../state-machine/index.ts';
 import { peerAddresses } from './address-book.ts';
 
 describe('address book', () => {
-  it('takes the settings for first members and what a join told for others; leaves out who cannot be placed', () => {
+  it('takes addresses from the settings and the join response, and omits replicas without an address', () => {
     const conf = { ...EMPTY_CONF, voters: ['n1#aa', 'n2#bb'], learners: ['n9#cc', 'n8#dd'] };
     const found = peerAddresses({
       self: 'n1#aa',
       conf,
       state: new ClusterStateMachine().state,
-      told: new Map([['n9#cc', { host: '10.0.0.9', port: 9 }]]),
+      learnedAddresses: new Map([['n9#cc', { host: '10.0.0.9', port: 9 }]]),
       peers: [
         { id: 'n1', host: '10.0.0.1', port: 1 },
         { id: 'n2', host: '10.0.0.2', port: 2 },
@@ -24,10 +24,10 @@ describe('address book', () => {
     ]);
   });
 
-  it('counts whoever a join named until the node itself is a member: the leader may not be one of the first', () => {
+  it('includes all replicas from the join response until the node itself is a member', () => {
     const sources = {
       state: new ClusterStateMachine().state,
-      told: new Map([
+      learnedAddresses: new Map([
         ['n1#aa', { host: '10.0.0.1', port: 1 }],
         ['n2#new', { host: '10.0.0.2', port: 2 }],
       ]),

@@ -1,7 +1,7 @@
 /**
- * Where to reach the other replicas: what they announced, then what formation or joining told, then the settings. The
- * later ones matter when nodes moved: what they announced is where they were. A replica that cannot be placed is left
- * out; it will announce itself when it reaches us.
+ * Determines the addresses of the other replicas. In order of preference: the announced address, the one learned when
+ * forming or joining the cluster, and the one in the settings. The fallbacks matter if a node has moved since its last
+ * announcement. A replica without a known address is omitted; it announces itself when it connects.
  */
 import type { ConfState, PeerAddress, Place } from '@flotilla/raft';
 import { formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
@@ -9,35 +9,35 @@ import { nameOf, replicasOf } from '../host/cluster-host.ts';
 import { readFence, type ReadonlyState } from '../state-machine/index.ts';
 
 export interface AddressSources {
-  /** This node. */
+  /** The replica ID of this node. */
   readonly self: string;
   readonly conf: ConfState;
   readonly state: ReadonlyState;
-  /** By replica: from formation or the answer to a join. */
-  readonly told: ReadonlyMap<string, HostPort>;
+  /** Addresses by replica, as learned when forming or joining the cluster. */
+  readonly learnedAddresses: ReadonlyMap<string, HostPort>;
   readonly peers: readonly { readonly id: string; readonly host: string; readonly port: number }[];
 }
 
-export function peerAddresses({ self, conf, state, told, peers }: AddressSources): PeerAddress[] {
+export function peerAddresses({ self, conf, state, learnedAddresses, peers }: AddressSources): PeerAddress[] {
   const members = replicasOf(conf);
-  // A node that has just joined knows the first members only. Whoever leads now may not be one of them, and is the only one
-  // who can tell: refused as a stranger, it never could.
-  const known = members.includes(self) ? members : [...new Set([...members, ...told.keys()])];
+  // A node that has just joined knows only the initial members. The current leader may not be one of them, and could
+  // never send the current membership if it were rejected as an unknown peer.
+  const known = members.includes(self) ? members : [...new Set([...members, ...learnedAddresses.keys()])];
   return known.flatMap((replica) => {
     const name = nameOf(replica);
-    // Of another disk, before or after this one: nobody else answers there.
+    // Skip earlier or later replicas of this node, since their address is our own.
     if (name === nameOf(self) && replica !== self) return [];
     const member = state.members.get(name);
-    // The successor of a fenced replica is the same process.
+    // The successor of a fenced replica runs in the same process, so it has the same address.
     const isKnown = member?.replica === replica || readFence(state, name)?.successor === replica;
     const announced = isKnown && member !== undefined ? parseHostPort(member.raft) : null;
-    const places = [announced, told.get(replica), peers.find((peer) => peer.id === name)];
-    const [first, ...others] = distinct(places.filter((place) => place !== null && place !== undefined));
+    const addresses = [announced, learnedAddresses.get(replica), peers.find((peer) => peer.id === name)];
+    const [first, ...others] = distinct(addresses.filter((address) => address !== null && address !== undefined));
     if (first === undefined) return [];
     return [{ replica, ...first, ...(others.length === 0 ? {} : { others }) }];
   });
 }
 
-function distinct(places: readonly Place[]): Place[] {
-  return [...new Map(places.map(({ host, port }) => [formatHostPort({ host, port }), { host, port }])).values()];
+function distinct(addresses: readonly Place[]): Place[] {
+  return [...new Map(addresses.map(({ host, port }) => [formatHostPort({ host, port }), { host, port }])).values()];
 }

@@ -1,6 +1,6 @@
 /**
- * From an empty or full data directory to a raft node that knows its cluster: opens the store, listens for the others,
- * forms a new cluster with the first members or joins one that exists. Takes as long as it takes; says what it waits for.
+ * Turns a data directory, empty or not, into a Raft node that knows its cluster. Opens the store, listens for peers,
+ * and forms a new cluster or joins an existing one. There is no timeout; `progress` reports what it is waiting for.
  */
 import { join as joinPath } from 'node:path';
 import {
@@ -28,7 +28,7 @@ import type { ControlSettings, Credentials, OpenOutsideLog } from '../ports.ts';
 import { finishRecovery } from '../recovery/recover.ts';
 import { foundFromRestored } from '../recovery/restore.ts';
 import { becomeSuccessor, type Successor } from '../recovery/successor.ts';
-import { askToJoin } from '../rpc/node-call.ts';
+import { requestJoin } from '../rpc/node-call.ts';
 import { nodeTlsOf } from '../rpc/node-tls.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';
 import { whenAddressExists } from './when-address-exists.ts';
@@ -37,23 +37,23 @@ export interface Opened {
   readonly raft: ReplicatedLog;
   readonly machine: ClusterStateMachine;
   readonly recovered: Recovered;
-  /** What this node tells the others to reach it. */
+  /** The Raft address that this node advertises. */
   readonly raftAddress: string;
-  /** Addresses that a join told, by replica. */
-  readonly told: ReadonlyMap<string, HostPort>;
+  /** Addresses from the join response, by replica. */
+  readonly learnedAddresses: ReadonlyMap<string, HostPort>;
   readonly contacts: () => readonly PeerContact[];
-  /** Set where this node came back in place of a fenced replica. */
+  /** Set if this node has restarted as the successor of a fenced replica. */
   readonly successor: Successor | null;
-  /** The replicas that whoever listens there knows as members. */
+  /** Queries the node at `address` for the replicas that it considers members. */
   readonly membersBy: (address: HostPort) => Promise<readonly string[]>;
 }
 
 export interface BootOptions {
   readonly log: Logger;
   readonly metrics: RaftMetrics;
-  /** The newest index that the proxy threads follow. */
-  readonly followed: () => Promise<Index>;
-  /** Where the log is in a database outside. */
+  /** Returns the highest index that is active in the proxy threads. */
+  readonly activeIndex: () => Promise<Index>;
+  /** Set if the log is in an external store. */
   readonly openLog: OpenOutsideLog | undefined;
 }
 
@@ -62,23 +62,23 @@ export class Boot {
   #credentials: Credentials;
   readonly #log: Logger;
   readonly #metrics: RaftMetrics;
-  readonly #followed: () => Promise<Index>;
+  readonly #activeIndex: () => Promise<Index>;
   readonly #openLog: OpenOutsideLog | undefined;
   readonly #abort = new AbortController();
   #storage: LevelStorage | null = null;
   #transport: TcpTransport | null = null;
   #port = 0;
-  /** What is being waited for, for people. */
+  /** Human-readable description of the current startup step. */
   progress = 'starting';
-  /** Nothing of a cluster is on this disk yet: there is no state to wait for. */
+  /** True if the disk has no cluster data yet, so there is no state to wait for. */
   unformed = false;
 
-  constructor(settings: ControlSettings, { log, metrics, followed, openLog }: BootOptions) {
+  constructor(settings: ControlSettings, { log, metrics, activeIndex, openLog }: BootOptions) {
     this.#settings = settings;
     this.#credentials = settings;
     this.#log = log;
     this.#metrics = metrics;
-    this.#followed = followed;
+    this.#activeIndex = activeIndex;
     this.#openLog = openLog;
   }
 
@@ -86,7 +86,7 @@ export class Boot {
     return { host: this.#settings.raftListen.host, port: this.#port };
   }
 
-  /** Null where it was aborted; nothing is left open then. */
+  /** Returns null if it was aborted, after closing everything that it had opened. */
   async open(api: string): Promise<Opened | null> {
     try {
       return await this.#open(api);
@@ -98,14 +98,14 @@ export class Boot {
     }
   }
 
-  /** Throws where the certificate of the node cannot be used. */
+  /** Applies new credentials. Throws if the node's certificate is unusable. */
   renew(credentials: Credentials): void {
     const tls = transportTls(credentials);
     if (tls !== null) this.#transport?.renewTls(tls);
     this.#credentials = credentials;
   }
 
-  /** Stops waiting. */
+  /** Cancels a pending `open`. */
   abort(): void {
     this.#abort.abort();
   }
@@ -121,11 +121,12 @@ export class Boot {
     const storage = (this.#storage = new LevelStorage({ directory: joinPath(settings.dataDir, 'raft') }));
     const recovered = await storage.open();
     this.unformed = recovered.identity === null;
-    // Before others are told of this node's cluster: from then on they are to find a member.
-    const followed = this.unformed ? 0 : await this.#followed();
+    // Wait for the proxy threads before listening: once peers learn this node's cluster ID, they expect a working
+    // member.
+    const activeIndex = this.unformed ? 0 : await this.#activeIndex();
     const replica = await replicaOf({ storage, recovered, name: settings.nodeId });
     if (this.#openLog !== undefined)
-      return this.#openOutside(this.#openLog, { api, replica, storage, recovered, followed, successor });
+      return this.#openExternal(this.#openLog, { api, replica, storage, recovered, activeIndex, successor });
     const transport = (this.#transport = this.#createTransport(replica));
     await whenAddressExists(
       () => transport.listen(),
@@ -133,10 +134,12 @@ export class Boot {
     );
     this.#port = transport.port;
     const raftAddress = formatHostPort(settings.raftAdvertise ?? this.raftAddress);
-    const told = new Map(successor === null ? [] : addressesOf(successor));
-    refuseOutside(recovered);
+    const learnedAddresses = new Map(successor === null ? [] : addressesOf(successor));
+    rejectExternalStoreData(recovered);
     const peers =
-      recovered.identity === null ? await this.#firstContacts({ api, raft: raftAddress, replica, told }) : [];
+      recovered.identity === null
+        ? await this.#firstContacts({ api, raft: raftAddress, replica, learnedAddresses })
+        : [];
     const formed = await formCluster({
       storage,
       recovered,
@@ -148,35 +151,37 @@ export class Boot {
       signal: this.#abort.signal,
     });
     this.progress = 'reading the state';
-    const known = withCommitted(formed, followed);
+    const known = withCommitted(formed, activeIndex);
     const machine = this.#createMachine();
     const raft = new RaftNode({ ...this.#parts(storage, machine), recovered: known, transport });
     const membersBy = async ({ host, port }: HostPort): Promise<readonly string[]> => {
       const own = { replica, clusterId: raft.clusterId, initialConf: formed.initialConf, members: [], view: new Map() };
-      const answer = await transport.askFormation(host, port, own);
-      return answer.clusterId === raft.clusterId ? answer.members : [];
+      const response = await transport.askFormation(host, port, own);
+      return response.clusterId === raft.clusterId ? response.members : [];
     };
     return {
       raft,
       machine,
       recovered: known,
       raftAddress,
-      told,
+      learnedAddresses,
       contacts: () => transport.contacts,
       successor,
       membersBy,
     };
   }
 
-  /** The database knows who is there: the nodes need no address of each other but that of the API. */
-  async #openOutside(
+  /**
+   * Opens the log in an external store. The store tracks the members, so nodes need only each other's API addresses.
+   */
+  async #openExternal(
     openLog: OpenOutsideLog,
     own: {
       readonly api: string;
       readonly replica: string;
       readonly storage: LevelStorage;
       readonly recovered: Recovered;
-      readonly followed: Index;
+      readonly activeIndex: Index;
       readonly successor: Successor | null;
     },
   ): Promise<Opened> {
@@ -184,7 +189,7 @@ export class Boot {
     const machine = this.#createMachine();
     const { log: raft, recovered } = await openLog({
       ...this.#parts(storage, machine),
-      recovered: withCommitted(own.recovered, own.followed),
+      recovered: withCommitted(own.recovered, own.activeIndex),
       replica,
       clusterName: this.#settings.clusterName,
       clusterSecret: this.#settings.clusterSecret,
@@ -193,7 +198,16 @@ export class Boot {
     });
     this.progress = 'reading the state';
     const membersBy = (): Promise<string[]> => Promise.resolve(replicasOf(raft.status().conf));
-    return { raft, machine, recovered, raftAddress: api, told: new Map(), contacts: () => [], successor, membersBy };
+    return {
+      raft,
+      machine,
+      recovered,
+      raftAddress: api,
+      learnedAddresses: new Map(),
+      contacts: () => [],
+      successor,
+      membersBy,
+    };
   }
 
   #createMachine(): ClusterStateMachine {
@@ -230,12 +244,12 @@ export class Boot {
     });
   }
 
-  /** The first members, or those that the cluster to join names. */
+  /** Returns the configured initial members, or the members from the join response. */
   async #firstContacts(own: {
     readonly api: string;
     readonly raft: string;
     readonly replica: string;
-    readonly told: Map<string, HostPort>;
+    readonly learnedAddresses: Map<string, HostPort>;
   }): Promise<SeedAddress[]> {
     const { join, peers, nodeId, joinToken = null } = this.#settings;
     if (join === null) {
@@ -250,15 +264,15 @@ export class Boot {
         const { raft, api, replica } = own;
         const request = { id: nodeId, raft, api, replica, version, clusterName, featureLevel: level };
         const tls = nodeTlsOf(this.#credentials);
-        const answer = await askToJoin({ api: join, token: joinToken, tls, request });
-        return answer.members.flatMap(({ id, replica, raft }) => {
+        const response = await requestJoin({ api: join, token: joinToken, tls, request });
+        return response.members.flatMap(({ id, replica, raft }) => {
           const address = parseHostPort(raft);
           if (address === null || id === nodeId) return [];
-          own.told.set(replica, address);
+          own.learnedAddresses.set(replica, address);
           return [{ name: id, ...address }];
         });
       } catch (error) {
-        const reason = whyNotJoined(error);
+        const reason = joinErrorText(error);
         this.progress = `cannot join yet: ${reason}`;
         this.#log.warn({ reason }, 'cannot join yet');
         await abortablePause(joinRetryMs, this.#abort.signal);
@@ -267,9 +281,9 @@ export class Boot {
   }
 }
 
-function whyNotJoined(error: unknown): string {
+function joinErrorText(error: unknown): string {
   if (!(error instanceof FlotillaError)) return errorText(error);
-  // Where the tokens of this node are hashes, it has none to show.
+  // A node that is configured with hashed tokens only has no token to send.
   const isToken = error.code === 'UNAUTHENTICATED' || error.code === 'FORBIDDEN';
   const hint = isToken ? 'Set FLOTILLA_JOIN_TOKEN to a token with the role admin, and restart this node.' : error.hint;
   return `${error.message}. ${hint}`;
@@ -282,8 +296,8 @@ function addressesOf({ members }: Successor): [string, HostPort][] {
   });
 }
 
-/** On its own the node would wait for a vote that nobody gives. */
-function refuseOutside({ snapshot, initialConf }: Recovered): void {
+/** Rejects data that belongs to an external store. Without the store, the node would wait forever for its vote. */
+function rejectExternalStoreData({ snapshot, initialConf }: Recovered): void {
   if (!(snapshot?.conf ?? initialConf).voters.includes(STORE_REPLICA)) return;
   throw new RaftError(
     'CONF_INVALID',
@@ -291,18 +305,22 @@ function refuseOutside({ snapshot, initialConf }: Recovered): void {
   );
 }
 
-/** Half as many entries stay behind a snapshot, as with raft's own numbers: who was away for longer is sent the snapshot. */
+/**
+ * Keeps half a snapshot interval of entries, as the Raft defaults do. A follower that lags further receives the
+ * snapshot.
+ */
 function snapshotPolicy(everyEntries: number | null): Pick<RaftNodeOptions, 'snapshots'> {
   return everyEntries === null ? {} : { snapshots: { everyEntries, trailingEntries: everyEntries >> 1 } };
 }
 
 /**
- * What proxy threads follow is committed and on this disk. Where the control thread before this one died, the disk may not have
- * been told yet that it is committed: without a quorum nobody else could say so, and the threads would be given less than they have.
+ * Raises the commit index to the index that is active in the proxy threads, which is known to be committed and on this
+ * disk. The previous control thread may have died before persisting the commit index. Without a quorum no peer could
+ * supply it, and the proxy threads would be rolled back to an older state.
  */
-function withCommitted(recovered: Recovered, followed: Index): Recovered {
+function withCommitted(recovered: Recovered, activeIndex: Index): Recovered {
   const { hard, firstIndex, entries } = recovered;
-  const commit = Math.max(hard.commit, Math.min(followed, firstIndex + entries.length - 1));
+  const commit = Math.max(hard.commit, Math.min(activeIndex, firstIndex + entries.length - 1));
   return { ...recovered, hard: { ...hard, commit } };
 }
 

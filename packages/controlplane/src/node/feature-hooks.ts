@@ -1,4 +1,7 @@
-/** What the runtime part of a feature adds to a node. All hooks are optional, and run in the order of the feature list. */
+/**
+ * The hooks through which the runtime part of a feature extends a node. All are optional and run in the order of the
+ * feature list.
+ */
 import type { FastifyInstance } from 'fastify';
 import type { Family } from '../metrics/exposition.ts';
 import type { RecentLoad } from '../rpc/peers.ts';

@@ -13,12 +13,12 @@ import type { NodeStatusReader } from './node-status.ts';
 import type { Scrape } from './scrape.ts';
 import type { StartupGate } from './startup-gate.ts';
 
-/** What the core offers to features for as long as the control thread runs. */
+/** The core services that features can use for as long as the control thread runs. */
 export interface NodeServices {
   readonly settings: ControlSettings;
   readonly links: ControlLinks;
   readonly log: Logger;
-  /** To be passed to routes. A feature may extend a copy of it. */
+  /** The context for API routes. A feature may extend a copy of it. */
   readonly api: ApiContext;
   /** Gives access to the member once its state is complete. */
   readonly gate: StartupGate;

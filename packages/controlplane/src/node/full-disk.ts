@@ -1,7 +1,7 @@
 /**
- * What a node does without space on its disk. While some is left it takes part, but leads only where nobody else can: a leader
- * without space refuses every write of the cluster. With none left its store cannot be written. Then it says so, its proxy threads
- * go on with the last configuration, and it takes part again as soon as there is space.
+ * Handles a full disk. A node that is low on space stays in the cluster, but leads only if no other node can, because a
+ * leader without space rejects every write. Once the store cannot be written at all, the node reports this and its
+ * proxy threads continue with the last configuration. It rejoins as soon as there is free space.
  */
 import type { RaftError } from '@flotilla/raft';
 import type { Logger } from '@flotilla/shared/runtime';
@@ -12,7 +12,7 @@ const MIB = 1_048_576;
 
 export interface FullDiskOptions {
   readonly dataDir: string;
-  /** The store can be opened again. */
+  /** Called when there is enough space to reopen the store. */
   readonly onSpace: () => void;
   readonly log: Logger;
 }
@@ -26,25 +26,25 @@ export class FullDisk {
     this.#options = options;
   }
 
-  /** What it waits for; '' where the store works. */
+  /** Describes what the node is waiting for, or '' if the store is working. */
   get text(): string {
     return this.#text;
   }
 
-  /** The store failed for want of space. */
+  /** Starts polling for free space after the store has failed with a full disk. */
   wait(error: RaftError): void {
     const { dataDir, log } = this.#options;
     if (this.#text !== '') return;
-    this.#text = `the disk is full: this node follows no changes until ${spaceToReturnBytes / MIB} MiB are free in ${dataDir}`;
+    this.#text = `the disk is full: this node applies no changes until ${spaceToReturnBytes / MIB} MiB are free in ${dataDir}`;
     log.error({ reason: error.message }, `${this.#text}; traffic continues with the last configuration`);
-    this.#timer = setInterval(() => void this.#look(), spaceCheckMs);
+    this.#timer = setInterval(() => void this.#checkSpace(), spaceCheckMs);
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  async #look(): Promise<void> {
+  async #checkSpace(): Promise<void> {
     const { dataDir, onSpace, log } = this.#options;
     const freeBytes = await freeBytesOf(dataDir);
     if (freeBytes === null || freeBytes < spaceToReturnBytes) return;

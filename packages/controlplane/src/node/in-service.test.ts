@@ -1,6 +1,6 @@
 /**
- * Whether a node should get clients, as it tells balancers and Prometheus: not before there is a port for them, not while it is
- * drained. The other nodes go by something else, whether it is in order: an empty cluster can be drained and restarted, too.
+ * Tests the readiness that a node reports to load balancers and Prometheus: it is not ready without a listener or while
+ * drained. Peers use `operational` instead, so that the nodes of an empty cluster can be drained and restarted too.
  */
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -19,21 +19,21 @@ beforeAll(async () => {
 });
 afterAll(() => cluster.close());
 
-const answer = async (): Promise<unknown> => {
+const readiness = async (): Promise<unknown> => {
   const { status, body } = await second.ask('/ready');
   return [status, body.ready, body.reasons];
 };
 
-/** Of the second node: whether it is ready, draining and fenced. */
-async function figures(): Promise<string> {
+/** Returns the second node's ready, draining and fenced gauges as three digits. */
+async function gauges(): Promise<string> {
   const { text } = await second.ask('/metrics');
   return ['ready', 'draining', 'fenced'].map((name) => text.match(`\nflotilla_node_${name} (\\d)\n`)?.[1]).join('');
 }
 
-it('a node is not ready while there is nothing to serve, and yet fit to be drained and to take over', async () => {
-  expect(await answer()).toEqual([503, false, ['the cluster has no configuration yet']]);
-  expect(await figures()).toBe('000');
-  await waitFor('all to count as fit', async () => {
+it('reports a node without a configuration as operational but not ready, and allows draining it', async () => {
+  expect(await readiness()).toEqual([503, false, ['the cluster has no configuration yet']]);
+  expect(await gauges()).toBe('000');
+  await waitFor('all nodes to be operational', async () => {
     const { items } = (await first.ask('/v1/members')).body as {
       items: Record<'alive' | 'ready' | 'operational', boolean>[];
     };
@@ -44,16 +44,16 @@ it('a node is not ready while there is nothing to serve, and yet fit to be drain
   expect((await first.ask('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
 });
 
-it('is ready with the first listener, and not without the last', async () => {
+it('reports a node as ready only while it has a listener and is not draining', async () => {
   const path = '/v1/listeners/web';
   expect((await first.ask(`${path}?wait=all`, { method: 'PUT', body: { name: 'web', ...LISTENER } })).status).toBe(200);
   await waitFor('the node to be ready', async () => (await second.ask('/ready')).status === 200);
-  expect(await figures()).toBe('100');
+  expect(await gauges()).toBe('100');
   expect((await first.ask('/v1/members/n2/drain', { method: 'PUT' })).status).toBe(200);
-  await waitFor('the drain to show', async () => (await figures()) === '010');
+  await waitFor('the drain to show', async () => (await gauges()) === '010');
   expect((await first.ask('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
   expect((await first.ask(`${path}?wait=all`, { method: 'DELETE' })).status).toBe(200);
-  await waitFor('the end', async () => (await second.ask('/ready')).status === 503);
-  expect(await answer()).toEqual([503, false, ['the configuration has no listeners']]);
+  await waitFor('the node to become unready', async () => (await second.ask('/ready')).status === 503);
+  expect(await readiness()).toEqual([503, false, ['the configuration has no listeners']]);
   expect((await second.ask('/metrics')).text).toMatch(/\nflotilla_disk_free_bytes \d+\n/);
 });

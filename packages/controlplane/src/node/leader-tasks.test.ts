@@ -1,4 +1,4 @@
-/** The leader's duties among each other, and when they begin. */
+/** Tests that leader tasks are isolated from each other and start only after the leader has caught up. */
 import { RaftNode } from '@flotilla/raft';
 import { MemoryDisk, MemoryNetwork, MemoryStorage, MemoryTransport } from '@flotilla/raft/testing';
 import { createLogger } from '@flotilla/shared/runtime';
@@ -15,19 +15,19 @@ import { LeaderTasks } from './leader-tasks.ts';
 let cluster: TestCluster | null = null;
 afterEach(async () => cluster?.close());
 
-it('a duty that fails every time does not hold up the others: log time goes on', async () => {
-  // No such document can be written down.
+it('keeps advancing log time while another leader task always fails', async () => {
+  // A BigInt cannot be serialized, so proposing this document always fails.
   cluster = new TestCluster({ seedConfig: { listeners: 1n } });
   const [node] = await cluster.start(1);
   await cluster.leader();
   const applied = async (): Promise<number> => (await node?.ask('/v1/status'))?.body.appliedIndex;
   const before = await applied();
-  // More than the first entries of a term, announcements and reports: ticks.
+  // Only ticks can account for this many entries beyond those of the election, announcements and reports.
   await waitFor('two more seconds of log time', async () => (await applied()) >= before + 6, { timeoutMs: 12_000 });
   expect((await node?.ask('/v1/config'))?.body.listeners).toEqual([]);
 });
 
-it('a drained backend goes into maintenance at the deadline of its pool, and no other one does', async () => {
+it('moves only draining backends into maintenance when the drain deadline of their pool expires', async () => {
   const backends = ['draining', 'enabled'].map((state, at) => ({
     id: `b${at}`,
     address: `127.0.0.1:${at + 1}`,
@@ -60,7 +60,7 @@ async function hostOn(disk: MemoryDisk): Promise<ClusterHost> {
   return new ClusterHost(raft, machine, 'n1');
 }
 
-it('none is done by a state that lacks what was committed before: a new leader catches up first', async () => {
+it('runs no leader task until a new leader has applied all committed entries', async () => {
   const disk = new MemoryDisk();
   const fresh = new MemoryStorage(disk);
   await fresh.open();
@@ -70,15 +70,15 @@ it('none is done by a state that lacks what was committed before: a new leader c
   const facts = { replica: REPLICA, raft: '127.0.0.1:1', api: '127.0.0.1:2', version: '', featureLevel: 1 };
   await first.propose({ type: 'member.announce', id: 'n1', ...facts });
   await first.propose({ type: 'cluster.init', affinityKey: 'ab'.repeat(16) });
-  // Due at once, but undone; the next one has time.
+  // The first drain is due immediately but is canceled. The second one is not due for a long time.
   await first.propose({ type: 'drain.set', id: 'n1', propagationMs: 0, force: true });
   await first.raft.saveSnapshot();
   await first.propose({ type: 'drain.cancel', id: 'n1' });
   await first.propose({ type: 'drain.set', id: 'n1', propagationMs: 600_000, force: true });
   await first.raft.close({ transfer: false });
-  // All that this disk knows to be committed is its snapshot, as after a crash.
+  // Simulate a crash, after which only the snapshot is known to be committed.
   disk.hard = { ...disk.hard, commit: disk.snapshot?.meta.index ?? 0 };
-  // And real disks take their time: what it still has to commit is not applied in the same moment.
+  // Slow down the disk, so that the remaining entries are not committed and applied immediately.
   disk.beforeWrite = () => new Promise((resolve) => void setTimeout(resolve, 5));
 
   const host = await hostOn(disk);
@@ -99,7 +99,7 @@ it('none is done by a state that lacks what was committed before: a new leader c
   const tasks = new LeaderTasks({ host, hooks: [{ leaderTasks }], log });
   host.raft.on('role', () => tasks.run());
   await host.raft.open();
-  await waitFor('the duties after the drains', () => host.state.meta.tickMs > 0);
+  await waitFor('the tasks after the drains', () => host.state.meta.tickMs > 0);
   expect(host.state.drains.get('n1')).toMatchObject({ phase: 'withdrawing', propagationMs: 600_000 });
   tasks.close();
   peers.close();

@@ -1,7 +1,7 @@
 /** Runs the periodic tasks that only the leader does: those of the features, the tick of log time, and raising the feature level. */
 import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import type { ClusterHost} from '../host/cluster-host.ts';
+import type { ClusterHost } from '../host/cluster-host.ts';
 import { replicasOf } from '../host/cluster-host.ts';
 import { leaderTickMs, livenessCheckMs } from '../limits.ts';
 import { raisableLevel } from '../state-machine/index.ts';
@@ -100,7 +100,7 @@ export class LeaderTasks {
 
   async #tick(): Promise<void> {
     const nowMs = performance.now();
-    // Timers are late by some milliseconds, and half a check too early is better than a whole one too late.
+    // Timers fire a few milliseconds late. Ticking half an interval early is better than ticking a whole interval late.
     if (nowMs - this.#lastTickMs < leaderTickMs - livenessCheckMs / 2) return;
     this.#lastTickMs = nowMs;
     await this.#options.host.proposeOwn({ type: 'tick' });

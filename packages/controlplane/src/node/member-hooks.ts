@@ -1,4 +1,4 @@
-/** How the runtime part of a feature takes part in the life of a cluster member. All hooks are optional. */
+/** The hooks through which a feature takes part in the lifecycle of a cluster member. All are optional. */
 import type { ProxyStats, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { Changes, DrainRow } from '../state-machine/index.ts';

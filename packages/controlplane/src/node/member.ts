@@ -64,7 +64,7 @@ export class Member {
     const { raft, machine, settings, log, publisher } = options;
     const { hard, snapshot } = options.recovered;
     this.#recoveredCommit = Math.max(hard.commit, snapshot?.index ?? 0);
-    this.#learnedAddresses = options.told;
+    this.#learnedAddresses = options.learnedAddresses;
     const host = (this.host = new ClusterHost(raft, machine, settings.nodeId));
     host.onLongWork = options.onLongWork;
     this.certificates = new CertificateOpener(options.sealing.keyring, (message) => log.error(message));
@@ -103,7 +103,7 @@ export class Member {
     return service as MemberServices[K];
   }
 
-  /** True once the state is as recent as this node can know by itself. Until then it must not be served. */
+  /** True once the state includes everything that this node knows to be committed. Until then it must not be served. */
   get opened(): boolean {
     return this.feed.opened;
   }
@@ -148,7 +148,7 @@ export class Member {
 
   /** Connects to replicas at addresses that the replicated state does not have yet. */
   learnAddresses(addresses: Iterable<readonly [replica: string, address: HostPort]>): void {
-    this.#learnedAddresses = new Map([...this.options.told, ...addresses]);
+    this.#learnedAddresses = new Map([...this.options.learnedAddresses, ...addresses]);
     this.#connect();
   }
 
@@ -219,7 +219,7 @@ export class Member {
 
   #onRound(): void {
     const { nodeId, state } = this.host;
-    this.options.events.look(this.host.status().quorum, { nodeId, state, nowMs: performance.now() });
+    this.options.events.checkQuorum(this.host.status().quorum, { nodeId, state, nowMs: performance.now() });
     this.#openFeed();
   }
 
@@ -247,7 +247,7 @@ export class Member {
     const { raft, state } = this.host;
     const { conf } = raft.status();
     const { peers } = this.options.settings;
-    raft.setPeers(peerAddresses({ self: raft.replica, conf, state, told: this.#learnedAddresses, peers }));
+    raft.setPeers(peerAddresses({ self: raft.replica, conf, state, learnedAddresses: this.#learnedAddresses, peers }));
   }
 }
 

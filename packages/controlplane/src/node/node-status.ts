@@ -1,6 +1,4 @@
-/**
- * What this node shows of itself and of the members: readiness, status, open connections. Never waits for anybody.
- */
+/** Builds the readiness, status and member views of this node from local data, without waiting for peers. */
 import type { MemberStatus, NodeCondition, NodeStatus, ReadyResponse } from '@flotilla/shared';
 import type { NodeViews } from '../api/context.ts';
 import { nameOf } from '../host/cluster-host.ts';
@@ -58,12 +56,12 @@ export class NodeStatusReader implements NodeViews {
     }
     const { state, nodeId } = member.host;
     const { quorum, disk, store } = member.host.status();
-    const storeFault = storeErrorText(store);
+    const storeError = storeErrorText(store);
     const { fullDisk } = this.#gate;
     const conditions = member.conditions();
     const reasons = this.#readiness.reasons({
       caughtUp: member.tasks.caughtUp,
-      notFound: () => (storeFault === null ? conditions.notFound() : [storeFault]),
+      notFound: () => (storeError === null ? conditions.notFound() : [storeError]),
       listenerFaults: [
         ...member.feed.faults,
         ...publisher.listenerFaults(state.listeners.keys()),
@@ -73,12 +71,12 @@ export class NodeStatusReader implements NodeViews {
       awaitsConfig: state.meta.revision === 0 && settings.seedConfig !== null,
       draining: state.drains.has(nodeId),
       isolated: isIsolated(state, nodeId),
-      noQuorum: quorum ? null : (storeFault ?? 'no quorum'),
+      noQuorum: quorum ? null : (storeError ?? 'no quorum'),
       readyWithoutQuorum: readSettings(state).readyWithoutQuorum,
       stopping: this.#gate.stopping || conditions.stopping,
       quarantine: conditions.quarantine,
       witness: settings.witness === true,
-      fullDisk: member.peers.someoneServes ? fullDisk : '',
+      fullDisk: member.peers.anyPeerServes ? fullDisk : '',
       removed: conditions.removed,
     });
     return {
@@ -98,7 +96,7 @@ export class NodeStatusReader implements NodeViews {
     return trafficView(this.ready(), servicesCount(this.#gate.member?.host.state));
   }
 
-  /** For the service manager of the machine. */
+  /** The condition that is reported to the service manager, such as systemd. */
   get condition(): NodeCondition {
     const { settings, publisher } = this.#options;
     const { member, blank, fullDisk } = this.#gate;
@@ -115,7 +113,8 @@ export class NodeStatusReader implements NodeViews {
 
   status(): NodeStatus {
     const { settings, publisher, metrics } = this.#options;
-    // Where there is none, there is nothing to hide; where there is one, zeros would be taken for it.
+    // While existing state is being read, zeros would be mistaken for real values. A node with an empty disk can
+    // respond.
     if (!this.#gate.blank) this.#gate.refuseUnopened();
     const host = this.#gate.member?.host;
     const raft = host?.status();

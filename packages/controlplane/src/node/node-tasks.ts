@@ -26,7 +26,7 @@ export class NodeTasks {
     this.#timer = setInterval(() => this.run(), nodeTasksMs);
   }
 
-  /** Linearizable once since the start. */
+  /** True once a linearizable read has succeeded since the start. */
   get caughtUp(): boolean {
     return this.#caughtUp;
   }
@@ -56,7 +56,7 @@ export class NodeTasks {
     for (const feature of hooks) feature.onNodeRound?.();
     onRound();
     const status = host.status();
-    // Without a leader nothing can be asked or told; a removed node has nothing to say.
+    // The tasks need a leader for reads and proposals. A removed node runs no tasks.
     if (status.leader === null) return;
     const isMember = replicasOf(status.conf).includes(status.self);
     if (!isMember && status.store === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * A rolling upgrade of three control threads over real TCP and disks: what is new waits for the last node, and then no older
- * node is taken in. The older version is this one, told to speak less.
+ * Tests a rolling upgrade of three control threads over real TCP and disks. The older version is simulated by running
+ * the current code at a lower feature level.
  */
 import { encodeKey, newPinKey, PIN_NEEDED } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
@@ -36,7 +36,7 @@ function pin(node: TestNode, user: string): void {
 const sessions = async (node: TestNode): Promise<string[]> =>
   (await node.ask('/v1/sessions?pool=api')).body.items.map(({ backend }: { backend: string }) => backend);
 
-it('new commands wait until the last node is upgraded; then an older one cannot join', async () => {
+it('enables new commands only after the last node is upgraded, and then rejects older nodes', async () => {
   cluster = new TestCluster({ seedConfig: CONFIG, featureLevel: OLD });
   const nodes = await cluster.start(3);
   await Promise.all(nodes.map((node) => node.whenReady()));
@@ -48,7 +48,7 @@ it('new commands wait until the last node is upgraded; then an older one cannot 
   const levels = async (): Promise<number[]> =>
     (await first.ask('/v1/members')).body.items.map((member: { featureLevel: number }) => member.featureLevel);
   await waitFor(
-    'two to announce what they speak',
+    'two nodes to announce the new feature level',
     async () => (await levels()).join() === `${featureLevel},${featureLevel},${OLD}`,
   );
   await waitFor('the pools', () => first.thread.snapshot?.pools.length === 1);

@@ -1,14 +1,14 @@
 /**
- * The text of `GET /metrics`: what the proxy threads counted, what is known of the backends, and the figures of Raft.
+ * Builds the response to `GET /metrics` from the counters of the proxy threads, the backends, the features and Raft.
  */
 import type { BackendLoad, ProxyStats } from '@flotilla/shared';
 import { nameOf } from '../host/cluster-host.ts';
 import { collectTimeoutMs, shareFirstSampleMs } from '../limits.ts';
 import { backendFamilies, backendLoads } from '../metrics/backend-families.ts';
-import type { ControlMetrics, RaftFigures } from '../metrics/control-metrics.ts';
+import type { ControlMetrics, RaftGauges } from '../metrics/control-metrics.ts';
 import { trafficFamilies } from '../metrics/exposition.ts';
 import { freeBytesOf } from '../metrics/free-space.ts';
-import { nodeFamilies, type NodeFigures } from '../metrics/node-families.ts';
+import { nodeFamilies, type NodeGauges } from '../metrics/node-families.ts';
 import { Shares } from '../metrics/shares.ts';
 import type { ControlLinks, ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
@@ -29,7 +29,7 @@ export class Scrape {
 
   constructor(options: ScrapeOptions) {
     this.#options = options;
-    // What the first share is measured from.
+    // Take the baseline sample for backend shares.
     setTimeout(() => {
       void options.publisher.collect(collectTimeoutMs).then((stats) => this.sampleShares(stats));
     }, shareFirstSampleMs).unref();
@@ -39,12 +39,12 @@ export class Scrape {
     this.#shares.sample(stats, performance.now());
   }
 
-  /** What the last samples say: nobody is asked, and nothing begins anew as it does with a scrape. */
+  /** Returns backend loads from the latest samples. Unlike a scrape, it queries no threads and resets nothing. */
   loads(member: Member | null): readonly BackendLoad[] {
     return backendLoads(member?.feed.current() ?? null, this.#options.links.memory, this.#shares);
   }
 
-  /** `member`: null while there is no complete state. */
+  /** Renders all metrics. `member` is null until the state is complete. */
   async text(member: Member | null, ready: boolean): Promise<string> {
     const { publisher, metrics, links, settings } = this.#options;
     const stats = await publisher.collect(collectTimeoutMs);
@@ -59,7 +59,7 @@ export class Scrape {
     });
     const features = this.#options.features().flatMap((feature) => feature.metrics?.(member) ?? []);
     const families = [...trafficFamilies(stats), ...backends, ...features];
-    return metrics.text(figuresOf(member), [...node, ...families]);
+    return metrics.text(raftGauges(member), [...node, ...families]);
   }
 }
 
@@ -68,14 +68,14 @@ function isStoreUp(member: Member | null): boolean | null {
   return store === undefined ? null : store.fault === null;
 }
 
-function serviceOf(member: Member | null): NodeFigures['service'] {
+function serviceOf(member: Member | null): NodeGauges['service'] {
   if (member === null) return null;
   const { state, nodeId } = member.host;
   const row = state.drains.get(nodeId);
   return { draining: row !== undefined, fenced: row?.fence !== undefined };
 }
 
-function figuresOf(member: Member | null): RaftFigures | null {
+function raftGauges(member: Member | null): RaftGauges | null {
   const host = member?.host;
   if (host === undefined) return null;
   const { role, leader, term, commit, applied, peers, lastIndex } = host.status();

@@ -1,11 +1,9 @@
-/**
- * Whether a revision is served and ports are free: on this node, and on all living ones.
- */
+/** Checks whether a revision is being served and whether ports are free, on this node or on all live nodes. */
 import type { PortError, ServedResponse } from '@flotilla/shared';
 import type { ServingStatus, Wait } from '../api/context.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
 import type { PeerClient, NodePortFault } from '../rpc/peer-client.ts';
-import { type ListenerPort, portFaults } from '../rpc/port-check.ts';
+import { type ListenerPort, checkPorts } from '../rpc/port-check.ts';
 import { refuseUnserved, servedHere, type ServedQuestion } from '../rpc/served.ts';
 import type { ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
@@ -30,20 +28,20 @@ export class Serving implements ServingStatus {
     return this.#options.publisher.activeRevision >= revision;
   }
 
-  async whenServed(question: ServedQuestion, wait: Wait, caller: Caller): Promise<void> {
-    const { revision } = question;
-    const asked = wait === 'all' ? this.#options.peerClient.served(question, caller) : [];
-    const [own, others] = await Promise.all([this.served(question), asked]);
+  async whenServed(query: ServedQuestion, wait: Wait, caller: Caller): Promise<void> {
+    const { revision } = query;
+    const peerResponses = wait === 'all' ? this.#options.peerClient.served(query, caller) : [];
+    const [own, others] = await Promise.all([this.served(query), peerResponses]);
     refuseUnserved(revision, [own, ...others]);
   }
 
-  served(question: ServedQuestion): Promise<ServedResponse> {
+  served(query: ServedQuestion): Promise<ServedResponse> {
     this.#options.gate.member?.feed.flush();
-    return servedHere(this.#options.publisher, this.#options.settings.nodeId, question);
+    return servedHere(this.#options.publisher, this.#options.settings.nodeId, query);
   }
 
   portFaults(ports: readonly ListenerPort[]): Promise<readonly PortError[]> {
-    return portFaults(ports, this.#options.settings);
+    return checkPorts(ports, this.#options.settings);
   }
 
   portFaultsOfAll(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]> {

@@ -5,11 +5,11 @@ import type { ClusterHost } from '../host/cluster-host.ts';
 
 export interface StartupGateOptions {
   readonly member: () => Member | null;
-  /** What the start waits for. */
+  /** Describes the current startup step. */
   readonly progress: () => string;
-  /** There is no state on the disk that it could wait for. */
+  /** True if the disk has no cluster data yet. */
   readonly unformed: () => boolean;
-  /** What a node waits for whose disk is full; '' for all others. */
+  /** Describes what the node is waiting for if its disk is full, otherwise ''. */
   readonly fullDisk: () => string;
 }
 
@@ -30,7 +30,7 @@ export class StartupGate {
     return member.host;
   }
 
-  /** Null until its state is complete: what is asked of half a state would be answered wrongly. */
+  /** The member, or null until its state is complete. */
   get member(): Member | null {
     const member = this.#options.member();
     return member?.opened === true ? member : null;
@@ -45,7 +45,7 @@ export class StartupGate {
     return this.#options.member()?.progress ?? this.#options.progress();
   }
 
-  /** There is no state on the disk that could be taken for empty. */
+  /** True if the disk has no state, so that an empty response cannot hide existing data. */
   get blank(): boolean {
     return this.#options.member()?.blank ?? this.#options.unformed();
   }

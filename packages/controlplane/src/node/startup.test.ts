@@ -1,6 +1,6 @@
 /**
- * Control threads that are asked for everything from the first moment on, while they still read their state from disk: no
- * answer, and nothing that a proxy thread is given, may show less than was there before.
+ * Sends requests to control threads while they are still reading their state from disk. No response, and no message to
+ * a proxy thread, may show an older state than before the restart.
  */
 import { join } from 'node:path';
 import { LevelStorage, RaftNode } from '@flotilla/raft';
@@ -25,7 +25,7 @@ function document(round: number): object {
   const backends = Array.from({ length: BACKENDS }, (_, at) => ({
     id: `b${at}`,
     address: `10.0.${at >> 8}.${at & 255}:80`,
-    tags: { about: `${round} ${'of no use but to take room '.repeat(8)}` },
+    tags: { about: `${round} ${'padding to grow the config '.repeat(8)}` },
   }));
   const affinity = { type: 'header', name: 'x-user', ttlMs: 3_600_000 };
   return {
@@ -50,7 +50,7 @@ function pinnedIn(pins: SharedArrayBuffer | null): number {
   return Array.from({ length: SESSIONS }, (_, at) => reader.get('api', `user-${at}`, nowS)).filter(Boolean).length;
 }
 
-/** What a node does by itself after many thousand entries: a snapshot, here of all that it knows committed. */
+/** Saves a snapshot of all committed entries, as a node would on its own after many thousands of entries. */
 async function saveSnapshot(node: TestNode): Promise<void> {
   const storage = new LevelStorage({ directory: join(node.settings.dataDir, 'raft') });
   const recovered = await storage.open();
@@ -67,8 +67,8 @@ interface Known {
   readonly index: number;
 }
 
-/** Every number and every list that tells how much of the state was seen. */
-const READS: Record<string, (answer: Answer, known: Known) => void> = {
+/** Checks, by API path, for every value that would reveal an incomplete state. */
+const READS: Record<string, (response: Answer, known: Known) => void> = {
   '/v1/config?consistency=local': ({ body }) => expect(body.pools[0].backends).toHaveLength(BACKENDS),
   '/v1/config': ({ body }) => expect(body.pools[0].backends[0].weight).toBe(LAST_WEIGHT),
   '/v1/pools?consistency=local': ({ body }, { revision }) => {
@@ -94,26 +94,26 @@ const READS: Record<string, (answer: Answer, known: Known) => void> = {
     const pins = /^flotilla_pins\{pool="api"\} (\d+)/m.exec(text)?.[1];
     if (pins !== undefined) expect(Number(pins)).toBe(SESSIONS);
   },
-  // Asked for what happened after the beginning: all of it, or that it is forgotten.
+  // A watch from index 0 must report that the events are gone instead of returning only some of them.
   '/v1/watch?from=0': ({ status }) => expect(status).toBe(410),
 };
 
-/** Asks all of it, again and again, until the node is ready. Answers how often each was refused for now. */
-async function bombard(node: TestNode, known: Known): Promise<Map<string, number>> {
+/** Requests all paths repeatedly until the node is ready. Returns the number of 503 responses per path. */
+async function pollUntilReady(node: TestNode, known: Known): Promise<Map<string, number>> {
   const refused = new Map<string, number>();
   let ready = false;
-  const ask = async (path: string, check: (answer: Answer, known: Known) => void): Promise<void> => {
+  const poll = async (path: string, check: (response: Answer, known: Known) => void): Promise<void> => {
     for (let last = false; !last; ) {
       last = ready;
-      const answer = await node.ask(path);
-      if (answer.status !== 503) {
-        check(answer, known);
+      const response = await node.ask(path);
+      if (response.status !== 503) {
+        check(response, known);
         continue;
       }
       refused.set(path, (refused.get(path) ?? 0) + 1);
-      expect(answer.headers['retry-after'], path).toMatch(/^\d+$/);
-      const why = path === '/ready' ? answer.body.reasons.join() : answer.body.error.message;
-      expect(why, path).not.toBe('');
+      expect(response.headers['retry-after'], path).toMatch(/^\d+$/);
+      const reason = path === '/ready' ? response.body.reasons.join() : response.body.error.message;
+      expect(reason, path).not.toBe('');
     }
   };
   const write = async (): Promise<void> => {
@@ -123,12 +123,12 @@ async function bombard(node: TestNode, known: Known): Promise<Map<string, number
   await Promise.all([
     node.whenReady().finally(() => (ready = true)),
     write(),
-    ...Object.entries(READS).map(([path, check]) => ask(path, check)),
+    ...Object.entries(READS).map(([path, check]) => poll(path, check)),
   ]);
   return refused;
 }
 
-test.each([1, 3])('of %i nodes, one that starts again shows all that was acknowledged, or nothing', async (count) => {
+test.each([1, 3])('never exposes a partial state while one of %i nodes restarts', async (count) => {
   cluster = new TestCluster();
   const nodes = await cluster.start(count);
   const [first] = nodes as [TestNode];
@@ -143,13 +143,13 @@ test.each([1, 3])('of %i nodes, one that starts again shows all that was acknowl
   await saveSnapshot(first);
   const again = await cluster.restart(first);
   await again.whenReady();
-  // Behind the snapshot.
+  // This write comes after the snapshot, so it has to be replayed from the log.
   const path = '/v1/pools/api/backends/b0';
   const written = await again.ask(path, { method: 'PATCH', body: { weight: LAST_WEIGHT } });
   expect(written.status, written.text).toBe(200);
   await again.stop();
 
-  // Stopped while it starts, more than once: that takes nothing away, and the next one finds the store free.
+  // Stop the node at several stages of its startup. That must neither lose data nor leave the store locked.
   let last = again;
   for (const before of ['', 'starting', 'opening the store']) {
     const broken = (last = await cluster.restart(last));
@@ -159,14 +159,14 @@ test.each([1, 3])('of %i nodes, one that starts again shows all that was acknowl
     expect(broken.fatal).toBeNull();
   }
   const third = await cluster.restart(last);
-  const refused = await bombard(third, written.body);
+  const refused = await pollUntilReady(third, written.body);
   expect(refused.get('/v1/status')).toBeGreaterThan(0);
   expect(refused.get('/v1/pools?consistency=local')).toBeGreaterThan(0);
 
-  const { messages, snapshots: pictures } = third.thread;
+  const { messages, snapshots } = third.thread;
   const tables = messages.flatMap((message) => (message.type === 'pins' ? [message.memory] : []));
-  expect(pictures[0]?.revision).toBeGreaterThanOrEqual(written.body.revision);
-  expect(pictures.every(({ pools }) => pools[0]?.backends.length === BACKENDS)).toBe(true);
+  expect(snapshots[0]?.revision).toBeGreaterThanOrEqual(written.body.revision);
+  expect(snapshots.every(({ pools }) => pools[0]?.backends.length === BACKENDS)).toBe(true);
   expect(tables.map(pinnedIn)).toEqual([SESSIONS]);
   expect(messages.findIndex(({ type }) => type === 'pins')).toBeLessThan(
     messages.findIndex(({ type }) => type === 'snapshot'),

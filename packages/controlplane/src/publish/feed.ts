@@ -1,10 +1,11 @@
 /**
- * From changes of the replicated state to what the proxy threads get: the listeners, pools and certificates that
- * changed, or one small delta if only backends' numbers did. Everything that one slice of entries changed travels together; numbers for
- * which nobody waits travel together for longer, since each message wakes every proxy thread.
+ * Turns changes of the replicated state into updates for the proxy threads: a snapshot of the listeners, pools and
+ * certificates that changed, or a small delta if only the weights, states or verdicts of backends changed. The changes
+ * of one batch of entries are sent together. Deltas are batched for longer unless a client is waiting, because each
+ * message wakes every proxy thread.
  *
- * Nothing is published before the state has reached what this node knew to be committed when it started: replaying the
- * log must not serve yesterday's configurations one after the other.
+ * Nothing is published until the state has reached the commit index known at startup, so that log replay does not serve
+ * outdated configurations.
  */
 import {
   type BackendDelta,
@@ -14,7 +15,13 @@ import {
   type RemovedNames,
   type RoutingSnapshot,
 } from '@flotilla/shared';
-import { backendDelta, type BackendKey, type Changes, compileRouting, type ReadonlyState } from '../state-machine/index.ts';
+import {
+  backendDelta,
+  type BackendKey,
+  type Changes,
+  compileRouting,
+  type ReadonlyState,
+} from '../state-machine/index.ts';
 import { publishDelayMs, publishEveryMs } from '../limits.ts';
 import type { CertificateOpener } from '../secrets/certificate-opener.ts';
 import type { Publisher } from './publisher.ts';
@@ -23,7 +30,7 @@ export interface FeedOptions {
   readonly state: () => ReadonlyState;
   readonly publisher: Publisher;
   readonly opener: CertificateOpener;
-  /** Gets what the proxy threads get: see `RoutingUpdate`. */
+  /** Receives the same snapshots as the proxy threads. See `RoutingUpdate`. */
   readonly onSnapshot: (snapshot: RoutingSnapshot, removed?: RemovedNames) => void;
 }
 
@@ -34,13 +41,13 @@ export class Feed {
   readonly #onSnapshot: FeedOptions['onSnapshot'];
   #opened = false;
   #scheduled = false;
-  /** Numbers wait to be published. */
+  /** True if a delta is waiting to be published. */
   #delayed = false;
-  /** When they are at the latest; may find that they were. */
+  /** Publishes the pending delta, unless it has been flushed by then. */
   #timer: NodeJS.Timeout | null = null;
-  /** When numbers were last published. */
+  /** When the last delta was published. */
   #publishedMs = -Infinity;
-  /** What the next snapshot has to contain; null if none is due. */
+  /** The items that the next snapshot must contain, or null if no snapshot is due. */
   #due: 'all' | Record<ListName, Set<string>> | null = null;
   readonly #backends = new Map<string, BackendKey>();
   #cached: RoutingSnapshot | null = null;
@@ -53,7 +60,7 @@ export class Feed {
     this.#onSnapshot = onSnapshot;
   }
 
-  /** What of the picture this node cannot serve, and why. */
+  /** Error messages for the certificates that this node cannot serve. */
   get faults(): readonly string[] {
     return this.#opener.faults;
   }
@@ -62,35 +69,38 @@ export class Feed {
     return this.#opened;
   }
 
-  /** The state is as new as this node can know by itself: serve it, at once. */
+  /** Starts publishing with a full snapshot. Called once the state is complete. */
   open(): void {
     if (this.#opened) return;
     this.#opened = true;
     this.#publishSnapshot('all');
   }
 
-  /** The newest whole picture; null before there is one to serve. */
+  /** Returns the current full snapshot, or null if the feed is not open yet. */
   current(): RoutingSnapshot | null {
     if (!this.#opened) return null;
     this.#cached ??= this.#compile();
     return this.#cached;
   }
 
-  /** False: its ports close, and open connections go on. */
+  /** Enables or disables all listeners. Disabling closes their ports but keeps existing connections. */
   accept(accepts: boolean): void {
     if (accepts === this.#accepts) return;
     this.#accepts = accepts;
     this.replaced();
   }
 
-  /** The state holds private keys encrypted only: here they are decrypted, on the way to the threads that use them. */
+  /**
+   * Builds a snapshot for the proxy threads and decrypts its private keys, which the state holds only in encrypted
+   * form.
+   */
   #compile(only?: Changes['items']): RoutingSnapshot {
     const snapshot = compileRouting(this.#state(), only);
     const certificates = this.#opener.open(snapshot.certificates, only?.certificates);
     return { ...snapshot, certificates, ...(this.#accepts ? {} : { listeners: [] }) };
   }
 
-  /** The state was replaced by a snapshot of another node. */
+  /** Schedules a full snapshot, for example after the state was restored from a peer. */
   replaced(): void {
     this.#cached = null;
     this.#due = 'all';
@@ -111,7 +121,7 @@ export class Feed {
     if (this.#publisher.isAwaited) this.flush();
   }
 
-  /** Somebody waits for what was changed so far: publishes it at once. */
+  /** Publishes the pending delta immediately, for a client that is waiting for it. */
   flush(): void {
     if (!this.#delayed || this.#due !== null) return;
     this.#delayed = false;
@@ -141,7 +151,7 @@ export class Feed {
   #publishSnapshot(due: 'all' | Record<ListName, Set<string>>): void {
     this.#due = null;
     this.#delayed = false;
-    // A delta with the same index would be ignored.
+    // Include pending backend changes in the snapshot, because a delta with the same index would be ignored.
     if (due !== 'all') for (const { pool } of this.#backends.values()) due.pools.add(pool);
     this.#backends.clear();
     const snapshot = this.#compile(due === 'all' ? undefined : due);

@@ -6,10 +6,12 @@ export interface DrainTarget {
   undrain(): void;
 }
 
-/** Makes this node's proxy threads follow the drain that is committed for it. */
+/** Reconciles this node's proxy threads with its committed drain. */
 export class LocalDrain {
   readonly #target: DrainTarget;
-  /** What the threads were told; null: nothing yet, and they may still follow a control thread that died. */
+  /**
+   * The state last sent to the threads. Null at first, since they may still be draining for a previous control thread.
+   */
   #draining: boolean | null = null;
 
   constructor(target: DrainTarget) {

@@ -1,8 +1,8 @@
 /**
- * Gives the proxy threads what the cluster decided and knows what each of them serves.
+ * Sends routing state to the proxy threads and tracks which revision each of them serves.
  *
- * It carries snapshots of what changed, and small deltas; what they are made of is publish/feed.ts. A thread that appears late gets
- * the newest whole snapshot first, then deltas in order, so a gap cannot happen on one port.
+ * The snapshots and deltas are built by publish/feed.ts. A thread that connects late first receives the current full
+ * snapshot and then all deltas in order, so it cannot miss an update.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MessagePort } from 'node:worker_threads';
@@ -35,18 +35,18 @@ export interface DeltaBatch {
 }
 
 export interface PublisherEvents {
-  /** A proxy thread saw a backend fail again and again. */
+  /** A proxy thread saw consecutive failures of a backend. */
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
   /** A request ended with a status of 500 or more. */
   readonly onFailure?: (line: AccessRecord) => void;
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
-  /** Sessions that a thread wants pinned, and how many it did not even propose. */
+  /** A thread proposes pins. `skipped` is the number of sessions for which it proposed none. */
   readonly onPins?: (words: Int32Array, skipped: number) => void;
   /** All threads serve this revision, `seconds` after it was posted. */
   readonly onPropagated?: (seconds: number) => void;
 }
 
-/** Requests that somebody follows: what to report now, and where to. */
+/** Provides the active request traces and receives their results. */
 export interface TraceFollower {
   readonly specs: () => readonly TraceSpec[];
   readonly onTraced: (message: Extract<ProxyToControl, { readonly type: 'traced' }>) => void;
@@ -54,14 +54,14 @@ export interface TraceFollower {
 
 export class Publisher {
   readonly #subscribers: PublisherEvents[];
-  /** The newest whole picture: asked for only when a thread appears. */
+  /** Returns the current full snapshot. Called only when a thread connects. */
   readonly #current: () => RoutingSnapshot | null;
   readonly #links = new Map<number, ThreadLink>();
   readonly #stats = new StatsCollector(this.#links);
   readonly #waiters = new RevisionWaiters();
   #overlay: readonly BackendRef[] = [];
   #drain: { readonly deadlineAtMs: number } | null = null;
-  /** Undefined: not known yet. */
+  /** The pin table, or undefined if it is not known yet. */
   #pins: SharedArrayBuffer | null | undefined = undefined;
   #traces: TraceFollower | null = null;
   #posted: { readonly revision: number; readonly atMs: number } | null = null;
@@ -76,8 +76,8 @@ export class Publisher {
   }
 
   addPort(threadId: number, port: MessagePort): void {
-    const former = this.#links.get(threadId);
-    if (former !== undefined) this.#retire(former);
+    const previous = this.#links.get(threadId);
+    if (previous !== undefined) this.#retire(previous);
     const link = new ThreadLink(threadId, port, {
       onMessage: (from, message) => this.#onMessage(from, message),
       onClosed: (from) => this.#retire(from),
@@ -115,18 +115,18 @@ export class Publisher {
     this.#onActive();
   }
 
-  /** What it was set to last. */
+  /** The backends last passed to `setOverlay`. */
   get overlay(): readonly BackendRef[] {
     return this.#overlay;
   }
 
-  /** Backends that this node's own probes cannot reach; for use while the cluster's verdicts are stale. */
+  /** Marks backends as down based on this node's own probes, while the cluster's verdicts are stale. */
   setOverlay(down: readonly BackendRef[]): void {
     this.#overlay = down;
     this.#post({ type: 'overlay', down });
   }
 
-  /** The table that the threads are to read pins from. */
+  /** Sets the shared memory from which the threads read pins. */
   setPins(memory: SharedArrayBuffer | null): void {
     if (memory === this.#pins) return;
     this.#pins = memory;
@@ -144,7 +144,7 @@ export class Publisher {
     this.#post({ type: 'drain', draining: false, deadlineMs: 0 });
   }
 
-  /** Every thread said that its drain is over. */
+  /** True once every thread has reported that its drain is complete. */
   get drained(): boolean {
     return this.#drain !== null && [...this.#links.values()].every((link) => link.drained !== null);
   }
@@ -157,7 +157,7 @@ export class Publisher {
     }));
   }
 
-  /** The oldest revision that a thread of this node serves; Infinity where there are no threads. */
+  /** The oldest revision that a thread of this node serves, or Infinity if there are no threads. */
   get activeRevision(): number {
     let oldest = Infinity;
     for (const link of this.#links.values()) oldest = Math.min(oldest, link.activeRevision);
@@ -165,29 +165,32 @@ export class Publisher {
   }
 
   /**
-   * The newest index that a thread follows: they may have outlived the control thread that gave it to them. Waits until each has
-   * said so, at most so long.
+   * Returns the highest index that is active in any thread, which may stem from a previous control thread. Waits up to
+   * `timeoutMs` for all threads to report.
    */
   async followedIndex(timeoutMs: number): Promise<number> {
     const links = [...this.#links.values()];
-    await Promise.race([Promise.all(links.map(({ heard }) => heard)), sleep(timeoutMs, undefined, { ref: false })]);
+    await Promise.race([
+      Promise.all(links.map(({ reported }) => reported)),
+      sleep(timeoutMs, undefined, { ref: false }),
+    ]);
     return Math.max(0, ...links.map(({ activeIndex }) => activeIndex));
   }
 
-  /** What stands between this node and serving these listeners, for people; empty: all are bound. */
+  /** Returns error messages for those of the given listeners that are not bound in every thread. */
   listenerFaults(names: Iterable<string>): string[] {
-    const faults = new Set<string>();
+    const errors = new Set<string>();
     for (const name of names) {
       for (const link of this.#links.values()) {
         const report = link.listeners.get(name);
-        if (report === undefined) faults.add(`listener ${name} is not open yet`);
-        else if (!report.bound) faults.add(`listener ${name} cannot open port ${report.port}: ${report.error}`);
+        if (report === undefined) errors.add(`listener ${name} is not open yet`);
+        else if (!report.bound) errors.add(`listener ${name} cannot open port ${report.port}: ${report.error}`);
       }
     }
-    return [...faults];
+    return [...errors];
   }
 
-  /** What of these listeners is not served as the newest picture says, for people; empty: all is. */
+  /** Like `listenerFaults`, but also includes listeners that are bound and could not apply the latest snapshot. */
   refusals(names: readonly string[]): string[] {
     const found = new Set(this.listenerFaults(names));
     for (const link of this.#links.values())
@@ -198,7 +201,7 @@ export class Publisher {
     return [...found];
   }
 
-  /** Somebody waits for a revision that is not served yet. */
+  /** True if a client is waiting for a revision that is not served yet. */
   get isAwaited(): boolean {
     return this.#waiters.size > 0;
   }
@@ -244,11 +247,11 @@ export class Publisher {
   #onMessage(link: ThreadLink, message: ProxyToControl): void {
     switch (message.type) {
       case 'hello':
-        link.says(message, message.posted);
+        link.recordPosition(message, message.posted);
         this.#onActive();
         break;
       case 'active':
-        link.says(message);
+        link.recordPosition(message);
         this.#onActive();
         break;
       case 'listener':

@@ -1,5 +1,6 @@
 /**
- * One proxy thread as the control thread sees it: its port, what it serves, what it could not bind, its last counters.
+ * The control thread's link to one proxy thread: its message port, active revision, listener status and latest
+ * counters.
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { ControlToProxy, ProxyStats, ProxyToControl, RoutingUpdate } from '@flotilla/shared';
@@ -11,13 +12,13 @@ export interface ListenerReport {
   readonly error: string;
 }
 
-/** What a thread follows, or is to follow. */
+/** The log index and configuration revision of a snapshot or delta. */
 interface Position {
   readonly index: number;
   readonly revision: number;
 }
 
-const NOWHERE: Position = { index: 0, revision: 0 };
+const INITIAL_POSITION: Position = { index: 0, revision: 0 };
 
 export interface ThreadEvents {
   readonly onMessage: (link: ThreadLink, message: ProxyToControl) => void;
@@ -26,34 +27,34 @@ export interface ThreadEvents {
 
 export class ThreadLink {
   readonly threadId: number;
-  /** What every new request on this thread follows; 0 before its first snapshot. */
-  #active = NOWHERE;
-  /** The newest snapshot that was posted, and the newest of everything. */
-  #snapshot = NOWHERE;
-  #newest = NOWHERE;
-  /** Raised after each delta; null until the thread has said where. */
+  /** The position that new requests on this thread use. Zero before its first snapshot. */
+  #active = INITIAL_POSITION;
+  /** The position of the last snapshot posted, and of the last snapshot or delta posted. */
+  #snapshot = INITIAL_POSITION;
+  #newest = INITIAL_POSITION;
+  /** A shared counter that is incremented after each delta. Null until the thread has sent it. */
   #posted: Int32Array | null = null;
-  /** By listener name and port: what the thread last said of it. */
+  /** The thread's latest report for each listener, by name. */
   readonly listeners = new Map<string, ListenerReport>();
   lastStats: ProxyStats | null = null;
   /** The parts of a statistics report that have arrived so far. */
   readonly statsParts: ProxyStats[] = [];
-  /** What it said when its drain ended: connections that had to be cut; null while not drained. */
+  /** The number of connections that were cut when the drain ended, or null if the thread is not drained. */
   drained: number | null = null;
-  /** Resolves when it has said what it follows, or is gone. */
-  readonly heard: Promise<void>;
-  #onHeard: () => void = () => undefined;
+  /** Resolves when the thread has reported its position or has exited. */
+  readonly reported: Promise<void>;
+  #onReported: () => void = () => undefined;
   readonly #port: MessagePort;
   #closed = false;
 
   constructor(threadId: number, port: MessagePort, events: ThreadEvents) {
     this.threadId = threadId;
     this.#port = port;
-    this.heard = new Promise((resolve) => (this.#onHeard = resolve));
+    this.reported = new Promise((resolve) => (this.#onReported = resolve));
     port.on('message', (message: ProxyToControl) => events.onMessage(this, message));
     port.on('close', () => {
       this.#closed = true;
-      this.#onHeard();
+      this.#onReported();
       events.onClosed(this);
     });
   }
@@ -70,14 +71,19 @@ export class ThreadLink {
     if (!this.#closed) this.#port.postMessage(message);
   }
 
-  /** The thread says when it follows it: listeners are to be bound first. */
+  /**
+   * Posts a snapshot. It becomes active only when the thread acknowledges it, because listeners must be bound first.
+   */
   postSnapshot(update: RoutingUpdate): void {
     const { index, revision } = update.snapshot;
     this.#snapshot = this.#newest = { index, revision };
     this.post({ type: 'snapshot', ...update });
   }
 
-  /** Followed as soon as it is posted, by every request that begins after it, where the newest snapshot is. */
+  /**
+   * Posts a delta. If the thread has the latest snapshot, the delta is active at once: every later request applies it
+   * first.
+   */
   postDelta(delta: Extract<ControlToProxy, { readonly type: 'delta' }>): void {
     this.post(delta);
     this.#newest = { index: delta.index, revision: delta.revision };
@@ -86,15 +92,15 @@ export class ThreadLink {
     if (this.#active.index >= this.#snapshot.index) this.#active = this.#newest;
   }
 
-  /** What the thread says of itself. `posted`: where it looks for deltas. */
-  says({ index, revision }: Position, posted?: SharedArrayBuffer): void {
+  /** Records the position that the thread reports. `posted` is the shared counter that it polls for new deltas. */
+  recordPosition({ index, revision }: Position, posted?: SharedArrayBuffer): void {
     if (posted !== undefined) this.#posted = new Int32Array(posted);
     const inStep = this.#posted !== null && this.#snapshot.index > 0 && index >= this.#snapshot.index;
     this.#active = inStep ? this.#newest : { index, revision };
-    this.#onHeard();
+    this.#onReported();
   }
 
-  /** Leaves the thread serving: a closed port tells it only that control is gone. */
+  /** Closes the port. The thread keeps serving, and only learns that the control thread is gone. */
   close(): void {
     if (!this.#closed) this.#port.close();
   }

@@ -1,21 +1,21 @@
 /**
- * A call to another node's API on behalf of a caller: signed by this node. A version that cannot tell asks for a token; so does a
- * node that has not heard yet that this one has started again. Then the caller's own token is shown.
+ * Calls another node's API on behalf of a client, with this node's signature. Falls back to the client's own token if
+ * the peer cannot verify the signature, because it runs an older version or does not have this node's new key yet.
  */
 import { FlotillaError } from '@flotilla/shared';
 import { callNode, type NodeCall } from './node-call.ts';
-import type { Asker, NodeIdentity } from './node-identity.ts';
+import type { Principal, NodeIdentity } from './node-identity.ts';
 
-/** Who asked this node, and the whole value of the Authorization field it was asked with. */
-export interface Caller extends Asker {
+/** The client that called this node, with the full value of its Authorization header. */
+export interface Caller extends Principal {
   readonly authorization: string | null;
 }
 
 export type CallAs = (call: Omit<NodeCall, 'authorization' | 'signature'>, caller: Caller) => Promise<unknown>;
 
 export function callingAs(identity: NodeIdentity): CallAs {
-  return async (call, { authorization, ...asker }) => {
-    const signature = call.id === null ? null : identity.sign(call.id, call, asker);
+  return async (call, { authorization, ...principal }) => {
+    const signature = call.id === null ? null : identity.sign(call.id, call, principal);
     if (signature === null) return callNode({ ...call, authorization });
     try {
       return await callNode({ ...call, signature, authorization: null });

@@ -1,4 +1,4 @@
-/** Why there was no answer, in a few words for people instead of the code of the system. */
+/** Translates system error codes of failed connections into short, readable descriptions. */
 import { errorText } from '@flotilla/shared';
 
 export function networkFault(error: unknown): string {

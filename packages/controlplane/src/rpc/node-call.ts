@@ -1,6 +1,6 @@
 /**
- * Asks another node's API for something on behalf of this node or of its caller: to join its cluster, or what only the
- * leader can do. One request, one answer, bounded time.
+ * Sends a single request with a timeout to another node's API, for example to join its cluster or to forward a request
+ * to the leader.
  */
 import {
   ERROR_CODES,
@@ -19,13 +19,13 @@ export interface NodeCall {
   readonly api: HostPort;
   readonly method: 'POST' | 'GET' | 'DELETE';
   readonly path: string;
-  /** Whole value of the Authorization field, or null. */
+  /** The full value of the Authorization header, or null. */
   readonly authorization: string | null;
-  /** By this node, see node-identity.ts. */
+  /** This node's signature of the call. See node-identity.ts. */
   readonly signature?: string;
-  /** Which node it should be; null where any member will do. */
+  /** The expected ID of the peer, or null if any member is acceptable. */
   readonly id: string | null;
-  /** The API speaks https; null: http. */
+  /** TLS settings, or null for plain HTTP. */
   readonly tls: NodeTls | null;
   readonly body: object | null;
   /** Default: `nodeCallTimeoutMs`. */
@@ -36,16 +36,16 @@ export interface JoinRequest {
   readonly id: string;
   readonly raft: string;
   readonly api: string;
-  /** Drawn by the joining node's disk; drawn here where it is not given. */
+  /** The replica ID from the joining node's disk. If it is missing, the receiving node generates one. */
   readonly replica?: string | undefined;
   readonly version?: string | undefined;
-  /** What its version speaks; the first level where it does not say. */
+  /** The highest feature level that the joining node supports. Defaults to 1. */
   readonly featureLevel?: number | undefined;
-  /** The cluster that it means; refused where it is another one. */
+  /** The expected cluster name. The request is rejected if it does not match. */
   readonly clusterName?: string | undefined;
 }
 
-export function askToJoin(options: {
+export function requestJoin(options: {
   readonly api: HostPort;
   readonly token: string | null;
   readonly tls: NodeCall['tls'];
@@ -64,7 +64,7 @@ export function askToJoin(options: {
   }) as Promise<JoinResponse>;
 }
 
-/** The answer's body; its error, where it is one. */
+/** Returns the parsed response body, or throws the error that the response contains. */
 export async function callNode(call: NodeCall): Promise<unknown> {
   const { api, id, method, path, authorization, signature, tls, body } = call;
   const { status, text } = await sendRequest(`${tls === null ? 'http' : 'https'}://${formatHostPort(api)}`, {
@@ -90,8 +90,8 @@ export async function callNode(call: NodeCall): Promise<unknown> {
   return response;
 }
 
-function errorOf(answer: unknown, status: number): Error {
-  const { error } = answer as { error?: { code?: string; message?: string; hint?: string } };
+function errorOf(response: unknown, status: number): Error {
+  const { error } = response as { error?: { code?: string; message?: string; hint?: string } };
   const code = error?.code ?? '';
   const message = error?.message ?? `status ${status}`;
   if (!(code in ERROR_CODES)) return new Error(message);

@@ -1,6 +1,6 @@
 /**
- * Nodes that call one another while each knows other tokens, as in the middle of a rotation: the node that was asked has checked
- * the token, and the others take its word. Only its own: what is copied, changed or made up opens nothing.
+ * Tests calls between nodes that have different tokens, as during a token rotation. The first node checks the client's
+ * token, and its peers trust its signature. Forged or malformed signatures grant no access.
  */
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -9,7 +9,7 @@ import { loginFailuresMax } from '../limits.ts';
 import type { ApiToken } from '../ports.ts';
 import { CALL_FIELD, NodeIdentity } from './node-identity.ts';
 
-const FORMER = [testToken('admin', 'former', 'ann'), testToken('operator', 'orion')];
+const PREVIOUS = [testToken('admin', 'previous', 'ann'), testToken('operator', 'orion')];
 const NEXT = [testToken('admin', 'next', 'ann')];
 const POOL = { name: 'api', backends: [{ id: 'b1', address: '127.0.0.1:9' }] };
 
@@ -17,28 +17,28 @@ let cluster: TestCluster;
 let first: TestNode;
 let others: TestNode[];
 
-const withToken = (node: TestNode, token: string, path: string, ask: Ask = {}) =>
-  node.ask(path, { ...ask, headers: { authorization: `Bearer ${token}`, ...ask.headers } });
+const withToken = (node: TestNode, token: string, path: string, options: Ask = {}) =>
+  node.ask(path, { ...options, headers: { authorization: `Bearer ${token}`, ...options.headers } });
 const renew = (node: TestNode, tokens: readonly ApiToken[]): void =>
   node.handle?.renew({ tokens, raftTls: null, apiTls: null });
 
 beforeAll(async () => {
-  cluster = new TestCluster({ tokens: FORMER });
+  cluster = new TestCluster({ tokens: PREVIOUS });
   [first, ...others] = (await cluster.start(3)) as [TestNode, TestNode, TestNode];
   await Promise.all(cluster.nodes.map((node) => node.whenReady()));
   await waitFor('the nodes to know one another', async () => {
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       cluster.nodes.flatMap((node) =>
-        ['n1', 'n2', 'n3'].map((id) => withToken(node, 'former', `/v1/members/${id}/status`)),
+        ['n1', 'n2', 'n3'].map((id) => withToken(node, 'previous', `/v1/members/${id}/status`)),
       ),
     );
-    return answers.every(({ status }) => status === 200);
+    return responses.every(({ status }) => status === 200);
   });
 });
 afterAll(() => cluster.close());
 
-describe('a node whose callers have a token that the other nodes do not know', () => {
-  it('still reaches its peers for writes, status requests and leadership transfers', async () => {
+describe('calls for a client whose token the peers do not know', () => {
+  it('reaches peers for writes, status requests and leadership transfers during a token rotation', async () => {
     renew(first, NEXT);
     expect((await withToken(first, 'next', '/v1/pools/api', { method: 'PUT', body: POOL })).status).toBe(200);
     // More writes than the limit of failed logins. With `wait=all`, a peer that refuses the call makes the write fail.
@@ -52,10 +52,10 @@ describe('a node whose callers have a token that the other nodes do not know', (
       const moved = await withToken(first, 'next', '/v1/leader/transfer', { method: 'POST', body: { to } });
       expect([moved.status, moved.body.id], moved.text).toEqual([200, to]);
     }
-    for (const other of others) expect((await withToken(other, 'former', '/v1/status')).status).toBe(200);
+    for (const other of others) expect((await withToken(other, 'previous', '/v1/status')).status).toBe(200);
   });
 
-  it('passes on the role that it found, not more', async () => {
+  it('grants a forwarded call no more than the role of the client', async () => {
     const [second] = others as [TestNode];
     renew(first, [testToken('viewer', 'vega')]);
     const stop = await withToken(first, 'vega', '/v1/members/n2/stop?force=true', { method: 'POST' });
@@ -64,15 +64,15 @@ describe('a node whose callers have a token that the other nodes do not know', (
   });
 });
 
-describe('a cluster whose level is that of an older version', () => {
-  it('shows the caller’s token to other nodes, as that version does', async () => {
-    const mixed = new TestCluster({ tokens: FORMER, joinToken: 'former', featureLevel: 3 });
+describe('a cluster at an older feature level', () => {
+  it('forwards the token of the client to peers at an older feature level', async () => {
+    const mixed = new TestCluster({ tokens: PREVIOUS, joinToken: 'previous', featureLevel: 3 });
     try {
       const [old] = (await mixed.start(1)) as [TestNode];
       await old.whenReady();
       const joined = await mixed.join('n2', old);
       await joined.whenReady();
-      const status = await withToken(joined, 'former', '/v1/members/n1/status');
+      const status = await withToken(joined, 'previous', '/v1/members/n1/status');
       expect([status.status, status.body.node?.id], status.text).toEqual([200, 'n1']);
       expect((await withToken(joined, 'wrong', '/v1/members/n1/status')).status).toBe(401);
     } finally {
@@ -81,19 +81,22 @@ describe('a cluster whose level is that of an older version', () => {
   });
 });
 
-describe('a call that no member has signed', () => {
-  it('opens nothing, whatever it says, and blocks nobody', async () => {
+describe('calls that no member has signed', () => {
+  it('rejects forged and malformed signatures without locking out the client address', async () => {
     const [second] = others as [TestNode];
     const request = { method: 'GET', path: '/v1/status' };
     const state = { members: new Map(), meta: { logTimeMs: Date.now() } };
-    const stranger = { nodeId: 'n1', state, raft: { clusterId: 'guessed' } };
-    const made = new NodeIdentity(() => stranger as never).sign('n2', request, { role: 'admin', actor: 'admin@ann' });
-    for (const field of [made ?? '', '', '.', 'x.y', `${Buffer.from('null').toString('base64url')}.AAAA`, 'é']) {
+    const nonMember = { nodeId: 'n1', state, raft: { clusterId: 'guessed' } };
+    const forged = new NodeIdentity(() => nonMember as never).sign('n2', request, {
+      role: 'admin',
+      actor: 'admin@ann',
+    });
+    for (const field of [forged ?? '', '', '.', 'x.y', `${Buffer.from('null').toString('base64url')}.AAAA`, 'é']) {
       for (let at = 0; at <= loginFailuresMax; at += 1) {
         const { status } = await second.ask(request.path, { headers: { [CALL_FIELD]: field } });
         expect(status).toBe(401);
       }
     }
-    expect((await withToken(second, 'former', '/v1/status')).status).toBe(200);
+    expect((await withToken(second, 'previous', '/v1/status')).status).toBe(200);
   });
 });

@@ -1,34 +1,34 @@
 /**
- * By what the nodes know one another when one calls another's API on behalf of a caller. Each node draws a pair of keys when it
- * starts. The public one is in the replicated list of members; the private one never leaves its memory, so nothing on a disk or
- * in a backup opens the API. A call says who asked the first node, and with which role: that node has checked the caller's token,
- * which the second one may not know yet, or no more.
+ * Authenticates API calls that one node makes to another on behalf of a client. Each node generates a key pair at
+ * startup. The public key is in the replicated member list. The private key never leaves memory, so no disk or backup
+ * grants access to the API. A signed call carries the client's identity and role as verified by the first node, because
+ * the second node may not know the client's token during a rotation.
  */
 import { createPublicKey, generateKeyPairSync, type KeyObject, sign, verify } from 'node:crypto';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { nodeCallAgeMaxMs } from '../limits.ts';
 import type { ApiRole } from '../ports.ts';
 
-/** Versions before it ignore the field, and ask for the caller's token. */
+/** The header that carries the signature. Older versions ignore it and require the client's token. */
 export const CALL_FIELD = 'x-flotilla-call';
 
-/** Who asked, as the node found that was asked first. */
-export interface Asker {
+/** The client's identity, as authenticated by the node that received its request. */
+export interface Principal {
   readonly role: ApiRole;
-  /** As in the audit trail. */
+  /** The client's name in the audit trail. */
   readonly actor: string;
 }
 
 export interface SignedRequest {
   readonly method: string;
-  /** With its query. */
+  /** The path, including the query string. */
   readonly path: string;
 }
 
-interface Claim extends Asker {
+interface Claim extends Principal {
   readonly from: string;
   readonly to: string;
-  /** Log time, which goes on alike on all nodes. */
+  /** The time of signing in log time, which is the same on all nodes. */
   readonly atMs: number;
 }
 
@@ -36,12 +36,12 @@ const ROLES: readonly unknown[] = ['viewer', 'operator', 'admin'] satisfies ApiR
 const CURVE = { kty: 'OKP', crv: 'Ed25519' } as const;
 
 export class NodeIdentity {
-  /** What the other nodes are told: 32 bytes as base64url. */
+  /** The key that is announced to peers: 32 bytes in base64url. */
   readonly publicKey: string;
   /** Also signs keep-alives. */
   readonly privateKey: KeyObject;
   readonly #host: () => ClusterHost | null;
-  /** Of the other nodes, by their text. */
+  /** Cache of the peers' parsed public keys, by their base64url form. */
   #keys = new Map<string, KeyObject>();
 
   constructor(host: () => ClusterHost | null) {
@@ -51,24 +51,24 @@ export class NodeIdentity {
     this.#host = host;
   }
 
-  /** The value of `CALL_FIELD` for a request to that node; null where this node is no member yet. */
-  sign(to: string, request: SignedRequest, { role, actor }: Asker): string | null {
+  /** Returns the value of `CALL_FIELD` for a request to the node `to`, or null if this node is not a member yet. */
+  sign(to: string, request: SignedRequest, { role, actor }: Principal): string | null {
     const host = this.#host();
     if (host === null) return null;
     const claim: Claim = { from: host.nodeId, to, atMs: host.state.meta.logTimeMs, role, actor };
     const text = Buffer.from(JSON.stringify(claim)).toString('base64url');
-    return `${text}.${sign(null, signed(host, request, text), this.privateKey).toString('base64url')}`;
+    return `${text}.${sign(null, signedBytes(host, request, text), this.privateKey).toString('base64url')}`;
   }
 
-  /** Who asked, where a member of this cluster says so to this node; null where that cannot be told. */
-  verify(field: string, request: SignedRequest): Asker | null {
+  /** Returns the client's identity if a member has signed the request for this node, otherwise null. */
+  verify(field: string, request: SignedRequest): Principal | null {
     const host = this.#host();
     const [text = '', signature = ''] = field.split('.');
-    const claim = claimIn(text);
+    const claim = parseClaim(text);
     if (host === null || claim === null || claim.to !== host.nodeId) return null;
     const key = this.#keyOf(host.state.members.get(claim.from)?.callKey);
     if (key === null || Math.abs(host.state.meta.logTimeMs - claim.atMs) > nodeCallAgeMaxMs) return null;
-    const isValid = verify(null, signed(host, request, text), key, Buffer.from(signature, 'base64url'));
+    const isValid = verify(null, signedBytes(host, request, text), key, Buffer.from(signature, 'base64url'));
     return isValid ? { role: claim.role, actor: claim.actor } : null;
   }
 
@@ -79,27 +79,27 @@ export class NodeIdentity {
     try {
       const key = createPublicKey({ key: { ...CURVE, x: text }, format: 'jwk' });
       const current = new Set([...(this.#host()?.state.members.entries() ?? [])].map(([, row]) => row.callKey));
-      this.#keys = new Map([...this.#keys].filter(([one]) => current.has(one)).concat([[text, key]]));
+      this.#keys = new Map([...this.#keys].filter(([value]) => current.has(value)).concat([[text, key]]));
       return key;
     } catch {
-      // The log takes any text for a key.
+      // The state machine accepts any string as a key, so it may be invalid.
       return null;
     }
   }
 }
 
-function signed({ raft }: ClusterHost, { method, path }: SignedRequest, claim: string): Buffer {
+function signedBytes({ raft }: ClusterHost, { method, path }: SignedRequest, claim: string): Buffer {
   return Buffer.from(`flotilla call v1\n${raft.clusterId}\n${method} ${path}\n${claim}`);
 }
 
-function claimIn(text: string): Claim | null {
+function parseClaim(text: string): Claim | null {
   try {
     const claim = JSON.parse(Buffer.from(text, 'base64url').toString('utf8')) as Partial<Record<keyof Claim, unknown>>;
     const { from, to, atMs, role, actor } = claim;
-    const isWhole = [from, to, actor].every((one) => typeof one === 'string') && typeof atMs === 'number';
-    return isWhole && ROLES.includes(role) ? (claim as Claim) : null;
+    const isComplete = [from, to, actor].every((value) => typeof value === 'string') && typeof atMs === 'number';
+    return isComplete && ROLES.includes(role) ? (claim as Claim) : null;
   } catch {
-    // Anybody may send anything.
+    // The header is untrusted input and may be malformed.
     return null;
   }
 }

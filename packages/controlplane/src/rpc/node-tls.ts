@@ -1,17 +1,17 @@
 /**
- * How nodes speak to one another's API. Where it is https, the certificate is always checked: against the authority of the
- * APIs where one is set, the one between nodes, this node's own certificate (which all nodes may share) and those that the
- * system trusts. It must name the host that was dialled or, since addresses change and identities do not, the node itself.
+ * TLS settings for calls to the APIs of other nodes. With HTTPS, the peer's certificate is always verified against the
+ * API CA (if set), the cluster's CA, this node's own certificate (which all nodes may share) and the default root CAs.
+ * It must name either the host that was dialed or the node's ID, which stays the same when addresses change.
  */
 import { rootCertificates } from 'node:tls';
 import type { Credentials } from '../ports.ts';
 
 export interface NodeTls {
-  /** PEM texts; trusted. */
+  /** Trusted certificates in PEM format. */
   readonly ca: readonly string[];
 }
 
-/** Null: plain http. */
+/** Returns null if the API uses plain HTTP. */
 export function nodeTlsOf({ apiTls, apiTlsCa = null, raftTls }: Credentials): NodeTls | null {
   if (apiTls === null && apiTlsCa === null) return null;
   const own = [apiTlsCa, raftTls?.caPem, apiTls?.certPem].filter((pem) => typeof pem === 'string');

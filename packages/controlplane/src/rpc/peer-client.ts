@@ -1,6 +1,4 @@
-/**
- * Questions to the other nodes' APIs on behalf of a caller: one node, or all living ones at once.
- */
+/** Sends API requests on behalf of a client to one peer, or to all live peers in parallel. */
 import { errorText, FlotillaError, parseHostPort, type PortError, type ServedResponse } from '@flotilla/shared';
 import { nodeCallTimeoutMs, portCheckTimeoutMs, servedListenersMax, servedSlackMs } from '../limits.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
@@ -13,7 +11,7 @@ export interface MemberCall {
   readonly method: 'GET' | 'POST';
   readonly path: string;
   readonly caller: Caller;
-  /** Of a POST; default: an empty one. */
+  /** The body of a POST request. Defaults to an empty object. */
   readonly body?: object;
   readonly timeoutMs?: number;
 }
@@ -26,7 +24,7 @@ export interface PeerClientOptions {
   readonly host: () => ClusterHost;
   readonly tls: () => NodeTls | null;
   readonly callAs: CallAs;
-  /** Of this node. */
+  /** Checks the ports on this node. */
   readonly portFaults: (ports: readonly ListenerPort[]) => Promise<readonly PortError[]>;
 }
 
@@ -37,7 +35,7 @@ export class PeerClient {
     this.#options = options;
   }
 
-  /** What that node answers; its error, where it is one. Throws UNREACHABLE where it does not answer. */
+  /** Returns the member's response or throws its error. Throws UNREACHABLE if it does not respond. */
   async ask(id: string, call: MemberCall): Promise<unknown> {
     const { method, path, caller, timeoutMs = nodeCallTimeoutMs } = call;
     const row = this.#options.host().state.members.get(id);
@@ -46,30 +44,33 @@ export class PeerClient {
     if (api === null) throw new FlotillaError('CONFLICT', `this node does not know the address of ${id} yet`);
     const body = method === 'POST' ? (call.body ?? {}) : null;
     const tls = this.#options.tls();
-    const asked = this.#options.callAs({ api, id, method, path, tls, body, timeoutMs }, caller);
-    return asked.catch((error: unknown) => {
+    const pending = this.#options.callAs({ api, id, method, path, tls, body, timeoutMs }, caller);
+    return pending.catch((error: unknown) => {
       if (error instanceof FlotillaError) throw error;
       throw new FlotillaError('UNREACHABLE', `${id} at ${row.api} does not respond: ${errorText(error)}`);
     });
   }
 
-  /** Of all living nodes, this one included. Who does not say in time is left out: it tells when it follows. */
+  /**
+   * Checks the ports on all live nodes, including this one. A peer that times out is skipped, and reports errors when
+   * it applies the change.
+   */
   async portFaults(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]> {
-    const named = (node: string, faults: readonly PortError[]) => faults.map((fault) => ({ ...fault, node }));
+    const named = (node: string, errors: readonly PortError[]) => errors.map((error) => ({ ...error, node }));
     const path = `/v1/ports?${ports.map(portParameter).join('&')}`;
     const call = { method: 'GET', path, caller, timeoutMs: portCheckTimeoutMs } as const;
     const host = this.#options.host();
-    const asked = livingOthers(host).map(async (id) => {
-      const answer = await this.ask(id, call).catch(() => ({ items: [] }));
-      return named(id, (answer as { readonly items: readonly PortError[] }).items);
+    const pending = livePeers(host).map(async (id) => {
+      const response = await this.ask(id, call).catch(() => ({ items: [] }));
+      return named(id, (response as { readonly items: readonly PortError[] }).items);
     });
-    const own = this.#options.portFaults(ports).then((faults) => named(host.nodeId, faults));
-    return (await Promise.all([own, ...asked])).flat();
+    const own = this.#options.portFaults(ports).then((errors) => named(host.nodeId, errors));
+    return (await Promise.all([own, ...pending])).flat();
   }
 
-  /** Whether the others serve it. */
-  served(question: ServedQuestion, caller: Caller): Promise<ServedResponse[]> {
-    const { revision, listeners, timeoutMs: withinMs } = question;
+  /** Checks whether the live peers serve a revision. */
+  served(query: ServedQuestion, caller: Caller): Promise<ServedResponse[]> {
+    const { revision, listeners, timeoutMs: withinMs } = query;
     const host = this.#options.host();
     const isMany = listeners.length > servedListenersMax;
     const named = isMany ? '&allListeners=true' : listeners.map((name) => `&listener=${name}`).join('');
@@ -79,10 +80,10 @@ export class PeerClient {
       return this.ask(id, call) as Promise<ServedResponse>;
     };
     const isAlive = (id: string) => host.state.members.get(id)?.alive === true;
-    return servedByOthers({ others: livingOthers(host), ask, isAlive }, performance.now() + withinMs);
+    return servedByOthers({ others: livePeers(host), ask, isAlive }, performance.now() + withinMs);
   }
 }
 
-function livingOthers({ state, nodeId }: ClusterHost): string[] {
+function livePeers({ state, nodeId }: ClusterHost): string[] {
   return [...state.members.entries()].filter(([id, { alive }]) => alive && id !== nodeId).map(([id]) => id);
 }

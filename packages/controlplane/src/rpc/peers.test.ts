@@ -1,10 +1,10 @@
-/** What `status` says of a node that does not answer: words, not codes of the system. */
+/** Tests the reasons that the status shows for an unresponsive peer. */
 import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import { expect, it } from 'vitest';
 import { Peers } from './peers.ts';
 
-it('says in words why a node does not respond', async () => {
+it('describes timeouts and refused connections to a peer in readable words', async () => {
   const silent = createServer().listen(0, '127.0.0.1');
   await once(silent, 'listening');
   const closed = createServer().listen(0, '127.0.0.1');
@@ -22,7 +22,7 @@ it('says in words why a node does not respond', async () => {
     () => null,
   );
   await peers.refresh();
-  expect(peers.view('n2').reasons).toEqual(['does not respond: no answer within 1000 ms']);
+  expect(peers.view('n2').reasons).toEqual(['does not respond: timed out after 1000 ms']);
   expect(peers.view('n3').reasons).toEqual(['does not respond: connection refused']);
   peers.close();
   silent.close();

@@ -1,8 +1,8 @@
 /**
- * What the other nodes say of themselves: whether they are ready and which revision their proxy threads serve. Asked over
- * their own `GET /ready`, which needs no token; kept out of the log because it is a view, not a decision.
+ * Polls `GET /ready` of the other nodes, which needs no token, for their readiness and active revision. The results are
+ * observations, not decisions, so they stay out of the log.
  *
- * The simplest thing that is robust: an answer is at most a second old, and one that cannot be had counts as not ready.
+ * Each peer is polled once a second. A peer that does not respond counts as not ready.
  */
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
@@ -14,26 +14,26 @@ import { peerPollMs, peerPollTimeoutMs, reasonsMaxCount } from '../limits.ts';
 
 export interface PeerView {
   readonly reachable: boolean;
-  /** In order. It may have nothing to serve yet: then it says that it is not ready, and that it is in order. */
+  /** True if the peer is ready or operational. An operational peer is healthy but may have nothing to serve yet. */
   readonly ready: boolean;
-  /** Knows what is committed: it is in touch with a quorum. */
+  /** True if the peer is in contact with a quorum, so its state is up to date. */
   readonly current: boolean;
-  /** It says that its disk is full, or nearly; older versions do not. */
+  /** True if the peer's disk is full or nearly full. Older versions do not report this. */
   readonly diskFull: boolean;
   readonly activeRevision: number;
   readonly appliedIndex: number;
   readonly connections: number;
   readonly drained: boolean;
   readonly reasons: readonly string[];
-  /** What it carried last; null where it does not say. */
+  /** The peer's latest traffic sample, or null if it sent none. */
   readonly load: RecentLoad | null;
-  /** When it said so, by `performance.now`. */
+  /** When the response arrived, as a value of `performance.now()`. */
   readonly atMs: number;
 }
 
-/** What a node carried in its newest step of time (metrics/load.ts): the others remember it, also when that node is gone. */
+/** A node's latest traffic sample (see metrics/load.ts). Its peers keep the samples even after the node is gone. */
 export interface RecentLoad {
-  /** Counted from 1970. */
+  /** The number of the sampling interval since the Unix epoch. */
   readonly step: number;
   readonly total: readonly number[];
 }
@@ -56,7 +56,7 @@ const UNREACHABLE: PeerView = {
   load: null,
   atMs: 0,
 };
-const ANSWER_MAX_BYTES = 65_536;
+const RESPONSE_MAX_BYTES = 65_536;
 
 export class Peers {
   readonly #others: PeerAddressBook;
@@ -65,10 +65,10 @@ export class Peers {
   readonly #agent: HttpAgent | HttpsAgent;
   readonly #timer: NodeJS.Timeout;
   #closed = false;
-  /** One question at a time per peer; who comes meanwhile shares its answer. */
-  readonly #asking = new Map<string, Promise<PeerView>>();
+  /** The request in flight to each peer. Concurrent callers share its response. */
+  readonly #inFlight = new Map<string, Promise<PeerView>>();
 
-  /** `tls`: the nodes' API speaks https; asked anew for each connection, since certificates are renewed. */
+  /** `tls` returns null for plain HTTP. It is called for each request, because certificates can be renewed. */
   constructor(others: PeerAddressBook, tls: () => NodeTls | null) {
     this.#tls = tls;
     this.#others = others;
@@ -82,13 +82,13 @@ export class Peers {
     this.#timer.unref();
   }
 
-  /** The newest answer of a node. */
+  /** Returns the result of the latest poll of a peer. */
   view(id: string): PeerView {
     return this.#views.get(id) ?? UNREACHABLE;
   }
 
-  /** Somebody else can take traffic, and knows the newest configuration. */
-  get someoneServes(): boolean {
+  /** True if at least one peer can take traffic and has the latest configuration. */
+  get anyPeerServes(): boolean {
     return [...this.#views.values()].some(({ ready, current }) => ready && current);
   }
 
@@ -96,17 +96,19 @@ export class Peers {
     if (this.#closed) return;
     const others = this.#others();
     for (const id of this.#views.keys()) if (!others.some((other) => other.id === id)) this.#views.delete(id);
-    await Promise.all(others.map((other) => this.#ask(other)));
+    await Promise.all(others.map((other) => this.#poll(other)));
   }
 
-  /** Asks everybody now; answers what they said. A question that is under way may be answered from before, and is asked again. */
+  /**
+   * Polls all peers now. Waits for any request in flight and then sends a new one, so that no result predates the call.
+   */
   async callRoll(): Promise<readonly (readonly [id: string, view: PeerView])[]> {
     if (this.#closed) return [];
-    const askAnew = async (other: { readonly id: string; readonly api: string }) => {
-      await this.#asking.get(other.id);
-      return [other.id, await this.#ask(other)] as const;
+    const pollAgain = async (other: { readonly id: string; readonly api: string }) => {
+      await this.#inFlight.get(other.id);
+      return [other.id, await this.#poll(other)] as const;
     };
-    return Promise.all(this.#others().map(askAnew));
+    return Promise.all(this.#others().map(pollAgain));
   }
 
   close(): void {
@@ -115,20 +117,20 @@ export class Peers {
     this.#agent.destroy();
   }
 
-  #ask(other: { readonly id: string; readonly api: string }): Promise<PeerView> {
-    const asked = this.#asking.get(other.id);
-    if (asked !== undefined) return asked;
-    const answer = this.#fetch(other).then((view) => {
-      this.#asking.delete(other.id);
+  #poll(other: { readonly id: string; readonly api: string }): Promise<PeerView> {
+    const pending = this.#inFlight.get(other.id);
+    if (pending !== undefined) return pending;
+    const result = this.#fetch(other).then((view) => {
+      this.#inFlight.delete(other.id);
       this.#views.set(other.id, view);
       return view;
     });
-    this.#asking.set(other.id, answer);
-    return answer;
+    this.#inFlight.set(other.id, result);
+    return result;
   }
 
   async #fetch({ id, api }: { readonly id: string; readonly api: string }): Promise<PeerView> {
-    // One wrong address in the log must not end the control threads of all nodes.
+    // One invalid address in the log must not crash the control threads of all nodes.
     if (!URL.canParse(`http://${api}/`)) {
       return { ...UNREACHABLE, reasons: [`its API address "${api}" is invalid`] };
     }
@@ -140,18 +142,18 @@ export class Peers {
         agent: this.#agent,
         tls: tls && peerTlsOptions(tls.ca, id),
         signal: AbortSignal.timeout(peerPollTimeoutMs),
-        responseMaxBytes: ANSWER_MAX_BYTES,
+        responseMaxBytes: RESPONSE_MAX_BYTES,
       });
       return parseView(text);
     } catch (error) {
       if (!(error instanceof HttpClientError)) return UNREACHABLE;
-      return { ...UNREACHABLE, reasons: [`does not respond: ${whySilent(error)}`] };
+      return { ...UNREACHABLE, reasons: [`does not respond: ${failureReason(error)}`] };
     }
   }
 }
 
-function whySilent(error: HttpClientError): string {
-  return error.code === 'ABORT_ERR' ? `no answer within ${peerPollTimeoutMs} ms` : networkFault(error);
+function failureReason(error: HttpClientError): string {
+  return error.code === 'ABORT_ERR' ? `timed out after ${peerPollTimeoutMs} ms` : networkFault(error);
 }
 
 function parseView(text: string): PeerView {
@@ -161,22 +163,25 @@ function parseView(text: string): PeerView {
     ready: body.ready === true || body.operational === true,
     current: body.stale === false,
     diskFull: body.diskFull === true,
-    activeRevision: countIn(body.activeRevision),
-    appliedIndex: countIn(body.appliedIndex),
-    connections: countIn(body.connections),
+    activeRevision: parseCount(body.activeRevision),
+    appliedIndex: parseCount(body.appliedIndex),
+    connections: parseCount(body.connections),
     drained: body.drained === true,
     reasons: Array.isArray(body.reasons) ? body.reasons.slice(0, reasonsMaxCount).map(String) : [],
-    load: loadIn(body.load),
+    load: parseLoad(body.load),
     atMs: performance.now(),
   };
 }
 
-function loadIn(value: unknown): RecentLoad | null {
+function parseLoad(value: unknown): RecentLoad | null {
   const { step, total } = (value ?? {}) as Partial<Record<keyof RecentLoad, unknown>>;
   return Number.isSafeInteger(step) && isPacked(total) ? { step: step as number, total } : null;
 }
 
-/** Somebody else may answer at the address of a node, and what is told of connections goes into the log. */
-function countIn(value: unknown): number {
+/**
+ * Sanitizes a count. An unrelated server may respond at the peer's address, and connection counts are written to the
+ * log.
+ */
+function parseCount(value: unknown): number {
   return Number.isSafeInteger(value) ? Math.max(0, value as number) : 0;
 }

@@ -1,6 +1,6 @@
 /**
- * Whether this node could open a port for a listener, found out by opening it for a moment in the way that the proxy threads
- * do. Asked of every node before a configuration that needs a new port is committed.
+ * Checks whether this node can open a listener's port by briefly binding it the same way as the proxy threads do. Runs
+ * on every node before a configuration with a new port is committed.
  */
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';
@@ -13,11 +13,11 @@ import {
   reusePort,
 } from '@flotilla/shared/runtime';
 
-/** A port as the configuration names it. */
+/** A listener's port as configured, without the node's port offset. */
 export interface ListenerPort {
   readonly port: number;
   readonly udp: boolean;
-  /** Absent: the node's bind address. */
+  /** Defaults to the node's bind address. */
   readonly address?: string;
 }
 
@@ -27,13 +27,13 @@ export interface Binding {
   readonly portOffset: number;
 }
 
-/** Those that cannot be opened here now. */
-export async function portFaults(ports: readonly ListenerPort[], binding: Binding): Promise<PortError[]> {
-  const checked = await Promise.all(ports.map((one) => portFault(one, binding)));
-  return checked.filter((one) => one !== null);
+/** Returns an error for each port that cannot be opened on this node. */
+export async function checkPorts(ports: readonly ListenerPort[], binding: Binding): Promise<PortError[]> {
+  const checked = await Promise.all(ports.map((item) => checkPort(item, binding)));
+  return checked.filter((item) => item !== null);
 }
 
-async function portFault(wanted: ListenerPort, { bindAddress, portOffset }: Binding): Promise<PortError | null> {
+async function checkPort(wanted: ListenerPort, { bindAddress, portOffset }: Binding): Promise<PortError | null> {
   const { port, udp, address } = wanted;
   const host = address ?? bindAddress;
   const own = { host, port: port + portOffset, isBindAddress: host === bindAddress };
@@ -59,7 +59,7 @@ async function tryPort(transport: 'tcp' | 'udp', address: ListeningAddress): Pro
 }
 
 function tryTcp(host: string, port: number): Promise<string> {
-  // Whoever connects in this moment is refused, as before.
+  // Reset any client that connects during the check, as the closed port would have.
   const server = createServer((socket) => socket.resetAndDestroy());
   return new Promise((resolve) => {
     server.once('error', (error) => resolve(error.message));
@@ -78,7 +78,7 @@ function tryUdp(address: string, port: number): Promise<string> {
   });
 }
 
-/** As a query parameter of `GET /v1/ports`. */
+/** Formats a port as a query parameter of `GET /v1/ports`. */
 export function portParameter({ port, udp, address }: ListenerPort): string {
   const transport = udp ? 'udp' : 'tcp';
   if (address === undefined) return `${transport}=${port}`;

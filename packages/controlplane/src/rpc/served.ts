@@ -1,6 +1,6 @@
 /**
- * Whether a revision is served: by the proxy threads of this node, and by those of every other living one. Each node is asked
- * once and answers when it knows: its threads follow, or a listener of the change cannot be opened there, or time is over.
+ * Checks whether the proxy threads of this node and of all live peers serve a revision. Each node gets one request, and
+ * responds when the revision is active, a changed listener fails to open, or the timeout expires.
  */
 import { FlotillaError, type ServedResponse } from '@flotilla/shared';
 import { servedRetryMs } from '../limits.ts';
@@ -8,13 +8,13 @@ import type { Publisher } from '../publish/publisher.ts';
 
 export interface ServedQuestion {
   readonly revision: number;
-  /** Listeners whose state matters: those that the change touched. */
+  /** The listeners to check, which are those affected by the change. */
   readonly listeners: readonly string[];
   readonly timeoutMs: number;
 }
 
-export async function servedHere(publisher: Publisher, id: string, question: ServedQuestion): Promise<ServedResponse> {
-  const { revision, listeners, timeoutMs } = question;
+export async function servedHere(publisher: Publisher, id: string, query: ServedQuestion): Promise<ServedResponse> {
+  const { revision, listeners, timeoutMs } = query;
   const served = publisher.activeRevision >= revision || (await publisher.whenActive(revision, timeoutMs));
   return { id, served, faults: served ? publisher.refusals(listeners) : [] };
 }
@@ -22,30 +22,33 @@ export async function servedHere(publisher: Publisher, id: string, question: Ser
 export interface ServedEverywhere {
   readonly others: readonly string[];
   readonly ask: (id: string, timeoutMs: number) => Promise<ServedResponse>;
-  /** One that dies meanwhile is not waited for. */
+  /** Used to stop waiting for a peer that has died. */
   readonly isAlive: (id: string) => boolean;
 }
 
-/** Answers of the others. One that cannot be asked is asked again until time is over or it is known to be dead. */
+/**
+ * Collects the responses of all peers. Failed requests are retried until the deadline, or until the peer is known to be
+ * dead.
+ */
 export function servedByOthers(nodes: ServedEverywhere, deadlineMs: number): Promise<ServedResponse[]> {
   const { others, ask, isAlive } = nodes;
-  const one = async (id: string): Promise<ServedResponse[]> => {
+  const queryPeer = async (id: string): Promise<ServedResponse[]> => {
     for (;;) {
       const leftMs = Math.max(0, Math.round(deadlineMs - performance.now()));
-      const answer = await ask(id, leftMs).catch(() => null);
-      if (answer !== null) return [answer];
+      const response = await ask(id, leftMs).catch(() => null);
+      if (response !== null) return [response];
       if (!isAlive(id)) return [];
       if (performance.now() + servedRetryMs >= deadlineMs) return [{ id, served: false, faults: ['does not respond'] }];
       await new Promise((resolve) => void setTimeout(resolve, servedRetryMs));
     }
   };
-  return Promise.all(others.map(one)).then((answers) => answers.flat());
+  return Promise.all(others.map(queryPeer)).then((responses) => responses.flat());
 }
 
-/** Throws NOT_SERVED where a node does not serve the revision, or not all of it. */
-export function refuseUnserved(revision: number, answers: readonly ServedResponse[]): void {
-  const behind = answers.filter(({ served }) => !served).map(({ id }) => id);
-  const details = answers.flatMap(({ id, faults }) => faults.map((message) => ({ path: id, message })));
+/** Throws NOT_SERVED if any node does not fully serve the revision. */
+export function refuseUnserved(revision: number, responses: readonly ServedResponse[]): void {
+  const behind = responses.filter(({ served }) => !served).map(({ id }) => id);
+  const details = responses.flatMap(({ id, faults }) => faults.map((message) => ({ path: id, message })));
   if (behind.length === 0 && details.length === 0) return;
   const parts = [
     ...(behind.length === 0 ? [] : [`not active yet on ${behind.join(', ')}`]),

@@ -1,18 +1,18 @@
 /**
- * What the service manager of the machine (systemd) is told of this node: how far its start is, and a line for whoever asks for its
- * status there. Whether it gets traffic is /ready; a node that may still take long to be ready must not look like one that hangs.
+ * Derives the startup phase and status line that are reported to the service manager (systemd). This differs from
+ * /ready, because a node that needs a long time to become ready must not appear to hang.
  */
 import type { NodeCondition, ReadyResponse } from '@flotilla/shared';
 
 export interface ConditionFacts {
   readonly view: Pick<ReadyResponse, 'ready' | 'operational' | 'reasons' | 'stale'>;
-  /** Its state is read, or cannot be read for now. */
+  /** The state has been read, or cannot be read because the disk is full. */
   readonly isRead: boolean;
-  /** It has caught up, knows first verdicts, and its proxy threads follow. */
+  /** The node has caught up and has the first verdicts, and its proxy threads serve the current revision. */
   readonly isServed: boolean;
-  /** It has no data yet and asks a member to let it join … */
+  /** The node has no data yet and is trying to join a cluster. */
   readonly joins: boolean;
-  /** … or waits for the other first members, which may be installed tomorrow. */
+  /** The node has no data yet and is waiting for the other initial members, which may be installed much later. */
   readonly forms: boolean;
 }
 

@@ -1,4 +1,4 @@
-/** What people are told of a disk that is about to become a problem. */
+/** Status warnings about a disk that is nearly full or stalled. */
 import type { RaftStatus } from '@flotilla/raft';
 
 export function diskWarnings(disk: RaftStatus['disk'] | undefined): string[] {

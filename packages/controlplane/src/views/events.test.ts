@@ -1,47 +1,47 @@
-/** Every node lists what happened in the same order, and one that starts from a snapshot knows what still holds. */
+/** Tests the event list: ordering, aggregation, restoring from a snapshot, and quorum events. */
 import { expect, it } from 'vitest';
 import { eventsSummedCount } from '../limits.ts';
 import { ClusterStateMachine } from '../state-machine/index.ts';
 import { sampleDocument, TestLog } from '../state-machine/testing/log.ts';
 import { EventList } from './events.ts';
 
-/** A log with a list beside it, as a node keeps it. */
-function world(): { readonly log: TestLog; readonly told: () => string[] } {
+/** Creates a log that feeds an event list, as on a real node. */
+function createFixture(): { readonly log: TestLog; readonly lines: () => string[] } {
   const log = new TestLog();
   const events = new EventList();
   log.machine.onApplied(({ changes }) => events.follow(changes.happened));
   log.run({ type: 'config.replace', document: sampleDocument(10), author: 'admin@ada' });
   log.join('n1', 'n2', 'n3');
-  const told = (): string[] =>
+  const lines = (): string[] =>
     events.read(log.state).map(({ kind, target, summary, author }) => `${kind} ${target} ${summary} ${author}`.trim());
-  return { log, told };
+  return { log, lines };
 }
 
-it('tells of nodes and backends beside what people did', () => {
-  const { log, told } = world();
+it('lists node and backend events together with changes made by users', () => {
+  const { log, lines } = createFixture();
   for (const node of ['n1', 'n2', 'n3']) log.observe(node, true, 'api/b1');
-  expect(told().filter((line) => line.startsWith('backend'))).toEqual([]);
+  expect(lines().filter((line) => line.startsWith('backend'))).toEqual([]);
   for (const node of ['n1', 'n2']) log.observe(node, false, 'api/b1');
   log.run({ type: 'member.liveness', items: [{ id: 'n3', alive: false }] });
   log.run({ type: 'backend.set', pool: 'api', id: 'b2', weight: 7, author: 'admin@ada' });
-  const [first, second, third] = told();
+  const [first, second, third] = lines();
   expect(first).toMatch(/^config .*b2.* → 7 admin@ada$/);
   expect(second).toBe('node n3 does not respond');
   expect(third).toMatch(/^backend api\/b1 down: /);
 });
 
-it('makes one event of many backends that go down at once', () => {
-  const { log, told } = world();
+it('combines many backends that go down at once into one event', () => {
+  const { log, lines } = createFixture();
   const all = Array.from({ length: 10 }, (_, at) => `api/b${at + 1}`);
   for (const node of ['n1', 'n2', 'n3']) log.observe(node, true, ...all);
   for (const node of ['n1', 'n2']) log.observe(node, false, ...all);
-  const down = told().filter((line) => line.startsWith('backend'));
+  const down = lines().filter((line) => line.startsWith('backend'));
   expect(down).toHaveLength(1);
   expect(down[0]).toMatch(new RegExp(`^backend api 10 backends down: (b\\d+(, )?){${eventsSummedCount}} …$`));
 });
 
-it('knows from a snapshot what is down since when', async () => {
-  const { log } = world();
+it('restores the events of down backends from a snapshot without duplicates', async () => {
+  const { log } = createFixture();
   for (const node of ['n1', 'n2', 'n3']) log.observe(node, true, 'api/b1');
   for (const node of ['n1', 'n2']) log.observe(node, false, 'api/b1');
   const { sizeBytes, digest, chunks } = log.machine.capture();
@@ -55,24 +55,24 @@ it('knows from a snapshot what is down since when', async () => {
   expect(down).toMatchObject([{ target: 'api/b1', timeMs: copy.state.verdicts.get('api/b1')?.sinceMs }]);
 });
 
-it('says when this node had no quorum, but not for an election', () => {
-  const { log } = world();
+it('records a loss of quorum but ignores a brief election', () => {
+  const { log } = createFixture();
   const events = new EventList();
-  const look = (hasQuorum: boolean, nowMs: number): void =>
-    events.look(hasQuorum, { nodeId: 'n1', state: log.state, nowMs });
-  const told = (): string[] =>
+  const checkQuorum = (hasQuorum: boolean, nowMs: number): void =>
+    events.checkQuorum(hasQuorum, { nodeId: 'n1', state: log.state, nowMs });
+  const lines = (): string[] =>
     events
       .read(log.state)
       .filter(({ kind }) => kind === 'quorum')
       .map(({ summary }) => summary);
-  look(false, 0);
-  look(false, 1_000);
-  look(true, 1_500);
-  expect(told()).toEqual([]);
-  look(false, 10_000);
-  look(false, 13_000);
-  look(false, 14_000);
-  expect(told()).toEqual(['has no quorum: changes are refused, traffic continues']);
-  look(true, 52_000);
-  expect(told().toSorted()).toContain('has a quorum again, after 42 s');
+  checkQuorum(false, 0);
+  checkQuorum(false, 1_000);
+  checkQuorum(true, 1_500);
+  expect(lines()).toEqual([]);
+  checkQuorum(false, 10_000);
+  checkQuorum(false, 13_000);
+  checkQuorum(false, 14_000);
+  expect(lines()).toEqual(['has no quorum: changes are refused, traffic continues']);
+  checkQuorum(true, 52_000);
+  expect(lines().toSorted()).toContain('has a quorum again, after 42 s');
 });

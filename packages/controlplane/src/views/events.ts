@@ -1,7 +1,8 @@
 /**
- * What happened, in one list: what people and nodes did, which the replicated audit trail has, and what befell the cluster, such as
- * a backend that went down. The latter each node keeps for itself as it reads the log. So the lists of all nodes are equal as far as
- * they reach back: one that restarts knows what the log behind its snapshot tells, and of older things those that still hold.
+ * The event list. Merges the replicated audit trail (actions of users and nodes) with cluster events, such as a backend
+ * going down. Each node derives the cluster events from the log and keeps them in memory, so the lists of all nodes
+ * agree as far back as they reach. After a restart, a node has the events since its snapshot, plus older ones whose
+ * condition still holds.
  */
 import type { ClusterEvent } from '@flotilla/shared';
 import { EVENT_KINDS } from '@flotilla/shared/api';
@@ -11,21 +12,25 @@ import type { AuditRow, Happening, ReadonlyState } from '../state-machine/index.
 
 export type EventKind = (typeof EVENT_KINDS)[number];
 
-type Seen = Omit<Happening, 'kind'> & { readonly kind: EventKind };
+type LocalEvent = Omit<Happening, 'kind'> & { readonly kind: EventKind };
 
-const byTime = (a: Seen | ClusterEvent, b: Seen | ClusterEvent): number => a.timeMs - b.timeMs || a.index - b.index;
+const byTime = (a: LocalEvent | ClusterEvent, b: LocalEvent | ClusterEvent): number =>
+  a.timeMs - b.timeMs || a.index - b.index;
 
 export class EventList {
   /** Oldest first. */
-  #seen: Seen[] = [];
-  /** Since when there is no quorum; null: there is one. */
-  #missing: { readonly sinceMs: number; isTold: boolean } | null = null;
+  #seen: LocalEvent[] = [];
+  /** When the quorum was lost, or null if there is a quorum. */
+  #quorumLoss: { readonly sinceMs: number; isReported: boolean } | null = null;
 
   follow(happened: readonly Happening[]): void {
-    if (happened.length > 0) this.#keep(summed(happened));
+    if (happened.length > 0) this.#append(aggregate(happened));
   }
 
-  /** A snapshot took the place of the state, and does not tell how it came about: what is not well by it happened sometime. */
+  /**
+   * Called after a snapshot has replaced the state. A snapshot has no history, so events are recreated for backends and
+   * nodes that are down.
+   */
   restored(state: ReadonlyState): void {
     const { index } = state.meta;
     const known = new Set(this.#seen.map(({ timeMs, target }) => `${timeMs} ${target}`));
@@ -37,45 +42,48 @@ export class EventList {
     for (const [target, { alive, aliveSinceMs: timeMs }] of state.members.entries()) {
       if (!alive) found.push({ index, timeMs, kind: 'node', target, summary: 'does not respond' });
     }
-    this.#keep(summed(found.filter(({ timeMs, target }) => !known.has(`${timeMs} ${target}`))));
+    this.#append(aggregate(found.filter(({ timeMs, target }) => !known.has(`${timeMs} ${target}`))));
     this.#seen.sort(byTime);
   }
 
-  /** To be called every now and then, with what this node sees. `nowMs` by any clock. */
-  look(hasQuorum: boolean, { nodeId, state, nowMs }: { nodeId: string; state: ReadonlyState; nowMs: number }): void {
+  /** Records the loss and return of the quorum. Must be called periodically. `nowMs` may come from any clock. */
+  checkQuorum(
+    hasQuorum: boolean,
+    { nodeId, state, nowMs }: { nodeId: string; state: ReadonlyState; nowMs: number },
+  ): void {
     const { index, logTimeMs: timeMs } = state.meta;
     const seen = { index, timeMs, kind: 'quorum', target: nodeId } as const;
     if (!hasQuorum) {
-      this.#missing ??= { sinceMs: nowMs, isTold: false };
-      // Less is an election, or the start of the node.
-      if (this.#missing.isTold || index === 0 || nowMs - this.#missing.sinceMs < quorumMissedMs) return;
-      this.#missing.isTold = true;
-      this.#keep([{ ...seen, summary: 'has no quorum: changes are refused, traffic continues' }]);
+      this.#quorumLoss ??= { sinceMs: nowMs, isReported: false };
+      // Shorter outages are elections or the node's startup.
+      if (this.#quorumLoss.isReported || index === 0 || nowMs - this.#quorumLoss.sinceMs < quorumMissedMs) return;
+      this.#quorumLoss.isReported = true;
+      this.#append([{ ...seen, summary: 'has no quorum: changes are refused, traffic continues' }]);
     } else {
-      if (this.#missing?.isTold === true) {
-        const seconds = Math.round((nowMs - this.#missing.sinceMs) / 1_000);
-        this.#keep([{ ...seen, summary: `has a quorum again, after ${seconds} s` }]);
+      if (this.#quorumLoss?.isReported === true) {
+        const seconds = Math.round((nowMs - this.#quorumLoss.sinceMs) / 1_000);
+        this.#append([{ ...seen, summary: `has a quorum again, after ${seconds} s` }]);
       }
-      this.#missing = null;
+      this.#quorumLoss = null;
     }
   }
 
-  /** Newest first. */
+  /** Returns all events, newest first. */
   read(state: ReadonlyState): ClusterEvent[] {
     const done = [...state.audit.entries()].map(([, row]) => eventOf(state, row));
-    const nobody = { author: '', source: '', revision: null, previousRevision: null };
-    const seen = this.#seen.map((one) => ({ ...one, ...nobody }));
+    const noAuthor = { author: '', source: '', revision: null, previousRevision: null };
+    const seen = this.#seen.map((event) => ({ ...event, ...noAuthor }));
     return [...done, ...seen].sort((a, b) => byTime(b, a));
   }
 
-  #keep(more: readonly Seen[]): void {
+  #append(more: readonly LocalEvent[]): void {
     this.#seen.push(...more);
     if (this.#seen.length > eventsKeptCount) this.#seen.splice(0, this.#seen.length - eventsKeptCount);
   }
 }
 
-/** What falls together is one event: a thousand backends that go down at once must not push out why. */
-function summed(happened: readonly Happening[]): Happening[] {
+/** Combines simultaneous events, so that a thousand backends going down do not evict the event that explains why. */
+function aggregate(happened: readonly Happening[]): Happening[] {
   const groups = Map.groupBy(happened, ({ index, kind, target, summary }) =>
     kind === 'backend' ? `${index} ${poolOf(target)} ${wordOf(summary)}` : `${index} ${kind} ${target}`,
   );
@@ -93,7 +101,7 @@ const wordOf = (summary: string): string => summary.slice(0, summary.indexOf(':'
 
 function eventOf(state: ReadonlyState, row: AuditRow): ClusterEvent {
   const { index, timeMs, author, source, target, summary, revision } = row;
-  // Of what did not change the configuration, the revision is an earlier one.
+  // For actions that did not change the configuration, `revision` refers to an earlier change.
   const isConfig = revision === index;
   return {
     index,
@@ -108,7 +116,7 @@ function eventOf(state: ReadonlyState, row: AuditRow): ClusterEvent {
   };
 }
 
-/** By the command; addresses move as a consequence of many. */
+/** Maps a command type to an event kind. The default is steering, because many commands can move addresses. */
 function kindOf(action: string): EventKind {
   if (/^(member|fence|features)\./.test(action)) return 'node';
   if (action.startsWith('drain.')) return 'drain';

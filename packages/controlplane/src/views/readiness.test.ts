@@ -1,8 +1,8 @@
-/** Readiness: each reason, and what must have happened only once. */
+/** Tests each reason for not being ready, and the conditions that only need to be met once. */
 import { describe, expect, it } from 'vitest';
 import { Readiness, type ReadinessFacts } from './readiness.ts';
 
-const GOOD: ReadinessFacts = {
+const HEALTHY: ReadinessFacts = {
   caughtUp: true,
   notFound: () => [],
   listenerFaults: [],
@@ -20,15 +20,15 @@ const GOOD: ReadinessFacts = {
 };
 
 describe('readiness', () => {
-  it('is given where nothing speaks against it, also without quorum', () => {
-    expect(new Readiness().reasons(GOOD)).toEqual([]);
-    expect(new Readiness().reasons({ ...GOOD, noQuorum: 'no quorum' })).toEqual([]);
+  it('reports a healthy node as ready, even without a quorum', () => {
+    expect(new Readiness().reasons(HEALTHY)).toEqual([]);
+    expect(new Readiness().reasons({ ...HEALTHY, noQuorum: 'no quorum' })).toEqual([]);
   });
 
   it.each([
     [{ stopping: true }, 'stopping'],
     [{ caughtUp: false }, 'not caught up'],
-    [{ caughtUp: false, notFound: () => ['n2: nobody listens'] }, 'n2: nobody listens'],
+    [{ caughtUp: false, notFound: () => ['n2: connection refused'] }, 'n2: connection refused'],
     [{ awaitsConfig: true }, 'initial configuration'],
     [{ unknownBackends: () => ['api/b1'] }, 'api/b1'],
     [{ listenerFaults: ['listener web cannot open port 80: EACCES'] }, 'EACCES'],
@@ -38,22 +38,22 @@ describe('readiness', () => {
     [{ fullDisk: 'the disk is full' }, 'disk'],
     [{ removed: true }, 'removed'],
     [{ noQuorum: 'no quorum', readyWithoutQuorum: false }, 'no quorum'],
-  ] satisfies [Partial<ReadinessFacts>, string][])('is withheld: %o', (facts, reason) => {
-    expect(new Readiness().reasons({ ...GOOD, ...facts }).join()).toContain(reason);
+  ] satisfies [Partial<ReadinessFacts>, string][])('reports a node as not ready given %o', (facts, reason) => {
+    expect(new Readiness().reasons({ ...HEALTHY, ...facts }).join()).toContain(reason);
   });
 
-  it('asks for first verdicts once: a backend that comes later does not take the node out', () => {
+  it('stays ready when a backend without a verdict is added later', () => {
     const readiness = new Readiness();
-    expect(readiness.reasons({ ...GOOD, unknownBackends: () => ['a/1', 'a/2', 'a/3', 'a/4', 'a/5'] })).toEqual([
+    expect(readiness.reasons({ ...HEALTHY, unknownBackends: () => ['a/1', 'a/2', 'a/3', 'a/4', 'a/5'] })).toEqual([
       'waiting for the first health checks: a/1, a/2, a/3 and 2 more',
     ]);
-    expect(readiness.reasons(GOOD)).toEqual([]);
-    expect(readiness.reasons({ ...GOOD, unknownBackends: () => ['a/6'] })).toEqual([]);
+    expect(readiness.reasons(HEALTHY)).toEqual([]);
+    expect(readiness.reasons({ ...HEALTHY, unknownBackends: () => ['a/6'] })).toEqual([]);
   });
 
-  it('does not take an empty cluster for one whose verdicts are known', () => {
+  it('still waits for the first health checks after the initial configuration arrives', () => {
     const readiness = new Readiness();
-    readiness.reasons({ ...GOOD, awaitsConfig: true });
-    expect(readiness.reasons({ ...GOOD, unknownBackends: () => ['a/1'] })).toHaveLength(1);
+    readiness.reasons({ ...HEALTHY, awaitsConfig: true });
+    expect(readiness.reasons({ ...HEALTHY, unknownBackends: () => ['a/1'] })).toHaveLength(1);
   });
 });

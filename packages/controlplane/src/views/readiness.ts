@@ -1,6 +1,6 @@
 /**
- * Whether this node should get traffic, and if not why not, in words. A pure question over what the parts say; the only
- * memory is what must have happened once since the start.
+ * Decides whether this node should receive traffic, and gives the reasons if not. The only state it keeps is whether
+ * the startup conditions have been met once.
  */
 import type { ReadyResponse } from '@flotilla/shared';
 import { type ReadonlyState, steeringOf } from '../state-machine/index.ts';
@@ -8,37 +8,37 @@ import { type ReadonlyState, steeringOf } from '../state-machine/index.ts';
 export const REMOVED =
   'removed from the cluster: stop this node. To add it again, move its data directory away and start it with FLOTILLA_JOIN=<API address of a member>';
 
-/** By which the other nodes know it, too. */
+/** Peers also recognize a witness by this text. */
 export const WITNESS_REASON = 'witness: it votes and carries no traffic';
 
 export interface ReadinessFacts {
-  /** Linearizable once since the start. */
+  /** True once a linearizable read has succeeded since the start. */
   readonly caughtUp: boolean;
-  /** Why the other members are not found, while it has not caught up. */
+  /** The reasons why peers are unreachable. Used until the node has caught up. */
   readonly notFound: () => readonly string[];
   readonly listenerFaults: readonly string[];
-  /** Probed pools whose backends have no verdict yet, as `pool/backend`. */
+  /** The probed backends that have no verdict yet, as `pool/backend`. */
   readonly unknownBackends: () => readonly string[];
-  /** This node brings a first configuration and the cluster has none yet. */
+  /** This node has an initial configuration to propose, and the cluster has none yet. */
   readonly awaitsConfig: boolean;
   readonly draining: boolean;
   readonly isolated: boolean;
-  /** Null where there is a quorum. */
+  /** The reason why there is no quorum, or null if there is one. */
   readonly noQuorum: string | null;
   readonly readyWithoutQuorum: boolean;
   readonly stopping: boolean;
-  /** Why its state must not be believed; '' where it may. */
+  /** The reason why this node's state cannot be trusted, or ''. */
   readonly quarantine: string;
-  /** What it waits for whose disk is full, where another node serves better; '' otherwise. */
+  /** The full-disk message if the disk is full and a peer can serve instead, otherwise ''. */
   readonly fullDisk: string;
-  /** From the cluster: nothing else matters then. */
+  /** The node was removed from the cluster. This overrides the other reasons. */
   readonly removed: boolean;
   readonly witness: boolean;
 }
 
 export type ReadyView = Omit<ReadyResponse, 'operational' | 'load'>;
 
-/** A node may be in order and still have no port to which anybody could connect: who sends clients must not choose it. */
+/** Reports an operational node without listeners as not ready, so that load balancers send it no clients. */
 export function trafficView(view: ReadyView, listenerCount: number): ReadyResponse {
   const { ready: operational, configured } = view;
   if (!operational || listenerCount > 0) return { ...view, operational };
@@ -49,16 +49,16 @@ export function nothingToServe(isConfigured: boolean): string {
   return isConfigured ? 'the configuration has no listeners' : 'the cluster has no configuration yet';
 }
 
-/** A node may be there for DNS alone. */
+/** Counts the listeners and the DNS server, since a node may serve only DNS. */
 export function servicesCount(state: ReadonlyState | undefined): number {
   return state === undefined ? 0 : state.listeners.size + Number(steeringOf(state).dns !== null);
 }
 
 export class Readiness {
-  /** First verdicts were known once: a backend that is added later must not take the whole node out. */
+  /** Set once all backends have had a verdict, so that a backend added later does not make the node unready. */
   #verdictsKnown = false;
 
-  /** It has caught up and knew all first verdicts once since the start. */
+  /** True once the node has caught up and all backends have had a verdict. */
   get hasBegun(): boolean {
     return this.#verdictsKnown;
   }
@@ -67,7 +67,7 @@ export class Readiness {
     if (facts.stopping) return ['stopping'];
     if (facts.removed) return [REMOVED];
     const { caughtUp, awaitsConfig } = facts;
-    // Looked at until it was seen once: with many backends this is the costly part.
+    // Scanning many backends is expensive, so skip it once all verdicts have been known.
     const unknown = this.#verdictsKnown || !caughtUp || awaitsConfig ? [] : facts.unknownBackends();
     if (caughtUp && !awaitsConfig && unknown.length === 0) this.#verdictsKnown = true;
     const reasons: string[] = facts.witness ? [WITNESS_REASON] : [];

@@ -1,6 +1,4 @@
-/**
- * What a node says of itself and of the members, as the API shows it. Pure: facts in, plain objects out.
- */
+/** Pure functions that build the API's status views of this node, the members and their drains. */
 import type { RaftStatus } from '@flotilla/raft';
 import type { DrainStatus, MemberStatus, NodeStatus } from '@flotilla/shared';
 import {
@@ -30,7 +28,7 @@ export function drainView(row: DrainRow, state: ReadonlyState): DrainStatus {
 function awaited({ id, phase, startedMs, propagationMs }: DrainRow, state: ReadonlyState): DrainStatus['waitsFor'] {
   if (phase !== 'withdrawing') return phase === 'draining' ? 'connections' : null;
   if (heldAddresses(state, id).length > 0) return 'addresses';
-  // The one that takes longest lasts until the leader ends the phase.
+  // The longest delay is reported until the leader ends the phase.
   const isAwaited = (keptMs: number): boolean =>
     keptMs > 0 && (keptMs >= propagationMs || state.meta.logTimeMs < startedMs + keptMs);
   if (isAwaited(routersKeepMs(state))) return 'routers';
@@ -41,7 +39,7 @@ export function healedView({ healed }: Pick<MemberRow, 'healed'>): MemberStatus[
   return healed === undefined ? null : { at: healed.atMs, index: healed.index };
 }
 
-/** `role` of a node in its own eyes. */
+/** Returns the role of this node according to its own Raft status. */
 export function ownRole(status: RaftStatus): NodeStatus['role'] {
   if (status.role === 'leader') return 'leader';
   if (status.role === 'follower') return status.conf.learners.includes(status.self) ? 'learner' : 'follower';
@@ -53,7 +51,7 @@ export interface MembersFacts {
   readonly status: RaftStatus;
   readonly peer: (id: string) => PeerView;
   readonly self: { readonly ready: boolean; readonly reasons: readonly string[] };
-  /** By `performance.now`. */
+  /** A value of `performance.now()`. */
   readonly nowMs: number;
 }
 
@@ -62,8 +60,8 @@ export function memberViews({ state, status, peer, self, nowMs }: MembersFacts):
     const row = state.members.get(id);
     if (row === undefined) return [];
     const own = row.replica === status.self;
-    // Without a quorum nobody decides who is alive: what this node sees for itself is all there is. With one the cluster does, also
-    // of this node: one that has just come back is not counted in yet.
+    // With a quorum, the replicated state decides which members are alive, including this node, which may not count yet
+    // just after a restart. Without a quorum, only this node's own polls are available.
     const seen = status.quorum ? row : peer(id);
     const alive = 'reachable' in seen ? own || seen.reachable : seen.alive;
     const progress = status.peers.find((each) => each.id === row.replica);

@@ -1,4 +1,4 @@
-/** What people are told where the log is in a database outside, and that cannot be used. */
+/** Formats the message that is shown if the external store is unusable. */
 import type { RaftStatus } from '@flotilla/raft';
 
 export function storeErrorText(store: RaftStatus['store']): string | null {

@@ -1,6 +1,4 @@
-/**
- * Changes of the replicated state as events for watchers, the same on every node.
- */
+/** Converts changes of the replicated state into watch events, which are the same on every node. */
 import type { WatchChange } from '@flotilla/shared';
 import type { WatchHub } from '../host/watch-hub.ts';
 import { sessionName } from '../secrets/session-names.ts';
@@ -11,7 +9,10 @@ export function announceChanges(watch: WatchHub, state: ReadonlyState, index: nu
   watch.applied(index, [...changesOf(state, changes)]);
 }
 
-/** Sessions first: few watchers want them, and the last event has the id that all nodes understand. */
+/**
+ * Session events come first, because few watchers subscribe to them and the last event carries the ID that all nodes
+ * understand.
+ */
 function* changesOf(state: ReadonlyState, changes: Changes): Generator<WatchChange> {
   for (const { pool, key } of changes.unpinned)
     yield { type: 'session', data: { pool, key: sessionName(state, pool, key), backend: null } };
