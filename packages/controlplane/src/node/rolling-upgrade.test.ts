@@ -65,6 +65,6 @@ it('enables new commands only after the last node is upgraded, and then rejects 
 
   const old = await cluster.join('n4', first);
   await waitFor('the reason', async () =>
-    (await old.ask('/ready')).text.includes('speaks feature level 1, the cluster'),
+    (await old.ask('/ready')).text.includes('supports feature level 1, but the cluster uses'),
   );
 });

@@ -5,7 +5,7 @@
  * condition still holds.
  */
 import type { ClusterEvent } from '@flotilla/shared';
-import { EVENT_KINDS } from '@flotilla/shared/api';
+import type { EVENT_KINDS } from '@flotilla/shared/api';
 import { eventsKeptCount, eventsSummedCount, quorumMissedMs } from '../limits.ts';
 import { auditTarget } from '../secrets/session-names.ts';
 import type { AuditRow, Happening, ReadonlyState } from '../state-machine/index.ts';
