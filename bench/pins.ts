@@ -252,7 +252,7 @@ async function threeNodes(total: number): Promise<void> {
       for (const { thread } of nodes) {
         if (sent >= total || sent - seen > WINDOW) break;
         const count = Math.min(BATCH, total - sent);
-        thread.say({ type: 'pin-proposals', words: pinWords(sent, count), skipped: 0 });
+        thread.send({ type: 'pin-proposals', words: pinWords(sent, count), skipped: 0 });
         sent += count;
       }
       await new Promise((resolve) => void setTimeout(resolve, 1));

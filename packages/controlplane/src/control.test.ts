@@ -5,7 +5,7 @@
 import { rmSync } from 'node:fs';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Answer, TestBackend, TestCluster, type TestNode, testToken } from './testing/index.ts';
+import { type TestResponse, TestBackend, TestCluster, type TestNode, testToken } from './testing/index.ts';
 
 const QUICK = { intervalMs: 300, timeoutMs: 300, unhealthyAfter: 2, healthyAfter: 2 };
 const NO_PROBES = { protocol: 'none' };
@@ -38,10 +38,18 @@ async function backend(): Promise<TestBackend> {
   return server;
 }
 
-const put = (node: TestNode, path: string, body: unknown, headers: Record<string, string> = {}): Promise<Answer> =>
-  node.ask(path, { method: 'PUT', body, headers });
-const patch = (node: TestNode, path: string, body: unknown, headers: Record<string, string> = {}): Promise<Answer> =>
-  node.ask(path, { method: 'PATCH', body, headers });
+const put = (
+  node: TestNode,
+  path: string,
+  body: unknown,
+  headers: Record<string, string> = {},
+): Promise<TestResponse> => node.request(path, { method: 'PUT', body, headers });
+const patch = (
+  node: TestNode,
+  path: string,
+  body: unknown,
+  headers: Record<string, string> = {},
+): Promise<TestResponse> => node.request(path, { method: 'PATCH', body, headers });
 
 async function follower(nodes: readonly TestNode[]): Promise<TestNode> {
   const leader = await cluster!.leader();
@@ -57,7 +65,7 @@ describe('three control threads', () => {
     for (const node of nodes) {
       expect(node.thread.snapshot?.revision).toBe(written.body.revision);
       expect(node.thread.snapshot?.pools[0]?.backends.map(({ id }) => id)).toEqual(['b1', 'b2']);
-      const read = await node.ask('/v1/config');
+      const read = await node.request('/v1/config');
       expect(read.body.pools[0].backends[0]).toMatchObject({ id: 'b1', address: '10.0.0.1:80', weight: 100 });
       expect(read.headers['etag']).toBe(written.headers['etag']);
     }
@@ -66,7 +74,7 @@ describe('three control threads', () => {
   it('accepts exactly one of many conditional writes for the same revision across nodes', async () => {
     const nodes = await startCluster(3, document(['10.0.0.1:80']));
     const { headers } = await waitFor('the first configuration', async () => {
-      const response = await nodes[0]!.ask('/v1/config');
+      const response = await nodes[0]!.request('/v1/config');
       return response.headers['etag'] === '"0"' ? null : response;
     });
     const ifMatch = { 'if-match': String(headers['etag']) };
@@ -94,7 +102,7 @@ describe('three control threads', () => {
     first.healthy = false;
     await waitFor('b1 down everywhere', () => nodes.every((node) => verdict(node, 'b1') === 'down'));
     expect(nodes.map((node) => verdict(node, 'b2'))).toEqual(['up', 'up', 'up']);
-    const health = await nodes[1]!.ask('/v1/health');
+    const health = await nodes[1]!.request('/v1/health');
     const item = health.body.items.find((each: { backend: string }) => each.backend === 'b1');
     expect(item).toMatchObject({ pool: 'api', verdict: 'down' });
     expect(item.observers.filter((each: { ok: boolean }) => !each.ok).length).toBeGreaterThanOrEqual(2);
@@ -104,25 +112,25 @@ describe('three control threads', () => {
 
   it('rejects writes and linearizable reads without a quorum, but still serves local reads', async () => {
     const nodes = await startCluster(3, document(['10.0.0.1:80']));
-    await waitFor('a configuration', async () => (await nodes[2]!.ask('/v1/config')).headers['etag'] !== '"0"');
+    await waitFor('a configuration', async () => (await nodes[2]!.request('/v1/config')).headers['etag'] !== '"0"');
     await Promise.all([nodes[0]!.stop(), nodes[1]!.stop()]);
     const alone = nodes[2]!;
-    await waitFor('no quorum', async () => (await alone.ask('/v1/status')).body.quorum === false);
+    await waitFor('no quorum', async () => (await alone.request('/v1/status')).body.quorum === false);
     const [write, read] = await Promise.all([
       patch(alone, '/v1/pools/api/backends/b1', { weight: 1 }),
-      alone.ask('/v1/config'),
+      alone.request('/v1/config'),
     ]);
     for (const response of [write, read]) {
       expect(response.status).toBe(503);
       expect(response.body.error).toMatchObject({ code: 'NO_QUORUM', retry: 'after' });
       expect(response.headers['retry-after']).toMatch(/^\d+$/);
     }
-    const local = await alone.ask('/v1/pools/api/backends/b1?consistency=local');
+    const local = await alone.request('/v1/pools/api/backends/b1?consistency=local');
     expect(local.body).toMatchObject({ id: 'b1', weight: 100 });
     expect(Number(local.headers['x-flotilla-stale-ms'])).toBeGreaterThan(0);
-    const list = await alone.ask('/v1/pools?consistency=local');
+    const list = await alone.request('/v1/pools?consistency=local');
     expect(list.body.staleMs).toBeGreaterThan(0);
-    expect((await alone.ask('/ready')).body).toMatchObject({ ready: true, stale: true });
+    expect((await alone.request('/ready')).body).toMatchObject({ ready: true, stale: true });
   });
 
   it('serves the committed configuration from disk after restarting without its peers', async () => {
@@ -131,15 +139,15 @@ describe('three control threads', () => {
     expect(written.status, written.text).toBe(200);
     // Later entries cause the commit index that covers this write to be persisted.
     await waitFor('later entries', async () => {
-      const { body } = await nodes[0]!.ask('/v1/status');
+      const { body } = await nodes[0]!.request('/v1/status');
       return body.commitIndex >= written.body.revision + 2;
     });
     await Promise.all(nodes.map((node) => node.stop()));
     const alone = await cluster!.restart(nodes[0]!);
-    expect((await alone.ask('/live')).status).toBe(200);
+    expect((await alone.request('/live')).status).toBe(200);
     await waitFor('the snapshot', () => alone.thread.snapshot?.revision === written.body.revision);
     expect(alone.thread.snapshot?.pools[0]?.backends[0]?.weight).toBe(7);
-    const ready = await alone.ask('/ready');
+    const ready = await alone.request('/ready');
     expect(ready.status).toBe(503);
     expect(ready.body.reasons.join()).toContain('not caught up');
     await Promise.all([cluster!.restart(nodes[1]!), cluster!.restart(nodes[2]!)]);
@@ -156,13 +164,13 @@ describe('one control thread', () => {
       ],
     });
     const [node] = await cluster.start(1);
-    expect((await node!.ask('/live')).status).toBe(200);
-    const ready = await node!.ask('/ready');
+    expect((await node!.request('/live')).status).toBe(200);
+    const ready = await node!.request('/ready');
     expect(ready.status).toBe(503);
     expect(ready.body.ready).toBe(false);
-    await waitFor('the reason', async () => (await node!.ask('/ready')).body.reasons.join().includes('n2'));
-    expect((await node!.ask('/v1/status')).body).toMatchObject({ node: { id: 'n1' }, leader: null, quorum: false });
-    const config = await node!.ask('/v1/config');
+    await waitFor('the reason', async () => (await node!.request('/ready')).body.reasons.join().includes('n2'));
+    expect((await node!.request('/v1/status')).body).toMatchObject({ node: { id: 'n1' }, leader: null, quorum: false });
+    const config = await node!.request('/v1/config');
     expect([config.status, config.body.error.code]).toEqual([503, 'NO_LEADER']);
   });
 
@@ -170,7 +178,7 @@ describe('one control thread', () => {
     const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
     // Fields of the current feature level appear once the cluster has reached that level, shortly after it forms.
     const before = await waitFor('a configuration with all fields', async () => {
-      const response = await node.ask('/v1/config');
+      const response = await node.request('/v1/config');
       return response.body.pools?.[0]?.closeWhenDown === undefined ? null : response;
     });
     const bad = await put(node, '/v1/config', {
@@ -182,33 +190,33 @@ describe('one control thread', () => {
     const dry = await put(node, '/v1/config?dryRun=true', document(['10.0.0.1:80', '10.0.0.2:80']));
     expect(dry.status, dry.text).toBe(200);
     expect(dry.body.changed).toBe(true);
-    expect((await node.ask('/v1/config')).headers['etag']).toBe(before.headers['etag']);
+    expect((await node.request('/v1/config')).headers['etag']).toBe(before.headers['etag']);
     const after = await put(node, '/v1/config', document(['10.0.0.2:80']));
-    expect((await node.ask('/v1/config')).body.pools[0].backends[0].address).toBe('10.0.0.2:80');
-    const history = await node.ask('/v1/config/history');
+    expect((await node.request('/v1/config')).body.pools[0].backends[0].address).toBe('10.0.0.2:80');
+    const history = await node.request('/v1/config/history');
     expect(history.body.items[0]).toMatchObject({ revision: after.body.revision, action: 'config.replace' });
     const old = Number(String(before.headers['etag']).replaceAll('"', ''));
-    const back = await node.ask('/v1/config/rollback', { method: 'POST', body: { revision: old } });
+    const back = await node.request('/v1/config/rollback', { method: 'POST', body: { revision: old } });
     expect(back.status, back.text).toBe(200);
-    expect((await node.ask('/v1/config')).body).toEqual(before.body);
+    expect((await node.request('/v1/config')).body).toEqual(before.body);
   });
 
   it('accepts and returns the configuration as YAML', async () => {
     const [node] = (await startCluster(1)) as [TestNode];
     const yaml = { 'content-type': 'application/yaml' };
     const text = 'pools:\n  - name: api\n    backends: [{ id: b1, address: "10.0.0.1:80" }]\n';
-    const written = await node.ask('/v1/config', { method: 'PUT', headers: yaml, body: text });
+    const written = await node.request('/v1/config', { method: 'PUT', headers: yaml, body: text });
     expect(written.status, written.text).toBe(200);
-    const read = await node.ask('/v1/config', { headers: { accept: 'application/yaml' } });
+    const read = await node.request('/v1/config', { headers: { accept: 'application/yaml' } });
     expect(read.headers['content-type']).toContain('application/yaml');
     expect(read.text).toContain('address: 10.0.0.1:80');
   });
 
   it('rejects invalid requests with a uniform error body and never with status 500', async () => {
     const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
-    await waitFor('a configuration', async () => (await node.ask('/v1/config')).headers['etag'] !== '"0"');
+    await waitFor('a configuration', async () => (await node.request('/v1/config')).headers['etag'] !== '"0"');
     const deep = '{"a":'.repeat(5_000) + '1' + '}'.repeat(5_000);
-    const cases: [string, Parameters<TestNode['ask']>[1], number][] = [
+    const cases: [string, Parameters<TestNode['request']>[1], number][] = [
       ['/v1/nothing', {}, 404],
       ['/v1/config', { method: 'DELETE' }, 405],
       ['/v1/config?colour=red', {}, 400],
@@ -239,7 +247,7 @@ describe('one control thread', () => {
       ['/v1/pools/%E0%A4%A', {}, 400],
     ];
     for (const [path, request, status] of cases) {
-      const response = await node.ask(path, request);
+      const response = await node.request(path, request);
       expect([path, request, response.status, response.text].slice(0, 3), response.text).toEqual([
         path,
         request,
@@ -257,7 +265,7 @@ describe('one control thread', () => {
 
   it('applies a write only once per idempotency key', async () => {
     const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
-    await waitFor('a configuration', async () => (await node.ask('/v1/config')).headers['etag'] !== '"0"');
+    await waitFor('a configuration', async () => (await node.request('/v1/config')).headers['etag'] !== '"0"');
     const key = { 'idempotency-key': 'once-1' };
     const [first, second] = [
       await patch(node, '/v1/pools/api/backends/b1', { weight: 5 }, key),
@@ -268,14 +276,14 @@ describe('one control thread', () => {
 
   it('serves its OpenAPI document, API docs and metrics', async () => {
     const [node] = (await startCluster(1, document(['10.0.0.1:80']))) as [TestNode];
-    const { body } = await node.ask('/openapi.json');
+    const { body } = await node.request('/openapi.json');
     expect(body.openapi).toBe('3.1.0');
     expect(Object.keys(body.paths)).toEqual(
       expect.arrayContaining(['/v1/config', '/v1/pools/{pool}/backends/{name}', '/live']),
     );
-    expect((await node.ask('/docs')).status).toBeLessThan(400);
+    expect((await node.request('/docs')).status).toBeLessThan(400);
     const metrics = await waitFor('metrics of the pool', async () => {
-      const { text } = await node.ask('/metrics');
+      const { text } = await node.request('/metrics');
       return text.includes('flotilla_backend_weight{pool="api",backend="b1"} 100') ? text : null;
     });
     for (const name of [
@@ -297,11 +305,11 @@ describe('one control thread', () => {
     const [node] = (await cluster.start(1)) as [TestNode];
     await node.whenReady();
     const bearer = (token: string) => ({ authorization: `Bearer ${token}` });
-    expect((await node.ask('/v1/config')).body.error.code).toBe('UNAUTHENTICATED');
-    expect((await node.ask('/v1/config', { headers: bearer('vega') })).status).toBe(200);
+    expect((await node.request('/v1/config')).body.error.code).toBe('UNAUTHENTICATED');
+    expect((await node.request('/v1/config', { headers: bearer('vega') })).status).toBe(200);
     expect((await put(node, '/v1/config', {}, bearer('vega'))).body.error.code).toBe('FORBIDDEN');
     expect((await put(node, '/v1/config', {}, bearer('alpha'))).status).toBe(200);
-    expect((await node.ask('/metrics')).status).toBe(200);
+    expect((await node.request('/metrics')).status).toBe(200);
   });
 });
 
@@ -312,24 +320,24 @@ describe('cluster membership', () => {
     await fourth.whenReady();
     expect(fourth.thread.snapshot?.pools[0]?.name).toBe('api');
     await waitFor('a vote for n4', async () => {
-      const { body } = await nodes[0]!.ask('/v1/members');
+      const { body } = await nodes[0]!.request('/v1/members');
       return body.items.find((each: { id: string }) => each.id === 'n4')?.voter === true;
     });
     const drain = await put(nodes[2]!, '/v1/members/n4/drain', { deadlineMs: 500, reason: 'test' });
     expect(drain.status, drain.text).toBe(200);
-    await waitFor('not ready', async () => (await fourth.ask('/ready')).status === 503);
-    await waitFor('drained', async () => (await nodes[0]!.ask('/v1/members/n4/drain')).body.phase === 'drained');
+    await waitFor('not ready', async () => (await fourth.request('/ready')).status === 503);
+    await waitFor('drained', async () => (await nodes[0]!.request('/v1/members/n4/drain')).body.phase === 'drained');
     expect(fourth.thread.draining).toBe(true);
-    expect((await nodes[0]!.ask('/v1/members/n4/drain', { method: 'DELETE' })).status).toBe(200);
+    expect((await nodes[0]!.request('/v1/members/n4/drain', { method: 'DELETE' })).status).toBe(200);
     await fourth.whenReady();
     expect(fourth.thread.draining).toBe(false);
-    const gone = await nodes[0]!.ask('/v1/members/n4', { method: 'DELETE' });
+    const gone = await nodes[0]!.request('/v1/members/n4', { method: 'DELETE' });
     expect(gone.status, gone.text).toBe(200);
-    const { items } = (await nodes[1]!.ask('/v1/audit')).body;
+    const { items } = (await nodes[1]!.request('/v1/audit')).body;
     const removal = items.find(({ action }: { action: string }) => action === 'member.remove');
     expect(removal).toMatchObject({ action: 'member.remove', target: 'n4', author: 'anonymous', source: '127.0.0.1' });
-    await waitFor('n4 to know', async () => (await fourth.ask('/ready')).body.reasons.join().includes('removed'));
-    expect((await nodes[1]!.ask('/v1/members')).body.items.map((each: { id: string }) => each.id)).toEqual([
+    await waitFor('n4 to know', async () => (await fourth.request('/ready')).body.reasons.join().includes('removed'));
+    expect((await nodes[1]!.request('/v1/members')).body.items.map((each: { id: string }) => each.id)).toEqual([
       'n1',
       'n2',
       'n3',
@@ -342,10 +350,10 @@ describe('cluster membership', () => {
     const leader = await cluster!.leader();
     const target = role === 'leader' ? leader : nodes.find((node) => node !== leader)!;
     const id = target.settings.nodeId;
-    const response = await target.ask(`/v1/members/${id}`, { method: 'DELETE' });
+    const response = await target.request(`/v1/members/${id}`, { method: 'DELETE' });
     expect([response.status, response.text]).toEqual([200, expect.stringContaining('"removed":true')]);
     for (const other of nodes.filter((node) => node !== target)) {
-      const { items } = (await other.ask('/v1/members')).body;
+      const { items } = (await other.request('/v1/members')).body;
       expect(items.map((each: { id: string }) => each.id)).not.toContain(id);
     }
   });
@@ -358,11 +366,11 @@ describe('cluster membership', () => {
     const wiped = await cluster!.restart(lost);
     await waitFor('the refusal', () => wiped.fatal?.includes('FLOTILLA_JOIN'));
     await wiped.stop();
-    expect((await nodes[0]!.ask('/v1/members/n3', { method: 'DELETE' })).status).toBe(200);
+    expect((await nodes[0]!.request('/v1/members/n3', { method: 'DELETE' })).status).toBe(200);
     const again = await cluster!.join('n3', nodes[0]!);
     await again.whenReady();
     await waitFor('its vote', async () => {
-      const { body } = await nodes[0]!.ask('/v1/members');
+      const { body } = await nodes[0]!.request('/v1/members');
       return body.items.filter((each: { voter: boolean }) => each.voter).length === 3;
     });
     const written = await patch(again, '/v1/pools/api/backends/b1?wait=all', { weight: 3 });
@@ -372,9 +380,15 @@ describe('cluster membership', () => {
   it('transfers leadership on a request to a follower', async () => {
     const nodes = await startCluster(3);
     const target = await follower(nodes);
-    const response = await target.ask('/v1/leader/transfer', { method: 'POST', body: { to: target.settings.nodeId } });
+    const response = await target.request('/v1/leader/transfer', {
+      method: 'POST',
+      body: { to: target.settings.nodeId },
+    });
     expect(response.status, response.text).toBe(200);
     expect(response.body.id).toBe(target.settings.nodeId);
-    await waitFor('the new leader', async () => (await nodes[0]!.ask('/v1/leader')).body.id === target.settings.nodeId);
+    await waitFor(
+      'the new leader',
+      async () => (await nodes[0]!.request('/v1/leader')).body.id === target.settings.nodeId,
+    );
   });
 });

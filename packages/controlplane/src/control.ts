@@ -14,7 +14,7 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { FastifyInstance } from 'fastify';
 import { Authenticator } from './api/auth.ts';
 import { coreRoutes } from './api/routes/index.ts';
-import { createServer, type Noted, renewCertificate } from './api/server.ts';
+import { createServer, type CallRecord, renewCertificate } from './api/server.ts';
 import { FEATURES } from './features/index.ts';
 import { WatchHub } from './host/watch-hub.ts';
 import { apiCloseMs, expiryWarnEveryMs, threadReportTimeoutMs } from './limits.ts';
@@ -128,7 +128,7 @@ class Control implements ControlHandle {
     const { apiListen, apiTls, version } = this.#settings;
     const authenticator = this.#authenticator;
     const { pages } = this.#node.api;
-    const onNoted = (note: Noted): void => this.#log.warn(note, 'API');
+    const onNoted = (note: CallRecord): void => this.#log.warn(note, 'API');
     const onInternalError = (error: unknown, request: object): void =>
       this.#log.error({ err: error, ...request }, 'unexpected error in the API');
     const host = () => this.#member?.host ?? null;

@@ -159,7 +159,7 @@ export const fencedStoresKeptCount = 2;
  */
 export const promotionLagMax = 512;
 /** A learner is not promoted if it has not responded for this long. */
-export const promotionSilenceMs = 1_000;
+export const promotionIdleMaxMs = 1_000;
 export const nodeTasksMs = 500;
 /** Maximum number of reasons for not being ready that are shared between nodes. */
 export const reasonsMaxCount = 10;
@@ -176,10 +176,10 @@ export const joinRetryMs = 1_000;
  * again.
  */
 export const searchEveryMs = 1_000;
-export const searchPatienceMs = 2_000;
+export const searchLogAfterMs = 2_000;
 export const searchLogEveryMs = 10_000;
 /** Number of members that a rejected node queries to find out whether it was removed. */
-export const removalAskedCount = 5;
+export const removalQueriedCount = 5;
 /** Delay before retrying a membership change that conflicted with a pending one. */
 export const confPendingRetryMs = 20;
 /** Timeout for a request to another node's API. */
@@ -214,7 +214,7 @@ export const digestEveryCount = 16_384;
 /** Enough digests to cover the last half minute. */
 export const digestsKeptCount = 64;
 /** How often writes check whether the leader still has a quorum. */
-export const quorumLookMs = 5;
+export const quorumCheckMs = 5;
 export const explainHeadersMax = 64;
 export const watchBacklogMaxBytes = 1024 * 1024;
 export const clusterIdBytes = 16;
@@ -236,10 +236,10 @@ export const missedAnswersMin = 3;
  * If addresses have returned after an absence, missing addresses are kept for this multiple of that absence, up to a
  * maximum.
  */
-export const patienceRatio = 3;
-export const patienceMaxMs = 1_800_000;
+export const absenceGraceRatio = 3;
+export const absenceGraceMaxMs = 1_800_000;
 /** A DNS name is reported as failing after this long without an answer. */
-export const nameFaultAfterMs = 10_000;
+export const nameErrorAfterMs = 10_000;
 
 /** How often a node renews the leases of its addresses; the shortest lease lasts six times as long. */
 export const renewEveryMs = 250;
@@ -281,26 +281,26 @@ export const steeringCheckMs = 250;
  * How often a node with the kernel engine checks for unresponsive holders, and how long the result is valid for early
  * takeover.
  */
-export const standInLookMs = 40;
-export const standInValidMs = 400;
+export const earlyTakeoverCheckMs = 40;
+export const earlyTakeoverValidMs = 400;
 /** Maximum number of reasons why a node cannot hold addresses. More would not fit into its report. */
 export const steeringReasonsMax = 256;
 /**
  * How often a stopping node checks whether peers have taken over its addresses, and how long neighbors need to learn of
  * the move.
  */
-export const steeringLookMs = 10;
-export const steeringHeardMs = 200;
+export const withdrawCheckMs = 10;
+export const neighborUpdateMs = 200;
 /** How long a stopping node waits for the rule that blocks new connections, and then for handshakes in progress. */
 export const steeringClosingMaxMs = 600;
-export const steeringBegunMs = 20;
+export const handshakeGraceMs = 20;
 /** An anycast address is withdrawn after this long without a message from the control thread. */
 export const anycastLifeMs = 2_500;
 /** A node acquires no address for this long after it starts, because its previous process may still hold one. */
 export const steeringSettledMs = 1_300;
 /** Minimum and maximum interval at which the leader checks for expired leases. */
-export const leaseLookMinMs = 10;
-export const leaseLookMaxMs = 250;
+export const leaseCheckMinMs = 10;
+export const leaseCheckMaxMs = 250;
 /**
  * After rebuilding the DNS records, wait this multiple of the time it took. Limits the cost to about 5% of the thread's
  * time.
@@ -313,10 +313,10 @@ export const dnsCurrentForMs = 4_000;
  * Timeout and retry delay for fetching a peer's flow table. It is fetched one listener at a time, and large tables are
  * slow.
  */
-export const recallMaxMs = 35_000;
-export const recallAgainMs = 250;
+export const flowSyncTimeoutMs = 35_000;
+export const flowSyncRetryMs = 250;
 /** How often flow sync checks whether the response has arrived or the peer has died. */
-export const recallLookMs = 10;
+export const flowSyncCheckMs = 10;
 /** How long a stopping node waits for peers to take over its addresses. */
 export const withdrawMaxMs = 2_000;
 /**
@@ -363,4 +363,4 @@ export const seriesRankedMax = 100;
 export const seriesShownCount = 7;
 export const seriesShownMax = 20;
 /** Timeout for fetching the samples of peers. */
-export const seriesAskMs = 1_500;
+export const seriesPeerTimeoutMs = 1_500;

@@ -87,7 +87,7 @@ export interface ControlSettings extends Credentials {
 }
 
 /** Opens a log in an external store. The state on the local disk is served even if the store is unreachable. */
-export type OpenOutsideLog = (
+export type OpenExternalLog = (
   options: Omit<RaftNodeOptions, 'transport' | 'core' | 'clock' | 'random'> & {
     readonly replica: string;
     readonly clusterName: string;
@@ -121,7 +121,7 @@ export interface ControlLinks {
   /** Starts the process that holds virtual addresses. Without it, this node holds none. */
   readonly steering?: StartSteering;
   /** Undefined if the nodes keep the log themselves. */
-  readonly openLog?: OpenOutsideLog;
+  readonly openLog?: OpenExternalLog;
   /** Stops all threads of this node, then either restarts them in the same process or exits. */
   readonly onEnd?: (how: 'restart' | 'stop') => void;
   /** Restarts the control thread while the proxy threads keep running. */

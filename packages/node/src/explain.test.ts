@@ -3,7 +3,7 @@
  * history of configurations, weights, observations, drains and pins.
  */
 import { ClusterStateMachine, compileRouting, readSession, type ReadonlyState } from '@flotilla/controlplane/state';
-import { step, TEST_PINS_MAX_COUNT, TestLog, WORLD } from '@flotilla/controlplane/testing';
+import { step, TEST_PINS_MAX_COUNT, TestLog, SETUP_COMMANDS } from '@flotilla/controlplane/testing';
 import { explain } from '@flotilla/dataplane/table';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -62,7 +62,7 @@ it('explains any request identically on all replicas at the same index', async (
       fc.record({ at: fc.nat(), algorithm: fc.constantFrom(...HASHING) }),
       async (steps, requests, sizes, { at, algorithm }) => {
         const log = new TestLog();
-        for (const command of WORLD) log.run(command);
+        for (const command of SETUP_COMMANDS) log.run(command);
         log.run({ type: 'resource.patch', kind: 'pool', name: 'api', patch: { algorithm } });
         for (const { command, waitMs } of steps) {
           log.pass(waitMs);

@@ -55,7 +55,7 @@ interface Operation {
 }
 
 async function operations(): Promise<Operation[]> {
-  const { body } = await node.ask('/openapi.json');
+  const { body } = await node.request('/openapi.json');
   return Object.entries(body.paths as Record<string, Record<string, Operation['description']>>).flatMap(
     ([path, methods]) => Object.entries(methods).map(([method, description]) => ({ method, path, description })),
   );
@@ -66,7 +66,7 @@ async function outcome({ method, path }: Operation, authorization: string | null
   const headers: Record<string, string> = authorization === null ? {} : { authorization };
   // No resource has this name, so authorized requests change nothing.
   const url = path.replaceAll(/\{\w+\}/g, 'nobody');
-  const { status } = await node.ask(url, { method: method.toUpperCase(), headers });
+  const { status } = await node.request(url, { method: method.toUpperCase(), headers });
   return status === 401 || status === 403 ? status : 'let in';
 }
 
@@ -104,7 +104,7 @@ it('responds with 401 without a token and with 403 to an insufficient role, for 
 });
 
 it('sends WWW-Authenticate with 401, and 429 with Retry-After after too many wrong tokens', async () => {
-  const guess = (at = 0) => node.ask('/v1/status', { headers: { authorization: `Bearer guessed-${at}` } });
+  const guess = (at = 0) => node.request('/v1/status', { headers: { authorization: `Bearer guessed-${at}` } });
   const first = await guess();
   expect(first.status).toBe(401);
   expect(first.headers['www-authenticate']).toBe('Bearer');

@@ -22,7 +22,7 @@ beforeEach(async () => {
 afterEach(() => cluster.close());
 
 const setWeight = (weight: number, query = '') =>
-  node.ask(`/v1/pools/api/backends/b1${query}`, { method: 'PATCH', body: { weight } });
+  node.request(`/v1/pools/api/backends/b1${query}`, { method: 'PATCH', body: { weight } });
 
 /** A seeded random generator, so that every run sends the same requests. */
 function seededRandom(seed: number): () => number {
@@ -59,7 +59,7 @@ const VALUES: readonly unknown[] = [
 
 describe('invalid input', () => {
   it('survives random invalid requests and responds with well-formed errors, never with 500', async () => {
-    const { body: description } = await node.ask('/openapi.json');
+    const { body: description } = await node.request('/openapi.json');
     const random = seededRandom(7);
     const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)] as T;
     const paths = Object.entries(description.paths as Record<string, Record<string, unknown>>).filter(
@@ -81,7 +81,7 @@ describe('invalid input', () => {
             random() < 0.2 ? { 'if-match': pick(['"0"', '*', 'x', '"9999"']) } : {};
           // Removing the only node would end the test.
           if (method === 'delete' && template.startsWith('/v1/members')) continue;
-          const response = await node.ask(path + query, {
+          const response = await node.request(path + query, {
             method: method.toUpperCase(),
             headers,
             ...(bare ? {} : { body: pick(VALUES) }),
@@ -98,7 +98,7 @@ describe('invalid input', () => {
       }
     }
     expect(sentCount).toBeGreaterThan(150);
-    expect((await node.ask('/live')).status).toBe(200);
+    expect((await node.request('/live')).status).toBe(200);
   }, 60_000);
 });
 
@@ -162,13 +162,13 @@ describe('the watch stream', () => {
 describe('conditional requests', () => {
   it.each(['/v1/health', '/v1/events'])('responds to GET %s with 304 until the data changes', async (path) => {
     const { tag, same } = await waitFor('a stable response', async () => {
-      const { headers } = await node.ask(path);
-      const again = await node.ask(path, { headers: { 'if-none-match': `W/${headers['etag']}` } });
+      const { headers } = await node.request(path);
+      const again = await node.request(path, { headers: { 'if-none-match': `W/${headers['etag']}` } });
       return again.status === 304 ? { tag: String(headers['etag']), same: again } : null;
     });
     expect([same.text, same.headers['etag']]).toEqual(['', tag]);
-    await node.ask('/v1/pools/api/backends/b1', { method: 'PATCH', body: { state: 'draining' } });
-    const changed = await node.ask(path, { headers: { 'if-none-match': tag } });
+    await node.request('/v1/pools/api/backends/b1', { method: 'PATCH', body: { state: 'draining' } });
+    const changed = await node.request(path, { headers: { 'if-none-match': tag } });
     expect([changed.status, changed.headers['etag'] === tag]).toEqual([200, false]);
     expect(changed.text).toContain('draining');
   });
@@ -179,9 +179,9 @@ describe('waiting for a change to become active', () => {
     node.thread.acknowledge = false;
     const response = await setWeight(9, '?timeoutMs=50');
     expect([response.status, response.body.error.code]).toEqual([504, 'NOT_SERVED']);
-    expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(9);
+    expect((await node.request('/v1/pools/api/backends/b1')).body.weight).toBe(9);
     expect((await setWeight(10, '?wait=commit')).status).toBe(200);
-    expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(10);
+    expect((await node.request('/v1/pools/api/backends/b1')).body.weight).toBe(10);
   });
 });
 
@@ -189,17 +189,17 @@ describe('a listener that cannot be bound', () => {
   it('reports a bind error to the caller and in /ready, with the listener and the cause', async () => {
     node.thread.bindErrors.set(9090, 'EADDRINUSE');
     const listener = { ...DOCUMENT.listeners[0], name: 'other', port: 9090 };
-    const written = await node.ask('/v1/listeners/other', { method: 'PUT', body: listener });
+    const written = await node.request('/v1/listeners/other', { method: 'PUT', body: listener });
     expect([written.status, written.body.error.code], written.text).toEqual([504, 'NOT_SERVED']);
     expect(written.body.error.details).toEqual([{ path: 'n1', message: expect.stringContaining('EADDRINUSE') }]);
-    const served = await node.ask('/v1/served?revision=1&listener=web&listener=other');
+    const served = await node.request('/v1/served?revision=1&listener=web&listener=other');
     expect(served.body).toEqual({ id: 'n1', served: true, faults: [written.body.error.details[0].message] });
-    expect((await node.ask('/v1/served?revision=1&allListeners=true')).body.faults).toHaveLength(1);
-    expect((await node.ask('/v1/served?revision=999999')).body).toEqual({ id: 'n1', served: false, faults: [] });
-    const ready = await node.ask('/ready');
+    expect((await node.request('/v1/served?revision=1&allListeners=true')).body.faults).toHaveLength(1);
+    expect((await node.request('/v1/served?revision=999999')).body).toEqual({ id: 'n1', served: false, faults: [] });
+    const ready = await node.request('/ready');
     expect(ready.status).toBe(503);
     expect(ready.body.reasons).toEqual(['listener other cannot open port 9090: EADDRINUSE']);
-    await node.ask('/v1/listeners/other', { method: 'DELETE' });
+    await node.request('/v1/listeners/other', { method: 'DELETE' });
     await node.whenReady();
   });
 });
@@ -208,9 +208,9 @@ describe('backup', () => {
   it('includes the configuration in a backup, but no secrets unless requested', async () => {
     const key: string = await waitFor(
       'the affinity key',
-      async () => (await node.ask('/v1/backup?secrets=true')).body.meta.affinityKey || null,
+      async () => (await node.request('/v1/backup?secrets=true')).body.meta.affinityKey || null,
     );
-    const response = await node.ask('/v1/backup');
+    const response = await node.request('/v1/backup');
     expect(response.text).not.toContain(key);
     expect(response.body).toMatchObject({
       kind: 'flotilla-backup',

@@ -20,7 +20,7 @@ afterAll(() => cluster.close());
 const utf16 = (text: string, isSwapped = false): Buffer =>
   isSwapped ? Buffer.from(text, 'utf16le').swap16() : Buffer.from(text, 'utf16le');
 const put = (path: string, body: Buffer, type: string) =>
-  node.ask(path, { method: 'PUT', headers: { 'content-type': type }, body });
+  node.request(path, { method: 'PUT', headers: { 'content-type': type }, body });
 
 it.each([
   ['UTF-8', Buffer.from(JSON_TEXT), ''],
@@ -32,15 +32,15 @@ it.each([
   ['big-endian UTF-16 declared in Content-Type', utf16(JSON_TEXT, true), '; Charset="UTF-16"'],
   ['a legacy code page declared in Content-Type', Buffer.from(JSON_TEXT, 'latin1'), '; charset=ISO-8859-1'],
 ])('decodes a JSON body in %s', async (_name, body, charset) => {
-  await node.ask(BACKEND, { method: 'DELETE' });
+  await node.request(BACKEND, { method: 'DELETE' });
   expect((await put(BACKEND, body, `application/json${charset}`)).status).toBe(200);
-  expect((await node.ask(BACKEND)).body.tags).toEqual({ city: CITY });
+  expect((await node.request(BACKEND)).body.tags).toEqual({ city: CITY });
 });
 
 it('decodes a YAML body in UTF-16', async () => {
-  await node.ask(BACKEND, { method: 'DELETE' });
+  await node.request(BACKEND, { method: 'DELETE' });
   expect((await put('/v1/config', utf16(`\uFEFF${YAML_TEXT}`), 'application/yaml')).status).toBe(200);
-  expect((await node.ask(BACKEND)).body.tags).toEqual({ city: CITY });
+  expect((await node.request(BACKEND)).body.tags).toEqual({ city: CITY });
 });
 
 it.each([
@@ -59,9 +59,9 @@ it.each([
   ['truncated UTF-16', utf16(JSON_TEXT).subarray(0, -1), '; charset=utf-16', /^400 line 1 is not valid UTF-16/],
   ['an unknown charset', Buffer.from(JSON_TEXT), '; charset=klingon', /^415 .*"klingon" .* is not known/],
 ])('rejects a body in %s and explains why', async (_name, body, charset, expected) => {
-  const before = (await node.ask('/v1/config')).text;
+  const before = (await node.request('/v1/config')).text;
   const response = await put(BACKEND, body, `application/json${charset}`);
   expect(`${response.status} ${response.body.error.message}`).toMatch(expected);
   expect(response.body.error.hint).toMatch(/UTF-8/);
-  expect((await node.ask('/v1/config')).text).toBe(before);
+  expect((await node.request('/v1/config')).text).toBe(before);
 });

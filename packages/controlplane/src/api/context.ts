@@ -7,10 +7,10 @@ import type { ClusterHost } from '../host/cluster-host.ts';
 import type { WatchHub } from '../host/watch-hub.ts';
 import type { StaticPage } from '../ports.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
-import type { MemberCall, NodePortFault } from '../rpc/peer-client.ts';
+import type { MemberCall, NodePortError } from '../rpc/peer-client.ts';
 import type { RecentLoad } from '../rpc/peers.ts';
 import type { ListenerPort } from '../rpc/port-check.ts';
-import type { ServedQuestion } from '../rpc/served.ts';
+import type { ServedQuery } from '../rpc/served.ts';
 import type { Sealing } from '../secrets/seal-draft.ts';
 import type { EventList } from '../views/events.ts';
 import type { ReadyView } from '../views/readiness.ts';
@@ -35,13 +35,13 @@ export interface ServingStatus {
   /** Publishes pending changes to the proxy threads. Returns true if the revision is already active on this node. */
   servesAtOnce(revision: number): boolean;
   /** Resolves when the revision is active on the nodes that `wait` selects. Throws NOT_SERVED otherwise. */
-  whenServed(query: ServedQuestion, wait: Wait, caller: Caller): Promise<void>;
+  whenServed(query: ServedQuery, wait: Wait, caller: Caller): Promise<void>;
   /** Reports whether the revision and the given listeners are active on this node. */
-  served(query: ServedQuestion): Promise<ServedResponse>;
+  served(query: ServedQuery): Promise<ServedResponse>;
   /** Returns an error for each of the ports that this node cannot open. */
-  portFaults(ports: readonly ListenerPort[]): Promise<readonly PortError[]>;
+  portErrors(ports: readonly ListenerPort[]): Promise<readonly PortError[]>;
   /** Checks the ports on all live nodes. Nodes that do not respond in time are omitted. */
-  portFaultsOfAll(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]>;
+  clusterPortErrors(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortError[]>;
 }
 
 export interface ApiContext {
@@ -57,7 +57,7 @@ export interface ApiContext {
   /** Returns the load that this node sends to each backend. */
   loads(): readonly BackendLoad[];
   /** Calls another member's API on behalf of the caller. */
-  askMember(id: string, call: MemberCall): Promise<unknown>;
+  callMember(id: string, call: MemberCall): Promise<unknown>;
   /** The latest traffic sample of this node, or null if there is none yet. */
   recentLoad(): RecentLoad | null;
   /** Stops all threads of this node, and then restarts them or exits the process. */

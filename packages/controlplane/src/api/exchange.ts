@@ -182,7 +182,7 @@ export async function commit(
 export async function takenPorts(context: ApiContext, request: FastifyRequest, draft: Draft): Promise<ErrorDetail[]> {
   const opened = openedPorts(context.host().state, draft).slice(0, portsCheckedMax);
   if (opened.length === 0) return [];
-  const errors = await context.serving.portFaultsOfAll(opened, callerOf(request));
+  const errors = await context.serving.clusterPortErrors(opened, callerOf(request));
   return errors.map(({ node, message, ...failed }) => {
     const path = opened.find((port) => portKey(port) === portKey(failed))?.path ?? 'listeners';
     return { path, message: `${node} ${message}` };

@@ -27,7 +27,7 @@ export async function fanOut<T>(
     livePeers
       .filter(({ id }) => only === undefined || id === only)
       .map(({ id }) =>
-        context.askMember(id, { ...call, caller: callerOf(request) }).then(
+        context.callMember(id, { ...call, caller: callerOf(request) }).then(
           (response) => ({ id, response: response as T, error: null, code: null }),
           (error: unknown) => {
             const code = error instanceof FlotillaError ? error.code : null;

@@ -41,8 +41,8 @@ interface Change {
 
 /** Captures the configuration and the latest audit entries, to detect changes. */
 async function captureState(): Promise<{ readonly text: string; readonly changes: readonly Change[] }> {
-  const audit = await node.ask('/v1/audit?limit=8');
-  const { body } = await node.ask('/v1/config');
+  const audit = await node.request('/v1/audit?limit=8');
+  const { body } = await node.request('/v1/config');
   const changes = audit.body.items as Change[];
   return { text: JSON.stringify([changes, audit.body.revision, body]), changes };
 }
@@ -70,7 +70,7 @@ function checkResponse(request: FuzzRequest, response: RawResponse): void {
 it(
   'handles fuzzed requests without stalls, internal errors or side effects of rejected requests',
   async () => {
-    const { body } = await node.ask('/openapi.json');
+    const { body } = await node.request('/openapi.json');
     const operations = operationsOf(body.paths).filter(
       ({ method, path }) => !LEFT_OUT.some((pattern) => pattern.test(`${method} ${path}`)),
     );
@@ -79,7 +79,7 @@ it(
     let slowestLiveMs = 0;
     const livenessTimer = setInterval(() => {
       const startedMs = performance.now();
-      void node.ask('/live').then(
+      void node.request('/live').then(
         () => (slowestLiveMs = Math.max(slowestLiveMs, performance.now() - startedMs)),
         () => (slowestLiveMs = Infinity),
       );
@@ -115,7 +115,7 @@ it(
     expect(slowestLiveMs, 'the loop was stalled').toBeLessThan(STALL_MS);
     expect([...byStatus.keys()], JSON.stringify([...byStatus])).toEqual(expect.arrayContaining([200, 400, 404, 422]));
     expect((Object.prototype as Record<string, unknown>)['polluted']).toBeUndefined();
-    expect((await node.ask('/live')).status).toBe(200);
+    expect((await node.request('/live')).status).toBe(200);
   },
   FUZZ_MS + 60_000,
 );

@@ -11,7 +11,7 @@ import { afterEach, expect, it } from 'vitest';
 import { TestCluster, type TestNode, testToken } from '../testing/index.ts';
 import { Peers } from '../rpc/peers.ts';
 import { Authenticator } from './auth.ts';
-import { createServer, type Noted } from './server.ts';
+import { createServer, type CallRecord } from './server.ts';
 
 let cluster: TestCluster | null = null;
 afterEach(async () => {
@@ -47,7 +47,7 @@ it('closes only the streams whose token is removed or changes role', async () =>
 });
 
 it('logs rejected calls with the identity of the caller', async () => {
-  const records: Noted[] = [];
+  const records: CallRecord[] = [];
   const authenticator = new Authenticator([testToken('viewer', 'vega', 'grafana')]);
   const options = { authenticator, tls: null, version: '0', onInternalError: () => undefined };
   const app = await createServer({ ...options, onNoted: (record) => void records.push(record) }, (routes) =>
@@ -70,7 +70,7 @@ it('logs rejected calls with the identity of the caller', async () => {
 it('rejects unknown host names on all routes if no tokens are configured', async () => {
   const node = await start({ apiAdvertise: { host: 'lb.example', port: 7400 } });
   for (const path of ['/live', '/ready', '/metrics', '/openapi.json', '/docs/', '/v1/status', '/nothing']) {
-    const statusOf = async (host: string): Promise<number> => (await node.ask(path, { headers: { host } })).status;
+    const statusOf = async (host: string): Promise<number> => (await node.request(path, { headers: { host } })).status;
     expect(await statusOf('evil.example:7400'), path).toBe(403);
     expect(await statusOf('intranet'), path).toBe(403);
     const own = await Promise.all(['127.0.0.1:7400', '[::1]', 'localhost:7400', 'n1', 'lb.example'].map(statusOf));
@@ -87,7 +87,7 @@ it('hides the value of a learned cookie behind an alias that also identifies the
   await waitFor('the pool', () => node.thread.snapshot?.pools.length === 1);
   const seen: string[] = [];
   const request = async (path: string, method = 'GET') => {
-    const response = await node.ask(path, { method });
+    const response = await node.request(path, { method });
     seen.push(response.text);
     return response;
   };
@@ -98,7 +98,7 @@ it('hides the value of a learned cookie behind an alias that also identifies the
     encodeKey('app', user, key);
     return [key.pool, ...key.words, 0];
   });
-  node.thread.say({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
+  node.thread.send({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
   const first = await waitFor('all sessions', async () => {
     const { body } = await request('/v1/sessions?limit=3');
     return body.items.length === users.length ? body : null;
@@ -113,7 +113,7 @@ it('hides the value of a learned cookie behind an alias that also identifies the
   expect([status, body.key]).toEqual([200, name]);
   expect((await request(`/v1/sessions/app/${encodeURIComponent(name)}`, 'DELETE')).status).toBe(200);
   expect((await request(`/v1/sessions/app/${encodeURIComponent(name)}`, 'DELETE')).status).toBe(404);
-  const left = (await Promise.all(users.map((user) => node.ask(`/v1/sessions/app/${user}`)))).map(
+  const left = (await Promise.all(users.map((user) => node.request(`/v1/sessions/app/${user}`)))).map(
     (item) => item.status,
   );
   expect(left.filter((status) => status === 200)).toHaveLength(2);
@@ -131,10 +131,10 @@ it('rejects a new member with an invalid address', async () => {
   const good = { id: 'n9', raft: '127.0.0.1:1', api: '127.0.0.1:1' };
   for (const bad of ['127.0.0.1:99999', 'a%:80', '[::1:80', 'x?:80', 'who@127.0.0.1:80', '127.0.0.1:0'])
     for (const field of ['raft', 'api']) {
-      const { status, body } = await node.ask('/v1/members', { method: 'POST', body: { ...good, [field]: bad } });
+      const { status, body } = await node.request('/v1/members', { method: 'POST', body: { ...good, [field]: bad } });
       expect([status, body.error.code], `${field} ${bad}`).toEqual([400, 'BAD_REQUEST']);
     }
-  expect((await node.ask('/v1/members')).body.items).toHaveLength(1);
+  expect((await node.request('/v1/members')).body.items).toHaveLength(1);
 });
 
 it('reports a peer as unreachable if its stored address is invalid', async () => {
@@ -176,7 +176,7 @@ it('tolerates malformed status responses from a peer', async () => {
 
 it('serves the API documentation with a policy that allows plain HTTP and forbids framing', async () => {
   const node = await start({});
-  const policy = String((await node.ask('/docs/')).headers['content-security-policy']);
+  const policy = String((await node.request('/docs/')).headers['content-security-policy']);
   expect(policy).toContain("frame-ancestors 'none'");
   expect(policy).not.toContain('upgrade-insecure-requests');
 });

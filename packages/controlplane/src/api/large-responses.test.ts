@@ -24,12 +24,12 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 it('delivers complete backups at all sizes around the high-water mark', async () => {
-  expect((await node.ask('/v1/pools/api', { method: 'PUT', body: POOL })).status).toBe(200);
+  expect((await node.request('/v1/pools/api', { method: 'PUT', body: POOL })).status).toBe(200);
   for (let change = 1; change <= CHANGES.last; change += 1) {
     const body = { weight: change + 1 };
-    expect((await node.ask('/v1/pools/api/backends/b1', { method: 'PATCH', body })).status).toBe(200);
+    expect((await node.request('/v1/pools/api/backends/b1', { method: 'PATCH', body })).status).toBe(200);
     if (change < CHANGES.first) continue;
-    const { text, body: backup } = await node.ask('/v1/backup');
+    const { text, body: backup } = await node.request('/v1/backup');
     expect(backup, text.slice(-100)).toMatchObject({ kind: 'flotilla-backup', revision: expect.any(Number) });
     sizes.push(Buffer.byteLength(text));
   }
@@ -40,14 +40,14 @@ it('delivers complete backups at all sizes around the high-water mark', async ()
 it.each(['/v1/config/history?limit=1000', '/v1/audit?limit=1000', '/openapi.json', '/metrics'])(
   'delivers the complete response for %s',
   async (path) => {
-    const { status, text, headers } = await node.ask(path);
+    const { status, text, headers } = await node.request(path);
     expect(status).toBe(200);
     expect(Buffer.byteLength(text)).toBe(Number(headers['content-length']));
   },
 );
 
 it('delivers a large backlog of events to a watcher', async () => {
-  const { body } = await node.ask('/v1/status');
+  const { body } = await node.request('/v1/status');
   const { host, port } = node.settings.apiListen;
   let seen = '';
   const watching = request({ host, port, path: '/v1/watch?from=1', agent: false, rejectUnauthorized: false });

@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 const request = (path: string, method = 'GET', body?: unknown, headers: Record<string, string> = {}) =>
-  node.ask(path, { method, body, headers: { authorization: 'Bearer alpha', ...headers } });
+  node.request(path, { method, body, headers: { authorization: 'Bearer alpha', ...headers } });
 
 describe('document validation', () => {
   it('reports schema errors and broken references in one response', async () => {

@@ -32,7 +32,7 @@ declare module 'fastify' {
   }
 }
 
-export interface Noted {
+export interface CallRecord {
   /** The caller's name as in the audit trail, or '' if the caller is not authenticated. */
   readonly actor: string;
   readonly role: string;
@@ -51,7 +51,7 @@ export interface ServerOptions {
   /** Null until the node is a member. */
   readonly host?: () => ClusterHost | null;
   /** Called for events that the replicated audit trail omits: rejected callers, and commands that change no state. */
-  readonly onNoted: (record: Noted) => void;
+  readonly onNoted: (record: CallRecord) => void;
   readonly onInternalError: (error: unknown, request: { readonly method: string; readonly url: string }) => void;
 }
 
@@ -175,7 +175,7 @@ function isRefusedCaller(request: FastifyRequest, status: number): boolean {
   return status === 403 || (status === 401 && request.headers.authorization !== undefined);
 }
 
-function callRecord(request: FastifyRequest, status: number): Noted {
+function callRecord(request: FastifyRequest, status: number): CallRecord {
   const { url: path = '' } = request.routeOptions;
   const { actor = '', role = '' } = request.caller ?? {};
   return { actor, role, source: request.ip, method: request.method, path, status };

@@ -14,7 +14,7 @@ import {
   proposalTimeoutMs,
   proposalTimeoutPerItemMs,
   proposalTimeoutPerMibMs,
-  quorumLookMs,
+  quorumCheckMs,
 } from '../limits.ts';
 import {
   clusterLevel,
@@ -157,7 +157,7 @@ export class ClusterHost {
    * this.
    */
   #hasQuorum(): boolean {
-    if (this.#nowMs() - this.#statusCheckedMs >= quorumLookMs) this.status();
+    if (this.#nowMs() - this.#statusCheckedMs >= quorumCheckMs) this.status();
     return !this.#withoutQuorum;
   }
 
@@ -169,7 +169,7 @@ export class ClusterHost {
     while (!this.#hasQuorum()) {
       if (this.#nowMs() >= deadlineMs)
         throw new FlotillaError('NO_QUORUM', 'a majority of nodes is unreachable; nothing was changed');
-      await new Promise((resolve) => void setTimeout(resolve, quorumLookMs));
+      await new Promise((resolve) => void setTimeout(resolve, quorumCheckMs));
     }
   }
 

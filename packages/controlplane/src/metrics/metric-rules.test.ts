@@ -4,16 +4,16 @@ import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { expiryFamily } from '../features/certificates/metrics.ts';
 import { TestCluster } from '../testing/index.ts';
-import { metricFaults } from '../testing/metric-faults.ts';
+import { lintMetrics } from '../testing/metric-lint.ts';
 import { render } from './exposition.ts';
 
 /** Violations that must stay, because a released metric keeps its name, type and labels. */
 const RELEASED_VIOLATIONS = [
-  'flotilla_event_loop_delay_seconds: has the label quantile, but is no summary',
+  'flotilla_event_loop_delay_seconds: has the label quantile, but is not a summary',
   // These metrics come from prom-client.
-  'nodejs_active_handles_total: is no counter, but has _total',
-  'nodejs_active_requests_total: is no counter, but has _total',
-  'nodejs_active_resources_total: is no counter, but has _total',
+  'nodejs_active_handles_total: is not a counter, but has _total',
+  'nodejs_active_requests_total: is not a counter, but has _total',
+  'nodejs_active_resources_total: is not a counter, but has _total',
 ];
 
 let cluster: TestCluster | null = null;
@@ -41,23 +41,23 @@ it('finds no rule violations in the metrics of a node other than the released on
     gauges: [],
   };
   const text = await waitFor('the metrics of the pool', async () => {
-    const page = (await node!.ask('/metrics')).text;
+    const page = (await node!.request('/metrics')).text;
     return page.includes('flotilla_backend_up{') && page.includes('flotilla_requests_total{') ? page : null;
   });
-  expect(metricFaults(text).filter((violation) => !RELEASED_VIOLATIONS.includes(violation))).toEqual([]);
+  expect(lintMetrics(text).filter((violation) => !RELEASED_VIOLATIONS.includes(violation))).toEqual([]);
 });
 
 it('reports the earlier expiry if two certificate authorities have the same name', () => {
   const age = (validTo: string) => ({ use: 'authority', name: 'CN=ca', validTo, daysLeft: 1 }) as const;
   const text = render([expiryFamily([age('2030-01-01T00:00:00.000Z'), age('2029-01-01T00:00:00.000Z')])]);
-  expect(metricFaults(text)).toEqual([]);
+  expect(lintMetrics(text)).toEqual([]);
   expect(text).toContain(`{use="authority",name="CN=ca"} ${Date.UTC(2029, 0) / 1_000}`);
 });
 
 it.each([
   ['# TYPE a_total counter\na_total 1', 'a_total: has no help text'],
   ['# HELP a A.\n# TYPE a counter\na 1', 'a: is a counter without _total'],
-  ['# HELP a_total A.\n# TYPE a_total gauge\na_total 1', 'a_total: is no counter, but has _total'],
+  ['# HELP a_total A.\n# TYPE a_total gauge\na_total 1', 'a_total: is not a counter, but has _total'],
   [
     '# HELP a_milliseconds A.\n# TYPE a_milliseconds gauge\na_milliseconds 1',
     'a_milliseconds: is not in the base unit',
@@ -71,5 +71,5 @@ it.each([
     '',
   ],
 ])('lints the metrics text %j and reports "%s"', (text, violation) => {
-  expect(metricFaults(text).join()).toBe(violation);
+  expect(lintMetrics(text).join()).toBe(violation);
 });

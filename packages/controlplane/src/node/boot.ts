@@ -24,9 +24,9 @@ import { errorText, FlotillaError, formatHostPort, type HostPort, parseHostPort 
 import type { Logger } from '@flotilla/shared/runtime';
 import { replicasOf } from '../host/cluster-host.ts';
 import { digestEveryCount, featureLevel, joinRetryMs } from '../limits.ts';
-import type { ControlSettings, Credentials, OpenOutsideLog } from '../ports.ts';
+import type { ControlSettings, Credentials, OpenExternalLog } from '../ports.ts';
 import { finishRecovery } from '../recovery/recover.ts';
-import { foundFromRestored } from '../recovery/restore.ts';
+import { bootstrapFromRestored } from '../recovery/restore.ts';
 import { becomeSuccessor, type Successor } from '../recovery/successor.ts';
 import { requestJoin } from '../rpc/node-call.ts';
 import { nodeTlsOf } from '../rpc/node-tls.ts';
@@ -54,7 +54,7 @@ export interface BootOptions {
   /** Returns the highest index that is active in the proxy threads. */
   readonly activeIndex: () => Promise<Index>;
   /** Set if the log is in an external store. */
-  readonly openLog: OpenOutsideLog | undefined;
+  readonly openLog: OpenExternalLog | undefined;
 }
 
 export class Boot {
@@ -63,7 +63,7 @@ export class Boot {
   readonly #log: Logger;
   readonly #metrics: RaftMetrics;
   readonly #activeIndex: () => Promise<Index>;
-  readonly #openLog: OpenOutsideLog | undefined;
+  readonly #openLog: OpenExternalLog | undefined;
   readonly #abort = new AbortController();
   #storage: LevelStorage | null = null;
   #transport: TcpTransport | null = null;
@@ -115,7 +115,7 @@ export class Boot {
     this.progress = 'opening the store';
     if (finishRecovery(settings.dataDir))
       this.#log.info({ dataDir: settings.dataDir }, 'completed an interrupted recovery');
-    if (await foundFromRestored(settings.dataDir, settings.nodeId))
+    if (await bootstrapFromRestored(settings.dataDir, settings.nodeId))
       this.#log.info({ dataDir: settings.dataDir }, 'created a new cluster from a backup');
     const successor = await becomeSuccessor(settings.dataDir, this.#log);
     const storage = (this.#storage = new LevelStorage({ directory: joinPath(settings.dataDir, 'raft') }));
@@ -175,7 +175,7 @@ export class Boot {
    * Opens the log in an external store. The store tracks the members, so nodes need only each other's API addresses.
    */
   async #openExternal(
-    openLog: OpenOutsideLog,
+    openLog: OpenExternalLog,
     own: {
       readonly api: string;
       readonly replica: string;

@@ -20,13 +20,13 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 const readiness = async (): Promise<unknown> => {
-  const { status, body } = await second.ask('/ready');
+  const { status, body } = await second.request('/ready');
   return [status, body.ready, body.reasons];
 };
 
 /** Returns the second node's ready, draining and fenced gauges as three digits. */
 async function gauges(): Promise<string> {
-  const { text } = await second.ask('/metrics');
+  const { text } = await second.request('/metrics');
   return ['ready', 'draining', 'fenced'].map((name) => text.match(`\nflotilla_node_${name} (\\d)\n`)?.[1]).join('');
 }
 
@@ -34,26 +34,28 @@ it('reports a node without a configuration as operational but not ready, and all
   expect(await readiness()).toEqual([503, false, ['the cluster has no configuration yet']]);
   expect(await gauges()).toBe('000');
   await waitFor('all nodes to be operational', async () => {
-    const { items } = (await first.ask('/v1/members')).body as {
+    const { items } = (await first.request('/v1/members')).body as {
       items: Record<'alive' | 'ready' | 'operational', boolean>[];
     };
     return items.length === 3 && items.every(({ alive, ready, operational }) => alive && operational && !ready);
   });
-  expect((await first.ask('/v1/status')).body).toMatchObject({ ready: false, operational: true });
-  await waitFor('a drain', async () => (await first.ask('/v1/members/n2/drain', { method: 'PUT' })).status === 200);
-  expect((await first.ask('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
+  expect((await first.request('/v1/status')).body).toMatchObject({ ready: false, operational: true });
+  await waitFor('a drain', async () => (await first.request('/v1/members/n2/drain', { method: 'PUT' })).status === 200);
+  expect((await first.request('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
 });
 
 it('reports a node as ready only while it has a listener and is not draining', async () => {
   const path = '/v1/listeners/web';
-  expect((await first.ask(`${path}?wait=all`, { method: 'PUT', body: { name: 'web', ...LISTENER } })).status).toBe(200);
-  await waitFor('the node to be ready', async () => (await second.ask('/ready')).status === 200);
+  expect((await first.request(`${path}?wait=all`, { method: 'PUT', body: { name: 'web', ...LISTENER } })).status).toBe(
+    200,
+  );
+  await waitFor('the node to be ready', async () => (await second.request('/ready')).status === 200);
   expect(await gauges()).toBe('100');
-  expect((await first.ask('/v1/members/n2/drain', { method: 'PUT' })).status).toBe(200);
+  expect((await first.request('/v1/members/n2/drain', { method: 'PUT' })).status).toBe(200);
   await waitFor('the drain to show', async () => (await gauges()) === '010');
-  expect((await first.ask('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
-  expect((await first.ask(`${path}?wait=all`, { method: 'DELETE' })).status).toBe(200);
-  await waitFor('the node to become unready', async () => (await second.ask('/ready')).status === 503);
+  expect((await first.request('/v1/members/n2/drain', { method: 'DELETE' })).status).toBe(200);
+  expect((await first.request(`${path}?wait=all`, { method: 'DELETE' })).status).toBe(200);
+  await waitFor('the node to become unready', async () => (await second.request('/ready')).status === 503);
   expect(await readiness()).toEqual([503, false, ['the configuration has no listeners']]);
-  expect((await second.ask('/metrics')).text).toMatch(/\nflotilla_disk_free_bytes \d+\n/);
+  expect((await second.request('/metrics')).text).toMatch(/\nflotilla_disk_free_bytes \d+\n/);
 });

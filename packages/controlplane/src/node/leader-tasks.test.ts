@@ -20,11 +20,11 @@ it('keeps advancing log time while another leader task always fails', async () =
   cluster = new TestCluster({ seedConfig: { listeners: 1n } });
   const [node] = await cluster.start(1);
   await cluster.leader();
-  const applied = async (): Promise<number> => (await node?.ask('/v1/status'))?.body.appliedIndex;
+  const applied = async (): Promise<number> => (await node?.request('/v1/status'))?.body.appliedIndex;
   const before = await applied();
   // Only ticks can account for this many entries beyond those of the election, announcements and reports.
   await waitFor('two more seconds of log time', async () => (await applied()) >= before + 6, { timeoutMs: 12_000 });
-  expect((await node?.ask('/v1/config'))?.body.listeners).toEqual([]);
+  expect((await node?.request('/v1/config'))?.body.listeners).toEqual([]);
 });
 
 it('moves only draining backends into maintenance when the drain deadline of their pool expires', async () => {
@@ -42,7 +42,7 @@ it('moves only draining backends into maintenance when the drain deadline of the
   cluster = new TestCluster({ seedConfig: { pools } });
   const [node] = await cluster.start(1);
   const states = async (): Promise<string> => {
-    const found: typeof pools = (await node?.ask('/v1/config'))?.body.pools ?? [];
+    const found: typeof pools = (await node?.request('/v1/config'))?.body.pools ?? [];
     return found.flatMap((pool) => pool.backends.map(({ state }) => state)).join();
   };
   await waitFor('the deadline', async () => (await states()).includes('maintenance'), { timeoutMs: 20_000 });

@@ -30,11 +30,11 @@ function pin(node: TestNode, user: string): void {
   const key = newPinKey();
   encodeKey('api', user, key);
   const words = Int32Array.from([key.pool, ...key.words, PIN_NEEDED]);
-  node.thread.say({ type: 'pin-proposals', words, skipped: 0 });
+  node.thread.send({ type: 'pin-proposals', words, skipped: 0 });
 }
 
 const sessions = async (node: TestNode): Promise<string[]> =>
-  (await node.ask('/v1/sessions?pool=api')).body.items.map(({ backend }: { backend: string }) => backend);
+  (await node.request('/v1/sessions?pool=api')).body.items.map(({ backend }: { backend: string }) => backend);
 
 it('enables new commands only after the last node is upgraded, and then rejects older nodes', async () => {
   cluster = new TestCluster({ seedConfig: CONFIG, featureLevel: OLD });
@@ -46,25 +46,25 @@ it('enables new commands only after the last node is upgraded, and then rejects 
   }
   const [first, , last] = cluster.nodes as [TestNode, TestNode, TestNode];
   const levels = async (): Promise<number[]> =>
-    (await first.ask('/v1/members')).body.items.map((member: { featureLevel: number }) => member.featureLevel);
+    (await first.request('/v1/members')).body.items.map((member: { featureLevel: number }) => member.featureLevel);
   await waitFor(
     'two nodes to announce the new feature level',
     async () => (await levels()).join() === `${featureLevel},${featureLevel},${OLD}`,
   );
   await waitFor('the pools', () => first.thread.snapshot?.pools.length === 1);
   pin(first, 'early');
-  const refused = await first.ask('/v1/sessions?pool=api', { method: 'DELETE' });
+  const refused = await first.request('/v1/sessions?pool=api', { method: 'DELETE' });
   expect([refused.status, refused.body.error.message]).toEqual([409, expect.stringContaining('feature level')]);
   expect(await sessions(first)).toEqual([]);
 
   const upgraded = await cluster.restart(last, { featureLevel });
   await upgraded.whenReady();
   await waitFor('the session that waited', async () => (await sessions(upgraded)).join() === 'b1');
-  const audit = await upgraded.ask('/v1/audit');
+  const audit = await upgraded.request('/v1/audit');
   expect(audit.body.items.map(({ action }: { action: string }) => action)).toContain('features.raise');
 
   const old = await cluster.join('n4', first);
   await waitFor('the reason', async () =>
-    (await old.ask('/ready')).text.includes('supports feature level 1, but the cluster uses'),
+    (await old.request('/ready')).text.includes('supports feature level 1, but the cluster uses'),
   );
 });

@@ -2,9 +2,9 @@
 import type { PortError, ServedResponse } from '@flotilla/shared';
 import type { ServingStatus, Wait } from '../api/context.ts';
 import type { Caller } from '../rpc/delegated-call.ts';
-import type { PeerClient, NodePortFault } from '../rpc/peer-client.ts';
+import type { PeerClient, NodePortError } from '../rpc/peer-client.ts';
 import { type ListenerPort, checkPorts } from '../rpc/port-check.ts';
-import { refuseUnserved, servedHere, type ServedQuestion } from '../rpc/served.ts';
+import { refuseUnserved, servedHere, type ServedQuery } from '../rpc/served.ts';
 import type { ControlSettings } from '../ports.ts';
 import type { Publisher } from '../publish/publisher.ts';
 import type { StartupGate } from './startup-gate.ts';
@@ -28,23 +28,23 @@ export class Serving implements ServingStatus {
     return this.#options.publisher.activeRevision >= revision;
   }
 
-  async whenServed(query: ServedQuestion, wait: Wait, caller: Caller): Promise<void> {
+  async whenServed(query: ServedQuery, wait: Wait, caller: Caller): Promise<void> {
     const { revision } = query;
     const peerResponses = wait === 'all' ? this.#options.peerClient.served(query, caller) : [];
     const [own, others] = await Promise.all([this.served(query), peerResponses]);
     refuseUnserved(revision, [own, ...others]);
   }
 
-  served(query: ServedQuestion): Promise<ServedResponse> {
+  served(query: ServedQuery): Promise<ServedResponse> {
     this.#options.gate.member?.feed.flush();
     return servedHere(this.#options.publisher, this.#options.settings.nodeId, query);
   }
 
-  portFaults(ports: readonly ListenerPort[]): Promise<readonly PortError[]> {
+  portErrors(ports: readonly ListenerPort[]): Promise<readonly PortError[]> {
     return checkPorts(ports, this.#options.settings);
   }
 
-  portFaultsOfAll(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]> {
+  clusterPortErrors(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortError[]> {
     return this.#options.peerClient.portFaults(ports, caller);
   }
 }

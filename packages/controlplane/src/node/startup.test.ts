@@ -9,7 +9,7 @@ import { encodeKey, newPinKey, PinReader } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, test } from 'vitest';
 import { ClusterStateMachine } from '../state-machine/index.ts';
-import { type Answer, TestCluster, type TestNode } from '../testing/index.ts';
+import { type TestResponse, TestCluster, type TestNode } from '../testing/index.ts';
 
 const BACKENDS = 1_500;
 const SESSIONS = 2_000;
@@ -40,7 +40,7 @@ function pin(node: TestNode): void {
     encodeKey('api', `user-${at}`, key);
     return [key.pool, ...key.words, 1];
   }).flat();
-  node.thread.say({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
+  node.thread.send({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
 }
 
 function pinnedIn(pins: SharedArrayBuffer | null): number {
@@ -68,7 +68,7 @@ interface Known {
 }
 
 /** Checks, by API path, for every value that would reveal an incomplete state. */
-const READS: Record<string, (response: Answer, known: Known) => void> = {
+const READS: Record<string, (response: TestResponse, known: Known) => void> = {
   '/v1/config?consistency=local': ({ body }) => expect(body.pools[0].backends).toHaveLength(BACKENDS),
   '/v1/config': ({ body }) => expect(body.pools[0].backends[0].weight).toBe(LAST_WEIGHT),
   '/v1/pools?consistency=local': ({ body }, { revision }) => {
@@ -102,10 +102,10 @@ const READS: Record<string, (response: Answer, known: Known) => void> = {
 async function pollUntilReady(node: TestNode, known: Known): Promise<Map<string, number>> {
   const refused = new Map<string, number>();
   let ready = false;
-  const poll = async (path: string, check: (response: Answer, known: Known) => void): Promise<void> => {
+  const poll = async (path: string, check: (response: TestResponse, known: Known) => void): Promise<void> => {
     for (let last = false; !last; ) {
       last = ready;
-      const response = await node.ask(path);
+      const response = await node.request(path);
       if (response.status !== 503) {
         check(response, known);
         continue;
@@ -118,7 +118,7 @@ async function pollUntilReady(node: TestNode, known: Known): Promise<Map<string,
   };
   const write = async (): Promise<void> => {
     const path = '/v1/pools/api/backends/b1';
-    while (!ready) await node.ask(path, { method: 'PATCH', body: { weight: 5 } });
+    while (!ready) await node.request(path, { method: 'PATCH', body: { weight: 5 } });
   };
   await Promise.all([
     node.whenReady().finally(() => (ready = true)),
@@ -134,7 +134,7 @@ test.each([1, 3])('never exposes a partial state while one of %i nodes restarts'
   const [first] = nodes as [TestNode];
   await Promise.all(nodes.map((node) => node.whenReady()));
   for (let round = 0; round < 3; round += 1) {
-    const written = await first.ask('/v1/config?wait=all', { method: 'PUT', body: document(round) });
+    const written = await first.request('/v1/config?wait=all', { method: 'PUT', body: document(round) });
     expect(written.status, written.text).toBe(200);
   }
   pin(first);
@@ -145,7 +145,7 @@ test.each([1, 3])('never exposes a partial state while one of %i nodes restarts'
   await again.whenReady();
   // This write comes after the snapshot, so it has to be replayed from the log.
   const path = '/v1/pools/api/backends/b0';
-  const written = await again.ask(path, { method: 'PATCH', body: { weight: LAST_WEIGHT } });
+  const written = await again.request(path, { method: 'PATCH', body: { weight: LAST_WEIGHT } });
   expect(written.status, written.text).toBe(200);
   await again.stop();
 
@@ -153,7 +153,7 @@ test.each([1, 3])('never exposes a partial state while one of %i nodes restarts'
   let last = again;
   for (const before of ['', 'starting', 'opening the store']) {
     const broken = (last = await cluster.restart(last));
-    const isPast = async (): Promise<boolean> => (await broken.ask('/ready')).body.reasons.join() !== before;
+    const isPast = async (): Promise<boolean> => (await broken.request('/ready')).body.reasons.join() !== before;
     await waitFor(`more than "${before}"`, isPast, { everyMs: 1 });
     await broken.stop();
     expect(broken.fatal).toBeNull();

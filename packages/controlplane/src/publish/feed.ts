@@ -62,7 +62,7 @@ export class Feed {
 
   /** Error messages for the certificates that this node cannot serve. */
   get faults(): readonly string[] {
-    return this.#opener.faults;
+    return this.#opener.errors;
   }
 
   get opened(): boolean {

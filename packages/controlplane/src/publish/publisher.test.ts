@@ -57,7 +57,7 @@ describe('publisher', () => {
     subject.publishSnapshot(snapshot(3));
     expect(await subject.whenActive(3, 30)).toBe(false);
     const later = subject.whenActive(3, 5_000);
-    slow.say({ type: 'active', index: 3, revision: 3 });
+    slow.send({ type: 'active', index: 3, revision: 3 });
     expect(await later).toBe(true);
   });
 
@@ -66,7 +66,7 @@ describe('publisher', () => {
     const proxy = thread(1);
     const posted = new Int32Array(new SharedArrayBuffer(4));
     subject.addPort(1, proxy.controlPort);
-    proxy.say({ type: 'hello', threadId: 1, index: 0, revision: 0, posted: posted.buffer as SharedArrayBuffer });
+    proxy.send({ type: 'hello', threadId: 1, index: 0, revision: 0, posted: posted.buffer as SharedArrayBuffer });
     expect(await subject.whenActive(7, 5_000)).toBe(true);
     proxy.acknowledge = false;
     subject.publishDelta({ index: 8, revision: 8, logTimeMs: 2, backends: [] });
@@ -74,7 +74,7 @@ describe('publisher', () => {
     subject.publishSnapshot(snapshot(9));
     subject.publishDelta({ index: 10, revision: 10, logTimeMs: 2, backends: [] });
     expect([subject.activeRevision, posted[0]]).toEqual([8, 2]);
-    proxy.say({ type: 'active', index: 9, revision: 9 });
+    proxy.send({ type: 'active', index: 9, revision: 9 });
     expect(await subject.whenActive(10, 5_000)).toBe(true);
   });
 

@@ -17,7 +17,7 @@ async function interruptedRecovery(): Promise<{ readonly node: TestNode; readonl
   const [node] = await cluster.start(1);
   await node!.whenReady();
   const body = { name: 'kept', backends: [{ id: 'b1', address: '10.0.0.1:80' }] };
-  expect((await node!.ask('/v1/pools/kept', { method: 'PUT', body })).status).toBe(200);
+  expect((await node!.request('/v1/pools/kept', { method: 'PUT', body })).status).toBe(200);
   await node!.stop();
   const { dataDir } = node!.settings;
   const { clusterId } = await recoverDataDir(dataDir);
@@ -30,7 +30,7 @@ describe('a recovery interrupted after the old store was moved aside', () => {
     const { node } = await interruptedRecovery();
     const again = await cluster!.restart(node);
     await again.whenReady();
-    expect((await again.ask('/v1/pools/kept')).body.backends).toHaveLength(1);
+    expect((await again.request('/v1/pools/kept')).body.backends).toHaveLength(1);
     expect(readdirSync(node.settings.dataDir)).not.toContain('raft.recovering');
   });
 

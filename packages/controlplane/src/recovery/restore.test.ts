@@ -14,8 +14,8 @@ it('refuses to start from a truncated restore file and starts from a complete on
   const [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
   const body = { name: 'kept', backends: [{ id: 'b1', address: '10.0.0.1:80' }] };
-  expect((await node.ask('/v1/pools/kept', { method: 'PUT', body })).status).toBe(200);
-  const backup = await node.ask('/v1/backup');
+  expect((await node.request('/v1/pools/kept', { method: 'PUT', body })).status).toBe(200);
+  const backup = await node.request('/v1/backup');
   expect(backup.status).toBe(200);
 
   const made = join(cluster.directory, 'made');
@@ -34,5 +34,5 @@ it('refuses to start from a truncated restore file and starts from a complete on
   }
   const restored = await cluster.restart(last, { dataDir: made });
   await restored.whenReady();
-  expect((await restored.ask('/v1/pools/kept')).body.backends).toHaveLength(1);
+  expect((await restored.request('/v1/pools/kept')).body.backends).toHaveLength(1);
 });

@@ -33,7 +33,7 @@ export function restoreInto(dataDir: string, backup: Backup): void {
 /**
  * Bootstraps a single-node store from restored state, and returns false if the directory has none. Safe to interrupt.
  */
-export async function foundFromRestored(dataDir: string, nodeId: string): Promise<boolean> {
+export async function bootstrapFromRestored(dataDir: string, nodeId: string): Promise<boolean> {
   const file = join(dataDir, RESTORED_FILE);
   if (!existsSync(file)) return false;
   const store = join(dataDir, 'raft');

@@ -1,7 +1,7 @@
 /** Translates system error codes of failed connections into short, readable descriptions. */
 import { errorText } from '@flotilla/shared';
 
-export function networkFault(error: unknown): string {
+export function networkErrorText(error: unknown): string {
   const code = (error as NodeJS.ErrnoException | null)?.code;
   switch (code) {
     case 'ECONNREFUSED':

@@ -4,7 +4,7 @@
  */
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { type Ask, TestCluster, type TestNode, testToken } from '../testing/index.ts';
+import { type TestRequest, TestCluster, type TestNode, testToken } from '../testing/index.ts';
 import { loginFailuresMax } from '../limits.ts';
 import type { ApiToken } from '../ports.ts';
 import { CALL_FIELD, NodeIdentity } from './node-identity.ts';
@@ -17,8 +17,8 @@ let cluster: TestCluster;
 let first: TestNode;
 let others: TestNode[];
 
-const withToken = (node: TestNode, token: string, path: string, options: Ask = {}) =>
-  node.ask(path, { ...options, headers: { authorization: `Bearer ${token}`, ...options.headers } });
+const withToken = (node: TestNode, token: string, path: string, options: TestRequest = {}) =>
+  node.request(path, { ...options, headers: { authorization: `Bearer ${token}`, ...options.headers } });
 const renew = (node: TestNode, tokens: readonly ApiToken[]): void =>
   node.handle?.renew({ tokens, raftTls: null, apiTls: null });
 
@@ -93,7 +93,7 @@ describe('calls that no member has signed', () => {
     });
     for (const field of [forged ?? '', '', '.', 'x.y', `${Buffer.from('null').toString('base64url')}.AAAA`, 'é']) {
       for (let at = 0; at <= loginFailuresMax; at += 1) {
-        const { status } = await second.ask(request.path, { headers: { [CALL_FIELD]: field } });
+        const { status } = await second.request(request.path, { headers: { [CALL_FIELD]: field } });
         expect(status).toBe(401);
       }
     }

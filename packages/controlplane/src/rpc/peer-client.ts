@@ -5,7 +5,7 @@ import type { ClusterHost } from '../host/cluster-host.ts';
 import type { CallAs, Caller } from './delegated-call.ts';
 import type { NodeTls } from './node-tls.ts';
 import { type ListenerPort, portParameter } from './port-check.ts';
-import { servedByOthers, type ServedQuestion } from './served.ts';
+import { servedByOthers, type ServedQuery } from './served.ts';
 
 export interface MemberCall {
   readonly method: 'GET' | 'POST';
@@ -16,7 +16,7 @@ export interface MemberCall {
   readonly timeoutMs?: number;
 }
 
-export interface NodePortFault extends PortError {
+export interface NodePortError extends PortError {
   readonly node: string;
 }
 
@@ -55,7 +55,7 @@ export class PeerClient {
    * Checks the ports on all live nodes, including this one. A peer that times out is skipped, and reports errors when
    * it applies the change.
    */
-  async portFaults(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortFault[]> {
+  async portFaults(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortError[]> {
     const named = (node: string, errors: readonly PortError[]) => errors.map((error) => ({ ...error, node }));
     const path = `/v1/ports?${ports.map(portParameter).join('&')}`;
     const call = { method: 'GET', path, caller, timeoutMs: portCheckTimeoutMs } as const;
@@ -69,7 +69,7 @@ export class PeerClient {
   }
 
   /** Checks whether the live peers serve a revision. */
-  served(query: ServedQuestion, caller: Caller): Promise<ServedResponse[]> {
+  served(query: ServedQuery, caller: Caller): Promise<ServedResponse[]> {
     const { revision, listeners, timeoutMs: withinMs } = query;
     const host = this.#options.host();
     const isMany = listeners.length > servedListenersMax;

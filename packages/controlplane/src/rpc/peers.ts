@@ -8,7 +8,7 @@ import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { HttpClientError, peerTlsOptions, sendRequest } from '@flotilla/shared/runtime';
 import { isPacked } from '../metrics/load.ts';
-import { networkFault } from './network-error.ts';
+import { networkErrorText } from './network-error.ts';
 import { type NodeTls } from './node-tls.ts';
 import { peerPollMs, peerPollTimeoutMs, reasonsMaxCount } from '../limits.ts';
 
@@ -102,7 +102,7 @@ export class Peers {
   /**
    * Polls all peers now. Waits for any request in flight and then sends a new one, so that no result predates the call.
    */
-  async callRoll(): Promise<readonly (readonly [id: string, view: PeerView])[]> {
+  async pollAll(): Promise<readonly (readonly [id: string, view: PeerView])[]> {
     if (this.#closed) return [];
     const pollAgain = async (other: { readonly id: string; readonly api: string }) => {
       await this.#inFlight.get(other.id);
@@ -153,7 +153,7 @@ export class Peers {
 }
 
 function failureReason(error: HttpClientError): string {
-  return error.code === 'ABORT_ERR' ? `timed out after ${peerPollTimeoutMs} ms` : networkFault(error);
+  return error.code === 'ABORT_ERR' ? `timed out after ${peerPollTimeoutMs} ms` : networkErrorText(error);
 }
 
 function parseView(text: string): PeerView {

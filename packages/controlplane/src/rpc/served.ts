@@ -6,14 +6,14 @@ import { FlotillaError, type ServedResponse } from '@flotilla/shared';
 import { servedRetryMs } from '../limits.ts';
 import type { Publisher } from '../publish/publisher.ts';
 
-export interface ServedQuestion {
+export interface ServedQuery {
   readonly revision: number;
   /** The listeners to check, which are those affected by the change. */
   readonly listeners: readonly string[];
   readonly timeoutMs: number;
 }
 
-export async function servedHere(publisher: Publisher, id: string, query: ServedQuestion): Promise<ServedResponse> {
+export async function servedHere(publisher: Publisher, id: string, query: ServedQuery): Promise<ServedResponse> {
   const { revision, listeners, timeoutMs } = query;
   const served = publisher.activeRevision >= revision || (await publisher.whenActive(revision, timeoutMs));
   return { id, served, faults: served ? publisher.refusals(listeners) : [] };

@@ -17,7 +17,7 @@ export class CertificateOpener {
   }
 
   /** An error message for each certificate that cannot be decrypted. */
-  get faults(): readonly string[] {
+  get errors(): readonly string[] {
     return [...this.#errors.values()];
   }
 

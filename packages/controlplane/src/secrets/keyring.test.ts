@@ -125,9 +125,9 @@ describe('certificates for the proxy threads', () => {
         ['site', PEM],
       ]);
     }
-    expect(errors).toEqual(opener.faults);
+    expect(errors).toEqual(opener.errors);
     expect(errors.join()).toContain('cannot use certificate old');
     opener.open(certificates.slice(0, 2));
-    expect(opener.faults).toEqual([]);
+    expect(opener.errors).toEqual([]);
   });
 });

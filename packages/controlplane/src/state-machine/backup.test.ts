@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { type Backup, captureBackup, restoreBackup } from './backup.ts';
 import { checkState } from './check-state.ts';
 import { stateDigest } from './digest.ts';
-import { pinsPut, step, WORLD } from './testing/arbitrary.ts';
+import { pinsPut, step, SETUP_COMMANDS } from './testing/arbitrary.ts';
 import { sampleDocument, TestLog } from './testing/log.ts';
 
 const pem = (kind: string, text: string) => `-----BEGIN ${kind}-----\n${text}\n-----END ${kind}-----`;
@@ -65,7 +65,7 @@ describe('a backup with secrets', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
         const log = new TestLog();
-        for (const command of WORLD) log.run(command);
+        for (const command of SETUP_COMMANDS) log.run(command);
         for (const { command, waitMs } of steps) {
           log.pass(waitMs);
           log.run(command);

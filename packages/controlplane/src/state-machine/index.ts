@@ -12,7 +12,7 @@ export * from '../features/configuration/state/reads.ts';
 export { readRollback } from '../features/configuration/state/rollback.ts';
 export { backendDelta, compileRouting } from '../features/configuration/state/routing.ts';
 export type * from '../features/configuration/state/tables.ts';
-export { type UnsupportedFields, findAhead } from '../features/configuration/state/unsupported-fields.ts';
+export { type UnsupportedFields, findUnsupportedFields } from '../features/configuration/state/unsupported-fields.ts';
 export type * from '../features/discovery/state/commands.ts';
 export { discoveredId, discoverySource, readDiscover } from '../features/discovery/state/discovery.ts';
 export type * from '../features/discovery/state/tables.ts';
@@ -25,8 +25,8 @@ export { isAddressLease, leaseEndMs, leaseFreeMs, withSlackMs } from '../feature
 export type * from '../features/locks/state/tables.ts';
 export type * from '../features/membership/state/commands.ts';
 export { fenceText, readFence } from '../features/membership/state/fence.ts';
-export { healFault, recentlyHealed } from '../features/membership/state/healing.ts';
-export { announceFault, interlock } from '../features/membership/state/members.ts';
+export { healingObstacle, recentlyHealed } from '../features/membership/state/healing.ts';
+export { announceRejection, unsafeDrainReason } from '../features/membership/state/members.ts';
 export type * from '../features/membership/state/tables.ts';
 export type * from '../features/sessions/state/commands.ts';
 export { PIN_WORDS } from '../features/sessions/state/pin-codec.ts';
@@ -34,13 +34,13 @@ export * from '../features/sessions/state/pin-reads.ts';
 export type * from '../features/sessions/state/tables.ts';
 export {
   addressLease,
-  foreignPlace,
+  foreignHolder,
   heldAddresses,
   planAddresses,
-  standInOf,
+  earlyTakeoverNode,
 } from '../features/steering/state/address-plan.ts';
 export type * from '../features/steering/state/commands.ts';
-export { dnsSerial, propagationMs, resolversKeepMs, routersKeepMs } from '../features/steering/state/dns.ts';
+export { dnsSerial, propagationMs, dnsPropagationMs, bgpPropagationMs } from '../features/steering/state/dns.ts';
 export type * from '../features/steering/state/tables.ts';
 export { featureLevel } from '../limits.ts';
 export type * from '../state/commands.ts';

@@ -6,7 +6,7 @@ import type { Entry } from '@flotilla/raft';
 import { describe, expect, it } from 'vitest';
 import { checkState } from './check-state.ts';
 import { ClusterStateMachine, compileRouting, decodeCommand, encodeCommand } from './index.ts';
-import { step, WORLD } from './testing/arbitrary.ts';
+import { step, SETUP_COMMANDS } from './testing/arbitrary.ts';
 import { TEST_PINS_MAX_COUNT, TestLog } from './testing/log.ts';
 
 const RUNS = rounds(20, 200);
@@ -18,7 +18,7 @@ type Steps = typeof steps extends fc.Arbitrary<infer T> ? T : never;
 
 function play(list: Steps, after: (log: TestLog) => void = () => {}): TestLog {
   const log = new TestLog();
-  for (const command of WORLD) log.run(command);
+  for (const command of SETUP_COMMANDS) log.run(command);
   for (const { command, waitMs } of list) {
     log.pass(waitMs);
     log.run(command);
@@ -50,7 +50,7 @@ describe('every log', () => {
     fc.assert(
       fc.property(steps, (list) => {
         // TestLog throws at the first entry that violates an invariant.
-        expect(play(list).entries).toHaveLength(WORLD.length + list.length);
+        expect(play(list).entries).toHaveLength(SETUP_COMMANDS.length + list.length);
       }),
       { numRuns: RUNS },
     );

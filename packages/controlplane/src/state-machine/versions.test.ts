@@ -7,7 +7,7 @@ import type { Entry } from '@flotilla/raft';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { featureLevel } from '../limits.ts';
 import * as present from './index.ts';
-import { step, WORLD } from './testing/arbitrary.ts';
+import { step, SETUP_COMMANDS } from './testing/arbitrary.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand } from './testing/log.ts';
 import { NEXT_VERSION, withLater } from './testing/next-version.ts';
 import { type Version, Versions } from '../testing/versions.ts';
@@ -70,7 +70,7 @@ it.each(LEVELS)('all versions that support level %i compute the same digests and
   fc.assert(
     fc.property(steps, (list) => {
       const commands = list.map(([{ command }, seed]) => withLater(command, seed));
-      accepted += play(level, together, together[0] ?? present, [...WORLD, ...commands]).accepted;
+      accepted += play(level, together, together[0] ?? present, [...SETUP_COMMANDS, ...commands]).accepted;
     }),
     { numRuns: 40 },
   );
@@ -79,7 +79,7 @@ it.each(LEVELS)('all versions that support level %i compute the same digests and
 
 /** Returns the next version's state after applying `document` in a cluster at the given feature level. */
 function nextAt(level: number, document: object) {
-  const world = WORLD.map((item) => (item.type === 'config.replace' ? { ...item, document } : item));
+  const world = SETUP_COMMANDS.map((item) => (item.type === 'config.replace' ? { ...item, document } : item));
   const raised = world.map((item) => {
     if (item.type === 'features.raise') return { ...item, level };
     return item.type === 'member.announce' ? { ...item, featureLevel: level } : item;
@@ -111,7 +111,7 @@ it('reports the feature level that an unsupported field needs', () => {
   const state = nextAt(featureLevel, { pools: [{ name: 'api', backends: [{ id: 'b1', address: '10.0.0.1:80' }] }] });
   expect(next.readBackend(state, 'api', 'b1', next.clusterLevel(state))).not.toHaveProperty('share');
   const document = { pools: [{ name: 'api', algorithm: 'nearest', backends }] };
-  const unsupported = next.findAhead(state, { v: 1, type: 'config.replace', document });
+  const unsupported = next.findUnsupportedFields(state, { v: 1, type: 'config.replace', document });
   const needs = `needs feature level ${featureLevel + 1}; the cluster has ${featureLevel}`;
   expect(unsupported).toMatchObject({
     message: expect.stringContaining(`n1 (version 1, level ${featureLevel}), n2`) as unknown,
@@ -122,7 +122,9 @@ it('reports the feature level that an unsupported field needs', () => {
     isAll: true,
   });
   const wrong = { pools: [{ name: 'api', algorithm: 'nearest', failOpen: 1 }] };
-  expect(next.findAhead(state, { v: 1, type: 'config.replace', document: wrong })).toMatchObject({ isAll: false });
+  expect(next.findUnsupportedFields(state, { v: 1, type: 'config.replace', document: wrong })).toMatchObject({
+    isAll: false,
+  });
   const fine = { pools: [{ name: 'api', failOpen: 1 }] };
-  expect(next.findAhead(state, { v: 1, type: 'config.replace', document: fine })).toBeNull();
+  expect(next.findUnsupportedFields(state, { v: 1, type: 'config.replace', document: fine })).toBeNull();
 });

@@ -17,7 +17,7 @@ import { TestProxyThread } from './proxy-thread.ts';
 
 const CLOSE_DEADLINE_MS = 5_000;
 
-export interface Answer {
+export interface TestResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   readonly text: string;
@@ -25,7 +25,7 @@ export interface Answer {
   readonly body: any;
 }
 
-export interface Ask {
+export interface TestRequest {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** Strings and buffers are sent unchanged, and other values as JSON. */
@@ -78,7 +78,7 @@ export class TestNode {
   }
 
   /** Sends a request to the node's API. `path` may include a query. */
-  ask(path: string, { method = 'GET', headers = {}, body }: Ask = {}): Promise<Answer> {
+  request(path: string, { method = 'GET', headers = {}, body }: TestRequest = {}): Promise<TestResponse> {
     const isText = typeof body === 'string' || Buffer.isBuffer(body);
     const payload = body === undefined ? null : isText ? body : JSON.stringify(body);
     const type = payload === null ? {} : { 'content-type': 'application/json' };
@@ -101,10 +101,10 @@ export class TestNode {
     });
   }
 
-  whenReady(): Promise<Answer> {
+  whenReady(): Promise<TestResponse> {
     return waitFor(`${this.settings.nodeId} ready`, async () => {
       if (this.fatal !== null) throw new FatalError(this.fatal);
-      const response = await this.ask('/ready');
+      const response = await this.request('/ready');
       // Check `operational`, because a node without listeners is never ready for traffic.
       if (response.body?.operational !== true) throw new Error(response.text);
       return response;
@@ -161,7 +161,7 @@ export class TestCluster {
     return waitFor('a leader', async () => {
       for (const node of this.nodes) {
         if (node.handle === null) continue;
-        const { body } = await node.ask('/v1/status');
+        const { body } = await node.request('/v1/status');
         if (body.role === 'leader' && body.quorum === true) return node;
       }
       return null;

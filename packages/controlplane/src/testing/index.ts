@@ -1,5 +1,5 @@
 /** Test helpers: in-process clusters of control threads, and fake proxy threads and backends. */
-export { step, WORLD } from '../state-machine/testing/arbitrary.ts';
+export { step, SETUP_COMMANDS } from '../state-machine/testing/arbitrary.ts';
 export { TEST_PINS_MAX_COUNT, TestLog } from '../state-machine/testing/log.ts';
 export * from './control-cluster.ts';
 export * from './proxy-thread.ts';

@@ -61,7 +61,7 @@ export class TestProxyThread {
     if (index !== null) this.#active(index, index);
   }
 
-  say(message: ProxyToControl): void {
+  send(message: ProxyToControl): void {
     this.#port.postMessage(message);
   }
 
@@ -78,10 +78,10 @@ export class TestProxyThread {
     } else if (message.type === 'overlay') this.overlay = message.down;
     else if (message.type === 'pins') this.pins = message.memory;
     else if (message.type === 'traces') this.traces = message.traces;
-    else if (message.type === 'collect') this.say({ type: 'stats', id: message.id, stats: this.stats });
+    else if (message.type === 'collect') this.send({ type: 'stats', id: message.id, stats: this.stats });
     else {
       this.draining = message.draining;
-      if (message.draining) this.say({ type: 'drained', connections: 0 });
+      if (message.draining) this.send({ type: 'drained', connections: 0 });
     }
   }
 
@@ -90,13 +90,13 @@ export class TestProxyThread {
     this.snapshots.push(snapshot);
     for (const { name, port } of snapshot.listeners) {
       const error = this.bindErrors.get(port);
-      this.say({ type: 'listener', name, port, bound: error === undefined, error: error ?? '' });
+      this.send({ type: 'listener', name, port, bound: error === undefined, error: error ?? '' });
     }
     this.#active(snapshot.index, snapshot.revision);
   }
 
   #active(index: number, revision: number): void {
-    if (this.acknowledge) this.say({ type: 'active', index, revision });
+    if (this.acknowledge) this.send({ type: 'active', index, revision });
   }
 }
 

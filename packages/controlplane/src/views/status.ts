@@ -6,8 +6,8 @@ import {
   heldAddresses,
   type MemberRow,
   type ReadonlyState,
-  resolversKeepMs,
-  routersKeepMs,
+  dnsPropagationMs,
+  bgpPropagationMs,
 } from '../state-machine/index.ts';
 import { finite, incarnationOf, nameOf } from '../host/cluster-host.ts';
 import type { PeerView } from '../rpc/peers.ts';
@@ -18,7 +18,7 @@ export function drainView(row: DrainRow, state: ReadonlyState): DrainStatus {
   const { index = 0, differs = null, successor } = row.fence ?? {};
   const fence = row.fence === undefined ? null : { index, differs, healing: successor !== undefined };
   const times = { since: phaseSinceMs, startedAt: startedMs, propagationMs, deadlineMs };
-  const keptMs = resolversKeepMs(state);
+  const keptMs = dnsPropagationMs(state);
   const resolversUntil = keptMs === 0 ? null : startedMs + keptMs;
   const addresses = heldAddresses(state, id);
   const waitsFor = awaited(row, state);
@@ -31,8 +31,8 @@ function awaited({ id, phase, startedMs, propagationMs }: DrainRow, state: Reado
   // The longest delay is reported until the leader ends the phase.
   const isAwaited = (keptMs: number): boolean =>
     keptMs > 0 && (keptMs >= propagationMs || state.meta.logTimeMs < startedMs + keptMs);
-  if (isAwaited(routersKeepMs(state))) return 'routers';
-  return isAwaited(resolversKeepMs(state)) ? 'resolvers' : 'balancers';
+  if (isAwaited(bgpPropagationMs(state))) return 'routers';
+  return isAwaited(dnsPropagationMs(state)) ? 'resolvers' : 'balancers';
 }
 
 export function healedView({ healed }: Pick<MemberRow, 'healed'>): MemberStatus['healed'] {

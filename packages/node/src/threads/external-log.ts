@@ -1,5 +1,5 @@
 /** Opens the replicated log in the external database that the settings specify. */
-import type { OpenOutsideLog } from '@flotilla/controlplane';
+import type { OpenExternalLog } from '@flotilla/controlplane';
 import { openDynamo, openEtcd, openStoreLog, type Store } from '@flotilla/store';
 import type { StoreSettings } from '../settings/types.ts';
 
@@ -11,7 +11,7 @@ export class ExternalLog {
     this.#settings = settings;
   }
 
-  readonly open: OpenOutsideLog = async (options) => openStoreLog({ ...options, store: await this.#openStore() });
+  readonly open: OpenExternalLog = async (options) => openStoreLog({ ...options, store: await this.#openStore() });
 
   /** Throws if the new certificate cannot be used. */
   renew(settings: StoreSettings): void {

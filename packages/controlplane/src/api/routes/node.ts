@@ -140,7 +140,7 @@ function statusRoutes(app: FastifyInstance, context: ApiContext): void {
         ...addressed(tcpAt, false),
         ...addressed(udpAt, true),
       ];
-      return { node: context.nodeId, items: await context.serving.portFaults(requested) };
+      return { node: context.nodeId, items: await context.serving.portErrors(requested) };
     },
   );
 

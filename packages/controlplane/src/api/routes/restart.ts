@@ -23,7 +23,7 @@ export function restartRoutes(app: FastifyInstance, context: ApiContext): void {
     (request) => {
       const { id } = request.params as { id: string };
       if (id === context.nodeId) return context.views.status();
-      return context.askMember(id, {
+      return context.callMember(id, {
         method: 'GET',
         path: '/v1/status',
         caller: callerOf(request),
@@ -51,7 +51,7 @@ function endRoute(app: FastifyInstance, context: ApiContext, verb: keyof typeof 
       const force = (request.query as { force?: boolean }).force === true;
       if (id !== context.nodeId) {
         const path = `/v1/members/${id}/${verb}${force ? '?force=true' : ''}`;
-        return context.askMember(id, { method: 'POST', path, caller: callerOf(request) }) as Promise<
+        return context.callMember(id, { method: 'POST', path, caller: callerOf(request) }) as Promise<
           ApiResponse<'POST /v1/members/:id/stop'>
         >;
       }

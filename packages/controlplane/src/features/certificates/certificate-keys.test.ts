@@ -31,7 +31,7 @@ async function start(settings: ConstructorParameters<typeof TestCluster>[0]): Pr
 }
 
 const putCertificate = (node: TestNode, headers = {}) =>
-  node.ask('/v1/certificates/site', { method: 'PUT', body: { ...ONE }, headers });
+  node.request('/v1/certificates/site', { method: 'PUT', body: { ...ONE }, headers });
 
 const served = (node: TestNode) => node.thread.snapshot?.certificates.map(({ name, keyPem }) => [name, keyPem]);
 
@@ -49,13 +49,13 @@ describe('a private key', () => {
     const again = await putCertificate(node, { 'idempotency-key': 'once' });
     expect(again.body).toMatchObject({ revision: put.body.revision, replayed: true });
     expect((await putCertificate(node)).body.changed, 'the same key again changes nothing').toBe(false);
-    await node.ask('/v1/listeners/secure', { method: 'PUT', body: LISTENER });
-    const wrong = await node.ask('/v1/certificates/site', {
+    await node.request('/v1/listeners/secure', { method: 'PUT', body: LISTENER });
+    const wrong = await node.request('/v1/certificates/site', {
       method: 'PUT',
       body: { certPem: TWO.certPem, keyPem: ONE.keyPem },
     });
     expect(wrong.status, 'the key of another certificate').toBe(422);
-    const kept = await node.ask('/v1/certificates/site?dryRun=true', {
+    const kept = await node.request('/v1/certificates/site?dryRun=true', {
       method: 'PATCH',
       body: { certPem: TWO.certPem },
     });
@@ -72,7 +72,7 @@ describe('a private key', () => {
       '/v1/backup?secrets=true',
       '/metrics',
     ]) {
-      responses.push(await node.ask(path));
+      responses.push(await node.request(path));
       expect(responses.at(-1)?.status, path).toBe(200);
     }
     for (const { text } of responses) expect(text).not.toContain(MARK);
@@ -83,19 +83,19 @@ describe('a private key', () => {
   it('restores a private key from a backup only with the same encryption key and name', async () => {
     const node = await start({ keys: [FIRST] });
     await putCertificate(node);
-    const { body } = await node.ask('/v1/backup?secrets=true');
-    await node.ask('/v1/config', { method: 'PUT', body: {} });
+    const { body } = await node.request('/v1/backup?secrets=true');
+    await node.request('/v1/config', { method: 'PUT', body: {} });
     expect(served(node)).toEqual([]);
-    expect((await node.ask('/v1/config', { method: 'PUT', body: body.config })).status).toBe(200);
+    expect((await node.request('/v1/config', { method: 'PUT', body: body.config })).status).toBe(200);
     expect(served(node)).toEqual([['site', ONE.keyPem]]);
     const tampered = JSON.parse(JSON.stringify(body.config).replaceAll('site', 'other')) as object;
-    const refused = await node.ask('/v1/config', { method: 'PUT', body: tampered });
+    const refused = await node.request('/v1/config', { method: 'PUT', body: tampered });
     expect([refused.status, refused.body.error.details[0].path]).toEqual([422, 'certificates[0].keyPem']);
 
-    await node.ask('/v1/config', { method: 'PUT', body: {} });
+    await node.request('/v1/config', { method: 'PUT', body: {} });
     const rekeyed = await cluster.restart(node, { keys: [SECOND] });
     await rekeyed.whenReady();
-    const unreadable = await rekeyed.ask('/v1/config', { method: 'PUT', body: body.config });
+    const unreadable = await rekeyed.request('/v1/config', { method: 'PUT', body: body.config });
     expect([unreadable.status, unreadable.body.error.details[0].path]).toEqual([422, 'certificates[0].keyPem']);
   });
 
@@ -104,14 +104,14 @@ describe('a private key', () => {
     await putCertificate(node);
     const lost = await cluster.restart(node, { keys: [SECOND] });
     const reason = /^cannot use certificate site: its private key is encrypted with key [0-9a-f]{8}; this node has/;
-    await waitFor('the reason', async () => reason.test((await lost.ask('/ready')).body.reasons[0]));
+    await waitFor('the reason', async () => reason.test((await lost.request('/ready')).body.reasons[0]));
     expect(served(lost)).toEqual([]);
     const found = await cluster.restart(lost, { keys: [SECOND, FIRST] });
     await found.whenReady();
     expect(served(found)).toEqual([['site', ONE.keyPem]]);
-    const resealed = await found.ask('/v1/certificates/reseal', { method: 'POST' });
+    const resealed = await found.request('/v1/certificates/reseal', { method: 'POST' });
     expect(resealed.body).toMatchObject({ resealed: ['site'] });
-    expect((await found.ask('/v1/certificates/reseal', { method: 'POST' })).body.resealed).toEqual([]);
+    expect((await found.request('/v1/certificates/reseal', { method: 'POST' })).body.resealed).toEqual([]);
     const rotated = await cluster.restart(found, { keys: [SECOND] });
     await rotated.whenReady();
     expect(served(rotated)).toEqual([['site', ONE.keyPem]]);

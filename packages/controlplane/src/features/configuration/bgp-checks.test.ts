@@ -17,7 +17,7 @@ afterAll(() => cluster.close());
 
 function put(bgp: object, query = '') {
   const body = { steering: { bgp: { asn: 65_010, neighbors: [router], ...bgp } } };
-  return node.ask(`/v1/config${query}`, { method: 'PUT', body });
+  return node.request(`/v1/config${query}`, { method: 'PUT', body });
 }
 
 it('rejects new names of non-members unless forced, and accepts names that are configured already', async () => {
@@ -34,7 +34,7 @@ it('rejects new names of non-members unless forced, and accepts names that are c
   expect((await put({ ...bgp, med: 5 }, '?dryRun=true')).body.warnings).toEqual(details);
   expect((await put({ ...bgp, med: 5 })).status).toBe(200);
   expect((await put({})).status).toBe(200);
-  expect((await node.ask('/v1/config/rollback', { method: 'POST', body: { revision } })).status).toBe(200);
+  expect((await node.request('/v1/config/rollback', { method: 'POST', body: { revision } })).status).toBe(200);
 });
 
 it('keeps an inline password out of the response and the log', async () => {

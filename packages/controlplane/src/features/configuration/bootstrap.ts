@@ -7,7 +7,7 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { affinityKeyBytes } from '../../limits.ts';
 import { sealDraft, type Sealing } from '../../secrets/seal-draft.ts';
-import { findAhead } from '../../state-machine/index.ts';
+import { findUnsupportedFields } from '../../state-machine/index.ts';
 import { refuseControlCharacters } from './control-characters.ts';
 import { refuseDnsErrors } from './dns-errors.ts';
 
@@ -32,7 +32,7 @@ export class Bootstrap {
       await host.proposeOwn({ type: 'cluster.init', affinityKey: randomBytes(affinityKeyBytes).toString('hex') });
     if (host.revision > 0 || seedConfig === null || seedConfig === undefined || this.#seedRefused) return;
     const draft = { type: 'config.replace', document: seedConfig, ifMatch: 0 } as const;
-    const ahead = findAhead(host.state, { v: 1, ...draft });
+    const ahead = findUnsupportedFields(host.state, { v: 1, ...draft });
     if (ahead?.isAll === true) throw new FlotillaError('CONFLICT', ahead.message, { details: ahead.details });
     try {
       refuseControlCharacters(host, draft);

@@ -24,11 +24,11 @@ const at = (index: number): TestNode => nodes[index % nodes.length] as TestNode;
 
 it('accepts exactly one of many concurrent conditional writes per revision', async () => {
   const won: number[] = [];
-  let revision = Number(String((await at(0).ask('/v1/config')).headers['etag']).replaceAll('"', ''));
+  let revision = Number(String((await at(0).request('/v1/config')).headers['etag']).replaceAll('"', ''));
   for (let round = 0; round < ROUNDS_COUNT; round += 1) {
     const responses = await Promise.all(
       Array.from({ length: WRITERS_COUNT }, (_, writer) =>
-        at(writer).ask('/v1/pools/api/backends/b1?wait=commit', {
+        at(writer).request('/v1/pools/api/backends/b1?wait=commit', {
           method: 'PATCH',
           headers: { 'if-match': `"${revision}"` },
           body: { weight: writer % 1_000 },
@@ -46,12 +46,12 @@ it('accepts exactly one of many concurrent conditional writes per revision', asy
     // Each rejected writer receives the revision that the winner created.
     expect(new Set(lost.map(({ body }) => Number(body.error.details[0].message)))).toEqual(new Set([next]));
     for (const node of nodes) {
-      expect((await node.ask('/v1/pools/api/backends/b1')).body.weight).toBe(winner % 1_000);
+      expect((await node.request('/v1/pools/api/backends/b1')).body.weight).toBe(winner % 1_000);
     }
     won.push(next);
     revision = next;
   }
-  const { body } = await at(1).ask('/v1/config/history');
+  const { body } = await at(1).request('/v1/config/history');
   const made = (body.items as { revision: number }[]).map((item) => item.revision).slice(0, ROUNDS_COUNT);
   expect(made).toEqual(won.reverse());
 }, 60_000);

@@ -25,7 +25,7 @@ it('rejects new values with control characters and accepts stored ones', async (
   restoreInto(join(cluster.directory, 'n1'), JSON.parse([...captureBackup(log.state, true)].join('')) as Backup);
   const [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  const put = (body: object, query = '') => node.ask(`/v1/config${query}`, { method: 'PUT', body });
+  const put = (body: object, query = '') => node.request(`/v1/config${query}`, { method: 'PUT', body });
   const refused = {
     status: 422,
     body: {
@@ -43,7 +43,7 @@ it('rejects new values with control characters and accepts stored ones', async (
   expect(await put(documentWith(OLD, '/new\nX-Evil: 1'))).toMatchObject(refused);
   expect(await put(documentWith(OLD, '/new\nX-Evil: 1'), '?dryRun=true')).toMatchObject(refused);
   const health = { path: '/ready\0' };
-  expect(await node.ask('/v1/pools/api', { method: 'PATCH', body: { health } })).toMatchObject({
+  expect(await node.request('/v1/pools/api', { method: 'PATCH', body: { health } })).toMatchObject({
     body: {
       error: {
         details: [{ path: 'health.path', message: 'must not contain control characters, but contains U+0000' }],
@@ -58,6 +58,6 @@ it('rejects an initial configuration that contains control characters', async ()
   const [node] = (await cluster.start(1)) as [TestNode];
   await cluster.leader();
   // Leader tasks run in order, and the feature level is raised after the initial configuration is applied.
-  await waitFor('a later leader task', async () => (await node.ask('/v1/audit')).text.includes('features.raise'));
-  expect((await node.ask('/v1/config')).body.listeners).toEqual([]);
+  await waitFor('a later leader task', async () => (await node.request('/v1/audit')).text.includes('features.raise'));
+  expect((await node.request('/v1/config')).body.listeners).toEqual([]);
 });

@@ -5,7 +5,7 @@
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
-import { type Answer, TestCluster, type TestNode } from '../../testing/index.ts';
+import { type TestResponse, TestCluster, type TestNode } from '../../testing/index.ts';
 
 const DOCUMENT = {
   pools: [{ name: 'api', health: { protocol: 'none' }, backends: [{ id: 'b1', address: '10.0.0.1:80' }] }],
@@ -26,13 +26,13 @@ async function started(level: number): Promise<TestNode[]> {
   await Promise.all(nodes.map((node) => node.whenReady()));
   for (const node of nodes)
     await waitFor('the feature level', async () => {
-      const { text } = await node.ask('/v1/audit?consistency=local');
+      const { text } = await node.request('/v1/audit?consistency=local');
       return text.includes(`feature level ${level}`);
     });
   return nodes;
 }
 
-const outcome = ({ status, body }: Answer): string => `${status} ${body.error?.code ?? ''}`.trim();
+const outcome = ({ status, body }: TestResponse): string => `${status} ${body.error?.code ?? ''}`.trim();
 
 it.each([featureLevel, FIRST_RELEASE_LEVEL])(
   'accepts exactly one of several concurrent creates at feature level %i',
@@ -41,7 +41,7 @@ it.each([featureLevel, FIRST_RELEASE_LEVEL])(
     const create = (path: string, value: (at: number) => object) =>
       Promise.all(
         Array.from({ length: CREATORS_COUNT }, (_, at) =>
-          nodes[at % nodes.length]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(at) }),
+          nodes[at % nodes.length]!.request(path, { method: 'PUT', headers: ABSENT, body: value(at) }),
         ),
       );
     for (const [path, value] of [
@@ -52,10 +52,12 @@ it.each([featureLevel, FIRST_RELEASE_LEVEL])(
       const winners = responses.flatMap(({ status }, at) => (status === 200 ? [at] : []));
       expect(winners, responses.map(outcome).join()).toHaveLength(1);
       expect(responses.filter(({ status }) => status === 412)).toHaveLength(CREATORS_COUNT - 1);
-      expect((await nodes[0]!.ask(path)).body).toMatchObject(value(winners[0]!));
-      const late = await nodes[1]!.ask(path, { method: 'PUT', headers: ABSENT, body: value(0) });
+      expect((await nodes[0]!.request(path)).body).toMatchObject(value(winners[0]!));
+      const late = await nodes[1]!.request(path, { method: 'PUT', headers: ABSENT, body: value(0) });
       expect(outcome(late)).toBe('412 ALREADY_EXISTS');
-      expect((await nodes[1]!.ask(path, { method: 'PUT', body: value(0) })).status, 'without the condition').toBe(200);
+      expect((await nodes[1]!.request(path, { method: 'PUT', body: value(0) })).status, 'without the condition').toBe(
+        200,
+      );
     }
   },
 );
@@ -63,11 +65,11 @@ it.each([featureLevel, FIRST_RELEASE_LEVEL])(
 it('replays a create with the same idempotency key, and never replaces an existing configuration', async () => {
   const [node] = await started(featureLevel);
   const request = { method: 'PUT', headers: { ...ABSENT, 'idempotency-key': 'once' }, body: { slowStartMs: 5 } };
-  expect((await node!.ask('/v1/pools/new', request)).body).toMatchObject({ created: true, replayed: false });
-  expect((await node!.ask('/v1/pools/new', request)).body).toMatchObject({ created: true, replayed: true });
-  const dry = await node!.ask('/v1/pools/new?dryRun=true', { ...request, headers: ABSENT });
+  expect((await node!.request('/v1/pools/new', request)).body).toMatchObject({ created: true, replayed: false });
+  expect((await node!.request('/v1/pools/new', request)).body).toMatchObject({ created: true, replayed: true });
+  const dry = await node!.request('/v1/pools/new?dryRun=true', { ...request, headers: ABSENT });
   expect(outcome(dry)).toBe('412 ALREADY_EXISTS');
-  const whole = await node!.ask('/v1/config', { method: 'PUT', headers: ABSENT, body: {} });
+  const whole = await node!.request('/v1/config', { method: 'PUT', headers: ABSENT, body: {} });
   expect(outcome(whole)).toBe('412 REVISION_MISMATCH');
-  expect((await node!.ask('/v1/pools')).body.items).toHaveLength(2);
+  expect((await node!.request('/v1/pools')).body.items).toHaveLength(2);
 });

@@ -22,7 +22,7 @@ it('rejects new CNAME loops and accepts stored ones', async () => {
   restoreInto(join(cluster.directory, 'n1'), JSON.parse([...captureBackup(log.state, true)].join('')) as Backup);
   const [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
-  const put = (body: object, path = '/v1/config') => node.ask(path, { method: 'PUT', body });
+  const put = (body: object, path = '/v1/config') => node.request(path, { method: 'PUT', body });
   const rejected = (name: string) => ({
     status: 422,
     body: { error: { details: [{ message: expect.stringContaining(`loop (${name}.lb.test -> ${name}.lb.test)`) }] } },

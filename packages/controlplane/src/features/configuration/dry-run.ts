@@ -23,7 +23,7 @@ import {
   clusterLevel,
   type ConfigCommand,
   type ConfigPlan,
-  findAhead,
+  findUnsupportedFields,
   planConfigCommand,
   type Preview,
   previewConfigCommand,
@@ -70,7 +70,7 @@ export async function checkBeforeProposal(
   needsPlan = false,
 ): Promise<ConfigPlan | null> {
   refuseControlCharacters(host, draft);
-  const ahead = findAhead(host.state, { v: 1, ...draft } as ConfigCommand);
+  const ahead = findUnsupportedFields(host.state, { v: 1, ...draft } as ConfigCommand);
   // A new cluster starts at the lowest feature level, which is raised once all members have reported theirs.
   if (ahead?.isSoon === true && ahead.isAll) await whenLevel(host, ahead.level);
   refuseAhead(host, draft);
@@ -113,7 +113,7 @@ type Accepted = Extract<Preview, { readonly ok: true }>;
  * helpful error.
  */
 function refuseAhead(host: ClusterHost, draft: Draft): void {
-  const ahead = findAhead(host.state, { v: 1, ...draft } as ConfigCommand);
+  const ahead = findUnsupportedFields(host.state, { v: 1, ...draft } as ConfigCommand);
   if (ahead === null) return;
   const { message, details, isAll } = ahead;
   throw new FlotillaError(isAll ? 'CONFLICT' : 'INVALID_CONFIG', message, {

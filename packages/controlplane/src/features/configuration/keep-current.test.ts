@@ -21,7 +21,7 @@ beforeAll(async () => {
 afterAll(() => cluster.close());
 
 async function write(path: string, body: object, method = 'PUT') {
-  const response = await node.ask(path, { method, body });
+  const response = await node.request(path, { method, body });
   expect(response.status, response.text).toBe(200);
   return response.body;
 }
@@ -33,7 +33,7 @@ beforeEach(async () => {
 });
 
 async function current(): Promise<unknown> {
-  const { pools, certificates } = (await node.ask('/v1/config')).body;
+  const { pools, certificates } = (await node.request('/v1/config')).body;
   const [{ state, weight }] = pools[0].backends;
   return { state, weight, isRenewed: certificates[0].certPem === TWO.certPem };
 }

@@ -23,16 +23,16 @@ beforeAll(async () => {
   [node] = (await cluster.start(1)) as [TestNode];
   await node.whenReady();
   const body = { listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }], pools };
-  const { status, text } = await node.ask('/v1/config?wait=applied', { method: 'PUT', body });
+  const { status, text } = await node.request('/v1/config?wait=applied', { method: 'PUT', body });
   if (status !== 200) throw new Error(text);
   await waitFor('the proxy thread to apply the change', () => node.thread.snapshot?.pools.length === HOSTS_COUNT);
 });
 afterAll(() => cluster.close());
 
 /** Sends a request and returns the names of the items that were published to the proxy thread as a result. */
-async function sentBy(path: string, request: Parameters<TestNode['ask']>[1]): Promise<string[]> {
+async function sentBy(path: string, request: Parameters<TestNode['request']>[1]): Promise<string[]> {
   const before = node.thread.messages.length;
-  const { status, text, body } = await node.ask(path, request);
+  const { status, text, body } = await node.request(path, request);
   expect(status, text).toBe(200);
   await waitFor('the proxy thread to apply the change', () => node.thread.snapshot?.revision === body.revision);
   return node.thread.messages.slice(before).flatMap((message) => {
@@ -49,17 +49,17 @@ it('publishes only the affected pool when a backend is added', async () => {
 });
 
 it('accepts its own YAML export and publishes only the edited items', async () => {
-  const { text } = await node.ask('/v1/config', { headers: { accept: YAML } });
+  const { text } = await node.request('/v1/config', { headers: { accept: YAML } });
   expect(text.length).toBeGreaterThan(1_048_576);
   const request = { method: 'PUT', headers: { 'content-type': YAML } };
-  expect((await node.ask('/v1/config', { ...request, body: text })).body).toMatchObject({ changed: false });
+  expect((await node.request('/v1/config', { ...request, body: text })).body).toMatchObject({ changed: false });
   const edited = text.replace(/(name: p12\n[^]*?algorithm:) round-robin/, '$1 random');
   expect(await sentBy('/v1/config', { ...request, body: edited })).toEqual(['p12']);
-  expect((await node.ask('/v1/pools/p12')).body.algorithm).toBe('random');
+  expect((await node.request('/v1/pools/p12')).body.algorithm).toBe('random');
 });
 
 it('validates a single change against the rest of a large configuration', async () => {
-  expect((await node.ask('/v1/pools/p1499', { method: 'DELETE' })).text).toContain('routes[1499]');
+  expect((await node.request('/v1/pools/p1499', { method: 'DELETE' })).text).toContain('routes[1499]');
   const body = { ...pools[0], upstream: { tls: { ca: 'missing' } } };
-  expect((await node.ask('/v1/pools/p0', { method: 'PUT', body })).status).toBe(422);
+  expect((await node.request('/v1/pools/p0', { method: 'PUT', body })).status).toBe(422);
 });

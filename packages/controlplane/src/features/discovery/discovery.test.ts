@@ -40,12 +40,12 @@ function documentWith(discover: object): object {
 
 async function configure(node: TestNode, discover: object = {}): Promise<void> {
   await node.whenReady();
-  const response = await node.ask('/v1/config', { method: 'PUT', body: documentWith(discover) });
+  const response = await node.request('/v1/config', { method: 'PUT', body: documentWith(discover) });
   expect(response.status, response.text).toBe(200);
 }
 
 async function backendsOf(node: TestNode): Promise<string[]> {
-  const { body } = await node.ask('/v1/health?consistency=local');
+  const { body } = await node.request('/v1/health?consistency=local');
   return body.items.map((item: { backend: string }) => item.backend);
 }
 
@@ -64,7 +64,7 @@ it('updates the backends on every node, even if the leader restarts while the DN
   await configure(nodes[0] as TestNode);
   await whenAllHave(1, 2);
   const leader = await cluster.leader();
-  const drained = await leader.ask('/v1/pools/api/backends/10-0-0-2-80', {
+  const drained = await leader.request('/v1/pools/api/backends/10-0-0-2-80', {
     method: 'PATCH',
     body: { state: 'draining' },
   });
@@ -74,7 +74,7 @@ it('updates the backends on every node, even if the leader restarts while the DN
   await stopped;
   await whenAllHave(2, 3);
   for (const node of cluster.nodes) {
-    const { body } = await node.ask('/v1/pools/api/backends/10-0-0-2-80?consistency=local');
+    const { body } = await node.request('/v1/pools/api/backends/10-0-0-2-80?consistency=local');
     expect(body).toMatchObject({ address: '10.0.0.2:80', state: 'draining' });
   }
 });
@@ -96,7 +96,7 @@ it('rejects DNS discovery until the last node is upgraded', async () => {
   await Promise.all([old.whenReady(), last.whenReady()]);
   const first = await cluster.restart(old, { featureLevel });
   await first.whenReady();
-  const put = () => first.ask('/v1/config', { method: 'PUT', body: documentWith({}) });
+  const put = () => first.request('/v1/config', { method: 'PUT', body: documentWith({}) });
   const refused = await put();
   expect([refused.status, refused.body.error.details[0].path]).toEqual([409, 'pools[0].discover']);
   await (await cluster.restart(last, { featureLevel })).whenReady();
@@ -127,14 +127,14 @@ it('warns while the DNS server is down, and discovers the backends once it start
   await server.close();
   const [node] = (await cluster.start(1)) as [TestNode];
   await configure(node);
-  await waitFor('the warning', async () => (await node.ask('/v1/status')).body.warnings.length > 0);
-  expect((await node.ask('/v1/status')).body.warnings).toEqual([
+  await waitFor('the warning', async () => (await node.request('/v1/status')).body.warnings.length > 0);
+  expect((await node.request('/v1/status')).body.warnings).toEqual([
     'pool api: pods.test has no answer: the DNS servers refuse connections (ECONNREFUSED)',
   ]);
   server = await NameServer.start(port);
   server.set('pods.test', hosts(1));
   await whenAllHave(1);
-  await waitFor('the warning to clear', async () => (await node.ask('/v1/status')).body.warnings.length === 0);
+  await waitFor('the warning to clear', async () => (await node.request('/v1/status')).body.warnings.length === 0);
 });
 
 it('discovers at most maxBackends of a thousand addresses and warns about the rest', async () => {
@@ -142,11 +142,11 @@ it('discovers at most maxBackends of a thousand addresses and warns about the re
   const [node] = (await cluster.start(1)) as [TestNode];
   await configure(node, { maxBackends: 20 });
   await waitFor('twenty backends', async () => (await backendsOf(node)).length === 20);
-  expect((await node.ask('/v1/status')).body.warnings).toEqual([
+  expect((await node.request('/v1/status')).body.warnings).toEqual([
     'pool api: pods.test has 980 more addresses than maxBackends allows, which is 20',
   ]);
-  const { appliedIndex } = (await node.ask('/v1/status')).body;
+  const { appliedIndex } = (await node.request('/v1/status')).body;
   await configure(node, { maxBackends: 1_000 });
   await waitFor('all backends', async () => (await backendsOf(node)).length === 1_000);
-  expect((await node.ask('/v1/status')).body.appliedIndex).toBeLessThan(appliedIndex + 30);
+  expect((await node.request('/v1/status')).body.appliedIndex).toBeLessThan(appliedIndex + 30);
 });

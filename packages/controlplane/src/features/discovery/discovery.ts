@@ -6,7 +6,7 @@ import { errorText } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { DiscoverConfig } from '@flotilla/shared/schema';
 import type { ClusterHost } from '../../host/cluster-host.ts';
-import { lookupsConcurrentMax, nameFaultAfterMs } from '../../limits.ts';
+import { lookupsConcurrentMax, nameErrorAfterMs } from '../../limits.ts';
 import {
   backendKey,
   clusterLevel,
@@ -161,7 +161,7 @@ export class Discovery {
     const nowMs = performance.now();
     tracked.failingSinceMs ??= nowMs;
     const row = this.#host.state.discoveries.get(pool);
-    if (row !== undefined && nowMs - tracked.failingSinceMs < nameFaultAfterMs) return;
+    if (row !== undefined && nowMs - tracked.failingSinceMs < nameErrorAfterMs) return;
     if (row?.fault === errorMessage) return;
     await this.#host.proposeOwn({ type: 'discovery.put', pool, source, fault: errorMessage });
     this.#log.warn(

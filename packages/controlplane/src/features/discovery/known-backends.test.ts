@@ -1,6 +1,6 @@
 /** Tests which addresses are added, kept and removed over a series of DNS answers. */
 import { expect, it } from 'vitest';
-import { missedAnswersMin, patienceMaxMs } from '../../limits.ts';
+import { missedAnswersMin, absenceGraceMaxMs } from '../../limits.ts';
 import { KnownBackends } from './known-backends.ts';
 
 const LIMITS = { removeAfterMs: 30_000, maxBackends: 100 };
@@ -64,7 +64,7 @@ it('keeps all addresses if the server returns a random subset in each answer', (
   expect(before).toHaveLength(60);
   // An address that never comes back is still removed eventually.
   const rest = all.slice(1);
-  for (let atMs = 0; atMs <= patienceMaxMs; atMs += 5_000) apply(5_000, rest);
+  for (let atMs = 0; atMs <= absenceGraceMaxMs; atMs += 5_000) apply(5_000, rest);
   expect(apply(5_000, rest)).toEqual(before.filter((octet) => octet !== 1));
   expect(missedAnswersMin).toBeGreaterThan(1);
 });

@@ -4,7 +4,7 @@
  * missing from several answers for some time. Does no I/O.
  */
 import type { DiscoverConfig } from '@flotilla/shared/schema';
-import { missedAnswersMin, patienceMaxMs, patienceRatio } from '../../limits.ts';
+import { missedAnswersMin, absenceGraceMaxMs, absenceGraceRatio } from '../../limits.ts';
 import type { DiscoveredItem } from '../../state-machine/index.ts';
 import type { Answer } from './lookup.ts';
 
@@ -90,7 +90,7 @@ export class KnownBackends {
     known.missedCount++;
     // A delay of 0 means that the user wants every answer to take effect immediately.
     if (removeAfterMs === 0) return true;
-    const removalDelayMs = Math.max(removeAfterMs, Math.min(this.#absenceMs * patienceRatio, patienceMaxMs));
+    const removalDelayMs = Math.max(removeAfterMs, Math.min(this.#absenceMs * absenceGraceRatio, absenceGraceMaxMs));
     return known.missedCount >= missedAnswersMin && nowMs - known.missingSinceMs >= removalDelayMs;
   }
 }

@@ -8,7 +8,7 @@ import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { hostText, targetText } from '@flotilla/shared';
 import { exchangeOverTcp, hasKnownSocketHandles, type TcpExchangeEvents } from '@flotilla/shared/runtime';
-import { networkFault } from '../../rpc/network-error.ts';
+import { networkErrorText } from '../../rpc/network-error.ts';
 import { probeBodyMaxBytes, probeDetailMaxBytes } from '../../limits.ts';
 import { type Attempt, hostField } from './attempt.ts';
 import { type Deadline, Deadlines } from './deadlines.ts';
@@ -52,7 +52,7 @@ class Probe implements Attempt {
         ? exchangeOverTcp(target.host, target.port, new PlainProbe(target, this))
         : probeWithSocket(target, this);
     } catch (error) {
-      queueMicrotask(() => this.settle(false, networkFault(error)));
+      queueMicrotask(() => this.settle(false, networkErrorText(error)));
     }
   }
 
@@ -96,7 +96,7 @@ class PlainProbe implements TcpExchangeEvents {
   }
 
   ended(error: Error | null): void {
-    this.#attempt.settle(false, error === null ? CLOSED : networkFault(error));
+    this.#attempt.settle(false, error === null ? CLOSED : networkErrorText(error));
   }
 }
 
@@ -104,7 +104,7 @@ function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
   let socket: Socket;
   const watchSocket = (next: Socket): void => {
     socket = next;
-    next.on('error', (error) => attempt.settle(false, networkFault(error)));
+    next.on('error', (error) => attempt.settle(false, networkErrorText(error)));
     // A TCP socket that is wrapped in TLS closes first, without the cause. Wait for the TLS socket's error instead.
     next.on('close', () => {
       if (socket === next) attempt.settle(false, CLOSED);
@@ -115,7 +115,7 @@ function probeWithSocket(target: ProbeTarget, attempt: Attempt): () => void {
     try {
       step();
     } catch (error) {
-      attempt.settle(false, networkFault(error));
+      attempt.settle(false, networkErrorText(error));
     }
   };
   const ready = (opened: Socket): void => guarded(() => start(target, opened, attempt));

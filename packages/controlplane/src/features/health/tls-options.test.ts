@@ -22,10 +22,10 @@ it('runs health checks with their own TLS options and verifies the certificate',
     const health = { intervalMs: 100, tlsOptions: { ca: name, serverName: 'one.example' } };
     return { name, health, backends };
   });
-  const { status, text } = await node.ask('/v1/config', { method: 'PUT', body: { certificates, pools } });
+  const { status, text } = await node.request('/v1/config', { method: 'PUT', body: { certificates, pools } });
   expect(status, text).toBe(200);
   const shows = (pool: string, detail: RegExp) =>
-    waitFor(`${pool}: ${detail}`, async () => detail.test((await node.ask(`/v1/health?pool=${pool}`)).text));
+    waitFor(`${pool}: ${detail}`, async () => detail.test((await node.request(`/v1/health?pool=${pool}`)).text));
   await shows('right', /status 200/);
   await shows('wrong', /self.signed/i);
 });

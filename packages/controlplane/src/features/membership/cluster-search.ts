@@ -7,7 +7,7 @@
 import type { PeerContact } from '@flotilla/raft';
 import { errorText, formatHostPort, type HostPort, parseHostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
-import { searchEveryMs, searchLogEveryMs, searchPatienceMs } from '../../limits.ts';
+import { searchEveryMs, searchLogEveryMs, searchLogAfterMs } from '../../limits.ts';
 import { nameOf } from '../../host/cluster-host.ts';
 import { callNode } from '../../rpc/node-call.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
@@ -46,7 +46,7 @@ export class ClusterSearch {
   /** Explains why the peers are unreachable. Empty if they were found, or during the grace period after startup. */
   reasons(): string[] {
     const { contacts, isLost, ownAddress } = this.#options;
-    if (performance.now() - this.#startedMs < searchPatienceMs || !isLost()) return [];
+    if (performance.now() - this.#startedMs < searchLogAfterMs || !isLost()) return [];
     const known = contacts();
     const missing = known.filter(({ reached }) => !reached).map(describe);
     const oneWay = known.filter(({ reached, heard }) => reached && !heard).map(({ replica }) => nameOf(replica));

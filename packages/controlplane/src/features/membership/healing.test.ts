@@ -31,13 +31,13 @@ async function start(count: number, overrides: object = {}): Promise<TestNode[]>
 const idOf = (node: TestNode): string => node.settings.nodeId;
 
 async function memberOf(node: TestNode, id: string) {
-  const { items = [] } = (await node.ask('/v1/members')).body;
+  const { items = [] } = (await node.request('/v1/members')).body;
   return items.find((member: { id: string }) => member.id === id);
 }
 
 const write = (node: TestNode, weight: number) =>
-  node.ask('/v1/pools/api/backends/b1', { method: 'PATCH', body: { weight } });
-const remove = (node: TestNode, id: string) => node.ask(`/v1/members/${id}`, { method: 'DELETE' });
+  node.request('/v1/pools/api/backends/b1', { method: 'PATCH', body: { weight } });
+const remove = (node: TestNode, id: string) => node.request(`/v1/members/${id}`, { method: 'DELETE' });
 
 /** Waits until the node requests a restart, then restarts it as the supervisor would. */
 async function rejoin(node: TestNode): Promise<TestNode> {
@@ -71,17 +71,21 @@ it('heals a diverged follower as a new replica, but not twice within a day', asy
   await waitUntilVoter(leader, idOf(diverged), previousIncarnation);
   const stores = readdirSync(diverged.settings.dataDir).filter((name) => name.startsWith('raft.fenced-'));
   expect(stores).toHaveLength(1);
-  const audit = (await leader.ask('/v1/audit')).body.items.map(({ summary }: { summary: string }) => summary);
+  const audit = (await leader.request('/v1/audit')).body.items.map(({ summary }: { summary: string }) => summary);
   expect(audit).toContain('its state differs in: backends (api/b1)');
   // The archived store can be inspected as described in docs/failure-modes.md.
   const inspectionDir = join(cluster.directory, 'inspection');
   cpSync(join(diverged.settings.dataDir, stores[0] ?? ''), join(inspectionDir, 'raft'), { recursive: true });
   expect((await recoverDataDir(inspectionDir)).revision).toBeGreaterThan(0);
-  expect((await restarted.ask('/v1/status')).body.warnings.join()).toContain('healed itself');
-  expect((await restarted.ask('/metrics')).text).toContain('flotilla_members_fenced 0');
+  expect((await restarted.request('/v1/status')).body.warnings.join()).toContain('healed itself');
+  expect((await restarted.request('/metrics')).text).toContain('flotilla_members_fenced 0');
   restarted.handle?.diverge();
-  await waitFor('the advice', async () => (await restarted.ask('/ready')).text.includes('again within a day'), WITHIN);
-  expect((await restarted.ask('/ready')).text).toContain('flotilla members remove');
+  await waitFor(
+    'the advice',
+    async () => (await restarted.request('/ready')).text.includes('again within a day'),
+    WITHIN,
+  );
+  expect((await restarted.request('/ready')).text).toContain('flotilla members remove');
 });
 
 it('completes healing if the replica was replaced while it was down and its own log does not show that', async () => {
@@ -91,7 +95,7 @@ it('completes healing if the replica was replaced while it was down and its own 
   const previousIncarnation = (await memberOf(leader, idOf(diverged))).incarnation;
   const { dataDir } = diverged.settings;
   diverged.handle?.diverge();
-  await waitFor('its fence', async () => (await diverged.ask('/ready')).text.includes('differs'), WITHIN);
+  await waitFor('its fence', async () => (await diverged.request('/ready')).text.includes('differs'), WITHIN);
   await diverged.stop();
   cpSync(join(dataDir, 'raft'), join(dataDir, 'before'), { recursive: true });
   const replaced = await cluster.restart(diverged);
@@ -128,7 +132,7 @@ it('heals two diverged nodes of five one at a time', async () => {
   const first = await waitFor('one to restart', () => diverged.find((node) => node.ended === 'restart'), WITHIN);
   const second = diverged.find((node) => node !== first)!;
   // The second node is running and would restart immediately if it were allowed to.
-  await waitFor('the other to wait', async () => (await second.ask('/ready')).text.includes('waiting for'), WITHIN);
+  await waitFor('the other to wait', async () => (await second.request('/ready')).text.includes('waiting for'), WITHIN);
   expect(second.ended).toBeNull();
   await cluster.restart(first);
   await rejoin(second);
@@ -142,7 +146,7 @@ it('postpones healing while another voter of three is down', async () => {
   await stopped.stop();
   diverged.handle?.diverge();
   const reason = `waiting for ${idOf(stopped)}`;
-  await waitFor('the reason', async () => (await diverged.ask('/ready')).text.includes(reason), WITHIN);
+  await waitFor('the reason', async () => (await diverged.request('/ready')).text.includes(reason), WITHIN);
   expect((await memberOf(leader, idOf(diverged))).voter).toBe(true);
   expect(diverged.ended).toBeNull();
   await cluster.restart(stopped);
@@ -156,11 +160,11 @@ it('postpones healing of two diverged nodes of three until an operator replaces 
   for (const [at, node] of diverged.entries()) node.handle?.diverge(at + 1);
   const reason = 'no majority of the nodes has the same state';
   for (const node of diverged)
-    await waitFor('the reason', async () => (await node.ask('/ready')).text.includes(reason), WITHIN);
+    await waitFor('the reason', async () => (await node.request('/ready')).text.includes(reason), WITHIN);
   const written = await write(leader, 7);
   expect(written.status).toBe(200);
   // Give the leader several chances to act: it ticks once per second and runs its tasks twice per second.
-  const index = async (): Promise<number> => (await leader.ask('/v1/status')).body.appliedIndex;
+  const index = async (): Promise<number> => (await leader.request('/v1/status')).body.appliedIndex;
   await waitFor('some ticks', async () => (await index()) >= written.body.index + 4, WITHIN);
   expect(diverged.map(({ ended }) => ended)).toEqual([null, null]);
   const [first, second] = diverged;
@@ -201,7 +205,7 @@ it('queries its peers if it missed its own replacement, and never runs as both r
   await diverged.stop();
   writeFileSync(file, JSON.stringify({ ...record, isMember: false }));
   const restarted = await cluster.restart(diverged);
-  const incarnation = async () => (await restarted.ask('/v1/status')).body.node.incarnation;
+  const incarnation = async () => (await restarted.request('/v1/status')).body.node.incarnation;
   expect(await waitFor('its store', incarnation)).toBe(previousIncarnation);
   await rejoin(restarted);
   await waitUntilVoter(leader, idOf(diverged), previousIncarnation);
@@ -212,7 +216,7 @@ it('does not heal a diverged node until all members are upgraded to support heal
   const leader = await cluster.leader();
   const diverged = nodes.find((node) => node !== leader)!;
   diverged.handle?.diverge();
-  await waitFor('the advice', async () => (await diverged.ask('/ready')).text.includes('members remove'), WITHIN);
-  for (const node of nodes) await (await cluster.restart(node, { featureLevel })).ask('/ready');
+  await waitFor('the advice', async () => (await diverged.request('/ready')).text.includes('members remove'), WITHIN);
+  for (const node of nodes) await (await cluster.restart(node, { featureLevel })).request('/ready');
   await rejoin(cluster.nodes.find((node) => idOf(node) === idOf(diverged))!);
 });

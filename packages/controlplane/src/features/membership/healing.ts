@@ -15,7 +15,7 @@ import {
   commandLevel,
   type FenceRow,
   fenceText,
-  healFault,
+  healingObstacle,
   readFence,
   type ReadonlyState,
   recentlyHealed,
@@ -152,7 +152,8 @@ export class Healing {
     const { host, dataDir, log } = this.#options;
     const { nodeId: id, state, raft } = host;
     const { disk, leader } = host.status();
-    this.#obstacle = healFault(state, id) ?? (disk.full || disk.stalled ? 'its disk is full or does not respond' : '');
+    this.#obstacle =
+      healingObstacle(state, id) ?? (disk.full || disk.stalled ? 'its disk is full or does not respond' : '');
     this.#step = this.#obstacle === '' ? 'draining its traffic first' : '';
     if (this.#obstacle !== '' || state.drains.get(id)?.phase !== 'drained' || leader === raft.replica) return;
     const before = readSuccessor(dataDir);

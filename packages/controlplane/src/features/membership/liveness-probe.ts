@@ -3,7 +3,7 @@
  * which would allow a node to be removed just after another one has died.
  */
 import { FlotillaError } from '@flotilla/shared';
-import { interlock, type MemberRow } from '../../state-machine/index.ts';
+import { unsafeDrainReason, type MemberRow } from '../../state-machine/index.ts';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import type { Peers } from '../../rpc/peers.ts';
 
@@ -20,7 +20,7 @@ export async function pollLiveness(
 ): Promise<LivenessPoll> {
   const present = new Set([own.id]);
   const ready = new Set(own.ready ? [own.id] : []);
-  for (const [id, view] of await peers.callRoll()) {
+  for (const [id, view] of await peers.pollAll()) {
     if (view.reachable) present.add(id);
     if (view.ready) ready.add(id);
   }
@@ -37,7 +37,7 @@ export function assertSafeDrain({ state }: ClusterHost, id: string, { present, r
     name,
     { ...row, alive: row.alive && present.has(name), ready: row.ready && ready.has(name) },
   ]);
-  const reason = interlock({ members: new Map(seen), drains: state.drains }, id);
+  const reason = unsafeDrainReason({ members: new Map(seen), drains: state.drains }, id);
   if (reason === null) return;
   throw new FlotillaError('CONFLICT', `${id} is not drained: ${reason}; force=true does it nevertheless`);
 }

@@ -94,7 +94,7 @@ export class MemberChanges {
   async #transferTarget(host: ClusterHost, to: string | null): Promise<string | null> {
     const peers = this.#options.gate.member?.peers;
     // Poll again, because the cached status may predate a full disk.
-    await peers?.callRoll();
+    await peers?.pollAll();
     const withSpace = peers === undefined ? null : successorWithSpace(host, peers);
     if (to === null) return withSpace;
     const target = replicaOf(host, to);

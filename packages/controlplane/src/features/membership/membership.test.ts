@@ -1,7 +1,7 @@
 /** Tests concurrent joins and removals through different nodes. */
 import { afterEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
-import { type Answer, TestCluster, type TestNode } from '../../testing/index.ts';
+import { type TestResponse, TestCluster, type TestNode } from '../../testing/index.ts';
 
 let cluster: TestCluster | null = null;
 afterEach(async () => {
@@ -19,8 +19,8 @@ async function startCluster(): Promise<readonly [leader: TestNode, second: TestN
 }
 
 /** Sends a join request for a node that does not exist. */
-const join = (via: TestNode, id: string, incarnation: string, port: number): Promise<Answer> =>
-  via.ask('/v1/members', {
+const join = (via: TestNode, id: string, incarnation: string, port: number): Promise<TestResponse> =>
+  via.request('/v1/members', {
     method: 'POST',
     body: {
       id,
@@ -31,7 +31,7 @@ const join = (via: TestNode, id: string, incarnation: string, port: number): Pro
     },
   });
 
-const statuses = (responses: readonly Answer[]): number[] => responses.map(({ status }) => status);
+const statuses = (responses: readonly TestResponse[]): number[] => responses.map(({ status }) => status);
 
 it('accepts one of two replicas that join concurrently with the same node id and rejects the other', async () => {
   const [leader, second, third] = await startCluster();
@@ -42,7 +42,7 @@ it('accepts one of two replicas that join concurrently with the same node id and
     const winner = responses.findIndex(({ status }) => status === 200);
     const refused = responses[1 - winner]?.body.error;
     expect(refused).toMatchObject({ code: 'CONFLICT', hint: expect.stringContaining(`flotilla members remove ${id}`) });
-    const { body } = await leader.ask('/v1/members');
+    const { body } = await leader.request('/v1/members');
     expect(body.items.filter((row: { id: string }) => row.id === id)).toEqual([
       expect.objectContaining({
         incarnation: ['aaaa', 'bbbb'][winner],
@@ -60,8 +60,8 @@ it('serializes concurrent joins and removals, including those sent to followers'
   expect(statuses(await Promise.all(ids.map((id, at) => join(via[at]!, id, 'aaaa', 10 + at * 10))))).toEqual([
     200, 200, 200, 200,
   ]);
-  const removals = ids.map((id, at) => via[at]!.ask(`/v1/members/${id}`, { method: 'DELETE' }));
+  const removals = ids.map((id, at) => via[at]!.request(`/v1/members/${id}`, { method: 'DELETE' }));
   expect(statuses(await Promise.all(removals))).toEqual([200, 200, 200, 200]);
-  const { body } = await leader.ask('/v1/members');
+  const { body } = await leader.request('/v1/members');
   expect(body.items.map(({ id }: { id: string }) => id).sort()).toEqual(['n1', 'n2', 'n3']);
 });

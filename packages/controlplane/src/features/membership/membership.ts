@@ -14,11 +14,11 @@ import {
   confPendingRetryMs,
   incarnationBytes,
   promotionLagMax,
-  promotionSilenceMs,
+  promotionIdleMaxMs,
   proposalTimeoutMs,
 } from '../../limits.ts';
 import type { JoinRequest } from '../../rpc/node-call.ts';
-import { announceFault } from '../../state-machine/index.ts';
+import { announceRejection } from '../../state-machine/index.ts';
 import type { LivenessPoll } from './liveness-probe.ts';
 
 const NO_CONTEXT = new Uint8Array(0);
@@ -49,7 +49,7 @@ export async function join(
   if (nameOf(replica) !== request.id)
     throw new FlotillaError('BAD_REQUEST', `replica ${replica} does not belong to ${request.id}`);
   const { raft, api, id, version = '', featureLevel = 1 } = request;
-  const rejection = announceFault(host.state, { id, featureLevel });
+  const rejection = announceRejection(host.state, { id, featureLevel });
   if (rejection !== null) throw new FlotillaError('CONFLICT', rejection);
   await retryWhilePending(() => addLearner(host, replica));
   await host.propose({ type: 'member.announce', id, replica, raft, api, version, featureLevel, ...by });
@@ -115,7 +115,7 @@ export async function promoteReady(host: ClusterHost): Promise<string | null> {
 
 /** Whether the peer is responsive and has nearly all of the log. */
 export function isCurrent({ state, match, silentMs }: RaftStatus['peers'][number], lastIndex: number): boolean {
-  return state === 'replicate' && silentMs < promotionSilenceMs && lastIndex - match <= promotionLagMax;
+  return state === 'replicate' && silentMs < promotionIdleMaxMs && lastIndex - match <= promotionLagMax;
 }
 
 /**

@@ -7,7 +7,7 @@ import type { PeerContact } from '@flotilla/raft';
 import type { HostPort } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { type ClusterHost, replicasOf } from '../../host/cluster-host.ts';
-import { removalAskedCount, searchEveryMs } from '../../limits.ts';
+import { removalQueriedCount, searchEveryMs } from '../../limits.ts';
 import { DRAIN_DEADLINE_DEFAULT_MS, type DrainRow, propagationMs } from '../../state-machine/index.ts';
 import { REMOVED } from '../../views/readiness.ts';
 
@@ -95,7 +95,7 @@ export class Removal {
     if (leader !== null || isJoining()) return false;
     const rejections = contacts().flatMap(({ faults }) => faults.filter(({ why }) => why === 'NOT_MEMBER'));
     const requests = rejections
-      .slice(0, removalAskedCount)
+      .slice(0, removalQueriedCount)
       .map(({ place }) => membersBy(place).catch((): readonly string[] => []));
     const responses = (await Promise.all(requests)).filter((members) => members.length > 0);
     return responses.length > 0 && responses.every((members) => !members.includes(self));

@@ -36,7 +36,7 @@ function propose(node: TestNode, users: readonly string[], slot: number): void {
     encodeKey('api', user, key);
     return [key.pool, ...key.words, slot];
   });
-  node.thread.say({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
+  node.thread.send({ type: 'pin-proposals', words: Int32Array.from(words), skipped: 0 });
 }
 
 /** Returns the slot that the node's proxy threads see for a session, or null. */
@@ -58,7 +58,7 @@ it('keeps the first committed pin on all nodes when two nodes propose different 
   propose(nodes[2], ['later'], 2);
   await waitFor('the later one everywhere', () => nodes.every((node) => pinned(node, 'later') === 2));
   for (const node of nodes) expect(users.map((user) => pinned(node, user))).toEqual(first);
-  const metrics = await nodes[1].ask('/metrics');
+  const metrics = await nodes[1].request('/metrics');
   expect(metrics.text).toContain('flotilla_pins{pool="api"} 201');
   expect(metrics.text).toContain('flotilla_pins_skipped_total 0');
 });
@@ -69,30 +69,30 @@ it('lists, gets and deletes sessions through the API of any node', async () => {
   const long = 'a session key of more than fifteen bytes / with a slash';
   propose(nodes[1], [long], 1);
   const total = users.length + 1;
-  const page = (node: TestNode, query: string) => node.ask(`/v1/sessions?pool=api${query}`);
+  const page = (node: TestNode, query: string) => node.request(`/v1/sessions?pool=api${query}`);
   await waitFor('all sessions', async () => (await page(nodes[2], '&limit=1000')).body.items.length === total);
   const first = (await page(nodes[2], '&limit=150')).body;
   const second = (await page(nodes[1], `&limit=150&cursor=${first.cursor}`)).body;
   expect([first.items.length, second.items.length, second.cursor]).toEqual([150, total - 150, null]);
   expect(new Set([...first.items, ...second.items].map(({ key }) => key)).size).toBe(total);
   expect((await page(nodes[0], '&cursor=xyz')).status).toBe(400);
-  expect((await nodes[0].ask('/v1/sessions?pool=none')).body.items).toEqual([]);
+  expect((await nodes[0].request('/v1/sessions?pool=none')).body.items).toEqual([]);
 
   const path = `/v1/sessions/api/${encodeURIComponent(long)}`;
-  const found = (await nodes[2].ask(path)).body;
+  const found = (await nodes[2].request(path)).body;
   expect(found).toMatchObject({ pool: 'api', backend: 'b2', key: expect.stringMatching(/^#[0-9a-f]{30}$/) });
   expect(found.expiresAt).toBeGreaterThan(found.revision);
   const shown = `/v1/sessions/api/${encodeURIComponent(found.key)}`;
-  expect((await nodes[0].ask(shown)).body).toEqual(found);
-  expect((await nodes[0].ask(shown, { method: 'DELETE' })).status).toBe(200);
-  expect((await nodes[1].ask(path)).body.error.code).toBe('NOT_FOUND');
-  expect((await nodes[1].ask(path, { method: 'DELETE' })).body.error.code).toBe('NOT_FOUND');
-  const audit = await nodes[1].ask('/v1/audit');
+  expect((await nodes[0].request(shown)).body).toEqual(found);
+  expect((await nodes[0].request(shown, { method: 'DELETE' })).status).toBe(200);
+  expect((await nodes[1].request(path)).body.error.code).toBe('NOT_FOUND');
+  expect((await nodes[1].request(path, { method: 'DELETE' })).body.error.code).toBe('NOT_FOUND');
+  const audit = await nodes[1].request('/v1/audit');
   expect(audit.body.items[0]).toMatchObject({ action: 'pins.delete', summary: 'unpinned' });
 
-  expect((await nodes[0].ask('/v1/sessions?pool=api&backend=b1', { method: 'DELETE' })).status).toBe(200);
+  expect((await nodes[0].request('/v1/sessions?pool=api&backend=b1', { method: 'DELETE' })).status).toBe(200);
   expect((await page(nodes[0], '')).body.items).toEqual([]);
-  expect((await nodes[0].ask('/v1/sessions?pool=none', { method: 'DELETE' })).status).toBe(404);
+  expect((await nodes[0].request('/v1/sessions?pool=none', { method: 'DELETE' })).status).toBe(404);
 });
 
 it('publishes the pins of a restarted node before its first routing snapshot', async () => {

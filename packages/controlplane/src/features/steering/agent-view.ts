@@ -3,7 +3,7 @@ import { type BgpConfig, ORPHAN_TOKEN, type SteeredAddress } from '@flotilla/sha
 import { BgpSchema, complete } from '@flotilla/shared/schema';
 import {
   addressLease,
-  foreignPlace,
+  foreignHolder,
   isIsolated,
   planAddresses,
   type ReadonlyState,
@@ -52,7 +52,7 @@ export function steeredAddresses(state: ReadonlyState, node: LocalNode): Steered
       const isPreviousHolder = lease?.former?.node === nodeId;
       return { ...common, task: isPreviousHolder ? 'yield' : 'none', token: 0 };
     }
-    const next = plan.get(name) ?? (foreignPlace(state, name) === null ? nodeId : null);
+    const next = plan.get(name) ?? (foreignHolder(state, name) === null ? nodeId : null);
     const { former } = lease;
     // An address can return to the node that released it, if the plan has changed in the meantime.
     const isServing = former !== undefined && former.node !== nodeId && hasConnections(state, former.node, name);

@@ -6,8 +6,8 @@
  * whereas a regular failover misses even the one at 1.7 s.
  */
 import { LEASE_OVERDUE_LEFT_MS } from '@flotilla/shared';
-import { standInValidMs } from '../../limits.ts';
-import { addressLease, type ReadonlyState, standInOf, steeringOf } from '../../state-machine/index.ts';
+import { earlyTakeoverValidMs } from '../../limits.ts';
+import { addressLease, type ReadonlyState, earlyTakeoverNode, steeringOf } from '../../state-machine/index.ts';
 
 export interface EarlyTakeoverOptions {
   readonly nodeId: string;
@@ -63,7 +63,7 @@ export class EarlyTakeover {
     this.#isReading = false;
     if (!isCurrent) return;
     // A slow read leaves no time to act on its result. The next check reads again.
-    const isTimely = nowMs() - readStartedMs <= standInValidMs / 2;
+    const isTimely = nowMs() - readStartedMs <= earlyTakeoverValidMs / 2;
     const unresponsive: string[] = [];
     for (const [address, renewal] of this.#overdue(readStartedMs)) {
       // Wait for a second check: after an election, the renewals of a healthy holder arrive just after the read
@@ -74,7 +74,7 @@ export class EarlyTakeover {
         unresponsive.push(address);
       }
     }
-    if (unresponsive.length > 0) onTakeover(unresponsive, readStartedMs + standInValidMs);
+    if (unresponsive.length > 0) onTakeover(unresponsive, readStartedMs + earlyTakeoverValidMs);
   }
 
   /** Returns the overdue renewals of the addresses that this node should take over early, keyed by address. */
@@ -93,7 +93,11 @@ export class EarlyTakeover {
       const overdueMs = nowMs() + lease.ttlMs - LEASE_OVERDUE_LEFT_MS;
       const renewal: Renewal = known?.stamp === stamp ? known : { stamp, overdueMs, stage: 'awaited' };
       this.#renewals.set(virtualAddress.address, renewal);
-      if (renewal.stage !== 'taken-over' && atMs >= renewal.overdueMs && standInOf(state, virtualAddress) === nodeId)
+      if (
+        renewal.stage !== 'taken-over' &&
+        atMs >= renewal.overdueMs &&
+        earlyTakeoverNode(state, virtualAddress) === nodeId
+      )
         overdue.set(virtualAddress.address, renewal);
     }
     return overdue;

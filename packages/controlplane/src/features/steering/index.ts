@@ -59,7 +59,7 @@ function createSteering(node: NodeServices, member: Member): Steering {
     ready: () => status.traffic().ready,
     isOpen: () => member.opened,
     peers: () => member.peerApis(),
-    askMember: (id, call) => api.askMember(id, call),
+    askMember: (id, call) => api.callMember(id, call),
     tls,
     keepAlive: {
       privateKey: identity.privateKey,

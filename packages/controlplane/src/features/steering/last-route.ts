@@ -43,7 +43,7 @@ export async function rejectLastRouteDrain(
 /** A node that does not respond counts as announcing nothing. */
 async function sessionsOf(context: ApiContext, node: string, caller: Caller): Promise<readonly BgpNeighborStatus[]> {
   const call = { method: 'GET', path: '/v1/steering?consistency=local', caller } as const;
-  const response = await context.askMember(node, call).catch(() => ({}));
+  const response = await context.callMember(node, call).catch(() => ({}));
   return (response as { readonly sessions?: readonly BgpNeighborStatus[] }).sessions ?? [];
 }
 

@@ -48,7 +48,7 @@ function holder(): Promise<TestNode> {
 
 async function configure(overrides: object): Promise<void> {
   const body = { steering: { addresses: [ADDRESS], ...overrides } };
-  const put = async () => (await running()[0]?.ask('/v1/config', { method: 'PUT', body }))?.status === 200;
+  const put = async () => (await running()[0]?.request('/v1/config', { method: 'PUT', body }))?.status === 200;
   await waitFor('the configuration', put);
 }
 

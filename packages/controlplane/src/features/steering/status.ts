@@ -5,7 +5,7 @@ import type { AddressPlacement, ApiResponse, SteeringNode } from '@flotilla/shar
 import type { FormerHolder, ReadonlyState, SteeringAgentRow } from '../../state-machine/index.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { dnsNames } from './dns/name-status.ts';
-import { addressLease, foreignPlace, planAddresses, steeringOf } from '../../state-machine/index.ts';
+import { addressLease, foreignHolder, planAddresses, steeringOf } from '../../state-machine/index.ts';
 
 export type SteeringStatus = Omit<ApiResponse<'GET /v1/steering'>, 'sessions'>;
 
@@ -77,7 +77,7 @@ function reasonOf(
 }
 
 function noneReason(state: ReadonlyState, name: string): string {
-  const node = foreignPlace(state, name);
+  const node = foreignHolder(state, name);
   if (node !== null) return `another program has it on the machine of ${node}`;
   if (state.steerers.size === 0) return 'no node has reported yet that it can hold addresses';
   const able = state.steerers.sortedKeys().filter((id) => state.steerers.get(id)?.can.includes(name) === true);

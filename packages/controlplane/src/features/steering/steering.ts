@@ -22,12 +22,12 @@ import {
   orphanAfterMs,
   orphanTurnMs,
   renewEveryMs,
-  standInLookMs,
-  steeringBegunMs,
+  earlyTakeoverCheckMs,
+  handshakeGraceMs,
   steeringCheckMs,
   steeringClosingMaxMs,
-  steeringHeardMs,
-  steeringLookMs,
+  neighborUpdateMs,
+  withdrawCheckMs,
 } from '../../limits.ts';
 import type { NodeTls } from '../../rpc/node-tls.ts';
 import type { MemberCall } from '../../rpc/peer-client.ts';
@@ -119,7 +119,7 @@ export class Steering {
       },
     });
     this.#timers = [
-      setInterval(() => (this.#services.length === 0 ? undefined : void takeover.check()), standInLookMs),
+      setInterval(() => (this.#services.length === 0 ? undefined : void takeover.check()), earlyTakeoverCheckMs),
       // The plan depends on log time, which advances without a change notification.
       setInterval(() => this.reconcile(), steeringCheckMs),
     ];
@@ -193,9 +193,9 @@ export class Steering {
     while (!isDone() && performance.now() < endMs) {
       await this.#reporter.report();
       this.reconcile();
-      await pause(steeringLookMs);
+      await pause(withdrawCheckMs);
     }
-    await pause(steeringHeardMs);
+    await pause(neighborUpdateMs);
     return true;
   }
 
@@ -208,7 +208,7 @@ export class Steering {
     const closed = new Promise<void>((resolve) => (this.#closed = resolve));
     this.#port.send({ type: 'closing' });
     await Promise.race([closed, pause(steeringClosingMaxMs)]);
-    await pause(steeringBegunMs);
+    await pause(handshakeGraceMs);
   }
 
   /** Whether the node still holds an anycast address, in which case routers may still send it traffic. */

@@ -2,7 +2,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { featureLevel } from '../../limits.ts';
 import { readConfig } from '../../state-machine/index.ts';
-import { WORLD } from '../../state-machine/testing/arbitrary.ts';
+import { SETUP_COMMANDS } from '../../state-machine/testing/arbitrary.ts';
 import { TestLog } from '../../state-machine/testing/log.ts';
 import { drainView } from '../../views/status.ts';
 import { resolversLeftMs } from './withdrawal.ts';
@@ -14,7 +14,7 @@ const bgp = { asn: 65_010, neighbors: [{ address: '10.0.0.1', asn: 65_000 }], gr
 let log: TestLog;
 beforeEach(() => {
   log = new TestLog();
-  for (const command of WORLD) log.run(command);
+  for (const command of SETUP_COMMANDS) log.run(command);
   for (const [at, id] of ['n1', 'n2', 'n3'].entries()) {
     const facts = { replica: `${id}#1`, raft: 'r', api: 'a', version: '1', featureLevel };
     log.run({ type: 'member.announce', id, ...facts, publicAddresses: [`10.0.0.1${at}`] });

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '@flotilla/shared/runtime';
 import type { ClusterHost } from '../../host/cluster-host.ts';
 import { steeringCheckMs, withdrawMaxMs, withdrawWaitMaxMs } from '../../limits.ts';
-import { type ReadonlyState, resolversKeepMs, routersKeepMs } from '../../state-machine/index.ts';
+import { type ReadonlyState, dnsPropagationMs, bgpPropagationMs } from '../../state-machine/index.ts';
 import { nodesInDns } from './dns/zones.ts';
 import type { NodeTasks } from '../../node/node-tasks.ts';
 import type { Steering } from './steering.ts';
@@ -23,7 +23,7 @@ interface Parts {
  */
 export async function withdraw(parts: Parts, log: Logger, onWait: (waitMs: number) => void): Promise<void> {
   const { host, steering } = parts;
-  const routersMs = steering.hasAnycast ? routersKeepMs(host.state) : 0;
+  const routersMs = steering.hasAnycast ? bgpPropagationMs(host.state) : 0;
   const resolversMs = resolversLeftMs(host.state, host.nodeId);
   const waitMs = Math.min(Math.max(routersMs, resolversMs), withdrawWaitMaxMs);
   if (waitMs > 0) {
@@ -51,9 +51,9 @@ export async function withdraw(parts: Parts, log: Logger, onWait: (waitMs: numbe
  */
 export function resolversLeftMs(state: ReadonlyState, id: string): number {
   const drain = state.drains.get(id);
-  if (drain === undefined) return nodesInDns(state).includes(id) ? resolversKeepMs(state) : 0;
+  if (drain === undefined) return nodesInDns(state).includes(id) ? dnsPropagationMs(state) : 0;
   if (drain.phase !== 'withdrawing') return 0;
-  const cachedMs = Math.min(resolversKeepMs(state), drain.propagationMs);
+  const cachedMs = Math.min(dnsPropagationMs(state), drain.propagationMs);
   return Math.max(0, drain.startedMs + cachedMs - state.meta.logTimeMs);
 }
 

@@ -11,7 +11,7 @@ import { idParameter } from '../../api/exchange.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
 import {
-  seriesAskMs,
+  seriesPeerTimeoutMs,
   seriesLagMs,
   seriesShownCount,
   seriesShownMax,
@@ -57,7 +57,7 @@ interface SeriesParameters extends SeriesScope {
   readonly since?: number;
 }
 
-const GET = { method: 'GET', timeoutMs: seriesAskMs } as const;
+const GET = { method: 'GET', timeoutMs: seriesPeerTimeoutMs } as const;
 const tags = ['observation'];
 const role = 'viewer';
 

@@ -270,7 +270,7 @@ export const step: fc.Arbitrary<{ readonly command: TestCommand; readonly waitMs
 });
 
 /** Setup commands that create most of the resources that the generated commands refer to. */
-export const WORLD: readonly TestCommand[] = [
+export const SETUP_COMMANDS: readonly TestCommand[] = [
   {
     type: 'config.replace',
     document: {

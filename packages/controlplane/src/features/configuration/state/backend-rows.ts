@@ -5,7 +5,7 @@ import { emptyDerived, type SlotOwner, slotOwner } from '../../../state/derived.
 import type { State } from '../../../state/state.ts';
 import { forgetBackend } from '../../health/state/observations.ts';
 import { UNKNOWN_VERDICT } from '../../health/state/verdict-rule.ts';
-import { releaseAllSlots, restSlot } from '../../sessions/state/pinning.ts';
+import { releaseAllSlots, retireSlot } from '../../sessions/state/pinning.ts';
 import type { BackendRow } from './tables.ts';
 
 function acceptsTraffic(config: StoredBackend): boolean {
@@ -45,7 +45,7 @@ export function writeBackend(context: Context, key: string, config: StoredBacken
 export function removeBackend({ state }: Context, key: string): void {
   const row = state.backends.get(key);
   if (row === undefined) return;
-  restSlot(state, row.slot);
+  retireSlot(state, row.slot);
   forgetBackend(state, key);
   state.derived.timed.delete(key);
   state.verdicts.delete(key);

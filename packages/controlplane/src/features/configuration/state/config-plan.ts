@@ -15,7 +15,7 @@ import {
 } from '@flotilla/shared';
 import { removeBackend, writeBackend } from './backend-rows.ts';
 import type { Context } from '../../../state/context.ts';
-import { followPool } from '../../discovery/state/discovery.ts';
+import { reconcileDiscoveredBackends } from '../../discovery/state/discovery.ts';
 import { recordRevision } from '../../../state/journal.ts';
 import { KINDS, rowsOf } from './kinds.ts';
 import type { Unchanged } from './partial-document.ts';
@@ -161,7 +161,7 @@ function commitStructure(context: Context, plan: ConfigPlan): Iterable<string> {
   for (const [key, config] of Object.entries(plan.backends)) {
     if (config !== null && writeBackend(context, key, config)) toReview.add(key);
   }
-  for (const name of Object.keys(plan.pools)) followPool(context, name);
+  for (const name of Object.keys(plan.pools)) reconcileDiscoveredBackends(context, name);
   if (plan.settings !== null) state.settings.set('settings', plan.settings);
   if (plan.steering !== null) state.steering.set(STEERING_ROW, plan.steering);
   for (const [kind, order] of Object.entries(plan.order)) state.order.set(kind, order);

@@ -22,7 +22,7 @@ export interface UnsupportedFields {
 }
 
 /** Returns null if nothing in the command needs a higher feature level. */
-export function findAhead(state: ReadonlyState, command: ConfigCommand): UnsupportedFields | null {
+export function findUnsupportedFields(state: ReadonlyState, command: ConfigCommand): UnsupportedFields | null {
   const present = clusterLevel(state);
   if (present >= featureLevel) return null;
   const errors = errorsOf(planConfigCommand(state, command));

@@ -202,7 +202,7 @@ export function expireRetainedOverrides({ state, timeMs }: Context): void {
  * Reconciles discovered backends after a pool's configuration has changed. They are removed if `discover` is gone, and
  * a backend that is now configured no longer counts as discovered.
  */
-export function followPool(context: Context, name: string): void {
+export function reconcileDiscoveredBackends(context: Context, name: string): void {
   const { state } = context;
   const row = state.discoveries.get(name);
   const pool = state.pools.get(name);

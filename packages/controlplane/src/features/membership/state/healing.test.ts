@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
 import { readFence } from './fence.ts';
-import { healFault } from './healing.ts';
+import { healingObstacle } from './healing.ts';
 import { differences } from '../../../state-machine/inspect.ts';
 import { HEAL_AGAIN_MS } from '../../../state/limits.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
@@ -45,7 +45,7 @@ describe('healing', () => {
     log.run({ ...FENCE, replica: NEW });
     const again = { ...HEAL, replica: NEW, successor: 'n2#3' };
     expect(log.run(again)).toMatchObject({ ok: false, message: expect.stringContaining('again within a day') });
-    expect(healFault(log.state, 'n2')).toContain('look at its memory and its disk');
+    expect(healingObstacle(log.state, 'n2')).toContain('look at its memory and its disk');
     log.pass(1);
     expect(log.run(again)).toMatchObject({ ok: true, changed: true });
   });

@@ -40,7 +40,7 @@ export function applyHeal(context: Context, command: FenceHeal): CommandResult {
     return refuse(context, 'CONFLICT', `${id} is to come back as ${drain.fence.successor} already`);
   if (!successor.startsWith(`${id}#`) || successor.length === id.length + 1 || successor === replica)
     return refuse(context, 'BAD_REQUEST', `"${successor}" is no new replica of ${id}`);
-  const obstacle = healFault(context.state, id);
+  const obstacle = healingObstacle(context.state, id);
   if (obstacle !== null) return refuse(context, 'CONFLICT', obstacle);
   const reason = 'fenced: its state differs from that of the other nodes; it heals itself and comes back';
   setFence(context, { ...drain, reason }, { ...drain.fence, successor });
@@ -55,7 +55,7 @@ export function recentlyHealed(state: Pick<ReadonlyState, 'members' | 'meta'>, i
 }
 
 /** Returns the reason why a fenced node may not heal itself, or null if it may. */
-export function healFault(state: Pick<ReadonlyState, 'members' | 'meta'>, id: string): string | null {
+export function healingObstacle(state: Pick<ReadonlyState, 'members' | 'meta'>, id: string): string | null {
   const healed = recentlyHealed(state, id);
   if (healed === null) return null;
   return `its state had differed at index ${healed.index}, and does so again within a day: look at its memory and its disk`;

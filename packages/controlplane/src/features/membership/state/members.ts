@@ -7,7 +7,7 @@ import type { CommandResult } from '../../../state/result.ts';
 import type { ReadonlyState } from '../../../state/state.ts';
 import { dropObservations, forgetObserver, recordHeartbeat, incarnationOf } from '../../health/state/observations.ts';
 import { reviewAll, reviewVoters } from '../../health/state/voting.ts';
-import { propagationMs, resolversKeepMs } from '../../steering/state/dns.ts';
+import { propagationMs, dnsPropagationMs } from '../../steering/state/dns.ts';
 import type {
   DrainCancel,
   DrainProgress,
@@ -18,7 +18,7 @@ import type {
   MemberStatus,
 } from './commands.ts';
 import { withOperatorDrain, fenceText, liftFence } from './fence.ts';
-import { healingRecord, healFault } from './healing.ts';
+import { healingRecord, healingObstacle } from './healing.ts';
 import type { DrainPhase, DrainRow, MemberRow } from './tables.ts';
 
 export function applyAnnounce(context: Context, command: MemberAnnounce): CommandResult {
@@ -27,7 +27,7 @@ export function applyAnnounce(context: Context, command: MemberAnnounce): Comman
   if (!replica.startsWith(`${id}#`) || replica.length === id.length + 1) {
     return refuse(context, 'BAD_REQUEST', `replica must be "${id}#" and an incarnation, is "${replica}"`);
   }
-  const rejection = announceFault(state, command);
+  const rejection = announceRejection(state, command);
   if (rejection !== null) return refuse(context, 'CONFLICT', rejection);
   const before = state.members.get(id);
   const isNewReplica = before !== undefined && before.replica !== replica;
@@ -61,7 +61,7 @@ export function applyAnnounce(context: Context, command: MemberAnnounce): Comman
 }
 
 /** Returns the reason why the node cannot be a member, or null if it can. */
-export function announceFault(
+export function announceRejection(
   state: ReadonlyState,
   { id, featureLevel }: Pick<MemberAnnounce, 'id' | 'featureLevel'>,
 ): string | null {
@@ -124,7 +124,7 @@ export function applyDrainSet(context: Context, command: DrainSet): CommandResul
   const before = state.drains.get(id);
   const forced = command.force === true;
   if (before === undefined && !forced) {
-    const why = interlock(state, id);
+    const why = unsafeDrainReason(state, id);
     if (why !== null)
       return refuse(context, 'CONFLICT', `${id} is not drained: ${why}; force=true does it nevertheless`);
   }
@@ -156,11 +156,11 @@ export function applyDrainSet(context: Context, command: DrainSet): CommandResul
 function withdrawalMs(state: ReadonlyState, command: DrainSet, before: DrainRow | undefined): number {
   const requested = command.propagationMs;
   if (requested === undefined) return before?.propagationMs ?? propagationMs(state);
-  return command.force === true ? requested : Math.max(requested, resolversKeepMs(state));
+  return command.force === true ? requested : Math.max(requested, dnsPropagationMs(state));
 }
 
 /** Returns the reason why draining the node would be unsafe, or null if it is safe. */
-export function interlock(
+export function unsafeDrainReason(
   state: Pick<ReadonlyState, 'drains'> & { readonly members: Pick<ReadonlyState['members'], 'entries'> },
   id: string,
 ): string | null {
@@ -200,7 +200,7 @@ export function applyDrainCancel(context: Context, command: DrainCancel): Comman
   const row = state.drains.get(command.id);
   if (row === undefined) return refuse(context, 'NOT_FOUND', `${command.id} is not being drained`);
   if (row.fence !== undefined) {
-    const heals = clusterLevel(state) >= HEALING_LEVEL && healFault(state, command.id) === null;
+    const heals = clusterLevel(state) >= HEALING_LEVEL && healingObstacle(state, command.id) === null;
     const progress = heals ? { step: 'it is drained until then', obstacle: '' } : undefined;
     return refuse(context, 'CONFLICT', fenceText(row.fence, progress));
   }

@@ -110,7 +110,7 @@ export function sweepPins({ state, timeMs }: Context): void {
  * Retires the slot of a removed backend. Its pins become invalid, and the slot is not reused until they have been
  * swept.
  */
-export function restSlot(state: State, slot: number): void {
+export function retireSlot(state: State, slot: number): void {
   state.derived.slotOwners[slot] = undefined;
   if (state.pins.size === 0) state.derived.usedSlots[slot] = 0;
   else state.restingSlots.set(String(slot), { slot, sweptCount: state.pinSweeps.get(SWEPT)?.count ?? 0 });

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { featureLevel } from '../../../limits.ts';
 import { ClusterStateMachine } from '../../../state-machine/machine.ts';
 import { readConfig } from '../../../state-machine/index.ts';
-import { step, WORLD } from '../../../state-machine/testing/arbitrary.ts';
+import { step, SETUP_COMMANDS } from '../../../state-machine/testing/arbitrary.ts';
 import { TEST_PINS_MAX_COUNT, type TestCommand, TestLog } from '../../../state-machine/testing/log.ts';
 import { NO_OVERLAY } from './endpoints.ts';
 import { dnsView } from './zones.ts';
@@ -35,7 +35,7 @@ const announce = (id: string, address: string): TestCommand => ({
 
 function cluster(): TestLog {
   const log = new TestLog();
-  for (const command of WORLD) log.run(command);
+  for (const command of SETUP_COMMANDS) log.run(command);
   for (const [at, id] of ['n1', 'n2', 'n3'].entries()) log.run(announce(id, `192.0.2.${at + 1}`));
   setZone(log);
   return log;

@@ -39,7 +39,7 @@ export function heldAddresses(state: ReadonlyState, id: string): string[] {
  * Returns a live node on whose machine another program, such as Pacemaker, has the address, or null. With two owners,
  * clients would flap between them.
  */
-export function foreignPlace(state: ReadonlyState, name: string): string | null {
+export function foreignHolder(state: ReadonlyState, name: string): string | null {
   const hasIt = (id: string): boolean => state.steerers.get(id)?.foreign?.includes(name) === true;
   return state.steerers.sortedKeys().find((id) => hasIt(id) && state.members.get(id)?.alive === true) ?? null;
 }
@@ -52,7 +52,7 @@ export function planAddresses(state: ReadonlyState): Plan {
   const nodes = limitToAnnouncers(state, candidates(state));
   const free: VirtualAddress[] = [];
   for (const vip of addresses) {
-    if (foreignPlace(state, vip.name) !== null) {
+    if (foreignHolder(state, vip.name) !== null) {
       plan.set(vip.name, null);
       continue;
     }
@@ -74,8 +74,8 @@ export function planAddresses(state: ReadonlyState): Plan {
 /**
  * Returns the only node that may take over an address early while its holder is unresponsive, or null if there is none.
  */
-export function standInOf(state: ReadonlyState, { name, address, prefer }: VirtualAddress): string | null {
-  if (foreignPlace(state, name) !== null) return null;
+export function earlyTakeoverNode(state: ReadonlyState, { name, address, prefer }: VirtualAddress): string | null {
+  if (foreignHolder(state, name) !== null) return null;
   const holder = state.leases.get(addressLease(address))?.holder;
   const capable = candidates(state).flatMap(({ id, can }) => (id !== holder && can.has(name) ? [id] : []));
   return prefer.find((id) => capable.includes(id)) ?? capable[0] ?? null;

@@ -30,7 +30,7 @@ export function dnsSerial(state: ReadonlyState): number {
  * How long resolvers may still send clients to a node after its removal from DNS answers. Returns 0 if no record points
  * to nodes.
  */
-export function resolversKeepMs(state: ReadonlyState): number {
+export function dnsPropagationMs(state: ReadonlyState): number {
   const zones = steeringOf(state).dns?.zones ?? [];
   const nodeZones = zones.filter(({ records }) => records.some(({ nodes }) => nodes));
   return nodeZones.length === 0
@@ -39,12 +39,12 @@ export function resolversKeepMs(state: ReadonlyState): number {
 }
 
 /** How long routers can still send clients to a node that drains. */
-export function routersKeepMs(state: ReadonlyState): number {
+export function bgpPropagationMs(state: ReadonlyState): number {
   const { bgp } = steeringOf(state);
   return bgp === null ? 0 : bgp.gracefulShutdownMs + WITHDRAWAL_MARGIN_MS;
 }
 
 /** The default delay between the start of a drain and the closing of the first connection. */
 export function propagationMs(state: ReadonlyState): number {
-  return Math.max(readSettings(state).drainPropagationMs, resolversKeepMs(state), routersKeepMs(state));
+  return Math.max(readSettings(state).drainPropagationMs, dnsPropagationMs(state), bgpPropagationMs(state));
 }

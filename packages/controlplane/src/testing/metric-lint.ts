@@ -25,7 +25,7 @@ const OTHER_UNIT = new RegExp(`_(?:${PREFIX}(?:${BASE})|${PREFIX}?(?:${OTHER}))(
 const SHORT_UNIT = /_(?:s|ms|us|ns|sec|b|kb|mb|gb|tb|pb|m|h|d)(?:_|$)/i;
 
 /** Returns one line per problem, including the name of the metric. */
-export function metricFaults(text: string): string[] {
+export function lintMetrics(text: string): string[] {
   const problems: string[] = [];
   const families = new Map<string, Family>();
   let help: readonly [name: string, text: string] = ['', ''];
