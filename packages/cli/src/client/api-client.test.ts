@@ -52,16 +52,16 @@ describe('reads', () => {
       request.socket.destroy();
     });
     const api = client([CLOSED_PORT, broken, good]);
-    const first = await api.call<{ auth: string }>({ path: '/v1/config' });
+    const first = await api.call('GET /v1/config');
     expect(first.revision).toBe('17');
-    expect(first.body.auth).toBe('Bearer secret');
-    expect((await api.call<{ n: number }>({ path: '/v1/config' })).body.n).toBe(2);
+    expect(first.body).toMatchObject({ auth: 'Bearer secret' });
+    expect(await api.get('GET /v1/config')).toMatchObject({ n: 2 });
     expect(failures).toBe(1);
   });
 
   it('lists the servers it tried when none is reachable', async () => {
     const error = await client([CLOSED_PORT])
-      .get('/v1/status')
+      .get('GET /v1/status')
       .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(UnreachableError);
     expect((error as Error).message).toContain(CLOSED_PORT);
@@ -69,12 +69,26 @@ describe('reads', () => {
 });
 
 describe('writes', () => {
-  const write = { method: 'PATCH', path: '/v1/pools/api/backends/b1', body: { weight: 1 } };
+  const write = [
+    'PATCH /v1/pools/:pool/backends/:name',
+    { params: { pool: 'api', name: 'b1' }, body: { weight: 1 } },
+  ] as const;
+
+  it('sends the method, path and query of a write and of its dry run', async () => {
+    const requests: string[] = [];
+    const server = await serve((request, response) => {
+      requests.push(`${request.method} ${request.url}`);
+      respond(200, { revision: 4 })(request, response);
+    });
+    await client([server]).call(...write);
+    await client([server]).dryRun('PUT /v1/config', { query: { force: true }, yaml: '{}' });
+    expect(requests).toEqual(['PATCH /v1/pools/api/backends/b1', 'PUT /v1/config?dryRun=true&force=true']);
+  });
 
   it('sends a write to the next server if the first has no quorum', async () => {
     const isolated = await serve(refuse('NO_QUORUM'));
     const good = await serve(respond(200, { revision: 5 }));
-    expect((await client([isolated, good]).call<{ revision: number }>(write)).body.revision).toBe(5);
+    expect((await client([isolated, good]).call(...write)).body.revision).toBe(5);
   });
 
   it('retries a write until a leader is elected', async () => {
@@ -83,14 +97,14 @@ describe('writes', () => {
       requests += 1;
       (requests < 3 ? refuse('NO_LEADER') : respond(200, { revision: 6 }))(request, response);
     });
-    expect((await client([electing], 5_000).call<{ revision: number }>(write)).body.revision).toBe(6);
+    expect((await client([electing], 5_000).call(...write)).body.revision).toBe(6);
     expect(requests).toBe(3);
   });
 
   it('throws the last API error when it gives up', async () => {
     const isolated = await serve(refuse('NO_QUORUM'));
     const error = await client([isolated])
-      .call(write)
+      .call(...write)
       .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(ApiError);
     expect(error).toMatchObject({ code: 'NO_QUORUM', status: 503, hint: 'wait' });
@@ -104,7 +118,7 @@ describe('writes', () => {
       respond(200, { revision: 7 })(request, response);
     });
     const error = await client([disconnecting, other], 1_000)
-      .call(write)
+      .call(...write)
       .catch((thrown: unknown) => thrown);
     expect(error).toBeInstanceOf(UnknownOutcomeError);
     expect((error as Error).message).toContain('may have been applied');
@@ -117,15 +131,15 @@ describe('writes', () => {
       if (request.method !== 'GET') changes.push(request.url ?? '');
       respond(200, { backend: 'b1', path: request.url })(request, response);
     });
-    await expect(client([unrelated]).call(write)).rejects.toThrow(`${unrelated}: is not the API of a Flotilla node`);
+    await expect(client([unrelated]).call(...write)).rejects.toThrow(`${unrelated}: is not the API of a Flotilla node`);
     const good = await serve(respond(200, { revision: 8 }));
-    expect((await client([unrelated, good]).call<{ revision: number }>(write)).body.revision).toBe(8);
+    expect((await client([unrelated, good]).call(...write)).body.revision).toBe(8);
     expect(changes).toEqual([]);
   });
 
   it('reports an https URL that points to a plain HTTP server', async () => {
     const plain = await serve(respond(200, { revision: 9 }));
-    await expect(client([`https://${plain}`]).call(write)).rejects.toThrow('does not use TLS; try http://');
+    await expect(client([`https://${plain}`]).call(...write)).rejects.toThrow('does not use TLS; try http://');
   });
 });
 

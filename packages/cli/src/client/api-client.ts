@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ApiResponse, DryRunResponse, Endpoint, ErrorResponse, ListName } from '@flotilla/shared';
 import type { HttpResponse } from '@flotilla/shared/runtime';
 import {
   RESPONSE_TIMEOUT_MS,
@@ -12,6 +13,7 @@ import {
   RETRY_FOR_DEFAULT_MS,
   RETRY_PAUSE_MS,
 } from '../limits.ts';
+import { type EndpointArgs, type Query, resolveEndpoint, withQuery } from './endpoint.ts';
 import { exchange, ExchangeError, open } from './exchange.ts';
 import type { ExchangeRequest } from './exchange.ts';
 
@@ -23,9 +25,8 @@ export interface ApiClientOptions {
   readonly retryForMs?: number;
 }
 
-export interface ApiCall {
-  readonly method?: string;
-  readonly path: string;
+export interface CallOptions {
+  readonly query?: Query;
   /** Request body to serialize as JSON. */
   readonly body?: unknown;
   /** Request body in YAML, sent unchanged. */
@@ -38,7 +39,16 @@ export interface ApiCall {
   readonly repeatAfterMs?: number;
 }
 
-export interface ApiResponse<T> {
+interface ApiCall extends CallOptions {
+  readonly method?: string;
+  readonly path: string;
+}
+
+export type ReadEndpoint = Extract<Endpoint, `GET ${string}`>;
+type DryRunEndpoint = { [E in Endpoint]: DryRunResponse extends ApiResponse<E> ? E : never }[Endpoint];
+type ResourceEndpoint<Method extends string> = Extract<Endpoint, `${Method} /v1/${'config' | ListName}${string}`>;
+
+export interface ApiResult<T> {
   readonly status: number;
   readonly body: T;
   /** The revision from the ETag header, without quotes, or null if the header is missing. */
@@ -59,7 +69,7 @@ export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
   readonly hint: string;
-  readonly details: readonly { readonly path: string; readonly message: string }[];
+  readonly details: ErrorResponse['error']['details'];
 
   constructor(status: number, text: string) {
     const error = parseError(text);
@@ -102,15 +112,42 @@ export class ApiClient {
     this.#servers = options.servers;
   }
 
-  async get<T>(path: string): Promise<T> {
-    return (await this.call<T>({ path })).body;
+  /** Throws {@link ApiError} if the status is not 2xx, and {@link UnreachableError} if no server responds. */
+  call<E extends Endpoint>(
+    endpoint: E,
+    ...[options]: EndpointArgs<E, CallOptions>
+  ): Promise<ApiResult<ApiResponse<E>>> {
+    return this.#send({ ...options, ...resolveEndpoint(endpoint, options?.params) });
+  }
+
+  /** Like {@link call}, but returns only the body. */
+  async get<E extends ReadEndpoint>(endpoint: E, ...args: EndpointArgs<E, CallOptions>): Promise<ApiResponse<E>> {
+    return (await this.call(endpoint, ...args)).body;
+  }
+
+  /** Returns what a write would change, without applying it. */
+  async dryRun<E extends DryRunEndpoint>(
+    endpoint: E,
+    ...[options]: EndpointArgs<E, CallOptions>
+  ): Promise<DryRunResponse> {
+    const { method, path } = resolveEndpoint(endpoint, options?.params);
+    return (await this.#send<DryRunResponse>({ ...options, method, path: withQuery(path, { dryRun: true }) })).body;
+  }
+
+  /** Reads or deletes a part of the configuration whose path the user chose. The server rejects unknown paths. */
+  callResource<Method extends 'GET' | 'DELETE'>(
+    method: Method,
+    path: string,
+    options: CallOptions = {},
+  ): Promise<ApiResult<ApiResponse<ResourceEndpoint<Method>>>> {
+    return this.#send({ ...options, method, path });
   }
 
   /** Tries each server once, without retries. For callers that poll anyway. */
-  async once<T>(path: string): Promise<T> {
-    const outcome = await this.#tryServers({ path });
+  async once<E extends ReadEndpoint>(endpoint: E, ...[options]: EndpointArgs<E, CallOptions>): Promise<ApiResponse<E>> {
+    const outcome = await this.#tryServers({ ...options, ...resolveEndpoint(endpoint, options?.params) });
     if ('failure' in outcome) throw outcome.failure;
-    return toResponse<T>(outcome.response, outcome.server).body;
+    return toResult<ApiResponse<E>>(outcome.response, outcome.server).body;
   }
 
   /** Fetches a plain text response. Tries each server once. */
@@ -121,13 +158,12 @@ export class ApiClient {
     return outcome.response.text;
   }
 
-  /** Throws {@link ApiError} if the status is not 2xx, and {@link UnreachableError} if no server responds. */
-  async call<T>(call: ApiCall): Promise<ApiResponse<T>> {
+  async #send<T>(call: ApiCall): Promise<ApiResult<T>> {
     const { retryForMs = RETRY_FOR_DEFAULT_MS } = this.#options;
     const deadlineMs = performance.now() + Math.min(retryForMs, call.retryForMs ?? Infinity);
     for (;;) {
       const outcome = await this.#tryServers(call);
-      if ('response' in outcome) return toResponse<T>(outcome.response, outcome.server);
+      if ('response' in outcome) return toResult<T>(outcome.response, outcome.server);
       if (performance.now() + RETRY_PAUSE_MS > deadlineMs) throw outcome.failure;
       await sleep(RETRY_PAUSE_MS);
     }
@@ -146,8 +182,8 @@ export class ApiClient {
         await this.#verifyNode(server);
         incoming = await open(server, this.#request({ path }, headers), signal);
         if (incoming.statusCode !== 200) {
-          const chunks = await incoming.toArray();
-          throw new ApiError(incoming.statusCode ?? 0, Buffer.concat(chunks as Buffer[]).toString('utf8'));
+          const chunks: Buffer[] = await incoming.toArray();
+          throw new ApiError(incoming.statusCode ?? 0, Buffer.concat(chunks).toString('utf8'));
         }
       } catch (error) {
         if (signal.aborted) return;
@@ -156,7 +192,7 @@ export class ApiClient {
         continue;
       }
       try {
-        yield* parseEvents(incoming.setEncoding('utf8') as AsyncIterable<string>);
+        yield* parseEvents(incoming.setEncoding('utf8'));
       } catch {
         // A broken connection ends the stream just like a clean close.
       }
@@ -212,7 +248,13 @@ export class ApiClient {
     if (call.yaml !== undefined) headers['content-type'] = 'application/yaml';
     else if (call.body !== undefined) headers['content-type'] = 'application/json';
     const body = call.yaml ?? (call.body === undefined ? null : JSON.stringify(call.body));
-    return { method: call.method ?? 'GET', path: call.path, headers, body, ca: this.#options.ca ?? null };
+    return {
+      method: call.method ?? 'GET',
+      path: withQuery(call.path, call.query),
+      headers,
+      body,
+      ca: this.#options.ca ?? null,
+    };
   }
 }
 
@@ -223,12 +265,18 @@ const timeoutMs = ({ yaml = '' }: ApiCall): number => RESPONSE_TIMEOUT_MS + yaml
 const isRetryable = (response: HttpResponse): boolean =>
   response.status === 503 && parseError(response.text).code !== undefined;
 
-function toResponse<T>(response: HttpResponse, server: URL): ApiResponse<T> {
+/**
+ * Parses JSON from a node without validating it. The types describe the current version, so callers need a fallback for
+ * each field that an older node does not send (see test/compatibility).
+ */
+export const parseResponse = <T>(text: string): T => JSON.parse(text) as T;
+
+function toResult<T>(response: HttpResponse, server: URL): ApiResult<T> {
   if (response.status < 200 || response.status > 299) throw new ApiError(response.status, response.text);
   const { etag, 'x-flotilla-stale-ms': stale } = response.headers;
   return {
     status: response.status,
-    body: (response.text === '' ? {} : JSON.parse(response.text)) as T,
+    body: parseResponse<T>(response.text || '{}'),
     staleMs: stale === undefined || stale === '' ? null : Number(stale),
     revision: etag === undefined ? null : etag.replace(/^W\//, '').replaceAll('"', ''),
     server: server.host,
@@ -239,22 +287,16 @@ function toResponse<T>(response: HttpResponse, server: URL): ApiResponse<T> {
 function isNode(text: string): boolean {
   if (parseError(text).code !== undefined) return true;
   try {
-    return (JSON.parse(text) as { live?: unknown } | null)?.live === true;
+    return parseResponse<Partial<ApiResponse<'GET /live'>> | null>(text)?.live === true;
   } catch {
     return false;
   }
 }
 
-interface ErrorBody {
-  readonly code?: string;
-  readonly message?: string;
-  readonly hint?: string;
-  readonly details?: readonly { readonly path: string; readonly message: string }[];
-}
-
-function parseError(text: string): ErrorBody {
+/** Any field may be missing, because the text can come from a server that is not a node. */
+function parseError(text: string): Partial<ErrorResponse['error']> {
   try {
-    return (JSON.parse(text) as { error?: ErrorBody } | null)?.error ?? {};
+    return parseResponse<Partial<ErrorResponse> | null>(text)?.error ?? {};
   } catch {
     return {};
   }

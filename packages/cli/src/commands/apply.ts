@@ -5,29 +5,20 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { EXIT, errorText, FlotillaError } from '@flotilla/shared';
+import { EXIT, errorText, FlotillaError, type ConfigDiff, type DryRunResponse } from '@flotilla/shared';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { type ApiClient, ApiError } from '../client/api-client.ts';
+import { joinQueries } from '../client/endpoint.ts';
 import { CliError } from '../cli-error.ts';
 import { readDocument } from '../document/document-file.ts';
-import type { HistoryItem, ConcurrentChanges } from '../document/concurrent-changes.ts';
+import type { ConcurrentChanges } from '../document/concurrent-changes.ts';
 import { originOf, renewOrigin } from '../document/revision-line.ts';
 import { FIRST_CHECKS_MS, FIRST_CHECKS_POLL_MS } from '../limits.ts';
-import type { ConfigDiff } from '../output/diff.ts';
 import { describePoolsDown, findPoolsDown } from '../output/pools-down.ts';
 import { renderValue } from '../output/render.ts';
 import { colors, oneLine, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show, showDone, waitOption } from './api-command.ts';
 import { confirm } from './confirm.ts';
-
-export interface WriteResult {
-  readonly revision: number | string;
-  readonly diff?: ConfigDiff;
-  /** Only in a dry run: the paths that keep their current value, although the document differs. */
-  readonly kept?: readonly string[];
-  /** Only in a dry run: settings that are valid but probably unintended. */
-  readonly warnings?: readonly { readonly path: string; readonly message: string }[];
-}
 
 interface ApplyOptions {
   readonly yes?: boolean;
@@ -45,41 +36,35 @@ async function keepQuery(client: ApiClient, text: string, others: ConcurrentChan
   // A merged document has the current values, except where the file changes them.
   if (others?.merged) return '';
   const base = await findBase(client, text);
-  return `&keep=certificates,states${base === null ? '' : `&base=${base}`}`;
+  return `keep=certificates,states${base === null ? '' : `&base=${base}`}`;
 }
 
 /** Asks the cluster what the document would change, without applying it. */
 async function dryRun(client: ApiClient, yaml: string, query: string): Promise<DryRunResult> {
-  const call = { method: 'PUT', path: `/v1/config?dryRun=true${query}`, yaml };
-  const response = await client.call<WriteResult>(call).catch((error: unknown) => {
+  const body = await client.dryRun('PUT /v1/config', { query, yaml }).catch((error: unknown) => {
     const isTooOld =
       error instanceof ApiError &&
       error.code === 'BAD_REQUEST' &&
       /\bkeep\b/.test(JSON.stringify([error.message, error.details]));
-    if (!isTooOld || !query.includes('&keep=')) throw error;
+    if (!isTooOld || !query.includes('keep=')) throw error;
     return null;
   });
-  if (response === null) {
+  if (body === null) {
     remark('This node runs an older version, which also replaces renewed certificates and backend states.');
-    return dryRun(client, yaml, query.replace(/&keep=.*/, ''));
+    return dryRun(client, yaml, query.replace(/&?keep=.*/, ''));
   }
-  const { kept = [] } = response.body;
+  const { kept = [], warnings } = body;
   if (kept.length > 0)
     remark(`Keeping the current values (add --exact to replace them):\n${kept.map((path) => `  ${path}`).join('\n')}`);
-  for (const { path, message } of response.body.warnings ?? []) remark(oneLine(`warning: ${path}: ${message}`));
+  for (const { path, message } of warnings) remark(oneLine(`warning: ${path}: ${message}`));
   const { renderDiff } = await import('../output/diff.ts');
-  return {
-    changes: renderDiff(response.body.diff),
-    body: response.body,
-    revision: String(response.body.revision),
-    query,
-  };
+  return { changes: renderDiff(body.diff), body, revision: String(body.revision), query };
 }
 
 interface DryRunResult {
   /** The rendered diff, or '' if nothing changes. */
   readonly changes: string;
-  readonly body: WriteResult;
+  readonly body: DryRunResponse;
   readonly revision: string;
   /** The query parameters that the server accepted. */
   readonly query: string;
@@ -106,9 +91,9 @@ export function applyCommand(): Command {
       const print = format === 'table' ? show : remark;
       if (others !== null) await printConcurrentChanges(others, print);
       const yaml = others?.merged ?? text;
-      const forceQuery = options.force === true ? '&force=true' : '';
+      const forceQuery = options.force === true ? 'force=true' : '';
       const keep = options.exact === true ? '' : await keepQuery(client, text, others);
-      const { changes, body, revision, query } = await dryRun(client, yaml, forceQuery + keep);
+      const { changes, body, revision, query } = await dryRun(client, yaml, joinQueries(forceQuery, keep));
       // After a merge, or if values were kept, the file differs from the new revision and must not name it.
       const isSame = others === null && (body.kept ?? []).length === 0;
       if (changes !== '' && (format === 'table' || options.yes !== true))
@@ -123,8 +108,11 @@ export function applyCommand(): Command {
         others === null ? 'Apply these changes?' : 'Apply the changes in this file and keep the other changes?';
       if (options.yes !== true && !(await confirm(question))) throw new CliError(EXIT.failure, 'nothing was changed');
       // If-Match ensures that exactly the previewed changes are applied, or none.
-      const path = `/v1/config?wait=${encodeURIComponent(options.wait)}${query}`;
-      const written = await client.call<WriteResult>({ method: 'PUT', path, yaml, ifMatch: revision });
+      const written = await client.call('PUT /v1/config', {
+        query: joinQueries({ wait: options.wait }, query),
+        yaml,
+        ifMatch: revision,
+      });
       showDone(format, `revision ${written.body.revision}`, { ...written.body, diff: body.diff });
       if (options.wait !== 'commit') await warnOfPoolsDown(client, body.diff);
       if (isSame) return updateRevisionComment(client, file, text);
@@ -141,9 +129,9 @@ Renewed certificates and backend states keep their current values, unless you ed
 }
 
 /** Warns about pools without a healthy backend. Waits briefly for the first health checks of the changed pools. */
-async function warnOfPoolsDown(client: ApiClient, diff: ConfigDiff | undefined): Promise<void> {
+async function warnOfPoolsDown(client: ApiClient, diff: ConfigDiff): Promise<void> {
   const changed = new Set(
-    diff?.changes.flatMap(({ path }) => (path.startsWith('pools.') ? [path.split('.')[1] ?? ''] : [])),
+    diff.changes.flatMap(({ path }) => (path.startsWith('pools.') ? [path.split('.')[1] ?? ''] : [])),
   );
   const deadlineMs = performance.now() + FIRST_CHECKS_MS;
   try {
@@ -193,7 +181,7 @@ function rejectUnconfirmedMerge(
 async function updateRevisionComment(client: ApiClient, file: string, text: string): Promise<void> {
   const origin = originOf(text);
   if (origin === null || file === '-') return;
-  const { items } = await client.get<{ items: HistoryItem[] }>('/v1/config/history?limit=1');
+  const { items } = await client.get('GET /v1/config/history', { query: { limit: 1 } });
   const [newest] = items;
   if (newest === undefined || newest.revision === origin.revision) return;
   const error = renewOrigin(file, text, newest);

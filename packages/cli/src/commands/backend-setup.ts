@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { type Command, InvalidArgumentError } from 'commander';
 import { EXIT, canonicalIp, isIpv6 } from '@flotilla/shared';
+import { LOCAL_READ } from '../client/endpoint.ts';
 import { CliError } from '../cli-error.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
@@ -45,9 +46,7 @@ function addAddress(text: string, before: readonly string[] = []): string[] {
 
 async function clusterAddresses(command: Command): Promise<string[]> {
   const { client } = apiContext(command);
-  const { addresses } = await client.get<{ readonly addresses: readonly { readonly address: string }[] }>(
-    '/v1/steering?consistency=local',
-  );
+  const { addresses } = await client.get('GET /v1/steering', { query: LOCAL_READ });
   if (addresses.length === 0) throw new CliError(EXIT.failure, 'the cluster has no virtual addresses');
   return addresses.map(({ address }) => address.split('/')[0] ?? '');
 }

@@ -1,7 +1,7 @@
 /** `flotilla certs put` and `certs list`: upload listener certificates from PEM files, and show when they expire. */
 import type { X509Certificate } from 'node:crypto';
 import type { Command } from 'commander';
-import { EXIT } from '@flotilla/shared';
+import { EXIT, type CertificateConfig } from '@flotilla/shared';
 import { certificatesOf, chainAdvice, checkCertificates, missingIssuer } from '@flotilla/shared/runtime';
 import { readText } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
@@ -15,18 +15,6 @@ import { apiCommand, apiContext, show, showDone, waitOption } from './api-comman
 const PRIVATE_KEY = /-----BEGIN ([A-Z]+ )?PRIVATE KEY-----[^-]+-----END ([A-Z]+ )?PRIVATE KEY-----/;
 const DAY_MS = 86_400_000;
 
-interface Certificate {
-  readonly name: string;
-  readonly certPem: string;
-  /** Empty for a CA certificate. */
-  readonly keyPem: string;
-}
-
-interface Listener {
-  readonly name: string;
-  readonly tls: { readonly certificates?: readonly string[]; readonly clientCa?: string | null } | null;
-}
-
 export function putCommand(): Command {
   return apiCommand('put', 'Add or renew a listener certificate on all nodes')
     .argument('<name>', 'name of the certificate in the configuration')
@@ -36,11 +24,10 @@ export function putCommand(): Command {
     .action(async (name: string, files: string[], options: { authority?: boolean; wait: string }, command: Command) => {
       const { client, format } = apiContext(command);
       const certificate = assemble(name, files, options.authority === true);
-      const path = `/v1/certificates/${encodeURIComponent(name)}?wait=${encodeURIComponent(options.wait)}`;
       const { certPem, keyPem } = certificate;
-      const { body } = await client.call<{ revision: number }>({
-        method: 'PUT',
-        path,
+      const { body } = await client.call('PUT /v1/certificates/:name', {
+        params: { name },
+        query: { wait: options.wait },
         body: { name, certPem, keyPem },
       });
       showDone(format, `revision ${body.revision}: certificate ${name}: ${certificateText(certPem)}`, body);
@@ -54,7 +41,11 @@ export function putCommand(): Command {
 }
 
 /** Combines the PEM files into one chain and one key. CAs deliver them in any number of files. */
-function assemble(name: string, files: readonly string[], isAuthority: boolean): Certificate {
+function assemble(
+  name: string,
+  files: readonly string[],
+  isAuthority: boolean,
+): Pick<CertificateConfig, 'name' | 'certPem' | 'keyPem'> {
   const text = files.map((file) => readText(file, 'specify PEM files')).join('\n');
   const certificates = certificatesOf(text);
   if (certificates.length === 0) throw new CliError(EXIT.usage, `${files.join(', ')}: no PEM certificate found`);
@@ -87,7 +78,7 @@ function sortChain(certificates: readonly X509Certificate[]): X509Certificate[] 
 }
 
 async function listenersByCertificate(client: ApiClient): Promise<ReadonlyMap<string, readonly string[]>> {
-  const { items } = await client.get<{ items: readonly Listener[] }>('/v1/listeners');
+  const { items } = await client.get('GET /v1/listeners');
   const users = new Map<string, string[]>();
   for (const { name, tls } of items)
     for (const used of [...(tls?.certificates ?? []), tls?.clientCa ?? null])
@@ -99,7 +90,7 @@ export function listCommand(): Command {
   return apiCommand('list', 'List the configured certificates and their expiry dates')
     .action(async (_options, command: Command) => {
       const { client, format } = apiContext(command);
-      const { items } = await client.get<{ items: readonly Certificate[] }>('/v1/certificates');
+      const { items } = await client.get('GET /v1/certificates');
       const users = await listenersByCertificate(client);
       const rows = viewsOf(items, users).sort((a, b) => a.daysLeft - b.daysLeft);
       const columns = [
@@ -126,7 +117,7 @@ interface View {
   readonly missingIssuer: string | null;
 }
 
-function viewsOf(items: readonly Certificate[], users: ReadonlyMap<string, readonly string[]>): View[] {
+function viewsOf(items: readonly CertificateConfig[], users: ReadonlyMap<string, readonly string[]>): View[] {
   const authorities = items.filter(({ keyPem }) => keyPem === '').flatMap(({ certPem }) => certificatesOf(certPem));
   return items.map(({ name, certPem, keyPem }) => {
     const chain = certificatesOf(certPem);

@@ -193,8 +193,7 @@ function resealCommand(): Command {
   return apiCommand('reseal', 'Re-encrypt all private keys in the cluster with the newest key')
     .action(async (_options, command: Command) => {
       const { client, format } = apiContext(command);
-      const call = { method: 'POST', path: '/v1/certificates/reseal' };
-      const { body } = await client.call<{ keyId: string | null; resealed: readonly string[] }>(call);
+      const { body } = await client.call('POST /v1/certificates/reseal');
       const names = body.resealed.length === 0 ? '(none; all use this key)' : body.resealed.join(', ');
       show(renderRecord(format, body, Object.entries({ key: body.keyId ?? '(none)', 're-encrypted': names })));
     })

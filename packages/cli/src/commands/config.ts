@@ -4,14 +4,14 @@
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import type { ApiClient } from '../client/api-client.ts';
+import { LOCAL_READ, type Query } from '../client/endpoint.ts';
 import { CliError } from '../cli-error.ts';
-import type { HistoryItem } from '../document/concurrent-changes.ts';
 import { revisionLine } from '../document/revision-line.ts';
 import { renderValue } from '../output/render.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, numberBetween, show, showDone, waitOption, wholeNumber } from './api-command.ts';
-import { applyCommand, diffCommand, type WriteResult } from './apply.ts';
+import { applyCommand, diffCommand } from './apply.ts';
 import { confirmOnTerminal } from './confirm.ts';
 import { registerHistory } from './history.ts';
 import { rollbackCommand } from './rollback.ts';
@@ -32,14 +32,9 @@ export function registerConfig(program: Command): void {
 }
 
 /** Converts `pools/api`, `pools api`, `backends api/b1` or `pools/api/backends/b1` to an API path. */
-export function resourcePath(kind: string, name: string | undefined): string {
+function resourcePath(kind: string, name: string | undefined): string {
   const [first = '', ...rest] = [...kind.split('/'), ...(name?.split('/') ?? [])].filter((part) => part !== '');
-  const invalid = rest.find((part) => !NAME.test(part));
-  if (invalid !== undefined)
-    throw new CliError(
-      EXIT.usage,
-      `"${invalid}" is not a valid name: use up to 63 lowercase letters, digits and dashes`,
-    );
+  checkNames(rest);
   const encoded = rest.map(encodeURIComponent);
   if (first === 'config' && rest.length === 0) return '/v1/config';
   if (first === 'backends' && rest.length >= 1 && rest.length <= 2) {
@@ -51,6 +46,19 @@ export function resourcePath(kind: string, name: string | undefined): string {
   throw new CliError(EXIT.usage, `unknown kind "${kind}": use config, listeners, pools, backends or certificates`);
 }
 
+/** Converts `api/b1` to the path parameters of that backend. */
+export function backendParams(target: string): { readonly pool: string; readonly name: string } {
+  const [pool = '', name = ''] = poolAndBackend(target).split('/');
+  checkNames([pool, name]);
+  return { pool, name };
+}
+
+function checkNames(names: readonly string[]): void {
+  const invalid = names.find((name) => !NAME.test(name));
+  if (invalid === undefined) return;
+  throw new CliError(EXIT.usage, `"${invalid}" is not a valid name: use up to 63 lowercase letters, digits and dashes`);
+}
+
 function getCommand(): Command {
   return apiCommand('get', 'Show the configuration or part of it')
     .argument('<kind>', 'config, listeners, pools, backends or certificates')
@@ -60,14 +68,17 @@ function getCommand(): Command {
     .action(async (kind: string, name: string | undefined, options: GetOptions, command: Command) => {
       const { client, format } = apiContext(command);
       const path = resourcePath(kind, name);
-      const query = options.local === true ? '?consistency=local' : '';
+      const query = options.local === true ? LOCAL_READ : {};
       const isFullConfig = path === '/v1/config';
       if (options.revision !== undefined) {
         if (!isFullConfig) throw new CliError(EXIT.usage, '--revision is for `get config` only');
-        const previous = await client.get<{ config: unknown }>(`/v1/config/history/${options.revision}${query}`);
+        const previous = await client.get('GET /v1/config/history/:revision', {
+          params: { revision: options.revision },
+          query,
+        });
         return show(renderValue(format === 'table' ? 'yaml' : format, previous.config));
       }
-      const response = await client.call<unknown>({ path: `${path}${query}` });
+      const response = await client.callResource('GET', path, { query });
       if (isFullConfig && format !== 'json') await showOrigin(client, response.revision, query);
       show(renderValue(format === 'table' ? 'yaml' : format, response.body));
       if (!isFullConfig && response.revision !== null && process.stderr.isTTY)
@@ -90,8 +101,8 @@ interface GetOptions {
 }
 
 /** Prints the revision comment that `apply` uses to detect later changes. */
-async function showOrigin(client: ApiClient, revision: string | null, query: string): Promise<void> {
-  const { items } = await client.get<{ items: HistoryItem[] }>(`/v1/config/history${query}`);
+async function showOrigin(client: ApiClient, revision: string | null, query: Query): Promise<void> {
+  const { items } = await client.get('GET /v1/config/history', { query });
   const item = items.find((entry) => entry.revision === Number(revision));
   if (item !== undefined) show(revisionLine(item));
 }
@@ -106,7 +117,7 @@ function deleteCommand(): Command {
       if (kind === 'backends') poolAndBackend(name);
       const path = resourcePath(kind, name);
       await confirmOnTerminal(`Delete ${kind.replace(/s$/, '')} ${name}?`, options);
-      const { body } = await client.call<WriteResult>({ method: 'DELETE', path });
+      const { body } = await client.callResource('DELETE', path);
       showDone(format, `revision ${body.revision}`, body);
     })
     .addHelpText('after', examples('delete backends api/b3', 'delete listeners web'));
@@ -119,8 +130,11 @@ function weightCommand(): Command {
     .addOption(waitOption())
     .action(async (target: string, weight: number, options: { wait: string }, command: Command) => {
       const { client, format } = apiContext(command);
-      const path = `${resourcePath('backends', target)}?wait=${encodeURIComponent(options.wait)}`;
-      const { body } = await client.call<WriteResult>({ method: 'PATCH', path, body: { weight } });
+      const { body } = await client.call('PATCH /v1/pools/:pool/backends/:name', {
+        params: backendParams(target),
+        query: { wait: options.wait },
+        body: { weight },
+      });
       showDone(format, `revision ${body.revision}: ${target} has weight ${weight}`, body);
     })
     .addHelpText('after', examples('weight api/b1 50', 'weight api/b1 0   # no new requests to b1'));

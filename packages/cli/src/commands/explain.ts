@@ -1,6 +1,14 @@
 /** `flotilla explain`: asks the cluster where it would send a request, and why. */
 import type { Command } from 'commander';
-import { canonicalIp, EXIT, targetText } from '@flotilla/shared';
+import {
+  canonicalIp,
+  EXIT,
+  targetText,
+  type BackendCandidate,
+  type Explanation,
+  type ListenerConfig,
+} from '@flotilla/shared';
+import { LOCAL_READ, type MayLack } from '../client/endpoint.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
 import { renderList, renderValue } from '../output/render.ts';
@@ -16,18 +24,13 @@ interface Options {
   readonly local?: boolean;
 }
 
-interface Listener {
-  readonly name: string;
-  readonly port: number;
-  readonly protocol: string;
-  /** Absent in older versions. */
-  readonly addresses?: readonly string[];
-}
+/** Versions up to 0.2.0 do not send `addresses`. */
+type Listener = MayLack<ListenerConfig, 'addresses'>;
 
 /** Picks the listener that matches the port and address of the URL. Falls back to `web`, then to the only listener. */
 async function listenerFor(client: ApiClient, url: string): Promise<string> {
-  const { items } = await client.get<{ items: Listener[] }>('/v1/listeners?consistency=local');
-  const all = items.filter(({ protocol }) => protocol === 'http' || protocol === 'https');
+  const { items } = await client.get('GET /v1/listeners', { query: LOCAL_READ });
+  const all: readonly Listener[] = items.filter(({ protocol }) => protocol === 'http' || protocol === 'https');
   const [, scheme = 'http', port] = /^(?:(https?):\/\/)?(?:[^/?#]*:(\d+)(?=$|[/?#]))?/i.exec(url) ?? [];
   const urlPort = Number(port ?? (scheme.toLowerCase() === 'https' ? 443 : 80));
   const onPort = url.startsWith('/') ? [] : all.filter((entry) => entry.port === urlPort);
@@ -55,9 +58,7 @@ async function listenerByAddress(client: ApiClient, url: string, onPort: readonl
       `the listener depends on the address of ${host}: add --listener with one of: ${names}`,
     );
   }
-  const steering = await client.get<{ addresses: { name: string; address: string }[] }>(
-    '/v1/steering?consistency=local',
-  );
+  const steering = await client.get('GET /v1/steering', { query: LOCAL_READ });
   const virtual = steering.addresses.find(({ address }) => canonicalIp(address.split('/')[0] ?? '') === ip);
   const found =
     onPort.find(({ addresses = [] }) =>
@@ -68,37 +69,6 @@ async function listenerByAddress(client: ApiClient, url: string, onPort: readonl
     EXIT.usage,
     `no listener is bound to ${host} on this port; listeners on other addresses: ${names}`,
   );
-}
-
-interface Candidate {
-  readonly backend: string;
-  readonly verdict: string;
-  readonly state: string;
-  readonly weight: number;
-  readonly shareRatio: number;
-  readonly reason: string;
-}
-
-interface Explanation {
-  readonly revision: number;
-  /** The cluster's own DNS record for the host. Absent in older versions. */
-  readonly resolvedBy?: { readonly name: string; readonly answers: readonly string[] } | null;
-  /** The virtual addresses and the nodes that hold them. Absent in older versions. */
-  readonly reachedBy?: readonly { readonly address: string; readonly holders: readonly string[] }[];
-  /** Index of the matching route, or -1 if none matches. */
-  readonly route: number;
-  /** Why no route matches. Absent in older versions. */
-  readonly refusal?: string;
-  readonly match: Readonly<Record<string, unknown>> | null;
-  readonly action: { readonly type: string } | null;
-  readonly pools: readonly {
-    readonly pool: string;
-    readonly splitRatio: number;
-    readonly candidates: readonly Candidate[];
-    readonly choice: string | null;
-    readonly pin: string | null;
-    readonly why: string;
-  }[];
 }
 
 export function registerExplain(program: Command): void {
@@ -123,9 +93,9 @@ export function registerExplain(program: Command): void {
         if (host !== '') query.set('host', host);
         if (options.clientIp !== undefined) query.set('clientIp', options.clientIp);
         for (const header of options.header) query.append('header', header);
-        const explanation = await readWithLocalFallback<Explanation>(
-          client,
-          `/v1/explain?${query}`,
+        const explanation = await readWithLocalFallback(
+          (call) => client.call('GET /v1/explain', call),
+          query.toString(),
           options.local === true,
         );
         const text = [...steeringLines(explanation), renderExplanation(listener, explanation)].join('\n');
@@ -151,7 +121,11 @@ function targetOf(text: string): { readonly host: string; readonly path: string 
   return { host: isPath ? '' : authority, path: targetText(target.startsWith('/') ? target : `/${target}`) };
 }
 
-function steeringLines({ resolvedBy: dns = null, reachedBy = [] }: Explanation): string[] {
+/** Version 0.1.0 sends neither `resolvedBy` nor `reachedBy`. */
+function steeringLines({
+  resolvedBy: dns = null,
+  reachedBy = [],
+}: MayLack<Explanation, 'resolvedBy' | 'reachedBy'>): string[] {
   return [
     ...(dns === null ? [] : [`${dns.name} resolves to ${dns.answers.join(', ') || 'nothing'}`]),
     ...reachedBy.map(
@@ -160,13 +134,13 @@ function steeringLines({ resolvedBy: dns = null, reachedBy = [] }: Explanation):
   ];
 }
 
-function renderExplanation(listener: string, { route, refusal, match, action, pools }: Explanation): string {
+export function renderExplanation(listener: string, { route, refusal, match, action, pools }: Explanation): string {
   if (refusal === 'ambiguous-path')
     return `the path is ambiguous, and routes of listener ${listener} depend on it: the response is 400`;
   if (route < 0) return `no route of listener ${listener} matches: the response is 503`;
   const conditions = Object.entries(match ?? {}).filter(([, value]) => !isEmpty(value));
   const matched = conditions.map(([name, value]) => `${name} ${JSON.stringify(value)}`).join(', ');
-  const lines = [`route ${route} of listener ${listener} (${matched === '' ? 'matches everything' : matched})`];
+  const lines = [`routes[${route}] of listener ${listener} (${matched === '' ? 'matches everything' : matched})`];
   if (action !== null && action.type !== 'pool') lines.push(`→ ${JSON.stringify(action)}`);
   for (const { pool, splitRatio, candidates, choice, pin, why } of pools) {
     const share = splitRatio === 1 ? '' : ` for ${percent(splitRatio)} of requests`;
@@ -178,15 +152,15 @@ function renderExplanation(listener: string, { route, refusal, match, action, po
 }
 
 const COLUMNS = [
-  { title: 'backend', get: (row: Candidate) => row.backend },
-  { title: 'verdict', get: (row: Candidate) => row.verdict },
-  { title: 'state', get: (row: Candidate) => row.state },
-  { title: 'weight', get: (row: Candidate) => row.weight },
-  { title: 'share', get: (row: Candidate) => percent(row.shareRatio) },
-  { title: 'not chosen because', get: (row: Candidate) => row.reason || null, isOptional: true },
+  { title: 'backend', get: (row: BackendCandidate) => row.backend },
+  { title: 'verdict', get: (row: BackendCandidate) => row.verdict },
+  { title: 'state', get: (row: BackendCandidate) => row.state },
+  { title: 'weight', get: (row: BackendCandidate) => row.weight },
+  { title: 'share', get: (row: BackendCandidate) => percent(row.shareRatio) },
+  { title: 'not chosen because', get: (row: BackendCandidate) => row.reason || null, isOptional: true },
 ];
 
 const percent = (ratio: number): string => `${Math.round(ratio * 1_000) / 10} %`;
 
 const isEmpty = (value: unknown): boolean =>
-  value === null || (typeof value === 'object' && Object.keys(value as object).length === 0);
+  value === null || (typeof value === 'object' && Object.keys(value).length === 0);

@@ -1,17 +1,12 @@
 /** `flotilla failures`: recent requests that ended with a status of 500 or more, on all nodes. */
 import type { Command } from 'commander';
 import { examples } from '../invocation.ts';
-import { type AccessLine, describeRequest } from '../output/access-line.ts';
+import { describeRequest } from '../output/access-line.ts';
 import { renderValue } from '../output/render.ts';
 import { colors, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, numberBetween, show } from './api-command.ts';
 
 const FILTERS = ['client', 'host', 'path', 'pool', 'backend', 'status', 'limit'] as const;
-
-interface Failures {
-  readonly items: readonly AccessLine[];
-  readonly nodes: readonly { readonly id: string; readonly error: string | null }[];
-}
 
 export function registerFailures(program: Command): void {
   program.addCommand(
@@ -28,7 +23,7 @@ export function registerFailures(program: Command): void {
         const { client, format } = apiContext(command);
         const query = new URLSearchParams(requestId === undefined ? {} : { requestId });
         for (const name of FILTERS) if (options[name] !== undefined) query.set(name, String(options[name]));
-        const found = await client.get<Failures>(`/v1/failures?${query}`);
+        const found = await client.get('GET /v1/failures', { query: query.toString() });
         for (const { id, error } of found.nodes)
           if (error !== null) remark(colors.yellow(`${id} was not searched: ${error}`));
         if (format !== 'table') return show(renderValue(format, found));

@@ -3,10 +3,10 @@
  * time.
  */
 import type { Command } from 'commander';
+import type { AuditEntry, RevisionSummary } from '@flotilla/shared';
+import type { Query } from '../client/endpoint.ts';
 import { examples, FLOTILLA } from '../invocation.ts';
-import type { HistoryItem } from '../document/concurrent-changes.ts';
 import { HISTORY_MAX_COUNT } from '../limits.ts';
-import type { ConfigDiff } from '../output/diff.ts';
 import { type Column, renderList, renderRecord, renderValue } from '../output/render.ts';
 import { parseWhen } from '../output/when.ts';
 import { apiCommand, apiContext, numberBetween, show, wholeNumber } from './api-command.ts';
@@ -33,15 +33,13 @@ function journalCommand(name: string, description: string): Command {
     .option('--local', 'show the local state of the queried node, without asking the leader');
 }
 
-function pathOf(path: string, { by, since, until, limit, local }: JournalOptions): string {
-  const given = { author: by, since, until, limit, consistency: local === true ? 'local' : undefined };
-  const query = Object.entries(given).flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)]]));
-  return query.length === 0 ? path : `${path}?${new URLSearchParams(query)}`;
+function queryOf({ by, since, until, limit, local }: JournalOptions): Query {
+  return { author: by, since, until, limit, consistency: local === true ? 'local' : undefined };
 }
 
 const time = (ms: number): string => new Date(ms).toISOString();
 
-const HISTORY_COLUMNS: readonly Column<HistoryItem>[] = [
+const HISTORY_COLUMNS: readonly Column<RevisionSummary>[] = [
   { title: 'revision', get: (row) => row.revision },
   { title: 'at', get: (row) => time(row.at) },
   { title: 'who', get: (row) => row.author },
@@ -54,13 +52,14 @@ function historyCommand(): Command {
     .action(async (revision: number | undefined, options: JournalOptions, command: Command) => {
       const { client, format } = apiContext(command);
       if (revision === undefined) {
-        const value = await client.get<{ items: HistoryItem[] }>(pathOf('/v1/config/history', options));
+        const value = await client.get('GET /v1/config/history', { query: queryOf(options) });
         return show(renderList(format, { value, rows: value.items, columns: HISTORY_COLUMNS }));
       }
       const { local } = options;
-      const details = await client.get<Partial<HistoryItem> & { readonly diff: ConfigDiff | null }>(
-        pathOf(`/v1/config/history/${revision}`, local === undefined ? {} : { local }),
-      );
+      const details = await client.get('GET /v1/config/history/:revision', {
+        params: { revision },
+        query: queryOf(local === undefined ? {} : { local }),
+      });
       if (format !== 'table') return show(renderValue(format, details));
       const fields = [
         ['revision', revision],
@@ -80,18 +79,7 @@ function historyCommand(): Command {
     .addHelpText('after', examples('history', 'history --by alice --since 2h', 'history 42'));
 }
 
-interface AuditItem {
-  readonly index: number;
-  readonly timeMs: number;
-  readonly author: string;
-  readonly source: string;
-  readonly action: string;
-  readonly target: string;
-  readonly summary: string;
-  readonly revision: number;
-}
-
-const AUDIT_COLUMNS: readonly Column<AuditItem>[] = [
+const AUDIT_COLUMNS: readonly Column<AuditEntry>[] = [
   { title: 'index', get: (row) => row.index },
   { title: 'at', get: (row) => time(row.timeMs) },
   { title: 'who', get: (row) => row.author || null },
@@ -102,7 +90,7 @@ const AUDIT_COLUMNS: readonly Column<AuditItem>[] = [
 ];
 
 /** Returns the summary, prefixed with the target unless the summary already mentions it. */
-function describeChange({ target, summary }: AuditItem): string {
+function describeChange({ target, summary }: AuditEntry): string {
   return summary === '' || target === '' || summary.includes(target) ? summary || target : `${target}: ${summary}`;
 }
 
@@ -110,7 +98,7 @@ function auditCommand(): Command {
   return journalCommand('audit', 'Show the audit trail: who changed what, and when')
     .action(async (options: JournalOptions, command: Command) => {
       const { client, format } = apiContext(command);
-      const value = await client.get<{ items: AuditItem[] }>(pathOf('/v1/audit', options));
+      const value = await client.get('GET /v1/audit', { query: queryOf(options) });
       show(renderList(format, { value, rows: value.items, columns: AUDIT_COLUMNS }));
     })
     .addHelpText(

@@ -3,7 +3,7 @@
  * is stopped before the lease expires.
  */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
-import { hostname } from 'node:os';
+import { constants, hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { EXIT, errorText } from '@flotilla/shared';
@@ -47,10 +47,9 @@ export function registerLock(program: Command): void {
       .option('--no-wait', 'exit with 1 if another machine holds the lock')
       .action(async (name: string, args: string[], options: LockOptions, command: Command) => {
         const { client } = apiContext(command);
-        const path = `/v1/leases/${encodeURIComponent(name)}`;
-        const lease = await acquire(client, path, options);
+        const lease = await acquire(client, name, options);
         // Exit immediately, so that a pending request to an unresponsive node does not delay the caller.
-        process.exit(await runWith(client, { path, lease, ttlMs: options.ttl, name }, args));
+        process.exit(await runWith(client, { lease, ttlMs: options.ttl, name }, args));
       })
       .addHelpText(
         'after',
@@ -63,14 +62,14 @@ storage can reject writes of a previous holder.
 }
 
 /** A grant whose response was lost expires by itself, so a waiting caller can safely ask again. */
-async function acquire(client: ApiClient, path: string, { ttl, wait }: LockOptions): Promise<Lease> {
+async function acquire(client: ApiClient, name: string, { ttl, wait }: LockOptions): Promise<Lease> {
   const body = { holder: `${hostname()}/${process.pid}`, ttlMs: ttl };
-  const call = { method: 'POST', path, body, ...(wait && { repeatAfterMs: ttl * TERMINATE_AT }) };
+  const call = { params: { name }, body, ...(wait && { repeatAfterMs: ttl * TERMINATE_AT }) };
   let reason: 'held' | 'unavailable' | null = null;
   for (;;) {
     const atMs = performance.now();
     try {
-      const { body: lease } = await client.call<{ token: number }>(call);
+      const { body: lease } = await client.call('POST /v1/leases/:name', call);
       return { token: lease.token, atMs };
     } catch (error) {
       // Wait through outages, except on the first attempt, when the server address may simply be wrong.
@@ -92,14 +91,13 @@ function isHeld(error: unknown): boolean {
 }
 
 interface Held {
-  readonly path: string;
   readonly lease: Lease;
   readonly ttlMs: number;
   readonly name: string;
 }
 
 async function runWith(client: ApiClient, held: Held, args: readonly string[]): Promise<number> {
-  const { path, lease, ttlMs, name } = held;
+  const { lease, ttlMs, name } = held;
   const child = start(args, { FLOTILLA_LOCK: name, FLOTILLA_LOCK_TOKEN: String(lease.token) });
   const repeatAfterMs = ttlMs * RENEW_AT;
   let heldMs = lease.atMs;
@@ -112,7 +110,7 @@ async function runWith(client: ApiClient, held: Held, args: readonly string[]): 
   const renewing = setInterval(() => {
     const atMs = performance.now();
     client
-      .call({ method: 'PUT', path, body: { token: lease.token }, repeatAfterMs })
+      .call('PUT /v1/leases/:name', { params: { name }, body: { token: lease.token }, repeatAfterMs })
       .then(() => (heldMs = Math.max(heldMs, atMs)))
       .catch((error: unknown) => (isLost ||= isHeld(error)));
   }, ttlMs * RENEW_AT);
@@ -127,7 +125,7 @@ async function runWith(client: ApiClient, held: Held, args: readonly string[]): 
     return EXIT.unavailable;
   }
   await client
-    .call({ method: 'DELETE', path: `${path}?token=${lease.token}`, repeatAfterMs })
+    .call('DELETE /v1/leases/:name', { params: { name }, query: { token: lease.token }, repeatAfterMs })
     .catch((error: unknown) => {
       remark(`cannot release the lock, which expires within ${ttlMs} ms: ${errorText(error)}`);
     });
@@ -158,9 +156,12 @@ function signalGroup({ pid }: ChildProcess, signal: NodeJS.Signals | 0): boolean
   }
 }
 
-function waitForExit(child: ChildProcess): Promise<number> {
+/** Resolves to the exit code of the command, as a shell would report it. */
+export function waitForExit(child: ChildProcess): Promise<number> {
   return new Promise((resolve, reject) => {
     child.on('error', (error) => reject(new CliError(EXIT.usage, `cannot run the command: ${error.message}`)));
-    child.on('close', (code, signal) => resolve(code ?? SIGNALLED + (signal === 'SIGKILL' ? 9 : 15)));
+    child.on('close', (code, signal) =>
+      resolve(signal === null ? (code ?? EXIT.failure) : SIGNALLED + constants.signals[signal]),
+    );
   });
 }

@@ -14,12 +14,14 @@ export function registerMembers(program: Command): void {
     .option('-y, --yes', 'do not ask for confirmation (implied without a terminal)')
     .action(async (node: string, options: { force?: boolean; yes?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
-      const path = `/v1/members/${encodeURIComponent(node)}`;
       await confirmOnTerminal(
         `Remove ${node} from the cluster? It can only rejoin with an empty data directory.`,
         options,
       );
-      const { body } = await client.call({ method: 'DELETE', path: options.force ? `${path}?force=true` : path });
+      const { body } = await client.call('DELETE /v1/members/:id', {
+        params: { id: node },
+        query: { force: options.force },
+      });
       showDone(format, `${node} was removed from the cluster`, body);
       remark(
         `Stop it and move its data directory away. To add it again, or a replacement with the same id, start a node with\n` +

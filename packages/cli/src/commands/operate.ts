@@ -1,16 +1,17 @@
 /** Commands that operate a running cluster: `drain`, `undrain`, `maintenance`, `transfer` and `backup`. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { EXIT, errorText } from '@flotilla/shared';
+import { EXIT, errorText, type DrainStatus, type BackendConfig } from '@flotilla/shared';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { writeSecret } from '../certs/files.ts';
 import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/api-client.ts';
+import type { MayLack } from '../client/endpoint.ts';
 import { DRAIN_POLL_MS } from '../limits.ts';
 import { jsonText, renderValue } from '../output/render.ts';
 import type { OutputFormat } from '../output/render.ts';
 import { apiCommand, apiContext, show, showDone, showStep } from './api-command.ts';
-import { poolAndBackend, resourcePath } from './config.ts';
+import { backendParams, poolAndBackend } from './config.ts';
 import { duration } from './duration.ts';
 import { readWithLocalFallback } from './stale-read.ts';
 import { colors, remark, writeOut } from '../output/terminal.ts';
@@ -46,34 +47,37 @@ function drainCommand(): Command {
     .action(async (target: string, options: DrainOptions, command: Command) => {
       const { client, format } = apiContext(command);
       if (target.includes('/')) {
-        const path = resourcePath('backends', poolAndBackend(target));
-        const response = await client.call({ method: 'PATCH', path, body: { state: 'draining' } });
+        const response = await setBackendState(client, target, 'draining');
         if (options.deadline !== undefined)
           remark(colors.yellow('--deadline is for nodes; for backends, set drainDeadlineMs of the pool'));
         return showDone(format, `${target} gets no new sessions`, response.body);
       }
-      const path = `/v1/members/${encodeURIComponent(target)}/drain`;
+      const params = { id: target };
       const body = {
         ...(options.propagation !== undefined && { propagationMs: options.propagation }),
         ...(options.deadline !== undefined && { deadlineMs: options.deadline }),
         ...(options.reason !== undefined && { reason: options.reason }),
       };
-      const started = await client.call({ method: 'PUT', path: options.force ? `${path}?force=true` : path, body });
+      const started = await client.call('PUT /v1/members/:id/drain', { params, query: { force: options.force }, body });
       showStep(format, `draining ${target}; to cancel: ${FLOTILLA} undrain ${target}`, started.body);
-      if (options.wait || options.thenStop) await followDrain(client, path, format);
+      if (options.wait || options.thenStop) await followDrain(client, target, format);
       if (options.thenStop !== true) return;
-      const stop = await client.call({ method: 'POST', path: `/v1/members/${encodeURIComponent(target)}/stop` });
+      const stop = await client.call('POST /v1/members/:id/stop', { params });
       const sentence = `${target} is stopping. It remains a member. After you start it again, run: ${FLOTILLA} undrain ${target}`;
       showStep(format, sentence, stop.body);
     })
     .addHelpText('after', examples('drain n2 --wait --reason "kernel update"', 'drain n2 --then-stop', 'drain api/b1'));
 }
 
+function setBackendState(client: ApiClient, target: string, state: BackendConfig['state']) {
+  return client.call('PATCH /v1/pools/:pool/backends/:name', { params: backendParams(target), body: { state } });
+}
+
 /** Prints the drain phase and the number of remaining connections until the node is drained. */
-async function followDrain(client: ApiClient, path: string, format: OutputFormat): Promise<void> {
+async function followDrain(client: ApiClient, id: string, format: OutputFormat): Promise<void> {
   let shown = '';
   for (;;) {
-    const drain = await client.get<DrainProgress>(path);
+    const drain = await client.get('GET /v1/members/:id/drain', { params: { id } });
     const line = progressText(drain);
     if (line !== shown) showStep(format, line, drain);
     shown = line;
@@ -82,7 +86,13 @@ async function followDrain(client: ApiClient, path: string, format: OutputFormat
   }
 }
 
-function progressText({ phase, connections, waitsFor, addresses = [] }: DrainProgress): string {
+/** Version 0.1.0 sends neither `waitsFor` nor `addresses`. */
+function progressText({
+  phase,
+  connections,
+  waitsFor,
+  addresses = [],
+}: MayLack<DrainStatus, 'waitsFor' | 'addresses'>): string {
   const layers: Readonly<Record<string, string>> = {
     addresses: `waiting for other nodes to take over ${addresses.join(', ')}`,
     routers: 'waiting for routers to use other nodes',
@@ -92,14 +102,6 @@ function progressText({ phase, connections, waitsFor, addresses = [] }: DrainPro
   const left = connections === null ? undefined : `${connections} connections left`;
   const text = layers[waitsFor ?? ''] ?? left;
   return text === undefined ? phase : `${phase}: ${text}`;
-}
-
-interface DrainProgress {
-  readonly phase: string;
-  readonly connections: number | null;
-  /** Absent in version 0.1.0. */
-  readonly addresses?: readonly string[];
-  readonly waitsFor?: string | null;
 }
 
 interface DrainOptions {
@@ -116,10 +118,9 @@ function undrainCommand(): Command {
     .argument('<target>', 'node (n1) or backend (api/b1)')
     .action(async (target: string, _options, command: Command) => {
       const { client, format } = apiContext(command);
-      const call = target.includes('/')
-        ? { method: 'PATCH', path: resourcePath('backends', poolAndBackend(target)), body: { state: 'enabled' } }
-        : { method: 'DELETE', path: `/v1/members/${encodeURIComponent(target)}/drain` };
-      const { body } = await client.call(call);
+      const { body } = target.includes('/')
+        ? await setBackendState(client, target, 'enabled')
+        : await client.call('DELETE /v1/members/:id/drain', { params: { id: target } });
       showDone(format, `${target} is in service again`, body);
     })
     .addHelpText('after', examples('undrain n2', 'undrain api/b1'));
@@ -132,7 +133,7 @@ function maintenanceCommand(): Command {
     .action(async (target: string, options: { end?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
       const state = options.end === true ? 'enabled' : 'maintenance';
-      const { body } = await client.call({ method: 'PATCH', path: resourcePath('backends', target), body: { state } });
+      const { body } = await setBackendState(client, target, state);
       const sentence =
         options.end === true
           ? `${target} is in service again`
@@ -151,8 +152,7 @@ function transferCommand(): Command {
     .action(async (node: string | undefined, _options, command: Command) => {
       const { client, format } = apiContext(command);
       const body = node === undefined ? {} : { to: node };
-      const call = { method: 'POST', path: '/v1/leader/transfer', body };
-      const { body: leader } = await client.call<{ id: string; api: string }>(call);
+      const { body: leader } = await client.call('POST /v1/leader/transfer', { body });
       show(format === 'table' ? `${leader.id} is the leader (${leader.api})` : renderValue(format, leader));
     })
     .addHelpText('after', examples('transfer', 'transfer n3'));
@@ -168,10 +168,9 @@ function backupCommand(): Command {
     .option('--local', 'save the state of the queried node, without asking the leader')
     .action(async (file: string, options: { secrets?: boolean; local?: boolean }, command: Command) => {
       const { client, format } = apiContext(command);
-      const path = options.secrets === true ? '/v1/backup?secrets=true' : '/v1/backup';
-      const body = await readWithLocalFallback<{ keysLeftOut: number; revision: number }>(
-        client,
-        path,
+      const body = await readWithLocalFallback(
+        (call) => client.call('GET /v1/backup', call),
+        { secrets: options.secrets },
         options.local === true,
       );
       const text = `${jsonText(body)}\n`;

@@ -1,15 +1,12 @@
 /** `flotilla rollback`: previews and restores an earlier revision of the configuration. */
 import type { Command } from 'commander';
-import { EXIT } from '@flotilla/shared';
+import { EXIT, type DryRunResponse } from '@flotilla/shared';
 import { type ApiClient, ApiError } from '../client/api-client.ts';
 import { CliError } from '../cli-error.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show, showDone, wholeNumber } from './api-command.ts';
-import { type WriteResult } from './apply.ts';
 import { confirm } from './confirm.ts';
-
-const PATH = '/v1/config/rollback';
 
 interface Options {
   readonly yes?: boolean;
@@ -44,7 +41,7 @@ export function rollbackCommand(): Command {
         throw new CliError(EXIT.failure, 'nothing was changed');
       // If-Match ensures that exactly the confirmed changes are applied, or none.
       const ifMatch = shouldPrompt ? { ifMatch: String(preview.revision) } : {};
-      const { body: written } = await client.call<WriteResult>({ method: 'POST', path: PATH, body, ...ifMatch });
+      const { body: written } = await client.call('POST /v1/config/rollback', { body, ...ifMatch });
       return showDone(format, `revision ${written.revision}: restored revision ${revision}`, written);
     })
     .addHelpText(
@@ -57,18 +54,17 @@ Certificates and backend states (draining, maintenance) keep their current value
 
 interface Plan {
   readonly body: Body;
-  readonly preview: WriteResult;
+  readonly preview: DryRunResponse;
   /** Rendered diff of the values that only `--exact` would restore, or '' if there are none. */
   readonly left: string;
 }
 
 async function plan(client: ApiClient, revision: number, isExact: boolean): Promise<Plan> {
-  const dryRun = async (body: Body): Promise<WriteResult> =>
-    (await client.call<WriteResult>({ method: 'POST', path: `${PATH}?dryRun=true`, body })).body;
+  const dryRun = (body: Body) => client.dryRun('POST /v1/config/rollback', { body });
   const exact = await dryRun({ revision });
   if (isExact) return { body: { revision }, preview: exact, left: '' };
   const body = { revision, keep: ['certificates', 'states'] };
-  let preview: WriteResult;
+  let preview: DryRunResponse;
   try {
     preview = await dryRun(body);
   } catch (error) {
@@ -76,8 +72,8 @@ async function plan(client: ApiClient, revision: number, isExact: boolean): Prom
     remark('This node runs an older version, which also restores certificates and drained backends.');
     return { body: { revision }, preview: exact, left: '' };
   }
-  const restored = new Set(preview.diff?.changes.map(({ path }) => path));
-  const changes = exact.diff?.changes.filter(({ path }) => !restored.has(path)) ?? [];
+  const restored = new Set(preview.diff.changes.map(({ path }) => path));
+  const changes = exact.diff.changes.filter(({ path }) => !restored.has(path));
   const { renderDiff } = await import('../output/diff.ts');
-  return { body, preview, left: renderDiff({ changes, impact: {} }) };
+  return { body, preview, left: renderDiff({ changes }) };
 }

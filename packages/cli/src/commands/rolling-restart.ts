@@ -5,10 +5,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { VERSION } from '@flotilla/node';
-import { EXIT } from '@flotilla/shared';
+import { EXIT, type MemberStatus } from '@flotilla/shared';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
-import { type ApiClient, ApiError } from '../client/api-client.ts';
+import { type ApiClient, ApiError, type CallOptions } from '../client/api-client.ts';
+import type { MayLack } from '../client/endpoint.ts';
 import { DRAIN_POLL_MS, RESTART_WAIT_MS, ROUTES_WAIT_MS } from '../limits.ts';
 import { colors, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, showStep } from './api-command.ts';
@@ -22,19 +23,6 @@ interface Options {
   readonly force?: boolean;
 }
 
-interface Member {
-  readonly id: string;
-  readonly role: string;
-  readonly voter: boolean;
-  readonly alive: boolean;
-  readonly ready: boolean;
-  /** True if the node is ready or has nothing to serve. Older versions report both as `ready`. */
-  readonly operational?: boolean;
-  readonly drain: object | null;
-  /** A witness only votes and is never ready. Absent in version 0.1.0. */
-  readonly witness?: boolean;
-}
-
 interface Unchanged {
   readonly id: string;
   readonly version: string;
@@ -45,7 +33,7 @@ interface Unchanged {
  * upgrade.
  */
 function unchangedVersionWarning(nodes: readonly Unchanged[]): string {
-  const [{ id }] = nodes as [Unchanged];
+  const id = nodes[0]?.id;
   return `Same version as before: ${nodes.map((node) => `${node.id} runs ${node.version}`).join(', ')}; this command is ${VERSION}.
 If you installed a new version on the nodes, the running processes cannot find it: see "restarting in place" in their logs. Replace the
 processes one by one: ${FLOTILLA} drain ${id} --then-stop, start it from the new directory, ${FLOTILLA} undrain ${id}`;
@@ -92,11 +80,11 @@ ${examples('rolling-restart', 'rolling-restart --propagation 10000 --deadline 60
   );
 }
 
-const membersOf = async (client: ApiClient): Promise<readonly Member[]> =>
-  (await client.get<{ items: readonly Member[] }>('/v1/members')).items;
+const membersOf = async (client: ApiClient): Promise<readonly MemberStatus[]> =>
+  (await client.get('GET /v1/members')).items;
 
 /** Orders the nodes with the leader last, so that leadership moves only once. */
-function orderOf(members: readonly Member[], wanted: string | undefined): string[] {
+function orderOf(members: readonly MemberStatus[], wanted: string | undefined): string[] {
   const ids = members.toSorted((a, b) => Number(a.role === 'leader') - Number(b.role === 'leader')).map(({ id }) => id);
   if (wanted === undefined) return ids;
   const chosen = wanted.split(',').map((id) => id.trim());
@@ -110,25 +98,25 @@ async function restartNode(
   options: Options,
   report: (step: string) => void,
 ): Promise<{ readonly before: string; readonly after: string }> {
-  const drain = `/v1/members/${id}/drain`;
+  const params = { id };
   const { propagation: propagationMs, deadline: deadlineMs, reason } = options;
   const timing = {
     ...(propagationMs !== undefined && { propagationMs }),
     ...(deadlineMs !== undefined && { deadlineMs }),
   };
-  await startDrain(client, options.force === true ? `${drain}?force=true` : drain, { reason, ...timing });
+  await startDrain(client, id, { query: { force: options.force }, body: { reason, ...timing } });
   report('drains');
   await waitFor(
     `${id} to be drained`,
-    async () => (await client.get<{ phase: string }>(drain)).phase === 'drained',
+    async () => (await client.get('GET /v1/members/:id/drain', { params })).phase === 'drained',
     null,
   );
   const before = await versionOf(client, id);
-  const { body } = await client.call<{ startedAt: string }>({ method: 'POST', path: `/v1/members/${id}/restart` });
+  const { body } = await client.call('POST /v1/members/:id/restart', { params });
   report('restarts');
   await waitFor(`${id} to be back`, () => isBack(client, id, body.startedAt), RESTART_WAIT_MS);
   const after = await versionOf(client, id);
-  await client.call({ method: 'DELETE', path: drain });
+  await client.call('DELETE /v1/members/:id/drain', { params });
   await waitFor(`${id} to be ready`, async () => allHealthy(await membersOf(client)), RESTART_WAIT_MS);
   report('in service');
   return { before, after };
@@ -137,11 +125,11 @@ async function restartNode(
 /**
  * A node that was just restarted is ready before its BGP sessions are established, so its routes get time to return.
  */
-async function startDrain(client: ApiClient, path: string, body: object): Promise<void> {
+async function startDrain(client: ApiClient, id: string, options: CallOptions): Promise<void> {
   const deadlineMs = performance.now() + ROUTES_WAIT_MS;
   for (;;) {
     try {
-      return void (await client.call({ method: 'PUT', path, body }));
+      return void (await client.call('PUT /v1/members/:id/drain', { ...options, params: { id } }));
     } catch (error) {
       const isLastRoute = error instanceof ApiError && error.details.some((detail) => detail.path === 'steering.bgp');
       if (!isLastRoute || performance.now() > deadlineMs) throw error;
@@ -151,15 +139,13 @@ async function startDrain(client: ApiClient, path: string, body: object): Promis
 }
 
 const versionOf = async (client: ApiClient, id: string): Promise<string> =>
-  (await client.get<{ node: { version: string } }>(`/v1/members/${id}/status`)).node.version;
+  (await client.get('GET /v1/members/:id/status', { params: { id } })).node.version;
 
 /**
  * Returns true once the node has restarted, has caught up, and is not ready only because it is drained or a witness.
  */
 async function isBack(client: ApiClient, id: string, startedAt: string): Promise<boolean> {
-  const status = await client.get<{ node: { startedAt: string }; quorum: boolean; reasons: readonly string[] }>(
-    `/v1/members/${id}/status`,
-  );
+  const status = await client.get('GET /v1/members/:id/status', { params: { id } });
   return (
     status.node.startedAt !== startedAt &&
     status.quorum &&
@@ -167,10 +153,17 @@ async function isBack(client: ApiClient, id: string, startedAt: string): Promise
   );
 }
 
-const allHealthy = (members: readonly Member[]): boolean => members.every(isHealthy);
+const allHealthy = (members: readonly MemberStatus[]): boolean => members.every(isHealthy);
 
-function isHealthy({ alive, ready, operational = ready, drain, witness }: Member): boolean {
-  return alive && (operational || drain !== null || witness === true);
+/** Versions up to 0.2.0 do not send `operational`, and 0.1.0 does not send `witness`. */
+function isHealthy({
+  alive,
+  ready,
+  operational = ready,
+  drain,
+  witness = false,
+}: MayLack<MemberStatus, 'operational' | 'witness'>): boolean {
+  return alive && (operational || drain !== null || witness);
 }
 
 /** Polls until the condition holds. Errors are expected while the node restarts, so they count as "not yet". */

@@ -1,43 +1,13 @@
 /** `flotilla steering`: shows the holders of virtual addresses, the BGP sessions of all nodes, and DNS answers. */
 import type { Command } from 'commander';
-import type { BgpSession } from '@flotilla/shared';
+import type { AddressPlacement, DnsNameStatus, SteeringNode } from '@flotilla/shared';
+import { LOCAL_READ, type MayLack } from '../client/endpoint.ts';
 import { type Column, renderList } from '../output/render.ts';
 import { examples } from '../invocation.ts';
 import { remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, show } from './api-command.ts';
 
-interface Address {
-  readonly name: string;
-  readonly address: string;
-  readonly mode: string;
-  readonly holders: readonly string[];
-  readonly since: number | null;
-  readonly movingTo: string | null;
-  readonly former: string | null;
-  readonly reason: string;
-}
-
-interface Name {
-  readonly name: string;
-  readonly answers: readonly string[];
-  readonly missing: readonly string[];
-  /** Nodes of version 0.2.0 do not send the following fields. */
-  readonly standby?: readonly string[];
-  readonly reasons?: Readonly<Record<string, string>>;
-  readonly records?: readonly { readonly type: string; readonly data: string }[];
-}
-
-interface Steering {
-  readonly addresses: readonly Address[];
-  readonly dns: readonly Name[];
-  readonly nodes: readonly {
-    readonly id: string;
-    readonly reasons: readonly string[];
-    readonly bgp: readonly BgpSession[];
-  }[];
-}
-
-const COLUMNS: readonly Column<Address>[] = [
+const COLUMNS: readonly Column<AddressPlacement>[] = [
   { title: 'name', get: ({ name }) => name },
   { title: 'address', get: ({ address }) => address },
   { title: 'mode', get: ({ mode }) => mode },
@@ -48,7 +18,7 @@ const COLUMNS: readonly Column<Address>[] = [
   { title: 'reason', get: ({ reason }) => reason },
 ];
 
-const SESSION_COLUMNS: readonly Column<BgpSession & { readonly node: string }>[] = [
+const SESSION_COLUMNS: readonly Column<SteeringNode['bgp'][number] & { readonly node: string }>[] = [
   { title: 'node', get: ({ node }) => node },
   { title: 'bgp neighbor', get: ({ neighbor }) => neighbor },
   { title: 'as', get: ({ asn }) => String(asn) },
@@ -57,7 +27,10 @@ const SESSION_COLUMNS: readonly Column<BgpSession & { readonly node: string }>[]
   { title: 'reason', get: ({ reason }) => reason || null, isOptional: true },
 ];
 
-const NAME_COLUMNS: readonly Column<Name>[] = [
+/** Version 0.2.0 does not send `standby`, `reasons` or `records`. */
+type DnsName = MayLack<DnsNameStatus, 'standby' | 'reasons' | 'records'>;
+
+const NAME_COLUMNS: readonly Column<DnsName>[] = [
   { title: 'dns name', get: ({ name }) => name },
   { title: 'answers', get: (name) => withReasons(name.answers, name) ?? 'nothing' },
   { title: 'records', get: recordsText, isOptional: true },
@@ -74,11 +47,11 @@ function listed(items: readonly string[]): string | null {
   return items.length === 0 ? null : items.slice(0, LISTED_MAX_COUNT).join(', ') + more;
 }
 
-function withReasons(ids: readonly string[], { reasons = {} }: Name): string | null {
+function withReasons(ids: readonly string[], { reasons = {} }: DnsName): string | null {
   return listed(ids.map((id) => (Object.hasOwn(reasons, id) ? `${id} (${reasons[id]})` : id)));
 }
 
-function recordsText({ records = [] }: Name): string | null {
+function recordsText({ records = [] }: DnsName): string | null {
   const quoted = (text: string): string =>
     JSON.stringify(text.length > TEXT_MAX_CHARS ? `${text.slice(0, TEXT_MAX_CHARS)}…` : text);
   const texts = [...Map.groupBy(records, ({ type }) => type)].map(
@@ -93,7 +66,7 @@ export function registerSteering(program: Command): void {
       .option('--local', 'show the local state of the queried node, without asking the leader')
       .action(async (options: { local?: boolean }, command: Command) => {
         const { client, format } = apiContext(command);
-        const value = await client.get<Steering>(options.local ? '/v1/steering?consistency=local' : '/v1/steering');
+        const value = await client.get('GET /v1/steering', { query: options.local ? LOCAL_READ : {} });
         const { addresses, dns } = value;
         const addressTable = renderList(format, { value, rows: addresses, columns: COLUMNS });
         if (format !== 'table') return show(addressTable);

@@ -4,12 +4,12 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { EXIT } from '@flotilla/shared';
+import { EXIT, type Trace } from '@flotilla/shared';
 import { examples, FLOTILLA } from '../invocation.ts';
 import { CliError } from '../cli-error.ts';
 import type { ApiClient } from '../client/api-client.ts';
 import { TRACE_POLL_MS } from '../limits.ts';
-import { type AccessLine, describeRequest } from '../output/access-line.ts';
+import { describeRequest } from '../output/access-line.ts';
 import { type OutputFormat, renderList } from '../output/render.ts';
 import { colors, remark } from '../output/terminal.ts';
 import { apiCommand, apiContext, numberBetween, show, showDone, showStep } from './api-command.ts';
@@ -24,22 +24,6 @@ interface Options {
   readonly minutes: number;
   readonly detach?: boolean;
   readonly end?: boolean;
-}
-
-interface Trace {
-  readonly id: string;
-  readonly client: string | null;
-  readonly path: string | null;
-  readonly requestId: string | null;
-  readonly active: boolean;
-  readonly until: string;
-  readonly count: number;
-  readonly skipped: number;
-  readonly nodes: readonly { readonly id: string; readonly error: string | null }[];
-}
-
-interface Line extends AccessLine {
-  readonly number: number;
 }
 
 export function registerTrace(program: Command): void {
@@ -84,7 +68,7 @@ async function startOrList(client: ApiClient, format: OutputFormat, options: Opt
   if (ends === true) throw new CliError(EXIT.usage, `--end needs a trace id; to list traces, run: ${FLOTILLA} trace`);
   if (address === null && path === null && requestId === null) return list(client, format);
   const filter = { client: address, path, requestId, seconds: minutes * 60 };
-  const { body: trace } = await client.call<Trace>({ method: 'POST', path: '/v1/traces', body: filter });
+  const { body: trace } = await client.call('POST /v1/traces', { body: filter });
   for (const { id, error } of trace.nodes) if (error !== null) remark(colors.yellow(`cannot trace on ${id}: ${error}`));
   if (detach === true)
     return showDone(format, `tracing until ${trace.until}; to read it: ${FLOTILLA} trace ${trace.id}`, trace);
@@ -93,7 +77,7 @@ async function startOrList(client: ApiClient, format: OutputFormat, options: Opt
 }
 
 async function list(client: ApiClient, format: OutputFormat): Promise<void> {
-  const body = await client.get<{ items: readonly Trace[] }>('/v1/traces');
+  const body = await client.get('GET /v1/traces');
   const columns = [
     { title: 'id', get: ({ id }: Trace) => id },
     { title: 'client', get: ({ client: address }: Trace) => address ?? 'any' },
@@ -120,13 +104,12 @@ async function follow(client: ApiClient, format: OutputFormat, id: string): Prom
 }
 
 const end = async (client: ApiClient, id: string): Promise<Trace> =>
-  (await client.call<Trace>({ method: 'POST', path: `/v1/traces/${id}/end`, body: {} })).body;
+  (await client.call('POST /v1/traces/:id/end', { params: { id }, body: {} })).body;
 
 /** Prints the requests not seen yet. `known` maps each node to the number of its last printed request. */
 async function print(client: ApiClient, format: OutputFormat, id: string, known: Map<string, number>): Promise<Trace> {
   const after = [...known].map(([node, number]) => `${node}:${number}`).join(',');
-  const query = after === '' ? '' : `?after=${encodeURIComponent(after)}`;
-  const found = await client.get<Trace & { items: readonly Line[] }>(`/v1/traces/${id}${query}`);
+  const found = await client.get('GET /v1/traces/:id', { params: { id }, query: after === '' ? {} : { after } });
   for (const line of found.items) {
     known.set(line.node, Math.max(line.number, known.get(line.node) ?? 0));
     showStep(format, describeRequest(line), line);

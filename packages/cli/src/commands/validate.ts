@@ -38,7 +38,6 @@ If --server or FLOTILLA_SERVER is set, that node validates the file and also che
 }
 
 async function validateOnNode(client: ApiClient, yaml: string): Promise<DocumentCheck> {
-  const call = { method: 'PUT', path: '/v1/config?dryRun=true', yaml };
-  const { body } = await client.call<Partial<DocumentCheck>>(call);
-  return { warnings: body.warnings ?? [], notChecked: [] };
+  const { warnings } = await client.dryRun('PUT /v1/config', { yaml });
+  return { warnings, notChecked: [] };
 }

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { ApiError, UnreachableError } from '../client/api-client.ts';
+import { ApiError, parseResponse, UnreachableError } from '../client/api-client.ts';
 import type { ApiClient, ServerEvent } from '../client/api-client.ts';
 import { RETRY_PAUSE_MS } from '../limits.ts';
 import { eventText } from '../output/events.ts';
@@ -77,11 +77,11 @@ const isTransient = (error: unknown): boolean =>
   error instanceof UnreachableError || (error instanceof ApiError && error.status === UNAVAILABLE);
 
 const lineOf = ({ event, data, id }: ServerEvent): string => {
-  const text = eventText(event, JSON.parse(data) as Record<string, unknown>);
+  const text = eventText(event, data);
   return `${colors.dim(id.padStart(8))}  ${colors.bold(event.padEnd(8))} ${text}`;
 };
 
-const dataOf = ({ event, data, id }: ServerEvent): object => ({ event, data: JSON.parse(data) as unknown, id });
+const dataOf = ({ event, data, id }: ServerEvent): object => ({ event, data: parseResponse<unknown>(data), id });
 
 function watchPath(from: string | undefined, sessions: boolean | undefined): string {
   const query = new URLSearchParams();

@@ -2,7 +2,7 @@
  * Finds the changes made in the cluster since a configuration file was saved, and merges them into the file. An
  * unedited file is not merged, because applying it is taken as a request to restore that revision.
  */
-import type { Config } from '@flotilla/shared';
+import type { Config, RevisionSummary } from '@flotilla/shared';
 import { compact, ConfigSchema, KEPT_KEY, validateConfig } from '@flotilla/shared/schema';
 import { parseYaml } from '@flotilla/shared/yaml';
 import type { ApiClient } from '../client/api-client.ts';
@@ -10,20 +10,11 @@ import { HISTORY_MAX_COUNT } from '../limits.ts';
 import { isSame, merge } from './merge.ts';
 import { originOf } from './revision-line.ts';
 
-export interface HistoryItem {
-  readonly revision: number;
-  readonly previousRevision: number;
-  /** Log time, in milliseconds since the Unix epoch. */
-  readonly at: number;
-  readonly author: string;
-  readonly summary: string;
-}
-
 export interface ConcurrentChanges {
   /** The revision that the file is based on. */
   readonly revision: number;
   /** The revisions made since then, newest first. */
-  readonly items: readonly HistoryItem[];
+  readonly items: readonly RevisionSummary[];
   /** The base and current configurations, or null if the base is no longer stored. */
   readonly changed: { readonly before: Config; readonly after: Config } | null;
   /** The file's content merged with the cluster's changes. */
@@ -36,7 +27,7 @@ export interface ConcurrentChanges {
 export async function findBase(client: ApiClient, text: string): Promise<number | null> {
   const origin = originOf(text);
   if (origin === null) return null;
-  const { items } = await client.get<{ items: HistoryItem[] }>(`/v1/config/history?limit=${HISTORY_MAX_COUNT}`);
+  const { items } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
   return items.some(({ revision, at }) => revision === origin.revision && at === origin.at) ? origin.revision : null;
 }
 
@@ -46,7 +37,7 @@ export async function findBase(client: ApiClient, text: string): Promise<number 
 export async function findConcurrentChanges(client: ApiClient, text: string): Promise<ConcurrentChanges | null> {
   const origin = originOf(text);
   if (origin === null) return null;
-  const { items: all } = await client.get<{ items: HistoryItem[] }>(`/v1/config/history?limit=${HISTORY_MAX_COUNT}`);
+  const { items: all } = await client.get('GET /v1/config/history', { query: { limit: HISTORY_MAX_COUNT } });
   if (all[0]?.revision === origin.revision) return null;
   const { revision } = origin;
   const items = all.filter((item) => item.revision > revision);
@@ -57,8 +48,8 @@ export async function findConcurrentChanges(client: ApiClient, text: string): Pr
     // Otherwise the file comes from another cluster and simply replaces the configuration.
     return isExpired ? unknown : null;
   }
-  const { config } = await client.get<{ config: unknown }>(`/v1/config/history/${revision}`);
-  const [before, after, yours] = [config, await client.get<unknown>('/v1/config'), parsed(text)].map(normalize);
+  const { config } = await client.get('GET /v1/config/history/:revision', { params: { revision } });
+  const [before, after, yours] = [config, await client.get('GET /v1/config'), parsed(text)].map(normalize);
   // The file is invalid. Leave the error message to the API.
   if (!yours) return null;
   if (!before || !after) return unknown;

@@ -1,14 +1,9 @@
 /** Formats an access log record as one human-readable line. */
+import type { AccessRecord, FailedRequest } from '@flotilla/shared';
 import { colors, oneLine } from './terminal.ts';
 
-export interface AccessLine {
-  readonly node: string;
-  readonly time: string;
-  readonly access: Readonly<Record<string, unknown>>;
-}
-
-export function describeRequest({ node, time, access }: AccessLine): string {
-  const text = (name: string): string => oneLine(String(access[name] ?? ''));
+export function describeRequest({ node, time, access }: FailedRequest): string {
+  const text = (name: keyof AccessRecord): string => oneLine(String(access[name] ?? ''));
   const backend = text('backend') === '' ? '-' : `${text('pool')}/${text('backend')}`;
   const reason = text('reason') === '' ? '' : ` ${colors.red(text('reason'))}`;
   const status = text('status') === '0' ? text('protocol') : text('status');

@@ -2,6 +2,7 @@
  * Renders a configuration diff with one line per field: `+` added, `-` removed, `~` changed. Certificates are shown by
  * their names and dates.
  */
+import type { ConfigChange, ConfigImpact } from '@flotilla/shared';
 import { certificateText } from './certificate-text.ts';
 import { fieldLines, isObject, nameOf, valueText } from './fields.ts';
 import { colors, oneLine } from './terminal.ts';
@@ -9,28 +10,16 @@ import { colors, oneLine } from './terminal.ts';
 /** Maximum number of names in an impact line. The diff above it lists every change. */
 const NAMED_COUNT = 8;
 
-export interface Change {
-  readonly path: string;
-  readonly before?: unknown;
-  readonly after?: unknown;
-}
-
-/** The fraction of a pool's hash keys that move to another backend, from 0 to 1. */
-interface KeysMoved {
-  readonly pool: string;
-  readonly ratio: number;
-}
-
-/** The diff in the API's response to a dry run. */
-export interface ConfigDiff {
-  readonly changes: readonly Change[];
-  readonly impact: Readonly<Record<string, readonly (string | KeysMoved)[]>>;
-}
+/** A change without its `kind`, which follows from `before` and `after`. */
+export type Change = Omit<ConfigChange, 'kind'>;
+type KeysMoved = ConfigImpact['keysMoved'][number];
 
 /** Returns '' if there are no changes. */
-export function renderDiff(diff: ConfigDiff | undefined): string {
+export function renderDiff(
+  diff: { readonly changes: readonly Change[]; readonly impact?: Partial<ConfigImpact> } | undefined,
+): string {
   if (diff === undefined || diff.changes.length === 0) return '';
-  const impact = Object.entries(diff.impact)
+  const impact = Object.entries(diff.impact ?? {})
     .filter(([, names]) => names.length > 0)
     .map(([what, names]) => colors.dim(`  ${words(what)}: ${listed(names.map(impactText))}`));
   return [...diff.changes.flatMap(linesOf), ...impact].join('\n');

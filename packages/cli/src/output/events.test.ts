@@ -29,5 +29,5 @@ it.each([
   ['dns', { names: ['www.test'], added: [], removed: ['n2'] }, 'www.test: n2 removed'],
   ['something new', { a: 1 }, '{"a":1}'],
 ])('formats a %s event as one line', (type, data, text) => {
-  expect(eventText(type, data)).toBe(text);
+  expect(eventText(type, JSON.stringify(data))).toBe(text);
 });

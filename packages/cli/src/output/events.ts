@@ -1,14 +1,20 @@
 /** Formats cluster events as single lines for `flotilla watch`. */
+import type { WatchChange } from '@flotilla/shared';
+import { parseResponse } from '../client/api-client.ts';
 import { oneLine } from './terminal.ts';
 
-type Data = Readonly<Record<string, unknown>>;
+type EventType = WatchChange['type'];
+type EventData = { [Change in WatchChange as Change['type']]: Change['data'] };
 
-/** Returns a sentence for the event. Unknown event types are shown as JSON. */
-export function eventText(type: string, data: Data): string {
-  return oneLine(SENTENCES[type]?.(data) ?? JSON.stringify(data));
+/** Returns a sentence for an event and its JSON data. Event types of newer versions are shown as JSON. */
+export function eventText(type: string, json: string): string {
+  return oneLine(isKnown(type) ? sentence(type, parseResponse(json)) : JSON.stringify(parseResponse(json)));
 }
 
-const SENTENCES: Readonly<Record<string, (data: Data) => string>> = {
+const isKnown = (type: string): type is EventType => Object.hasOwn(SENTENCES, type);
+const sentence = <T extends EventType>(type: T, data: EventData[T]): string => SENTENCES[type](data);
+
+const SENTENCES: { readonly [T in EventType]: (data: EventData[T]) => string } = {
   config: ({ revision, author, summary }) => `revision ${revision} by ${author}: ${summary}`,
   verdict: ({ pool, backend, from, verdict, reason }) => `${pool}/${backend}: ${from} → ${verdict} (${reason})`,
   discovery: ({ pool, added, removed }) => `${pool}: ${changeText(added, removed)} by DNS`,
@@ -17,27 +23,26 @@ const SENTENCES: Readonly<Record<string, (data: Data) => string>> = {
   drain: (data) => `${data.id} ${drainText(data)}`,
   steering: ({ name, address, holder }) => `${holder ?? 'no node'} holds ${address} (${name})`,
   bgp: ({ node, neighbor, established, reason }) =>
-    `${node}: session with ${neighbor} ${established === true ? 'established' : `ended: ${reason}`}`,
-  dns: ({ names, added, removed }) => `${(names as string[]).join(' ')}: ${changeText(added, removed)}`,
+    `${node}: session with ${neighbor} ${established ? 'established' : `ended: ${reason}`}`,
+  dns: ({ names, added, removed }) => `${names.join(' ')}: ${changeText(added, removed)}`,
   session: ({ pool, key, backend }) =>
-    backend === null ? `${pool}: ${key} is no longer pinned` : `${pool}: ${key} is pinned to ${backend}`,
+    backend === null ? `${pool}: ${key} is no longer pinned` : `${pool}: ${key} is pinned to ${String(backend)}`,
 };
 
-function changeText(added: unknown, removed: unknown): string {
-  const part = (ids: unknown, verb: string) =>
-    (ids as string[]).length === 0 ? [] : [`${(ids as string[]).join(' ')} ${verb}`];
+function changeText(added: readonly string[], removed: readonly string[]): string {
+  const part = (ids: readonly string[], verb: string) => (ids.length === 0 ? [] : [`${ids.join(' ')} ${verb}`]);
   return [...part(added, 'added'), ...part(removed, 'removed')].join(', ');
 }
 
-function memberText({ removed, alive, ready, reasons }: Data): string {
-  if (removed === true) return 'was removed from the cluster';
-  if (alive !== true) return 'is down';
-  if (ready === true) return 'is ready';
-  const why = (reasons as readonly string[] | undefined) ?? [];
-  return why.length === 0 ? 'is alive, not ready' : `is not ready: ${why.join('; ')}`;
+function memberText(member: EventData['member']): string {
+  if ('removed' in member) return 'was removed from the cluster';
+  const { alive, ready, reasons } = member;
+  if (!alive) return 'is down';
+  if (ready) return 'is ready';
+  return reasons.length === 0 ? 'is alive, not ready' : `is not ready: ${reasons.join('; ')}`;
 }
 
-function drainText({ phase, connections }: Data): string {
-  if (phase === null) return 'is in service again';
-  return typeof connections === 'number' ? `${phase}: ${connections} connections left` : String(phase);
+function drainText(drain: EventData['drain']): string {
+  if (drain.phase === null) return 'is in service again';
+  return typeof drain.connections === 'number' ? `${drain.phase}: ${drain.connections} connections left` : drain.phase;
 }

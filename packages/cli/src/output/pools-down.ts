@@ -1,37 +1,20 @@
 /**
  * Finds pools without a healthy backend and explains why. Their requests fail even though the configuration is valid.
  */
+import type { BackendHealth, PoolConfig } from '@flotilla/shared';
 import type { ApiClient } from '../client/api-client.ts';
+import { LOCAL_READ, type MayLack } from '../client/endpoint.ts';
 
-interface HealthItem {
-  readonly pool: string;
-  readonly backend: string;
-  readonly verdict: string;
-  /** Absent in older versions. */
-  readonly state?: string;
-  readonly reason: string;
-  readonly observers: readonly { readonly ok: boolean; readonly detail: string }[];
-}
-
-interface Pool {
-  readonly name: string;
-  readonly failOpen: boolean;
-  readonly health: {
-    readonly protocol: string;
-    readonly method: string;
-    readonly path: string;
-    readonly expectStatus: readonly number[];
-  };
-}
+/** Version 0.1.0 does not send `state`. */
+type Health = MayLack<BackendHealth, 'state'>;
 
 /** Maps each pool that has no usable backend to the health of its backends. */
-export type PoolsDown = ReadonlyMap<string, readonly HealthItem[]>;
+export type PoolsDown = ReadonlyMap<string, readonly Health[]>;
 
 export async function findPoolsDown(client: ApiClient): Promise<PoolsDown> {
-  const { items } = await client.get<{ items: HealthItem[] }>('/v1/health?consistency=local');
+  const { items } = await client.get('GET /v1/health', { query: LOCAL_READ });
   const pools = Map.groupBy(items, ({ pool }) => pool);
-  const isServing = ({ verdict, state = 'enabled' }: HealthItem): boolean =>
-    verdict === 'up' && state !== 'maintenance';
+  const isServing = ({ verdict, state = 'enabled' }: Health): boolean => verdict === 'up' && state !== 'maintenance';
   return new Map([...pools].filter(([, backends]) => !backends.some(isServing)));
 }
 
@@ -41,7 +24,7 @@ const NAMED_COUNT = 3;
 /** Returns one warning for each pool in `down`. */
 export async function describePoolsDown(client: ApiClient, down: PoolsDown): Promise<string[]> {
   if (down.size === 0) return [];
-  const { items } = await client.get<{ items: Pool[] }>('/v1/pools?consistency=local');
+  const { items } = await client.get('GET /v1/pools', { query: LOCAL_READ });
   return items.flatMap((pool) => {
     const backends = down.get(pool.name);
     if (backends === undefined) return [];
@@ -53,13 +36,13 @@ export async function describePoolsDown(client: ApiClient, down: PoolsDown): Pro
   });
 }
 
-function reasonOf({ verdict, state = 'enabled', reason, observers }: HealthItem): string {
+function reasonOf({ verdict, state = 'enabled', reason, observers }: Health): string {
   if (verdict === 'up') return state;
   return observers.find(({ ok }) => !ok)?.detail ?? reason;
 }
 
 /** Suggests changing the health check if it fails with an unexpected status. Most web servers have no `/ready` path. */
-function adviceOf({ name, health }: Pool, backends: readonly HealthItem[]): string {
+function adviceOf({ name, health }: PoolConfig, backends: readonly Health[]): string {
   if (health.protocol !== 'http' || !backends.some((item) => reasonOf(item).startsWith('status '))) return '';
   return `. Health checks expect ${health.expectStatus.join(' or ')} from ${health.method} ${health.path}; change that with health.path or health.expectStatus of ${name}`;
 }

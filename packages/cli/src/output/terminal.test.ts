@@ -17,7 +17,7 @@ describe('human-readable output', () => {
   const outputs: Readonly<Record<string, string>> = {
     table: renderList('table', { value: null, rows: [{ reason: HOSTILE }], columns }),
     record: renderRecord('table', null, [['reason', HOSTILE]]),
-    event: eventText('session', { pool: 'api', key: HOSTILE, backend: 'b1' }),
+    event: eventText('session', JSON.stringify({ pool: 'api', key: HOSTILE, backend: 'b1' })),
     'diff path': renderDiff({ changes: [{ path: HOSTILE, after: 1 }], impact: {} }),
   };
 

@@ -1,5 +1,7 @@
 /** Collects the data for `flotilla top`: members and verdicts from one node, and status and metrics from every node. */
+import type { MemberStatus, NodeStatus } from '@flotilla/shared';
 import type { ApiClient } from '../client/api-client.ts';
+import { LOCAL_READ } from '../client/endpoint.ts';
 import { Rates } from './rates.ts';
 import { parseSamples, type Sample, sumOf } from './samples.ts';
 
@@ -41,23 +43,6 @@ export interface TopView {
   readonly backends: readonly TopBackend[];
 }
 
-interface Status {
-  readonly appliedIndex: number;
-  readonly digest: string;
-  readonly eventLoopDelayMs: number;
-  readonly uptimeMs: number;
-  readonly proxyThreads: readonly { readonly connections: number }[];
-}
-
-type Items<T> = { readonly items: readonly T[] };
-type Member = Pick<TopNode, 'id' | 'role' | 'alive' | 'ready'> & {
-  readonly api: string;
-  readonly drain: { readonly phase: string } | null;
-};
-type Health = Pick<TopBackend, 'pool' | 'backend' | 'verdict' | 'reason'> & {
-  readonly observers: readonly { readonly node: string; readonly ok: boolean }[];
-};
-
 export class TopSource {
   readonly #client: ApiClient;
   readonly #clientOf: (api: string) => ApiClient;
@@ -71,15 +56,13 @@ export class TopSource {
 
   async read(): Promise<TopView> {
     const client = this.#client;
-    const own = await client.call<{ leader: { id: string } | null; quorum: boolean; revision: number }>({
-      path: '/v1/status',
-    });
+    const own = await client.call('GET /v1/status');
     const [members, health] = await Promise.all([
-      client.get<Items<Member>>('/v1/members?consistency=local'),
-      client.get<Items<Health>>('/v1/health?consistency=local'),
+      client.get('GET /v1/members', { query: LOCAL_READ }),
+      client.get('GET /v1/health', { query: LOCAL_READ }),
     ]);
     const statuses = await Promise.all(
-      members.items.map(({ id }) => client.once<Status>(`/v1/members/${id}/status`).catch(() => null)),
+      members.items.map(({ id }) => client.once('GET /v1/members/:id/status', { params: { id } }).catch(() => null)),
     );
     const counted = await this.#counts(members.items.filter((_, at) => statuses[at] !== null));
     this.#rates.update(counted, performance.now());
@@ -112,7 +95,7 @@ export class TopSource {
   }
 
   /** Reads the metrics of each member, skipping those that are unreachable. */
-  async #counts(members: readonly Member[]): Promise<ReadonlyMap<string, readonly Sample[]>> {
+  async #counts(members: readonly MemberStatus[]): Promise<ReadonlyMap<string, readonly Sample[]>> {
     const texts = await Promise.all(
       members.map(({ api }) =>
         this.#clientOf(api)
@@ -124,7 +107,10 @@ export class TopSource {
   }
 }
 
-function toNode({ id, role, alive, ready, drain }: Member, status: Status | null): Omit<TopNode, 'perSecond'> {
+function toNode(
+  { id, role, alive, ready, drain }: MemberStatus,
+  status: NodeStatus | null,
+): Omit<TopNode, 'perSecond'> {
   return {
     id,
     role,

@@ -1,0 +1,29 @@
+/** Tests how `flotilla explain` names the matching route. */
+import { expect, it } from 'vitest';
+import type { Explanation } from '@flotilla/shared';
+import { renderExplanation } from './explain.ts';
+
+const match = { host: null, pathPrefix: null, path: null, method: null, headers: [], sni: null };
+const explanation: Explanation = {
+  revision: 1,
+  resolvedBy: null,
+  reachedBy: [],
+  route: 0,
+  refusal: '',
+  match,
+  action: null,
+  pools: [],
+};
+
+it('names the matching route by its path in the configuration, with its conditions', () => {
+  expect(renderExplanation('web', explanation)).toBe('routes[0] of listener web (matches everything)');
+  expect(renderExplanation('web', { ...explanation, route: 1, match: { ...match, pathPrefix: '/api' } })).toBe(
+    'routes[1] of listener web (pathPrefix "/api")',
+  );
+});
+
+it('reports that no route matches', () => {
+  expect(renderExplanation('web', { ...explanation, route: -1, match: null })).toBe(
+    'no route of listener web matches: the response is 503',
+  );
+});
