@@ -45,14 +45,14 @@ export function confirmDialog({ title, paragraphs, confirm, danger = false }) {
   const dialog = open(form, id);
   return new Promise((resolve) => {
     dialog.addEventListener('close', () => {
-      resolve(dialog.returnValue === 'yes' ? new FormData(/** @type {HTMLFormElement} */ (form)) : null);
+      resolve(dialog.returnValue === 'yes' ? new FormData(form) : null);
     });
   });
 }
 
 /** @param {HTMLElement} content @param {string} labelledBy @returns {HTMLDialogElement} removes itself when closed */
 export function open(content, labelledBy) {
-  const dialog = /** @type {HTMLDialogElement} */ (element('dialog', { 'aria-labelledby': labelledBy }, content));
+  const dialog = element('dialog', { 'aria-labelledby': labelledBy }, content);
   dialog.addEventListener('close', () => dialog.remove());
   dialog.addEventListener('click', (event) => {
     if (event.target === dialog) dialog.close('');
@@ -64,8 +64,12 @@ export function open(content, labelledBy) {
 
 /**
  * Runs a change and shows a notification, with an Undo button if `undo` is given.
- * @param {{ run: () => Promise<any>, done: string, undo?: ((result: any) => Promise<any>) | undefined, undone?: string
- *   }} change
+ * @template T
+ * @param {object} change
+ * @param {() => Promise<T>} change.run
+ * @param {string} change.done
+ * @param {((result: T) => Promise<unknown>) | undefined} [change.undo]
+ * @param {string} [change.undone]
  * @returns {Promise<boolean>} whether the change succeeded
  */
 export async function perform({ run, done, undo, undone = 'Undone.' }) {
@@ -92,7 +96,7 @@ export function fail(error) {
   );
 }
 
-/** @param {string} text @param {(() => Promise<any>) | undefined} undo */
+/** @param {string} text @param {(() => Promise<unknown>) | undefined} undo */
 function note(text, undo) {
   const notification = element('div', { class: 'note', role: 'status' }, text);
   if (undo !== undefined) {

@@ -13,14 +13,17 @@ import { overviewPage } from './overview.js';
 import { sessionsPage } from './sessions.js';
 import { isDown, summary } from './summary.js';
 
+/** @import { ClusterEvent } from '@flotilla/shared/api' */
+/** @import { Data } from './feed.js' */
+
 const THEME_KEY = 'flotilla-theme';
 const THEMES = ['auto', 'light', 'dark'];
 
-/** @typedef {{ root: HTMLElement, update: (data: import('./feed.js').Data) => void, close?: () => void }} Page */
+/** @typedef {{ root: HTMLElement, update: (data: Data) => void, close?: () => void }} Page */
 /** @typedef {{ name: string, query: URLSearchParams, chosen: { node?: string, backend?: string } }} Route */
-/** @typedef {{ feed: Feed, route: Route, goBack: (event: any) => void }} App */
+/** @typedef {{ feed: Feed, route: Route, goBack: (event: ClusterEvent) => void }} App */
 
-/** @type {Record<string, { title: string, make: (app: App) => Page, badge?: (data: any) => number }>} */
+/** @type {Record<string, { title: string, make: (app: App) => Page, badge?: (data: Data) => number }>} */
 const PAGES = {
   '': { title: 'Overview', make: overviewPage },
   backends: {
@@ -31,7 +34,7 @@ const PAGES = {
   nodes: {
     title: 'Nodes',
     make: nodesPage,
-    badge: ({ members }) => members.items.filter((/** @type {any} */ member) => !member.alive).length,
+    badge: ({ members }) => members.items.filter((member) => !member.alive).length,
   },
   config: { title: 'Configuration', make: configPage },
   sessions: { title: 'Sessions', make: sessionsPage },
@@ -59,15 +62,12 @@ function routeOf(hash) {
   return { name: Object.hasOwn(PAGES, path) ? path : '', query, chosen };
 }
 
-/** Returns true once the data that every page needs has been loaded. */
-const isComplete = () => ['status', 'members', 'health', 'events'].every((name) => feed.data[name] !== undefined);
-
 function openPage() {
   page?.close?.();
   page = null;
   app.route = routeOf(location.hash);
   feed.page = app.route.name;
-  if (isComplete()) {
+  if (feed.isComplete) {
     drawPages();
     drawPage();
   }
@@ -87,7 +87,7 @@ function drawPage() {
 
 function drawPages() {
   const items = Object.entries(PAGES).map(([name, { title, badge }]) => {
-    const count = isComplete() && badge !== undefined ? badge(feed.data) : 0;
+    const count = feed.isComplete && badge !== undefined ? badge(feed.data) : 0;
     const isOpen = name === app.route.name;
     return {
       key: name,
@@ -137,13 +137,13 @@ function draw(error) {
   if (isRefused) return drawLogin(/** @type {import('./api.js').ApiError} */ (error));
   drawPages();
   if (error?.status === 0) return drawUnreachable();
-  if (!isComplete()) {
+  if (!feed.isComplete) {
     const why = error === null ? [] : [errorText(error)];
     return drawState({ tone: 'warn', title: 'This node is starting', details: why });
   }
-  const { status, members, health } = feed.data;
+  const { status, members, health, pools } = feed.data;
   byId('cluster').textContent = status.clusterName ?? '';
-  const state = summary(status, members.items, health.items);
+  const state = summary(status, members.items, health.items, pools?.items ?? []);
   if (error !== null) state.details.push(`Some of the data below is stale: ${errorText(error)}`);
   drawState(state);
   drawPage();
@@ -157,7 +157,7 @@ function drawLogin(error) {
   const isWrong = error.status === 401;
   refused.textContent = isWrong ? 'Invalid token. Check that you copied all of it.' : errorText(error);
   document.title = 'Sign in · Flotilla';
-  feed.data = {};
+  feed.clear();
   byId('token').focus();
 }
 

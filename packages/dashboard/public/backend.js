@@ -1,52 +1,56 @@
 // @ts-check
 /** Actions and the details dialog for one backend. */
 import { confirmDialog, fail, open as openDialog, perform } from './actions.js';
-import { get, encodePart, send } from './api.js';
+import { LOCAL, request } from './api.js';
 import { button, cell, element, show, table } from './dom.js';
 import { eventText } from './events.js';
-import { isDown } from './summary.js';
+import { isDown, isInService } from './summary.js';
 import { badge, clock, count, duration, abbreviated, timeTag } from './format.js';
+
+/** @import { BackendHealth } from '@flotilla/shared/api' */
+/** @import { Backend } from './backends.js' */
+/** @import { Data } from './feed.js' */
 
 const EVENTS_SHOWN_COUNT = 8;
 
-/** @typedef {import('./backends.js').Backend} Backend */
-
-/** @param {string} pool @param {string} id */
-const pathOf = (pool, id) => `/v1/pools/${encodePart(pool)}/backends/${encodePart(id)}`;
+/** @param {string} pool @param {string} name @param {Partial<Backend['config']>} body */
+const patch = (pool, name, body) => request('PATCH /v1/pools/:pool/backends/:name', { params: { pool, name }, body });
 
 /**
- * Returns the ids of the other backends in the pool that accept new requests.
- * @param {Backend} backend @param {import('./feed.js').Data} data @returns {string[]}
+ * Describes what happens to the pool's new requests without this backend. `isLast` is true if no other backend is both
+ * up and in service.
+ * @param {Backend} backend @param {Data} data @returns {{ isLast: boolean, text: string }}
  */
-function remaining({ pool, config }, { pools, discoveries, health }) {
-  const down = new Set(health.items.filter(isDown).map((/** @type {any} */ item) => `${item.pool}/${item.backend}`));
-  const lists = [pools.items.find((/** @type {any} */ item) => item.name === pool), ...(discoveries?.items ?? [])];
-  return lists
-    .filter((item) => item !== undefined && (item.name === pool || item.pool === pool))
-    .flatMap(({ backends }) => backends)
-    .filter(
-      ({ id, state, weight }) => id !== config.id && state === 'enabled' && weight > 0 && !down.has(`${pool}/${id}`),
-    )
-    .map(({ id }) => id);
+function impactOfRemoval({ pool, config }, { pools, discoveries, health }) {
+  const down = new Set(health.items.filter((item) => item.pool === pool && isDown(item)).map((item) => item.backend));
+  const settings = pools?.items.find((item) => item.name === pool);
+  const discovered = discoveries?.items.find((item) => item.pool === pool)?.backends ?? [];
+  const others = [...(settings?.backends ?? []), ...discovered].filter(
+    (item) => item.id !== config.id && isInService(item),
+  );
+  const up = others.map(({ id }) => id).filter((id) => !down.has(id));
+  if (up.length > 0) {
+    const text = `${count(up.length, 'backend')} ${up.length === 1 ? 'remains' : 'remain'}: ${abbreviated(up)}.`;
+    return { isLast: false, text };
+  }
+  const result =
+    settings?.failOpen === true && others.length > 0
+      ? 'will be sent to backends that are down, because failOpen is set'
+      : 'will fail with 503';
+  return { isLast: true, text: `No other backend in pool ${pool} is available. New requests ${result}.` };
 }
-
-/** @param {string} pool @param {string[]} rest */
-const restText = (pool, rest) =>
-  rest.length === 0
-    ? `No other backend in pool ${pool} is available. New requests will fail with 503.`
-    : `${count(rest.length, 'backend')} ${rest.length === 1 ? 'remains' : 'remain'}: ${abbreviated(rest)}.`;
 
 /**
  * Resolves to whether the backend now has the given weight.
- * @param {Backend} backend @param {number} weight @param {import('./feed.js').Data} data
+ * @param {Backend} backend @param {number} weight @param {Data} data
  */
 export async function setWeight(backend, weight, data) {
   const { pool, config } = backend;
   const { id, weight: previous } = config;
   if (weight === previous) return true;
-  const rest = remaining(backend, data);
-  if (weight === 0 && rest.length === 0) {
-    const paragraphs = [restText(pool, rest)];
+  const { isLast, text } = impactOfRemoval(backend, data);
+  if (weight === 0 && isLast) {
+    const paragraphs = [text];
     if (
       (await confirmDialog({
         title: `Stop sending requests to ${id}?`,
@@ -58,22 +62,21 @@ export async function setWeight(backend, weight, data) {
       return false;
   }
   return perform({
-    run: () => send('PATCH', pathOf(pool, id), { body: { weight } }),
+    run: () => patch(pool, id, { weight }),
     done: `${pool}/${id}: weight ${previous} → ${weight}.`,
-    undo: () => send('PATCH', pathOf(pool, id), { body: { weight: previous } }),
+    undo: () => patch(pool, id, { weight: previous }),
     undone: `${pool}/${id} has weight ${previous} again.`,
   });
 }
 
-/** @param {Backend} backend @param {string} state @param {import('./feed.js').Data} data */
+/** @param {Backend} backend @param {Backend['config']['state']} state @param {Data} data */
 export async function setState(backend, state, data) {
   const { pool, config } = backend;
   const { id, state: previous } = config;
   if (state !== 'enabled') {
-    const rest = remaining(backend, data);
+    const { isLast, text } = impactOfRemoval(backend, data);
     // Read the current count, because rows are not rebuilt when it changes.
-    const { open = 0 } =
-      data['load']?.items.find((/** @type {any} */ item) => item.pool === pool && item.backend === id) ?? {};
+    const { open = 0 } = data.load?.items.find((item) => item.pool === pool && item.backend === id) ?? {};
     const opened = open ? `${count(open, 'open request')} on this node will finish first. ` : '';
     const what =
       state === 'draining'
@@ -81,21 +84,21 @@ export async function setState(backend, state, data) {
         : 'It will receive no requests. Its sticky sessions will move to other backends.';
     const confirmed = await confirmDialog({
       title: state === 'draining' ? `Drain ${id}?` : `Put ${id} into maintenance?`,
-      paragraphs: [what, `${opened}${restText(pool, rest)}`],
+      paragraphs: [what, `${opened}${text}`],
       confirm: state === 'draining' ? 'Drain' : 'Start maintenance',
-      danger: rest.length === 0,
+      danger: isLast,
     });
     if (confirmed === null) return;
   }
   await perform({
-    run: () => send('PATCH', pathOf(pool, id), { body: { state } }),
+    run: () => patch(pool, id, { state }),
     done: `${pool}/${id} is ${state}.`,
-    undo: () => send('PATCH', pathOf(pool, id), { body: { state: previous } }),
+    undo: () => patch(pool, id, { state: previous }),
     undone: `${pool}/${id} is ${previous} again.`,
   });
 }
 
-/** Explains why a backend is held down even if its health checks pass. @param {any} health */
+/** Explains why a backend is held down even if its health checks pass. @param {BackendHealth} health */
 function holdReasons({ holdUntilMs, ejectedUntilMs, flapCount }) {
   const now = Date.now();
   return [
@@ -108,7 +111,7 @@ function holdReasons({ holdUntilMs, ejectedUntilMs, flapCount }) {
   ];
 }
 
-/** @param {any} observer */
+/** @param {BackendHealth['observers'][number]} observer */
 const observerRow = ({ node, ok, at, latencyMs, detail, counts, why }) => ({
   key: node,
   data: [ok, at, detail, counts],
@@ -126,24 +129,19 @@ const observerRow = ({ node, ok, at, latencyMs, detail, counts, why }) => ({
 
 /** @param {string} pool @param {string} id @param {import('./app.js').App} app */
 export async function backendDetails(pool, id, app) {
-  const query = `consistency=local&pool=${encodePart(pool)}&backend=${encodePart(id)}`;
   let health;
   try {
-    [health] = (await get(`/v1/health?${query}`)).items;
+    [health] = (await request('GET /v1/health', { query: { ...LOCAL, pool, backend: id } })).items;
   } catch (error) {
     return fail(error);
   }
   const name = `${pool}/${id}`;
   const { table: seen, body } = table(`Health checks of ${id}`, ['Node', 'Result', 'Details', 'Latency', 'Since']);
   show(body, (health?.observers ?? []).map(observerRow));
-  const events = app.feed.data['events'].items.filter(
-    (/** @type {any} */ item) => item.target.includes(name) || item.summary.includes(name),
-  );
+  const events = app.feed.data.events.items.filter((item) => item.target.includes(name) || item.summary.includes(name));
   const past = events
     .slice(0, EVENTS_SHOWN_COUNT)
-    .map((/** @type {any} */ item) =>
-      element('li', {}, timeTag(item.timeMs), element('span', { class: 'text' }, eventText(item))),
-    );
+    .map((item) => element('li', {}, timeTag(item.timeMs), element('span', { class: 'text' }, eventText(item))));
   const toCharts = () => {
     dialog.close();
     location.hash = `#/?backend=${encodeURIComponent(name)}`;

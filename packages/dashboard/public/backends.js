@@ -5,30 +5,39 @@ import { button, cell, element, setText, show, table } from './dom.js';
 import { isDown } from './summary.js';
 import { badge, percent } from './format.js';
 
+/** @import { BackendHealth, DiscoveryStatus } from '@flotilla/shared/api' */
+/** @import { Data } from './feed.js' */
+/** @import { Pool } from './summary.js' */
+
 /** Rows shown per pool until "Show all" is clicked. Also the rows per table, so that off-screen tables skip layout. */
 const ROWS_COUNT = 50;
 const TITLES = ['Backend', 'Verdict', 'Checked by', 'Weight', 'State', 'Share', 'Open'];
 /** Maximum number of observers in a row. The details dialog lists all of them. */
 const OBSERVERS_COUNT = 8;
-const STATES = ['enabled', 'draining', 'maintenance'];
+const STATES = /** @type {const} */ (['enabled', 'draining', 'maintenance']);
 const SHOWN = { all: 'All', down: 'Not up', differing: 'Nodes disagree', out: 'Out of service' };
 
+/** @typedef {Pick<BackendHealth, 'verdict' | 'reason' | 'observers' | 'avoidedHere'>} Health */
 /**
- * @typedef {{ pool: string, config: any, health: any, share: number | null, open: number }} Backend `share` is null if
- *   the pool has no traffic
+ * @typedef {object} Backend
+ * @property {string} pool
+ * @property {Pool['backends'][number]} config
+ * @property {Health} health
+ * @property {number | null} share null if the pool has no traffic
+ * @property {number} open
  */
 
-/** @param {any} health @returns {import('./format.js').Tone} */
+/** @param {Health} health @returns {import('./format.js').Tone} */
 export function verdictTone({ verdict, avoidedHere }) {
   if (avoidedHere) return 'warn';
   if (verdict === 'up') return 'good';
   return verdict === 'unknown' ? 'quiet' : 'bad';
 }
 
-/** Returns true if the nodes disagree about the backend's health. @param {any} health */
+/** Returns true if the nodes disagree about the backend's health. @param {Health} health */
 function isDisputed({ observers, verdict }) {
-  const failing = observers.filter((/** @type {any} */ item) => item.counts && !item.ok).length;
-  const passing = observers.filter((/** @type {any} */ item) => item.counts && item.ok).length;
+  const failing = observers.filter((item) => item.counts && !item.ok).length;
+  const passing = observers.filter((item) => item.counts && item.ok).length;
   return failing > 0 && (passing > 0 || verdict === 'up');
 }
 
@@ -48,7 +57,7 @@ function isShown({ config, health }, shown) {
   return shown !== 'out' || config.state !== 'enabled' || config.weight === 0;
 }
 
-/** Renders each node's check result compactly, up to a limit. @param {any[]} observers */
+/** Renders each node's check result compactly, up to a limit. @param {Health['observers']} observers */
 function observations(observers) {
   const hidden = observers.length - OBSERVERS_COUNT;
   const shown = observers.slice(0, OBSERVERS_COUNT).map(({ node, ok, detail, latencyMs, counts, why }) =>
@@ -71,19 +80,15 @@ function row(backend, app) {
   const { verdict, reason, observers, avoidedHere } = health;
   // The share covers the last minute, so it would be misleading for a backend that is now out of service.
   const part = share === null || isDown(health) || state === 'maintenance' ? '–' : percent(share);
-  const seen = observers.map((/** @type {any} */ item) => [
-    item.node,
-    item.ok,
-    item.counts,
-    item.ok ? '' : item.detail,
-  ]);
+  const seen = observers.map((item) => [item.node, item.ok, item.counts, item.ok ? '' : item.detail]);
   const word = avoidedHere ? 'avoided by this node' : verdict;
   const why = avoidedHere ? `last verdict: ${verdict}` : verdict === 'up' ? '' : reason;
   // In large clusters only failing observers are fetched, so show the verdict's reason if there are none.
   const all = observers.length === 0 && verdict === 'up' ? reason : '';
   const make = () => {
     const number = { type: 'number', min: '0', max: '1000', value: String(weight), 'aria-label': `weight of ${id}` };
-    const changeWeight = (/** @type {any} */ { target }) => {
+    /** @param {{ currentTarget: HTMLInputElement }} event */
+    const changeWeight = ({ currentTarget: target }) => {
       // Mark the edit as submitted, so that updates from the cluster can replace the field again.
       target.defaultValue = target.value;
       // An empty field is not a weight of 0.
@@ -93,9 +98,10 @@ function row(backend, app) {
         if (!isDone) target.value = target.defaultValue = String(weight);
       });
     };
-    const changeState = (/** @type {any} */ event) => {
-      const wanted = event.target.value;
-      event.target.value = state;
+    /** @param {{ currentTarget: HTMLSelectElement }} event */
+    const changeState = ({ currentTarget: target }) => {
+      const wanted = STATES[target.selectedIndex] ?? state;
+      target.value = state;
       void setState(backend, wanted, app.feed.data);
     };
     const options = STATES.map((item) => element('option', { selected: item === state }, item));
@@ -121,16 +127,15 @@ function row(backend, app) {
   return { key: id, data: [address, weight, state, word, all, seen], make, live };
 }
 
-/** @param {import('./feed.js').Data} data @returns {Map<string, Backend[]>} by pool */
+/** @param {Data} data @returns {Map<string, Backend[]>} by pool */
 function backendsOf({ pools, discoveries, health, load }) {
-  /** @param {any} item */
-  const named = (item) => [`${item.pool}/${item.backend}`, item];
-  const found = new Map(health.items.map(named));
-  const loads = new Map(load?.items.map(named));
+  const found = new Map(health.items.map((item) => [`${item.pool}/${item.backend}`, item]));
+  const loads = new Map(load?.items.map((item) => [`${item.pool}/${item.backend}`, item]));
+  /** @type {Health} */
   const unknown = { verdict: 'unknown', reason: '', observers: [], avoidedHere: false };
   return new Map(
-    pools.items.map((/** @type {any} */ pool) => {
-      const discovered = discoveries?.items.find((/** @type {any} */ item) => item.pool === pool.name)?.backends ?? [];
+    pools?.items.map((pool) => {
+      const discovered = discoveries?.items.find((item) => item.pool === pool.name)?.backends ?? [];
       const all = [...pool.backends, ...discovered].map((config) => {
         const key = `${pool.name}/${config.id}`;
         const { share, open } = loads.get(key) ?? { share: null, open: 0 };
@@ -141,7 +146,7 @@ function backendsOf({ pools, discoveries, health, load }) {
   );
 }
 
-/** @param {any} pool @param {Backend[]} all @param {any} discovery */
+/** @param {Pool} pool @param {Backend[]} all @param {DiscoveryStatus | undefined} discovery */
 function poolTitle({ name, algorithm }, all, discovery) {
   const up = all.filter(({ health }) => !isDown(health)).length;
   const found = discovery === undefined ? '' : discovery.fault || `discovered as ${discovery.name}`;
@@ -155,7 +160,7 @@ function poolTitle({ name, algorithm }, all, discovery) {
         ' ',
         badge(up === all.length ? 'good' : up === 0 ? 'bad' : 'warn', `${up} of ${all.length} up`),
         element('small', {}, ` ${algorithm} `),
-        found !== '' && element('small', { class: discovery.fault === '' ? undefined : 'warn' }, found),
+        found !== '' && element('small', { class: discovery?.fault === '' ? undefined : 'warn' }, found),
       ),
   };
 }
@@ -203,12 +208,13 @@ class BackendsPage {
       type: 'search',
       placeholder: 'Name, address or pool',
       'aria-label': 'Find backends',
-      oninput: ({ target }) => {
+      oninput: ({ currentTarget: target }) => {
         this.#text = target.value.trim().toLowerCase();
         this.#draw();
       },
     });
-    const onchange = (/** @type {any} */ { target }) => {
+    /** @param {{ currentTarget: HTMLSelectElement }} event */
+    const onchange = ({ currentTarget: target }) => {
       this.#shown = target.value;
       this.#draw();
     };
@@ -220,7 +226,7 @@ class BackendsPage {
     this.root = element('section', { class: 'column' }, bar, element('p', { class: 'hint' }, HINT), this.#list);
   }
 
-  /** @param {import('./feed.js').Data} data */
+  /** @param {Data} data */
   update({ pools, health, load, discoveries }) {
     const sources = [pools, health, load, discoveries];
     if (pools === undefined || sources.every((item, at) => item === this.#drawn[at])) return;
@@ -229,23 +235,27 @@ class BackendsPage {
   }
 
   #draw() {
+    if (!this.#app.feed.isComplete) return;
     const { data } = this.#app.feed;
-    if (data['pools'] === undefined) return;
+    if (data.pools === undefined) return;
     const all = backendsOf(data);
     // Pools with unhealthy backends come first. Both groups keep the order of the configuration.
-    const [bad, good] = partition(data['pools'].items, ({ name }) => all.get(name)?.some(isBad) === true);
+    const [bad, good] = partition(data.pools.items, ({ name }) => all.get(name)?.some(isBad) === true);
     const sections = [...bad, ...good].flatMap((pool) =>
-      this.#section(pool, all.get(pool.name) ?? [], data['discoveries']),
+      this.#section(pool, all.get(pool.name) ?? [], data.discoveries),
     );
     const none =
-      data['pools'].items.length === 0
+      data.pools.items.length === 0
         ? 'There are no pools yet. Create one on the Configuration page.'
         : 'No backends match the filter.';
     const empty = { key: '', data: none, make: () => element('p', { class: 'hint' }, none) };
     show(this.#list, sections.length === 0 ? [empty] : sections);
   }
 
-  /** @param {any} pool @param {Backend[]} backends @param {any} discoveries @returns {import('./dom.js').Item[]} */
+  /**
+   * @param {Pool} pool @param {Backend[]} backends @param {Data['discoveries']} discoveries
+   * @returns {import('./dom.js').Item[]}
+   */
   #section(pool, backends, discoveries) {
     const { name } = pool;
     const chosen = backends.filter(
@@ -255,7 +265,7 @@ class BackendsPage {
     );
     if (chosen.length === 0 && (this.#text !== '' || this.#shown !== 'all')) return [];
     const container = this.#parts.get(name) ?? this.#part(name);
-    const discovery = discoveries?.items.find((/** @type {any} */ item) => item.pool === name);
+    const discovery = discoveries?.items.find((item) => item.pool === name);
     show(container.title, [{ key: name, ...poolTitle(pool, backends, discovery) }]);
     const sorted = partition(chosen, isBad).flat();
     const visible = this.#expanded.has(name) ? sorted : sorted.slice(0, ROWS_COUNT);

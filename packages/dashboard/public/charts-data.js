@@ -1,6 +1,8 @@
 // @ts-check
 /** The data model of the charts: joins consecutive responses of `GET /v1/series` and selects the lines to show. */
 
+/** @import { TrafficFigures, TrafficSeries } from '@flotilla/shared/api' */
+
 /** Maximum number of individual lines, limited by how many colors can be told apart. */
 export const NAMED_COUNT = 7;
 const STEPS_COUNT = 180;
@@ -15,14 +17,18 @@ const STAYS_RATIO = 1.5;
 /** @typedef {(number | null)[]} Column one value per step, or null if unknown */
 /** @typedef {Record<typeof FIGURES[number], Column>} Figures */
 /** @typedef {Figures & { key: string, label: string, error: string | null }} Line */
+/**
+ * The new samples of one line.
+ * @typedef {TrafficFigures & { key: string, label: string, share?: Readonly<Column>, error?: string | null }} Update
+ */
 
 /** @param {number} count @returns {Column} */
 const unknown = (count) => Array.from({ length: count }, () => null);
 
-/** @param {Column} column */
+/** @param {Readonly<Column>} column */
 const sum = (column) => column.reduce((/** @type {number} */ total, value) => total + (value ?? 0), 0);
 
-/** @param {Line} line */
+/** @param {Pick<TrafficFigures, 'requests' | 'connections'>} line */
 export const trafficOf = ({ requests, connections }) => sum(requests) + sum(connections);
 
 export class Traffic {
@@ -40,14 +46,17 @@ export class Traffic {
   /** The sum of all unlisted backends, if there are any. @type {Map<string, Line>} */
   others = new Map();
 
-  /** Appends a response that continues the previous one. Otherwise replaces all data. @param {any} response */
+  /**
+   * Appends a response that continues the previous one. Otherwise replaces all data.
+   * @param {TrafficSeries} response
+   */
   add(response) {
     const { stepMs, firstMs, lastMs, total, nodes, backends, others } = response;
     const count = total.requests.length;
     if (count === 0) return;
     const isNext = firstMs === this.lastMs + this.stepMs && stepMs === this.stepMs;
     const before = isNext ? this.times.length : 0;
-    /** @param {Map<string, Line>} known @param {any[]} fresh with `key` and `label` */
+    /** @param {Map<string, Line>} known @param {Update[]} fresh */
     const join = (known, fresh) => {
       const found = new Map(fresh.map((item) => [item.key, item]));
       /** @type {Map<string, Line>} */
@@ -60,7 +69,7 @@ export class Traffic {
           [...(old?.[name] ?? unknown(before)), ...(now?.[name] ?? unknown(count))].slice(-STEPS_COUNT),
         ];
         const figures = /** @type {Figures} */ (Object.fromEntries(FIGURES.map(figure)));
-        const { label, error = null } = now ?? { label: old?.label, error: 'gone' };
+        const { label, error = null } = now ?? { label: old?.label ?? key, error: 'gone' };
         if (now !== undefined || figures.requests.some((value) => value !== null))
           joined.set(key, { ...figures, key, label, error });
       }
@@ -69,7 +78,7 @@ export class Traffic {
     this.total = join(this.total, [{ ...total, key: 'total', label: 'total' }]);
     this.nodes = join(
       this.nodes,
-      nodes.map((/** @type {any} */ item) => ({ ...item, key: item.id, label: item.id })),
+      nodes.map((item) => ({ ...item, key: item.id, label: item.id })),
     );
     this.backends = join(this.backends, backends.map(named));
     this.others = join(this.others, others === null ? [] : [{ ...others, key: 'others', label: 'others' }]);
@@ -88,19 +97,19 @@ export class Traffic {
 
   /**
    * Returns true if a backend that is not shown has clearly more traffic than one that is.
-   * @param {any[]} backends
+   * @param {TrafficSeries['backends']} backends
    */
   isSurpassedBy(backends) {
     const shown = [...this.backends.values()].map(({ requests, connections }) => ({
       requests: requests.slice(-1),
       connections: connections.slice(-1),
     }));
-    const least = Math.min(...shown.map((item) => trafficOf(/** @type {Line} */ (item))));
+    const least = Math.min(...shown.map(trafficOf));
     return backends.map(named).some((item) => !this.backends.has(item.key) && trafficOf(item) > least * STAYS_RATIO);
   }
 }
 
-/** Adds `pool/backend` as the key and label of a series. @param {any} item */
+/** Adds `pool/backend` as the key and label of a series. @param {TrafficSeries['backends'][number]} item */
 const named = (item) => ({ ...item, key: `${item.pool}/${item.backend}`, label: `${item.pool}/${item.backend}` });
 
 /**

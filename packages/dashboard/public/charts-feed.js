@@ -1,5 +1,6 @@
 // @ts-check
 /** Polls for new chart data while the page is visible. */
+import { request } from './api.js';
 import { NAMED_COUNT, Traffic } from './charts-data.js';
 
 const POLL_MS = 5000;
@@ -19,12 +20,8 @@ export class ChartsFeed {
   #timer;
   #onVisible = () => this.poll();
 
-  /**
-   * @param {(path: string) => Promise<any>} get
-   * @param {(problem: string) => void} onChange called after each poll with an error message, or '' on success
-   */
-  constructor(get, onChange) {
-    this.get = get;
+  /** @param {(problem: string) => void} onChange called after each poll with an error message, or '' on success */
+  constructor(onChange) {
     this.onChange = onChange;
     document.addEventListener('visibilitychange', this.#onVisible);
   }
@@ -59,11 +56,11 @@ export class ChartsFeed {
     try {
       const isFull = this.traffic.backends.size >= NAMED_COUNT;
       if (isFull && ++this.#polls % RANKED_POLLS === 0) {
-        const { backends } = await this.get(this.#path(false));
+        const { backends } = await this.#request(false);
         if (round !== this.#round) return;
         if (this.traffic.isSurpassedBy(backends)) this.#restart();
       }
-      const response = await this.get(this.#path(true));
+      const response = await this.#request(true);
       if (round !== this.#round) return;
       const isMissing = !isFull && this.traffic.backends.size > 0 && response.others !== null;
       // A new backend has traffic. Reload everything to get its history too.
@@ -79,17 +76,12 @@ export class ChartsFeed {
   }
 
   /** @param {boolean} isSame whether to request only the backends that are already shown */
-  #path(isSame) {
+  #request(isSame) {
     const { node, backend } = this.scope;
     const { lastMs, backends } = this.traffic;
-    const parameters = new URLSearchParams();
-    if (node !== undefined) parameters.set('node', node);
-    if (lastMs > 0) parameters.set('since', String(lastMs));
-    if (backend !== undefined) {
-      const [pool = '', id = ''] = backend.split('/');
-      parameters.set('pool', pool);
-      parameters.set('backend', id);
-    } else if (isSame) for (const key of backends.keys()) parameters.append('show', key);
-    return `/v1/series?${parameters}`;
+    const [pool, id] = backend?.split('/') ?? [];
+    const show = backend === undefined && isSame ? [...backends.keys()] : [];
+    const query = { node, since: lastMs > 0 ? lastMs : undefined, pool, backend: id, show };
+    return request('GET /v1/series', { query });
   }
 }

@@ -81,7 +81,7 @@ export function showTable(container, entries, { index, seconds }) {
   if (body === null) {
     const made = table(caption, ['', ...COLUMNS.map(([, title]) => title)]);
     container.replaceChildren(made.table);
-    body = /** @type {HTMLTableSectionElement} */ (made.body);
+    body = made.body;
   }
   container.querySelector('caption')?.replaceChildren(caption);
   show(

@@ -5,6 +5,8 @@ import { timeText } from './charts-format.js';
 import uPlot from './uplot.js';
 
 const HEIGHT_PX = 104;
+/** Time labels are centered on their tick, so a tick at the right edge needs room for half a label. */
+const RIGHT_PADDING_PX = 18;
 /** Event markers are translucent, so that the lines behind them stay readable. */
 const MARK_ALPHA = 0.6;
 const FONT = '11px system-ui, sans-serif';
@@ -129,7 +131,7 @@ export class Plot {
     return {
       width: Math.max(this.container.clientWidth, 120),
       height: HEIGHT_PX,
-      padding: [6, 6, 0, 0],
+      padding: [6, RIGHT_PADDING_PX, 0, 0],
       legend: { show: false },
       cursor: { y: false, drag: { x: false, y: false }, points: { size: isShare ? 0 : 6 } },
       scales: {

@@ -19,7 +19,7 @@ const MINUTE_STEPS = 12;
 /** @typedef {import('./charts-legend.js').Entry} Entry */
 /** @typedef {import('./charts-legend.js').Figure} Figure */
 /** @typedef {{ time: string, kind: string, text: string }} ChartEvent */
-/** @typedef {{ get: (path: string) => Promise<any>, onSelect?: (scope: Scope) => void }} Options */
+/** @typedef {{ onSelect?: (scope: Scope) => void }} Options */
 
 /** `figure` is the plotted value, `more` a second value for the Total view, and `of` the grouping of a share chart. */
 const PLOTS = /** @type {const} */ ([
@@ -80,7 +80,7 @@ class Charts {
     };
     this.scheme.addEventListener('change', this.onTheme);
     window.addEventListener('themechange', this.onTheme);
-    this.feed = new ChartsFeed(options.get, (problem) => {
+    this.feed = new ChartsFeed((problem) => {
       this.#problem = problem;
       this.#draw();
     });
@@ -287,7 +287,7 @@ function totalLines({ figure, more }, total) {
   return more === undefined ? [line] : [line, { color: '--charts-2', values: total[more] }];
 }
 
-/** @param {HTMLElement} element @param {Options} options */
-export function mountCharts(element, options) {
+/** @param {HTMLElement} element @param {Options} [options] */
+export function mountCharts(element, options = {}) {
   return new Charts(element, options);
 }

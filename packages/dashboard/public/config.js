@@ -1,10 +1,12 @@
 // @ts-check
 /** The Configuration page: edit the YAML, preview the changes and apply them. */
 import { confirmDialog, fail } from './actions.js';
-import { getYaml, send } from './api.js';
+import { dryRun, getConfigYaml, request } from './api.js';
 import { diffView } from './diff.js';
 import { button, element } from './dom.js';
 import { changeConfig, confirmRollback, showRevisions } from './revisions.js';
+
+/** @import { DryRunResponse } from '@flotilla/shared/api' */
 
 /** Shown in the editor if the cluster has no configuration yet. */
 const EXAMPLE = `# An example. Change names and addresses, then apply it.
@@ -25,9 +27,12 @@ pools:
 
 class ConfigPage {
   #app;
-  #editor = /** @type {HTMLTextAreaElement} */ (
-    element('textarea', { id: 'document', spellcheck: 'false', 'aria-label': 'Configuration as YAML', rows: '30' })
-  );
+  #editor = element('textarea', {
+    id: 'document',
+    spellcheck: 'false',
+    'aria-label': 'Configuration as YAML',
+    rows: '30',
+  });
   #state = element('p', { class: 'hint', role: 'status' }, 'Loading …');
   #result = element('div', { id: 'result' });
   #revisions = element('ol', { class: 'events panel', id: 'revisions' });
@@ -69,12 +74,12 @@ class ConfigPage {
   }
 
   #revision() {
-    return this.#app.feed.data['status'].revision;
+    return this.#app.feed.data.status.revision;
   }
 
   async #load() {
     try {
-      const { yaml, revision } = await getYaml('/v1/config?consistency=local');
+      const { yaml, revision } = await getConfigYaml();
       const isEmpty = revision === 0;
       this.#base = { text: isEmpty ? EXAMPLE : yaml, revision };
       this.#editor.value = this.#base.text;
@@ -87,11 +92,11 @@ class ConfigPage {
     }
   }
 
-  /** @returns {Promise<any>} the result of a dry run, or null if it failed */
+  /** @returns {Promise<DryRunResponse | null>} the result of a dry run, or null if it failed */
   async #check() {
     this.#result.replaceChildren();
     try {
-      const result = await send('PUT', '/v1/config?dryRun=true', { yaml: this.#editor.value });
+      const result = await dryRun('PUT /v1/config', { yaml: this.#editor.value });
       const title = element('h3', {}, 'Preview of changes');
       this.#result.replaceChildren(title, diffView(result.diff, result.warnings));
       return result;
@@ -107,7 +112,7 @@ class ConfigPage {
     const paragraphs = ['These changes will be applied on all nodes:', diffView(result.diff, result.warnings)];
     if ((await confirmDialog({ title: 'Apply the configuration?', paragraphs, confirm: 'Apply' })) === null) return;
     const { revision } = this.#base;
-    const run = () => send('PUT', '/v1/config', { yaml: this.#editor.value, revision });
+    const run = () => request('PUT /v1/config', { yaml: this.#editor.value, revision });
     if (await changeConfig(run, 'The configuration was applied.', revision)) await this.#load();
   }
 }

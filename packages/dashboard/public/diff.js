@@ -3,6 +3,8 @@
 import { element } from './dom.js';
 import { abbreviated } from './format.js';
 
+/** @import { ConfigChange, ConfigDiff, ConfigImpact, DryRunResponse } from '@flotilla/shared/api' */
+
 const CHANGES_SHOWN_COUNT = 200;
 const VALUE_MAX_CHARS = 160;
 const SIGNS = { added: '+', removed: '−', changed: '~' };
@@ -13,13 +15,13 @@ function valueText(value) {
   return text.length > VALUE_MAX_CHARS ? `${text.slice(0, VALUE_MAX_CHARS)} …` : text;
 }
 
-/** @param {any} change */
+/** @param {ConfigChange} change */
 function changeLine(change) {
   const { path, kind, before, after } = change;
   return element(
     'li',
     { class: kind },
-    element('span', { class: 'sign', title: kind }, SIGNS[/** @type {keyof typeof SIGNS} */ (kind)]),
+    element('span', { class: 'sign', title: kind }, SIGNS[kind]),
     element(
       'span',
       { class: 'text' },
@@ -33,10 +35,10 @@ function changeLine(change) {
   );
 }
 
-/** @param {any} impact @returns {string[]} */
+/** @param {ConfigImpact} impact @returns {string[]} */
 function impactLines(impact) {
   const { listenersOpened, listenersClosed, listenersRebound, backendsAdded, backendsRemoved, keysMoved } = impact;
-  /** @type {[string[], string][]} */
+  /** @type {[readonly string[], string][]} */
   const lists = [
     [listenersOpened, 'Listeners opened:'],
     [listenersClosed, 'Listeners closed, including their connections:'],
@@ -47,13 +49,12 @@ function impactLines(impact) {
   return [
     ...lists.filter(([names]) => names.length > 0).map(([names, label]) => `${label} ${abbreviated(names)}.`),
     ...keysMoved.map(
-      (/** @type {any} */ { pool, ratio }) =>
-        `Pool ${pool}: ${(ratio * 100).toFixed(0)} % of the keys move to other backends.`,
+      ({ pool, ratio }) => `Pool ${pool}: ${(ratio * 100).toFixed(0)} % of the keys move to other backends.`,
     ),
   ];
 }
 
-/** @param {{ changes: any[], impact: any }} diff @param {{ path: string, message: string }[]} [warnings] */
+/** @param {ConfigDiff} diff @param {DryRunResponse['warnings']} [warnings] */
 export function diffView({ changes, impact }, warnings = []) {
   const hidden = changes.length - CHANGES_SHOWN_COUNT;
   return element(

@@ -1,44 +1,37 @@
 // @ts-check
 /** DOM helpers. Strings are always inserted as text, never as HTML, because they may come from users. */
 
-/** @typedef {string | boolean | ((event: any) => void) | undefined} Attribute A function becomes an event listener. */
+/**
+ * The attributes of an element of type `T`. A function such as `onclick` becomes an event listener.
+ * @template [T=HTMLElement]
+ * @typedef {{ [K in keyof HTMLElementEventMap as `on${K}`]?: Listener<HTMLElementEventMap[K], T> }
+ *   & Record<string, string | boolean | ((event: never) => void) | undefined>} Attributes
+ */
+/**
+ * @template E, T
+ * @typedef {(event: E & { currentTarget: T }) => void} Listener
+ */
 /** @typedef {Node | string | null | undefined | false} Child */
 
-/** @param {Element} created @param {Record<string, Attribute>} attributes @param {Child[]} children */
-function fill(created, attributes, children) {
+/**
+ * @template {keyof HTMLElementTagNameMap} K
+ * @param {K} tag
+ * @param {Attributes<HTMLElementTagNameMap[K]>} [attributes]
+ * @param {Child[]} children
+ * @returns {HTMLElementTagNameMap[K]}
+ */
+export function element(tag, attributes = {}, ...children) {
+  const created = document.createElement(tag);
   for (const [name, value] of Object.entries(attributes)) {
-    if (typeof value === 'function') created.addEventListener(name.slice(2), value);
+    if (typeof value === 'function') created.addEventListener(name.slice(2), /** @type {EventListener} */ (value));
     else if (value === true) created.setAttribute(name, '');
     else if (typeof value === 'string') created.setAttribute(name, value);
   }
   for (const child of children) if (child !== null && child !== undefined && child !== false) created.append(child);
-}
-
-/**
- * @param {string} tag
- * @param {Record<string, Attribute>} [attributes]
- * @param {Child[]} children
- * @returns {HTMLElement}
- */
-export function element(tag, attributes = {}, ...children) {
-  const created = document.createElement(tag);
-  fill(created, attributes, children);
   return created;
 }
 
-/**
- * @param {string} tag
- * @param {Record<string, Attribute>} [attributes]
- * @param {Child[]} children
- * @returns {SVGElement}
- */
-export function svg(tag, attributes = {}, ...children) {
-  const created = document.createElementNS('http://www.w3.org/2000/svg', tag);
-  fill(created, attributes, children);
-  return created;
-}
-
-/** @param {string} text @param {(event: any) => void} onclick @param {Record<string, Attribute>} [more] */
+/** @param {string} text @param {() => void} onclick @param {Attributes} [more] */
 export const button = (text, onclick, more = {}) => element('button', { type: 'button', onclick, ...more }, text);
 
 /** @param {string} id @returns {HTMLElement} */
@@ -124,7 +117,7 @@ export const showOne = (parent, data, make) => show(parent, [{ key: 'one', data,
 
 /**
  * Creates a table cell. On narrow screens, cells are stacked and each shows its title.
- * @param {string} title @param {Record<string, Attribute>} attributes @param {Child[]} children
+ * @param {string} title @param {Attributes} attributes @param {Child[]} children
  */
 export function cell(title, attributes, ...children) {
   return element('td', { 'data-title': title, ...attributes }, element('span', {}, ...children));
@@ -133,7 +126,7 @@ export function cell(title, attributes, ...children) {
 /**
  * @param {string} caption for screen readers
  * @param {readonly string[]} titles
- * @returns {{ table: HTMLElement, body: HTMLElement }}
+ * @returns {{ table: HTMLTableElement, body: HTMLTableSectionElement }}
  */
 export function table(caption, titles) {
   const body = element('tbody');

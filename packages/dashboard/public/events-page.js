@@ -1,12 +1,14 @@
 // @ts-check
 /** The Events page: all retained events, with a filter. */
 import { fail } from './actions.js';
-import { get } from './api.js';
+import { LOCAL, request } from './api.js';
 import { element } from './dom.js';
 import { showEvents } from './events.js';
 
+/** @import { ClusterEvent } from '@flotilla/shared/api' */
+
 const EVENTS_COUNT = 1000;
-/** Maps each filter option to event kinds of `GET /v1/events`. @type {Record<string, string[]>} */
+/** Maps each filter option to event kinds of `GET /v1/events`. @type {Record<string, ClusterEvent['kind'][]>} */
 const GROUPS = {
   Everything: [],
   'Nodes and leaders': ['node', 'leader', 'quorum', 'drain'],
@@ -31,10 +33,8 @@ export function eventsPage(app) {
     if (isLoading) return;
     isLoading = true;
     try {
-      const kinds = GROUPS[/** @type {HTMLSelectElement} */ (choice).value] ?? [];
-      const { items } = await get(
-        `/v1/events?consistency=local&limit=${EVENTS_COUNT}${kinds.map((kind) => `&kind=${kind}`).join('')}`,
-      );
+      const kinds = GROUPS[choice.value] ?? [];
+      const { items } = await request('GET /v1/events', { query: { ...LOCAL, limit: EVENTS_COUNT, kind: kinds } });
       showEvents(list, items, app.goBack);
       hint.textContent = items.length === 0 ? 'No events match the filter.' : '';
     } catch (error) {

@@ -3,7 +3,9 @@
 import { button, element, show } from './dom.js';
 import { duration, isolated, timeTag } from './format.js';
 
-/** @param {any} event @returns {import('./format.js').Tone} */
+/** @import { ClusterEvent } from '@flotilla/shared/api' */
+
+/** @param {ClusterEvent} event @returns {import('./format.js').Tone} */
 function toneOf({ kind, summary }) {
   if (kind === 'config' || kind === 'session') return 'quiet';
   if (/\bdown:|does not respond|no quorum|fenced|ejected/.test(summary)) return 'bad';
@@ -12,7 +14,7 @@ function toneOf({ kind, summary }) {
 
 const SIGNS = { good: '●', warn: '▲', bad: '✕', quiet: '○' };
 
-/** Returns the main text of an event and optional details. @param {any} event @returns {[string, string]} */
+/** Returns the main text of an event and optional details. @param {ClusterEvent} event @returns {[string, string]} */
 function wordsOf({ kind, target, summary }) {
   const [, verdict = '', reason = ''] = /^(\w+): (.*)$/s.exec(summary) ?? [];
   if (kind === 'backend' && verdict !== '')
@@ -26,7 +28,7 @@ function wordsOf({ kind, target, summary }) {
   return [isNamed ? summary : `${target} ${summary}`, ''];
 }
 
-/** @param {any} event */
+/** @param {ClusterEvent} event */
 export function eventText(event) {
   const [text, more] = wordsOf(event);
   return more === '' ? text : `${text}: ${more}`;
@@ -36,8 +38,8 @@ export function eventText(event) {
 const person = (author) => (author.startsWith('node:') || author === 'anonymous' ? '' : author);
 
 /**
- * @param {Element} list @param {any[]} events newest first
- * @param {(event: any) => void} goBack rolls back the configuration change of an event
+ * @param {Element} list @param {readonly ClusterEvent[]} events newest first
+ * @param {(event: ClusterEvent) => void} goBack rolls back the configuration change of an event
  */
 export function showEvents(list, events, goBack) {
   // Only the newest change gets an Undo button, because rolling back further would also revert later changes.
@@ -54,14 +56,14 @@ export function showEvents(list, events, goBack) {
   show(list, items);
 }
 
-/** @param {any} event @param {((event: any) => void) | null} goBack */
+/** @param {ClusterEvent} event @param {((event: ClusterEvent) => void) | null} goBack */
 function line(event, goBack) {
   const tone = toneOf(event);
   const [text, more] = wordsOf(event);
   const small = [more, person(event.author)].filter((part) => part !== '').join('; ');
   const back =
     goBack !== null &&
-    event.previousRevision > 0 &&
+    (event.previousRevision ?? 0) > 0 &&
     button('Undo …', () => goBack(event), {
       class: 'plain',
       title: `Preview a rollback to revision ${event.previousRevision}`,

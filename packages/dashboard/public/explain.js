@@ -1,10 +1,12 @@
 // @ts-check
 /** The Explain page: shows where a request would be routed and why, without sending it. */
 import { fail } from './actions.js';
-import { get, encodePart } from './api.js';
+import { LOCAL, request } from './api.js';
 import { cell, element, show, table } from './dom.js';
 import { listed } from './steering.js';
 import { badge, isolated, percent } from './format.js';
+
+/** @import { ApiResponse, Explanation, PoolExplanation } from '@flotilla/shared/api' */
 
 const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE', 'HEAD', 'OPTIONS'];
 
@@ -14,7 +16,7 @@ const labelled = (label, field) => element('label', {}, element('span', {}, labe
 /** @param {string} name @param {string} value @param {string} [placeholder] */
 const input = (name, value, placeholder = '') => element('input', { name, value, placeholder, spellcheck: 'false' });
 
-/** @param {any} pool */
+/** @param {PoolExplanation} pool */
 function poolPart({ pool, splitRatio, why, choice, key, candidates }) {
   const { table: candidateTable, body } = table(`Backends of ${pool}`, [
     'Backend',
@@ -23,7 +25,7 @@ function poolPart({ pool, splitRatio, why, choice, key, candidates }) {
     'State',
     'Excluded because',
   ]);
-  const rows = candidates.map((/** @type {any} */ item) => ({
+  const rows = candidates.map((item) => ({
     key: item.backend,
     data: item,
     make: () =>
@@ -52,17 +54,17 @@ function poolPart({ pool, splitRatio, why, choice, key, candidates }) {
   );
 }
 
-/** Describes how the request reaches a node through DNS and virtual addresses. @param {any} explanation */
+/** Describes how the request reaches a node through DNS and virtual addresses. @param {Explanation} explanation */
 function steeringParts({ resolvedBy: dns, reachedBy }) {
   return [
     dns !== null && element('p', {}, `${dns.name} resolves to ${listed(dns.answers) || 'nothing'}.`),
-    ...reachedBy.map((/** @type {any} */ { address, holders }) =>
+    ...reachedBy.map(({ address, holders }) =>
       element('p', {}, `${address.split('/')[0]} is held by ${listed(holders) || 'no node'}.`),
     ),
   ];
 }
 
-/** @param {any} explanation */
+/** @param {Explanation} explanation */
 function routeParts({ route, refusal, match, action, pools }) {
   if (route < 0) return [element('p', {}, badge('bad', `No route matches, so the client gets an error (${refusal}).`))];
   const conditions = Object.entries(match ?? {}).filter(
@@ -79,38 +81,34 @@ function routeParts({ route, refusal, match, action, pools }) {
   ];
 }
 
+/** @typedef {ApiResponse<'GET /v1/listeners/:name'>} Listener */
+
+/** Older nodes omit `addresses`. @param {Omit<Listener, 'addresses'> & Partial<Listener>} listener */
+function listenerOption({ name, port, addresses = [] }) {
+  const bound = addresses.length > 0 ? ` on ${listed(addresses)}` : '';
+  return element('option', { value: name }, `${name}, port ${port}${bound}`);
+}
+
 export function explainPage() {
   const listener = element('select', { name: 'listener', required: true });
   const result = element('div', { 'aria-live': 'polite' });
-  get('/v1/listeners?consistency=local').then(({ items }) => {
-    listener.append(
-      ...items.map((/** @type {any} */ { name, port, addresses = [] }) =>
-        element(
-          'option',
-          { value: name },
-          `${name}, port ${port}${addresses.length > 0 ? ` on ${listed(addresses)}` : ''}`,
-        ),
-      ),
-    );
+  request('GET /v1/listeners', { query: LOCAL }).then(({ items }) => {
+    listener.append(...items.map(listenerOption));
     if (items.length === 0) result.replaceChildren(element('p', { class: 'hint' }, 'There are no listeners yet.'));
   }, fail);
 
-  /** @param {any} event */
+  /** @param {SubmitEvent & { currentTarget: HTMLFormElement }} event */
   async function explain(event) {
     event.preventDefault();
-    const form = new FormData(event.target);
+    const form = new FormData(event.currentTarget);
     const headers = String(form.get('headers'))
       .split('\n')
       .filter((line) => line.trim() !== '');
     const single = ['listener', 'method', 'host', 'path', 'clientIp'].filter((name) => form.get(name) !== '');
-    const query = [
-      ...single.map((name) => [name, String(form.get(name))]),
-      ...headers.map((line) => ['header', line.trim()]),
-    ];
+    const fields = Object.fromEntries(single.map((name) => [name, String(form.get(name))]));
+    const query = { ...LOCAL, ...fields, header: headers.map((line) => line.trim()) };
     try {
-      const explanation = await get(
-        `/v1/explain?consistency=local&${query.map(([name, value]) => `${name}=${encodePart(value ?? '')}`).join('&')}`,
-      );
+      const explanation = await request('GET /v1/explain', { query });
       result.replaceChildren(
         ...[...steeringParts(explanation), ...routeParts(explanation)].filter((item) => item !== false),
       );

@@ -3,7 +3,11 @@
  * Polls this node for the state of the cluster. Slow endpoints are polled less often, so that each takes at most a
  * tenth of the node's time.
  */
-import { ApiError, getCached } from './api.js';
+import { ApiError, getCached, LOCAL } from './api.js';
+import { poolsDown } from './summary.js';
+
+/** @import { ApiResponse } from '@flotilla/shared/api' */
+/** @import { CachedResponse, Query } from './api.js' */
 
 const ROUND_MS = 1000;
 /** Poll interval of a hidden tab, in which only the page title is visible. */
@@ -11,43 +15,67 @@ const HIDDEN_ROUND_MS = 10_000;
 const REST_RATIO = 10;
 /** In clusters with more nodes than this, only failing health observations are fetched. */
 const NODES_SHOWN_COUNT = 8;
-const local = 'consistency=local';
 
-/** @typedef {Record<string, any>} Data the latest response of each source that has loaded */
+const ENDPOINTS = /** @type {const} */ ({
+  status: 'GET /v1/status',
+  members: 'GET /v1/members',
+  health: 'GET /v1/health',
+  events: 'GET /v1/events',
+  steering: 'GET /v1/steering',
+  discoveries: 'GET /v1/discoveries',
+  pools: 'GET /v1/pools',
+  load: 'GET /v1/load',
+});
+const NAMES = /** @type {Name[]} */ (Object.keys(ENDPOINTS));
+/** The sources that every page needs. */
+const REQUIRED = /** @type {const} */ (['status', 'members', 'health', 'events']);
+
+/** @typedef {keyof typeof ENDPOINTS} Name */
+/** @typedef {{ [N in Name]?: ApiResponse<(typeof ENDPOINTS)[N]> }} Loaded the latest response of each loaded source */
+/** @typedef {Loaded & Required<Pick<Loaded, (typeof REQUIRED)[number]>>} Data */
 /**
  * @typedef {object} Source
- * @property {(data: Data) => string} path
+ * @property {(data: Loaded) => Query} [query]
  * @property {number} everyMs
- * @property {string[]} [only] poll only while one of these pages is open
+ * @property {(page: string, data: Loaded) => boolean} [isNeeded] poll only while this returns true
  * @property {boolean} [configured] poll only when the configuration revision has changed
  */
 
-/** @type {Record<string, Source>} */
+/** @type {Record<Name, Source>} */
 const SOURCES = {
-  status: { path: () => '/v1/status', everyMs: 0 },
-  members: { path: () => `/v1/members?${local}`, everyMs: 0 },
+  status: { everyMs: 0 },
+  members: { query: () => LOCAL, everyMs: 0 },
   health: {
-    path: ({ members }) =>
-      `/v1/health?${local}${(members?.items.length ?? 0) > NODES_SHOWN_COUNT ? '&observers=failing' : ''}`,
+    query: ({ members }) => ({
+      ...LOCAL,
+      observers: (members?.items.length ?? 0) > NODES_SHOWN_COUNT ? 'failing' : undefined,
+    }),
     everyMs: 0,
   },
-  events: { path: () => `/v1/events?${local}&limit=200`, everyMs: 0 },
-  steering: { path: () => `/v1/steering?${local}`, everyMs: 0 },
-  discoveries: { path: () => `/v1/discoveries?${local}`, everyMs: 2000, only: ['backends'] },
-  pools: { path: () => `/v1/pools?${local}`, everyMs: 0, only: ['backends', 'sessions'], configured: true },
-  load: { path: () => '/v1/load', everyMs: 2000, only: ['backends'] },
+  events: { query: () => ({ ...LOCAL, limit: 200 }), everyMs: 0 },
+  steering: { query: () => LOCAL, everyMs: 0 },
+  discoveries: { query: () => LOCAL, everyMs: 2000, isNeeded: (page) => page === 'backends' },
+  pools: {
+    query: () => LOCAL,
+    everyMs: 0,
+    // If all backends of a pool are down, the status banner on every page needs the pool's `failOpen` setting.
+    isNeeded: (page, { health }) =>
+      page === 'backends' || page === 'sessions' || poolsDown(health?.items ?? []).length > 0,
+    configured: true,
+  },
+  load: { everyMs: 2000, isNeeded: (page) => page === 'backends' },
 };
 
 export class Feed {
-  /** Each value keeps its identity until the response changes. @type {Data} */
-  data = {};
+  /** Each value keeps its identity until the response changes. @type {Loaded} */
+  #data = {};
   /** When this node last responded, or null if it never has. @type {Date | null} */
   respondedAt = null;
   /** Name of the current page. */
   page = '';
   /** The earliest time of the next poll, by source. @type {Record<string, number>} */
   #dueMs = {};
-  /** The last response and its ETag, by source. @type {Record<string, import('./api.js').CachedResponse>} */
+  /** The last response and its ETag, by source. @type {{ [N in Name]?: CachedResponse<(typeof ENDPOINTS)[N]> }} */
   #responses = {};
   /** @type {(failure: ApiError | null) => void} */
   #onRound;
@@ -64,6 +92,22 @@ export class Feed {
     });
   }
 
+  /** True once the sources that every page needs have loaded. */
+  get isComplete() {
+    return REQUIRED.every((name) => this.#data[name] !== undefined);
+  }
+
+  /** The latest responses. Throws unless `isComplete` is true. */
+  get data() {
+    if (!this.isComplete) throw new Error('the state of the cluster has not loaded yet');
+    return /** @type {Data} */ (this.#data);
+  }
+
+  /** Discards the data, so that polling starts again with the status alone. */
+  clear() {
+    this.#data = {};
+  }
+
   /** Polls all sources now, for example after a change or when the tab becomes visible. */
   refresh() {
     this.#dueMs = {};
@@ -77,11 +121,9 @@ export class Feed {
     const now = performance.now();
     // Load the status alone first, so that a wrong token is sent only once. Then load the members, because other
     // queries depend on their number.
-    const first = ['status', 'members'].find((name) => this.data[name] === undefined);
-    const due = Object.entries(SOURCES).filter(([name, source]) =>
-      first === undefined ? this.#isDue(name, source, now) : name === first,
-    );
-    const results = await Promise.all(due.map(([name, source]) => this.#poll(name, source)));
+    const first = /** @type {const} */ (['status', 'members']).find((name) => this.#data[name] === undefined);
+    const due = first === undefined ? NAMES.filter((name) => this.#isDue(name, now)) : [first];
+    const results = await Promise.all(due.map((name) => this.#poll(name)));
     this.#busy = false;
     const errors = results.filter((result) => result !== null);
     // An unreachable node or a rejected token takes precedence over other errors.
@@ -99,21 +141,25 @@ export class Feed {
     } else this.#timer = setTimeout(() => void this.#round(), document.hidden ? HIDDEN_ROUND_MS : ROUND_MS);
   }
 
-  /** @param {string} name @param {Source} source @param {number} now */
-  #isDue(name, { only, configured = false }, now) {
-    if (only !== undefined && !only.includes(this.page)) return false;
+  /** @param {Name} name @param {number} now */
+  #isDue(name, now) {
+    const { isNeeded, configured = false } = SOURCES[name];
+    if (isNeeded?.(this.page, this.#data) === false) return false;
     const dueMs = this.#dueMs[name];
     if (dueMs === undefined) return true;
-    return dueMs <= now && !(configured && this.data[name]?.revision === this.data['status'].revision);
+    const last = this.#data[name];
+    const isCurrent = last !== undefined && 'revision' in last && last.revision === this.#data.status?.revision;
+    return dueMs <= now && !(configured && isCurrent);
   }
 
-  /** @param {string} name @param {Source} source @returns {Promise<ApiError | null>} */
-  async #poll(name, { path, everyMs }) {
+  /** @template {Name} N @param {N} name @returns {Promise<ApiError | null>} */
+  async #poll(name) {
+    const { query, everyMs } = SOURCES[name];
     const since = performance.now();
     try {
-      const result = await getCached(path(this.data), this.#responses[name]);
-      this.#responses[name] = result;
-      this.data[name] = result.data;
+      const result = await getCached(ENDPOINTS[name], query?.(this.#data) ?? {}, this.#responses[name]);
+      Object.assign(this.#responses, { [name]: result });
+      Object.assign(this.#data, { [name]: result.data });
       return null;
     } catch (error) {
       if (error instanceof ApiError) return error;

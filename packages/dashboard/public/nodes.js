@@ -1,10 +1,12 @@
 // @ts-check
 /** The Nodes page: the state of each node, and actions such as drain, restart and remove. */
 import { confirmDialog, open, perform } from './actions.js';
-import { get, encodePart, send } from './api.js';
+import { request } from './api.js';
 import { button, cell, element, show, table } from './dom.js';
 import { unhealthyFirst, nodeStatus } from './summary.js';
 import { badge, count, duration, abbreviated } from './format.js';
+
+/** @import { DrainStatus, MemberStatus } from '@flotilla/shared/api' */
 
 /**
  * A follower's view of other nodes lags slightly, so a node counts as up to date if it is fewer entries behind than
@@ -13,7 +15,7 @@ import { badge, count, duration, abbreviated } from './format.js';
 const BEHIND_SHOWN_COUNT = 100;
 const DRAIN_DEADLINE_S = 30;
 
-/** Describes the phase and progress of a drain. @param {any} drain */
+/** Describes the phase and progress of a drain. @param {DrainStatus} drain */
 export function drainText({ phase, connections, addresses, since, propagationMs, deadlineMs, reason }) {
   const left = (/** @type {number} */ ms) => duration(Math.min(ms, Math.max(0, since + ms - Date.now())));
   const open = connections === null ? '' : `${count(connections, 'connection')} left`;
@@ -23,7 +25,7 @@ export function drainText({ phase, connections, addresses, since, propagationMs,
   return `Moving clients to other nodes: ${left(propagationMs)}${moving}${open === '' ? '' : `, ${open}`}`;
 }
 
-/** @param {any} member @param {number} appliedIndex */
+/** @param {MemberStatus} member @param {number} appliedIndex */
 function logText(member, appliedIndex) {
   // The match index of a dead node is stale.
   if (member.matchIndex === null || !member.alive) return 'unknown';
@@ -31,7 +33,7 @@ function logText(member, appliedIndex) {
   return behind < BEHIND_SHOWN_COUNT ? 'up to date' : `${behind.toLocaleString('en')} behind`;
 }
 
-/** @param {any} member @returns {string} */
+/** @param {MemberStatus} member @returns {string} */
 function whyOf({ drain, reasons, healed, witness }) {
   if (drain?.fence) return `${drain.reason}${drain.fence.differs ? `; differs in ${drain.fence.differs}` : ''}`;
   if (drain !== null) return drainText(drain);
@@ -46,20 +48,17 @@ function whyOf({ drain, reasons, healed, witness }) {
  */
 async function connectionsOf(id) {
   try {
-    const { proxyThreads } = await get(`/v1/members/${encodePart(id)}/status`);
-    return proxyThreads.reduce((/** @type {number} */ sum, /** @type {any} */ item) => sum + item.connections, 0);
+    const { proxyThreads } = await request('GET /v1/members/:id/status', { params: { id } });
+    return proxyThreads.reduce((sum, item) => sum + item.connections, 0);
   } catch {
     return null;
   }
 }
 
 /** @param {string} id */
-const drainPath = (id) => `/v1/members/${encodePart(id)}/drain`;
+const undrain = (id) => () => request('DELETE /v1/members/:id/drain', { params: { id } });
 
-/** @param {string} id */
-const undrain = (id) => () => send('DELETE', drainPath(id));
-
-/** @param {string} id @param {any[]} members */
+/** @param {string} id @param {readonly MemberStatus[]} members */
 async function drain(id, members) {
   const others = members.filter((item) => item.id !== id && item.ready && item.alive).map((item) => item.id);
   const open = await connectionsOf(id);
@@ -96,7 +95,7 @@ async function drain(id, members) {
   const reason = String(form.get('reason') ?? '');
   const body = { deadlineMs: Number(form.get('seconds')) * 1000, ...(reason === '' ? {} : { reason }) };
   await perform({
-    run: () => send('PUT', drainPath(id), { body }),
+    run: () => request('PUT /v1/members/:id/drain', { params: { id }, body }),
     done: `${id} is being drained.`,
     undo: undrain(id),
     undone: `${id} is back in service.`,
@@ -108,16 +107,16 @@ const returnToService = (id) =>
   perform({
     run: undrain(id),
     done: `${id} is back in service.`,
-    undo: () => send('PUT', drainPath(id), { body: {} }),
+    undo: () => request('PUT /v1/members/:id/drain', { params: { id }, body: {} }),
     undone: `${id} is being drained.`,
   });
 
 /** @param {string} id @param {string | null} previous */
 const transferLeadership = (id, previous) =>
   perform({
-    run: () => send('POST', '/v1/leader/transfer', { body: { to: id } }),
+    run: () => request('POST /v1/leader/transfer', { body: { to: id } }),
     done: `${id} is now the leader.`,
-    undo: previous === null ? undefined : () => send('POST', '/v1/leader/transfer', { body: { to: previous } }),
+    undo: previous === null ? undefined : () => request('POST /v1/leader/transfer', { body: { to: previous } }),
     undone: `${previous} is the leader again.`,
   });
 
@@ -135,10 +134,13 @@ async function restartOrStop(id, verb) {
     danger: verb === 'stop',
   });
   if (confirmed === null) return;
-  await perform({ run: () => send('POST', `/v1/members/${encodePart(id)}/${verb}`), done: `${id}: ${verb} accepted.` });
+  await perform({
+    run: () => request(`POST /v1/members/:id/${verb}`, { params: { id } }),
+    done: `${id}: ${verb} accepted.`,
+  });
 }
 
-/** @param {string} id @param {any[]} members */
+/** @param {string} id @param {readonly MemberStatus[]} members */
 async function remove(id, members) {
   const left = members.filter((item) => item.id !== id && item.voter);
   const alive = left.filter((item) => item.alive).length;
@@ -152,10 +154,10 @@ async function remove(id, members) {
     danger: true,
   });
   if (confirmed !== null)
-    await perform({ run: () => send('DELETE', `/v1/members/${encodePart(id)}`), done: `${id} was removed.` });
+    await perform({ run: () => request('DELETE /v1/members/:id', { params: { id } }), done: `${id} was removed.` });
 }
 
-/** Opens the dialog with all actions for a node. @param {any} member @param {import('./feed.js').Data} data */
+/** Opens the dialog with all actions for a node. @param {MemberStatus} member @param {import('./feed.js').Data} data */
 function manage(member, { members, status }) {
   const { id } = member;
   const drained = member.drain?.phase === 'drained';
@@ -210,19 +212,18 @@ function manage(member, { members, status }) {
 /** @param {import('./app.js').App} app */
 export function nodesPage(app) {
   const { table: nodeTable, body } = table('Nodes', ['Node', 'State', 'Role', 'Log', 'Version', 'API', 'Actions']);
-  /** @param {any} member */
+  /** @param {MemberStatus} member */
   const row = (member) => {
     const { status } = app.feed.data;
     const [tone, word] = nodeStatus(member);
     const role = member.voter ? member.role : 'learner';
     const why = whyOf(member);
     const log = logText(member, status.appliedIndex);
-    const find = () =>
-      app.feed.data['members'].items.find((/** @type {any} */ item) => item.id === member.id) ?? member;
+    const find = () => app.feed.data.members.items.find((item) => item.id === member.id) ?? member;
     const main =
       member.drain !== null && !member.drain.fence
         ? button('Return to service', () => void returnToService(member.id))
-        : button('Drain …', () => void drain(member.id, app.feed.data['members'].items), {
+        : button('Drain …', () => void drain(member.id, app.feed.data.members.items), {
             disabled: !member.alive || member.drain !== null,
           });
     return {

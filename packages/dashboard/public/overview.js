@@ -1,11 +1,12 @@
 // @ts-check
 /** The Overview page: key figures, traffic charts, nodes, steering and recent events. */
-import { get } from './api.js';
 import { byId, element, show } from './dom.js';
 import { eventText, showEvents } from './events.js';
 import { steeringSections } from './steering.js';
 import { isDown, unhealthyFirst, nodeStatus } from './summary.js';
 import { badge, count } from './format.js';
+
+/** @import { ClusterEvent, MemberStatus } from '@flotilla/shared/api' */
 
 const EVENTS_SHOWN_COUNT = 30;
 
@@ -21,9 +22,9 @@ const tile = (title, value, more, href) =>
 
 /** @param {import('./feed.js').Data} data @returns {{ key: string, data: string[], make: () => Element }[]} */
 function tiles({ status, members, health }) {
-  const ready = members.items.filter((/** @type {any} */ item) => item.ready).length;
+  const ready = members.items.filter((item) => item.ready).length;
   const down = health.items.filter(isDown).length;
-  const pools = new Set(health.items.map((/** @type {any} */ item) => item.pool)).size;
+  const pools = new Set(health.items.map((item) => item.pool)).size;
   const leader = status.leader === null ? ['none', 'changes are refused'] : [status.leader.id, `term ${status.term}`];
   /** @type {[string, string, string, string][]} */
   const all = [
@@ -45,10 +46,11 @@ function tiles({ status, members, health }) {
   return all.map((item) => ({ key: item[0], data: item, make: () => tile(...item) }));
 }
 
-/** @param {any} member */
+/** @param {MemberStatus} member */
 function nodeCard(member) {
   const [tone, word] = nodeStatus(member);
-  const why = member.drain?.connections > 0 ? `${count(member.drain.connections, 'connection')} left` : '';
+  const open = member.drain?.connections ?? 0;
+  const why = open > 0 ? `${count(open, 'connection')} left` : '';
   const role = member.role === 'leader' ? 'leader' : '';
   return {
     key: member.id,
@@ -85,31 +87,28 @@ const firstSteps = () =>
     element('p', { class: 'hint' }, 'From a file: ', element('code', {}, 'flotilla apply FILE')),
   );
 
-/** Imported through a variable, so that the page type-checks and works without the charts module. */
-const CHARTS = './charts.js';
-
 /**
  * Loads the charts in the background, so that the rest of the page does not wait for them.
  * @param {import('./app.js').App} app @param {HTMLElement} container
  */
 function chartsIn(app, container) {
-  /** @type {any} */
+  /** @type {ReturnType<typeof import('./charts.js').mountCharts> | null} */
   let charts = null;
   let isOpen = true;
   /** @type {{ time: string, kind: string, text: string }[]} */
   let marks = [];
   let signature = '';
   const load = async () => {
-    const { mountCharts } = await import(CHARTS);
+    const { mountCharts } = await import('./charts.js');
     if (!isOpen) return;
     document.head.append(element('link', { rel: 'stylesheet', href: '/charts.css' }));
-    charts = mountCharts(container, { get });
+    charts = mountCharts(container);
     charts.select(app.route.chosen);
     charts.setMarks(marks);
   };
   load().catch((error) => console.warn('no charts:', error));
   return {
-    /** @param {any[]} events */
+    /** @param {readonly ClusterEvent[]} events */
     setMarks(events) {
       const next = `${events.length} ${events[0]?.index} ${events[0]?.summary}`;
       if (next === signature) return;

@@ -1,21 +1,23 @@
 // @ts-check
 /** The list of configuration revisions, with their diffs and rollback. */
 import { confirmDialog, fail, open, perform } from './actions.js';
-import { get, send } from './api.js';
+import { dryRun, LOCAL, request } from './api.js';
 import { diffView } from './diff.js';
 import { button, element, show } from './dom.js';
 import { isolated, timeTag } from './format.js';
+
+/** @import { RevisionSummary } from '@flotilla/shared/api' */
 
 const REVISIONS_COUNT = 50;
 /** A rollback keeps renewed certificates and backend states, like `flotilla rollback`. */
 const keep = ['certificates', 'states'];
 
 /** @param {object} body @param {number} now the revision that must still be current */
-const rollBack = (body, now) => send('POST', '/v1/config/rollback', { body, revision: now });
+const rollBack = (body, now) => request('POST /v1/config/rollback', { body, revision: now });
 
 /**
  * Runs a configuration change. Undo fails if there has been another change since, so that it is not lost.
- * @param {() => Promise<any>} run @param {string} done @param {number} previous
+ * @param {() => Promise<{ revision: number }>} run @param {string} done @param {number} previous
  */
 export const changeConfig = (run, done, previous) =>
   perform({
@@ -28,7 +30,7 @@ export const changeConfig = (run, done, previous) =>
 /** Previews a rollback and runs it after confirmation. @param {number} revision @param {number} current */
 export async function confirmRollback(revision, current) {
   try {
-    const { changed, diff, warnings } = await send('POST', '/v1/config/rollback?dryRun=true', {
+    const { changed, diff, warnings } = await dryRun('POST /v1/config/rollback', {
       body: { revision, keep },
     });
     const intro = changed
@@ -48,10 +50,10 @@ export async function confirmRollback(revision, current) {
   }
 }
 
-/** @param {any} row a history entry */
+/** @param {RevisionSummary} row */
 async function showRevision({ revision, summary, author }) {
   try {
-    const { diff } = await get(`/v1/config/history/${revision}?consistency=local`);
+    const { diff } = await request('GET /v1/config/history/:revision', { params: { revision }, query: LOCAL });
     const content = element(
       'div',
       {},
@@ -72,7 +74,7 @@ async function showRevision({ revision, summary, author }) {
   }
 }
 
-/** @param {any} row @param {number} index 0 for the current revision @param {() => number} current */
+/** @param {RevisionSummary} row @param {number} index 0 for the current revision @param {() => number} current */
 const revisionLine = (row, index, current) =>
   element(
     'li',
@@ -93,8 +95,8 @@ const revisionLine = (row, index, current) =>
 /** @param {Element} list @param {() => number} current returns the current revision */
 export async function showRevisions(list, current) {
   try {
-    const { items } = await get(`/v1/config/history?consistency=local&limit=${REVISIONS_COUNT}`);
-    const rows = items.map((/** @type {any} */ row, /** @type {number} */ index) => ({
+    const { items } = await request('GET /v1/config/history', { query: { ...LOCAL, limit: REVISIONS_COUNT } });
+    const rows = items.map((row, index) => ({
       key: String(row.revision),
       data: index === 0,
       make: () => revisionLine(row, index, current),

@@ -1,25 +1,23 @@
 // @ts-check
 /** The Sessions page: list, find and remove sticky sessions. */
 import { confirmDialog, fail, perform } from './actions.js';
-import { get, encodePart, send } from './api.js';
+import { LOCAL, request } from './api.js';
 import { button, cell, element, show, table } from './dom.js';
 import { clock, isolated } from './format.js';
+
+/** @import { StickySession } from '@flotilla/shared/api' */
 
 const PAGE_COUNT = 100;
 const NONE =
   'No sessions. Only pools with source-ip, header or cookie-learn affinity store sessions. With cookie affinity, the clients store them.';
 
 class SessionsPage {
-  #pool = /** @type {HTMLSelectElement} */ (
-    element('select', { 'aria-label': 'Pool', onchange: () => void this.#load() })
-  );
-  #key = /** @type {HTMLInputElement} */ (
-    element('input', { type: 'search', placeholder: 'Address, header or cookie', 'aria-label': 'Session key' })
-  );
+  #pool = element('select', { 'aria-label': 'Pool', onchange: () => void this.#load() });
+  #key = element('input', { type: 'search', placeholder: 'Address, header or cookie', 'aria-label': 'Session key' });
   #state = element('p', { class: 'hint', role: 'status' });
   #more = button('Show more', () => void this.#load(this.#cursor), { hidden: true });
   #table = table('Sessions', ['Session', 'Pool', 'Backend', 'Expires', 'Action']);
-  /** @type {any[]} */
+  /** @type {readonly StickySession[]} */
   #items = [];
   /** @type {string | null} */
   #cursor = null;
@@ -46,7 +44,7 @@ class SessionsPage {
 
   /** @param {import('./feed.js').Data} data */
   update({ pools }) {
-    const names = ['', ...(pools?.items ?? []).map((/** @type {any} */ item) => item.name)];
+    const names = ['', ...(pools?.items ?? []).map((item) => item.name)];
     const option = (/** @type {string} */ name) => element('option', { value: name }, name || 'All pools');
     show(
       this.#pool,
@@ -63,7 +61,7 @@ class SessionsPage {
     this.#state.textContent = this.#items.length === 0 ? NONE : '';
   }
 
-  /** @param {any} session */
+  /** @param {StickySession} session */
   #row(session) {
     return element(
       'tr',
@@ -82,10 +80,9 @@ class SessionsPage {
 
   /** @param {string | null} [from] */
   async #load(from = null) {
-    const pool = this.#pool.value;
-    const query = `${pool === '' ? '' : `&pool=${encodePart(pool)}`}${from === null ? '' : `&cursor=${encodePart(from)}`}`;
+    const query = { ...LOCAL, limit: PAGE_COUNT, pool: this.#pool.value || undefined, cursor: from ?? undefined };
     try {
-      const page = await get(`/v1/sessions?consistency=local&limit=${PAGE_COUNT}${query}`);
+      const page = await request('GET /v1/sessions', { query });
       this.#items = from === null ? page.items : [...this.#items, ...page.items];
       this.#cursor = page.cursor;
       this.#draw();
@@ -99,7 +96,8 @@ class SessionsPage {
     if (key === '') return this.#load();
     if (!this.#hasPool()) return undefined;
     try {
-      this.#items = [await get(`/v1/sessions/${encodePart(this.#pool.value)}/${encodePart(key)}?consistency=local`)];
+      const params = { pool: this.#pool.value, key };
+      this.#items = [await request('GET /v1/sessions/:pool/:key', { params, query: LOCAL })];
       this.#cursor = null;
       return this.#draw();
     } catch (error) {
@@ -113,7 +111,7 @@ class SessionsPage {
     return this.#pool.value !== '';
   }
 
-  /** @param {any} session */
+  /** @param {StickySession} session */
   async #remove({ pool, key, backend }) {
     const paragraphs = [
       `The client's next request may go to a backend other than ${backend}. It would lose any state stored only there, such as a shopping cart.`,
@@ -124,7 +122,7 @@ class SessionsPage {
       null
     )
       return;
-    const run = () => send('DELETE', `/v1/sessions/${encodePart(pool)}/${encodePart(key)}`);
+    const run = () => request('DELETE /v1/sessions/:pool/:key', { params: { pool, key } });
     if (await perform({ run, done: 'The session was removed.' })) await this.#load();
   }
 
@@ -137,7 +135,7 @@ class SessionsPage {
     ];
     const title = `Remove all sessions of ${pool}?`;
     if ((await confirmDialog({ title, paragraphs, confirm: 'Remove all', danger: true })) === null) return;
-    const run = () => send('DELETE', `/v1/sessions?pool=${encodePart(pool)}`);
+    const run = () => request('DELETE /v1/sessions', { query: { pool } });
     if (await perform({ run, done: `The sessions of ${pool} were removed.` })) await this.#load();
   }
 }

@@ -3,6 +3,8 @@
 import { cell, element, show, table } from './dom.js';
 import { badge, clock } from './format.js';
 
+/** @import { AddressPlacement, ApiResponse, DnsNameStatus, SteeringNode } from '@flotilla/shared/api' */
+
 /** Maximum number of items to list. A DNS name for a pool can have thousands of backends. */
 const LISTED_COUNT = 8;
 
@@ -15,7 +17,7 @@ export function listed(all) {
   return `${all.slice(0, LISTED_COUNT).join(', ')}${more}`;
 }
 
-/** @param {any} entry a virtual address */
+/** @param {AddressPlacement} entry */
 function addressRow({ name, address, holders, since, movingTo, reason }) {
   const held = holders.length === 0 ? 'no node' : holders.join(', ');
   const tone = holders.length === 0 ? 'bad' : movingTo === null ? 'good' : 'warn';
@@ -35,9 +37,9 @@ function addressRow({ name, address, holders, since, movingTo, reason }) {
   };
 }
 
-/** @param {any} node */
+/** @param {SteeringNode} node */
 function sessionRows({ id, bgp }) {
-  return bgp.map((/** @type {any} */ session) => ({
+  return bgp.map((session) => ({
     key: `${id} ${session.neighbor}`,
     data: session,
     make: () =>
@@ -57,7 +59,7 @@ function sessionRows({ id, bgp }) {
   }));
 }
 
-/** @param {any} entry a DNS name */
+/** @param {DnsNameStatus} entry */
 function nameRow({ name, answers, missing }) {
   const tone = answers.length === 0 ? 'bad' : missing.length === 0 ? 'good' : 'warn';
   const [present, absent] = [listed(answers) || 'nothing', listed(missing) || '–'];
@@ -75,7 +77,7 @@ function nameRow({ name, answers, missing }) {
   };
 }
 
-/** @param {any} node */
+/** @param {SteeringNode} node */
 function problemRows({ id, reasons }) {
   return [...new Set(reasons)].map((reason) => ({
     key: `${id} ${reason}`,
@@ -88,14 +90,14 @@ function problemRows({ id, reasons }) {
  * @param {string} id
  * @param {string} title
  * @param {string[]} columns
- * @param {(steering: any) => import('./dom.js').Item[]} rowsOf
+ * @param {(steering: ApiResponse<'GET /v1/steering'>) => import('./dom.js').Item[]} rowsOf
  */
 function section(id, title, columns, rowsOf) {
   const { table: tableElement, body } = table(title, columns);
   const root = element('section', { id, hidden: true }, element('h2', {}, title), tableElement);
   return {
     root,
-    /** @param {any} steering undefined until the node has responded */
+    /** @param {ApiResponse<'GET /v1/steering'> | undefined} steering undefined until the node has responded */
     update(steering) {
       const rows = steering === undefined ? [] : rowsOf(steering);
       root.hidden = rows.length === 0;

@@ -2,21 +2,24 @@
 /** Summarizes the state of the cluster for the status banner: what is wrong, what it means and what to do. */
 import { count, duration, listed } from './format.js';
 
+/** @import { ApiResponse, BackendHealth, MemberStatus, NodeStatus } from '@flotilla/shared/api' */
+
 /** Limits the height of the banner. The Backends page has the full list. */
 const BACKENDS_NAMED_COUNT = 5;
 const NODES_NAMED_COUNT = 5;
 /** Clusters up to this size fit on the screen, so their nodes keep a fixed order. */
 const NODES_KEPT_COUNT = 8;
 
+/** @typedef {ApiResponse<'GET /v1/pools/:name'>} Pool */
 /** @typedef {{ tone: 'good' | 'warn' | 'bad', title: string, details: string[] }} Summary */
 
 /** @param {string[]} names */
 const are = (names) => (names.length === 1 ? 'is' : 'are');
 
-/** @param {any} item an item of `GET /v1/health` */
+/** @param {Pick<BackendHealth, 'verdict' | 'avoidedHere'>} health */
 export const isDown = ({ verdict, avoidedHere }) => (verdict !== 'up' && verdict !== 'unknown') || avoidedHere;
 
-/** @param {any} member @returns {[import('./format.js').Tone, string]} */
+/** @param {MemberStatus} member @returns {[import('./format.js').Tone, string]} */
 export function nodeStatus(member) {
   if (!member.alive) return ['bad', 'down'];
   if (member.drain?.fence) return ['warn', member.drain.fence.healing ? 'healing' : 'fenced'];
@@ -27,21 +30,24 @@ export function nodeStatus(member) {
 
 const TONES = ['bad', 'warn', 'good'];
 
-/** In large clusters, sorts nodes that need attention first. @param {any[]} members @returns {any[]} */
+/** In large clusters, sorts nodes that need attention first. @param {readonly MemberStatus[]} members */
 export function unhealthyFirst(members) {
   if (members.length <= NODES_KEPT_COUNT) return members;
-  const rank = (/** @type {any} */ member) => TONES.indexOf(nodeStatus(member)[0]);
+  const rank = (/** @type {MemberStatus} */ member) => TONES.indexOf(nodeStatus(member)[0]);
   return members.toSorted((a, b) => rank(a) - rank(b) || a.id.localeCompare(b.id, 'en', { numeric: true }));
 }
 
 /** @param {string[]} names */
 const named = (names) => (names.length <= NODES_NAMED_COUNT ? listed(names) : count(names.length, 'node'));
 
-/** @param {any} status @param {any[]} members @param {any[]} health @returns {Summary} */
-export function summary(status, members, health) {
+/**
+ * @param {NodeStatus} status @param {readonly MemberStatus[]} members @param {readonly BackendHealth[]} health
+ * @param {readonly Pool[]} pools empty until they have loaded
+ * @returns {Summary}
+ */
+export function summary(status, members, health, pools) {
   const gone = members.filter(({ alive }) => !alive).map(({ id }) => id);
-  const down = health.filter(isDown);
-  const problems = [...nodeProblems(members), ...backendProblems(down, health), ...status.warnings];
+  const problems = [...nodeProblems(members), ...backendProblems(health, pools), ...status.warnings];
   if (!status.quorum) {
     return {
       tone: 'bad',
@@ -49,7 +55,7 @@ export function summary(status, members, health) {
       details: [
         `Traffic continues with the state from ${duration(status.staleMs ?? 0)} ago. This node avoids backends that it cannot reach.`,
         'Changes are refused until a majority is available again. Start the missing nodes or repair the network, and the cluster recovers automatically.',
-        ...backendProblems(down, health),
+        ...backendProblems(health, pools),
         ...status.warnings,
       ],
     };
@@ -78,7 +84,7 @@ export function summary(status, members, health) {
   };
 }
 
-/** @param {any[]} members @returns {string[]} */
+/** @param {readonly MemberStatus[]} members @returns {string[]} */
 function nodeProblems(members) {
   const troubled = members.filter(({ alive, ready, witness }) => alive && !ready && !witness);
   const unnamed = troubled.length - NODES_NAMED_COUNT;
@@ -96,14 +102,34 @@ function nodeProblems(members) {
   ];
 }
 
-/** @param {any[]} down @param {any[]} health @returns {string[]} */
-function backendProblems(down, health) {
+/** Returns the names of the pools in which all backends are down. @param {readonly BackendHealth[]} health */
+export function poolsDown(health) {
   const alive = new Set(health.filter((item) => !isDown(item)).map(({ pool }) => pool));
-  const dead = [...new Set(down.map(({ pool }) => pool))].filter((pool) => !alive.has(pool));
-  const others = down.filter(({ pool }) => alive.has(pool));
+  return [...new Set(health.map(({ pool }) => pool))].filter((pool) => !alive.has(pool));
+}
+
+/** Returns true if state and weight allow new requests. @param {Pool['backends'][number]} backend */
+export const isInService = ({ state, weight }) => state === 'enabled' && weight > 0;
+
+/** @param {string} name @param {readonly Pool[]} pools @param {readonly BackendHealth[]} health */
+function poolDownText(name, pools, health) {
+  const problem = `All backends of pool ${name} are down`;
+  const pool = pools.find((item) => item.name === name);
+  if (pool === undefined) return `${problem}.`;
+  // `failOpen` ignores verdicts, but not states and weights.
+  const excluded = new Set(pool.backends.filter((backend) => !isInService(backend)).map(({ id }) => id));
+  return pool.failOpen && health.some((item) => item.pool === name && !excluded.has(item.backend))
+    ? `${problem}; requests are still sent to them because failOpen is set.`
+    : `${problem}; its requests fail with 503.`;
+}
+
+/** @param {readonly BackendHealth[]} health @param {readonly Pool[]} pools @returns {string[]} */
+function backendProblems(health, pools) {
+  const dead = poolsDown(health);
+  const others = health.filter((item) => isDown(item) && !dead.includes(item.pool));
   const unnamed = others.length - BACKENDS_NAMED_COUNT;
   return [
-    ...dead.map((pool) => `All backends of pool ${pool} are down; its requests fail with 503.`),
+    ...dead.map((pool) => poolDownText(pool, pools, health)),
     ...others
       .slice(0, BACKENDS_NAMED_COUNT)
       .map(({ pool, backend, verdict, reason, avoidedHere }) =>
