@@ -28,7 +28,7 @@ const SHOWN = { all: 'All', down: 'Not up', differing: 'Nodes disagree', out: 'O
  */
 
 /** @param {Health} health @returns {import('./format.js').Tone} */
-export function verdictTone({ verdict, avoidedHere }) {
+function verdictTone({ verdict, avoidedHere }) {
   if (avoidedHere) return 'warn';
   if (verdict === 'up') return 'good';
   return verdict === 'unknown' ? 'quiet' : 'bad';

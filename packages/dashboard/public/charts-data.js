@@ -29,7 +29,7 @@ const unknown = (count) => Array.from({ length: count }, () => null);
 const sum = (column) => column.reduce((/** @type {number} */ total, value) => total + (value ?? 0), 0);
 
 /** @param {Pick<TrafficFigures, 'requests' | 'connections'>} line */
-export const trafficOf = ({ requests, connections }) => sum(requests) + sum(connections);
+const trafficOf = ({ requests, connections }) => sum(requests) + sum(connections);
 
 export class Traffic {
   stepMs = 5000;

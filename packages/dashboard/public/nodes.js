@@ -16,7 +16,7 @@ const BEHIND_SHOWN_COUNT = 100;
 const DRAIN_DEADLINE_S = 30;
 
 /** Describes the phase and progress of a drain. @param {DrainStatus} drain */
-export function drainText({ phase, connections, addresses, since, propagationMs, deadlineMs, reason }) {
+function drainText({ phase, connections, addresses, since, propagationMs, deadlineMs, reason }) {
   const left = (/** @type {number} */ ms) => duration(Math.min(ms, Math.max(0, since + ms - Date.now())));
   const open = connections === null ? '' : `${count(connections, 'connection')} left`;
   if (phase === 'drained') return `Can be restarted or stopped.${reason === '' ? '' : ` Reason: ${reason}`}`;
