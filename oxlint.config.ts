@@ -24,7 +24,7 @@ export const importTable = {
   },
   dashboard: {
     may: ['shared'],
-    fix: 'dashboard is a client of the API: it may import only the response types of @flotilla/shared.',
+    fix: 'dashboard is a client of the API: it may import only the response types of @flotilla/shared/api.',
   },
   node: {
     may: ['shared', 'raft', 'store', 'dataplane', 'controlplane', 'dashboard', 'steering'],

@@ -149,7 +149,7 @@ it('deletes a backend and then reports it as not found', async () => {
 it('explains how a request is routed, given a path or a URL', async () => {
   const byPath = await run('explain', '/login', '--client-ip', '10.0.0.9');
   expect(byPath.stdout, byPath.stderr).toMatch(
-    /route 0 of listener web \(matches everything\)\n→ pool api: round-robin/,
+    /routes\[0\] of listener web \(matches everything\)\n→ pool api: round-robin/,
   );
   expect(byPath.stdout).toMatch(/b1 +up +enabled +\d+ +\d+(\.\d)? %/);
   expect((await json<{ route: number }>('explain', 'http://example.com/x')).route).toBe(0);

@@ -57,7 +57,7 @@ it('warns immediately that health checks fail and suggests changing health.path'
 });
 
 it('picks the listener for explain, or asks for --listener if it is ambiguous', async () => {
-  expect((await run('explain', '/x')).stdout).toContain('route 0 of listener shop');
+  expect((await run('explain', '/x')).stdout).toContain('routes[0] of listener shop');
   writeFileSync(
     file,
     stringify({
@@ -103,7 +103,7 @@ it('serves explain, backup and history without a quorum and reports the age of t
   const staleNotice = /^There is no quorum\. This is the state of 127\.0\.0\.1:\d+ as of \d/;
   const explained = await run('explain', 'http://example.com:8080/x');
   expect([explained.stdout, explained.stderr]).toEqual([
-    expect.stringContaining('route 0 of listener shop'),
+    expect.stringContaining('routes[0] of listener shop'),
     expect.stringMatching(staleNotice),
   ]);
   expect((await run('backup', join(directory, 'late.json'), '--secrets')).stderr).toMatch(staleNotice);

@@ -97,7 +97,7 @@ const BANS: Readonly<Record<string, Ban>> = {
   },
   'value in the dashboard has the type any': {
     pattern: /@\w+ \{[^\n]*?(?<=[{<,|(:>] ?)(any\b|\*(?=[},>]))/,
-    fix: 'derive the type from ApiResponse of @flotilla/shared, or use unknown',
+    fix: 'derive the type from ApiResponse of @flotilla/shared/api, or use unknown',
     where: (path) => path.startsWith('packages/dashboard/public/'),
     inComments: true,
   },

@@ -128,11 +128,11 @@ class Control implements ControlHandle {
     const { apiListen, apiTls, version } = this.#settings;
     const authenticator = this.#authenticator;
     const { pages } = this.#node.api;
-    const onNoted = (note: CallRecord): void => this.#log.warn(note, 'API');
+    const onCallRecord = (note: CallRecord): void => this.#log.warn(note, 'API');
     const onInternalError = (error: unknown, request: object): void =>
       this.#log.error({ err: error, ...request }, 'unexpected error in the API');
     const host = () => this.#member?.host ?? null;
-    const options = { authenticator, tls: apiTls, version, pages, host, onNoted, onInternalError };
+    const options = { authenticator, tls: apiTls, version, pages, host, onCallRecord, onInternalError };
     const addRoutes = (app: FastifyInstance): void => {
       coreRoutes(app, this.#node.api);
       for (const feature of this.#features) feature.routes?.(app);

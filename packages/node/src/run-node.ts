@@ -115,8 +115,8 @@ function renew(
   { supervisor, log }: { readonly supervisor: Supervisor; readonly log: Logger },
 ): string | null {
   if (!resolved.ok) {
-    log.error({ faults: resolved.faults }, 'invalid settings; tokens and certificates were not reloaded');
-    return `invalid settings: ${resolved.faults.map(({ path, message }) => `${path}: ${message}`).join('; ')}`;
+    log.error({ faults: resolved.errors }, 'invalid settings; tokens and certificates were not reloaded');
+    return `invalid settings: ${resolved.errors.map(({ path, message }) => `${path}: ${message}`).join('; ')}`;
   }
   const error = transitionError(before, resolved.settings) ?? renewalError(resolved.settings);
   if (error === null) supervisor.renew(resolved.settings);

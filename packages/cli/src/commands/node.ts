@@ -41,7 +41,7 @@ function nodeCommand(): Command {
       const resolved = resolve();
       if (!resolved.ok) {
         remark('flotilla: invalid settings:');
-        for (const { path, message } of resolved.faults) remark(`  ${path}: ${message}`);
+        for (const { path, message } of resolved.errors) remark(`  ${path}: ${message}`);
         process.exit(EXIT.configuration);
       }
       process.exit(await runNode(resolved.settings, resolve));

@@ -83,8 +83,6 @@ function planNode(options: { number: number; data: string; portShift: number; co
     publicAddresses: `127.0.0.${number}`,
     // Three nodes share this machine with their backends and clients.
     proxyThreads: 1,
-    // Three simultaneous warm-ups would compete for CPU while the user is waiting.
-    warmUpMs: 0,
     drainMs: DEMO_DRAIN_MS,
     initialConfig: configFile,
   };

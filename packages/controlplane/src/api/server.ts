@@ -51,7 +51,7 @@ export interface ServerOptions {
   /** Null until the node is a member. */
   readonly host?: () => ClusterHost | null;
   /** Called for events that the replicated audit trail omits: rejected callers, and commands that change no state. */
-  readonly onNoted: (record: CallRecord) => void;
+  readonly onCallRecord: (record: CallRecord) => void;
   readonly onInternalError: (error: unknown, request: { readonly method: string; readonly url: string }) => void;
 }
 
@@ -76,7 +76,7 @@ export async function createServer(options: ServerOptions, routes: Routes): Prom
   addBodyParsers(app, announceLongWork(app, options.host ?? (() => null)));
   addValidation(app);
   addAuthentication(app, options.authenticator);
-  addCommandLog(app, options.onNoted);
+  addCommandLog(app, options.onCallRecord);
   addErrors(app, options);
   await addOpenApi(app, options.version, options.pages ?? []);
   routes(app);
@@ -157,11 +157,11 @@ function signatureOf({ headers, method, url }: FastifyRequest): Pick<Credentials
 }
 
 /** Logs transfer, restart and stop commands, whatever their outcome. Only these routes get the hook. */
-function addCommandLog(app: FastifyInstance, onNoted: ServerOptions['onNoted']): void {
+function addCommandLog(app: FastifyInstance, onCallRecord: ServerOptions['onCallRecord']): void {
   app.addHook('onRoute', (route: RouteOptions) => {
     if (route.method !== 'POST' || !/\/(transfer|restart|stop)$/.test(route.url)) return;
     route.onResponse = (request, reply, done) => {
-      if (!isRefusedCaller(request, reply.statusCode)) onNoted(callRecord(request, reply.statusCode));
+      if (!isRefusedCaller(request, reply.statusCode)) onCallRecord(callRecord(request, reply.statusCode));
       done();
     };
   });
@@ -201,7 +201,7 @@ function addErrors(app: FastifyInstance, options: ServerOptions): void {
   app.setErrorHandler((error, request: FastifyRequest, reply) => {
     const apiError = toFlotillaError(error);
     if (isRefusedCaller(request, apiError.status) && apiError.cause !== REPEATED_TOKEN)
-      options.onNoted(callRecord(request, apiError.status));
+      options.onCallRecord(callRecord(request, apiError.status));
     // Log the route pattern, because the URL may contain a session key or a cookie.
     const { url = '' } = request.routeOptions;
     if (apiError.code === 'INTERNAL') options.onInternalError(error, { method: request.method, url });

@@ -17,7 +17,7 @@ export interface LeaderTask {
 
 /** Conditions that affect the readiness of this node and its traffic. */
 export interface NodeConditions
-  extends Partial<Pick<ReadinessFacts, 'notFound' | 'listenerFaults' | 'stopping' | 'quarantine' | 'removed'>> {
+  extends Partial<Pick<ReadinessFacts, 'notFound' | 'listenerErrors' | 'stopping' | 'quarantine' | 'removed'>> {
   /** A drain that takes precedence over the one in the replicated state. */
   readonly drain?: Pick<DrainRow, 'phase' | 'phaseSinceMs' | 'deadlineMs'> | null;
 }

@@ -127,7 +127,7 @@ export class Member {
     const all = this.hooks.flatMap((hooks) => hooks.conditions?.() ?? []);
     return {
       notFound: () => all.flatMap(({ notFound }) => notFound?.() ?? []),
-      listenerFaults: all.flatMap(({ listenerFaults }) => listenerFaults ?? []),
+      listenerErrors: all.flatMap(({ listenerErrors }) => listenerErrors ?? []),
       stopping: all.some(({ stopping }) => stopping),
       removed: all.some(({ removed }) => removed),
       quarantine: all.find(({ quarantine }) => quarantine)?.quarantine ?? '',

@@ -31,7 +31,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     host: () => gate.host(),
     tls,
     callAs,
-    portFaults: (ports) => serving.portErrors(ports),
+    portErrors: (ports) => serving.portErrors(ports),
   });
   const status = new NodeStatusReader(options, gate);
   const serving = new Serving({ settings, publisher, gate, peerClient });
@@ -50,7 +50,7 @@ export function createNodeServices(options: NodeContextOptions): NodeServices {
     metrics: () => scrape.text(gate.member, status.traffic().ready),
     loads: () => scrape.loads(gate.member),
     recentLoad: () => options.features().flatMap((feature) => feature.recentLoad?.() ?? [])[0] ?? null,
-    callMember: (id, call) => peerClient.ask(id, call),
+    callMember: (id, call) => peerClient.call(id, call),
     end: (how) => links.onEnd?.(how),
   };
   return { settings, links, log, api, gate, status, publisher, metrics, scrape, credentials, identity, callAs, tls };

@@ -62,10 +62,10 @@ export class NodeStatusReader implements NodeViews {
     const reasons = this.#readiness.reasons({
       caughtUp: member.tasks.caughtUp,
       notFound: () => (storeError === null ? conditions.notFound() : [storeError]),
-      listenerFaults: [
-        ...member.feed.faults,
-        ...publisher.listenerFaults(state.listeners.keys()),
-        ...conditions.listenerFaults,
+      listenerErrors: [
+        ...member.feed.errors,
+        ...publisher.listenerErrors(state.listeners.keys()),
+        ...conditions.listenerErrors,
       ],
       unknownBackends: () => unknownBackends(state),
       awaitsConfig: state.meta.revision === 0 && settings.seedConfig !== null,

@@ -45,6 +45,6 @@ export class Serving implements ServingStatus {
   }
 
   clusterPortErrors(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortError[]> {
-    return this.#options.peerClient.portFaults(ports, caller);
+    return this.#options.peerClient.portErrors(ports, caller);
   }
 }

@@ -61,7 +61,7 @@ export class Feed {
   }
 
   /** Error messages for the certificates that this node cannot serve. */
-  get faults(): readonly string[] {
+  get errors(): readonly string[] {
     return this.#opener.errors;
   }
 

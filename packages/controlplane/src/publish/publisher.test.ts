@@ -83,9 +83,9 @@ describe('publisher', () => {
     const proxy = thread(1);
     proxy.bindErrors.set(8080, 'EADDRINUSE');
     subject.addPort(1, proxy.controlPort);
-    expect(subject.listenerFaults(['web'])).toEqual(['listener web is not open yet']);
+    expect(subject.listenerErrors(['web'])).toEqual(['listener web is not open yet']);
     await subject.whenActive(1, 5_000);
-    expect(subject.listenerFaults(['web'])).toEqual(['listener web cannot open port 8080: EADDRINUSE']);
+    expect(subject.listenerErrors(['web'])).toEqual(['listener web cannot open port 8080: EADDRINUSE']);
   });
 
   it('keeps the counters of a thread that was replaced', async () => {

@@ -178,7 +178,7 @@ export class Publisher {
   }
 
   /** Returns error messages for those of the given listeners that are not bound in every thread. */
-  listenerFaults(names: Iterable<string>): string[] {
+  listenerErrors(names: Iterable<string>): string[] {
     const errors = new Set<string>();
     for (const name of names) {
       for (const link of this.#links.values()) {
@@ -190,9 +190,9 @@ export class Publisher {
     return [...errors];
   }
 
-  /** Like `listenerFaults`, but also includes listeners that are bound and could not apply the latest snapshot. */
+  /** Like `listenerErrors`, but also includes listeners that are bound and could not apply the latest snapshot. */
   refusals(names: readonly string[]): string[] {
-    const found = new Set(this.listenerFaults(names));
+    const found = new Set(this.listenerErrors(names));
     for (const link of this.#links.values())
       for (const name of names) {
         const report = link.listeners.get(name);

@@ -25,7 +25,7 @@ export interface PeerClientOptions {
   readonly tls: () => NodeTls | null;
   readonly callAs: CallAs;
   /** Checks the ports on this node. */
-  readonly portFaults: (ports: readonly ListenerPort[]) => Promise<readonly PortError[]>;
+  readonly portErrors: (ports: readonly ListenerPort[]) => Promise<readonly PortError[]>;
 }
 
 export class PeerClient {
@@ -36,7 +36,7 @@ export class PeerClient {
   }
 
   /** Returns the member's response or throws its error. Throws UNREACHABLE if it does not respond. */
-  async ask(id: string, call: MemberCall): Promise<unknown> {
+  async call(id: string, call: MemberCall): Promise<unknown> {
     const { method, path, caller, timeoutMs = nodeCallTimeoutMs } = call;
     const row = this.#options.host().state.members.get(id);
     if (row === undefined) throw new FlotillaError('NOT_FOUND', `${id} is not a member`);
@@ -55,16 +55,16 @@ export class PeerClient {
    * Checks the ports on all live nodes, including this one. A peer that times out is skipped, and reports errors when
    * it applies the change.
    */
-  async portFaults(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortError[]> {
+  async portErrors(ports: readonly ListenerPort[], caller: Caller): Promise<readonly NodePortError[]> {
     const named = (node: string, errors: readonly PortError[]) => errors.map((error) => ({ ...error, node }));
     const path = `/v1/ports?${ports.map(portParameter).join('&')}`;
     const call = { method: 'GET', path, caller, timeoutMs: portCheckTimeoutMs } as const;
     const host = this.#options.host();
     const pending = livePeers(host).map(async (id) => {
-      const response = await this.ask(id, call).catch(() => ({ items: [] }));
+      const response = await this.call(id, call).catch(() => ({ items: [] }));
       return named(id, (response as { readonly items: readonly PortError[] }).items);
     });
-    const own = this.#options.portFaults(ports).then((errors) => named(host.nodeId, errors));
+    const own = this.#options.portErrors(ports).then((errors) => named(host.nodeId, errors));
     return (await Promise.all([own, ...pending])).flat();
   }
 
@@ -74,13 +74,13 @@ export class PeerClient {
     const host = this.#options.host();
     const isMany = listeners.length > servedListenersMax;
     const named = isMany ? '&allListeners=true' : listeners.map((name) => `&listener=${name}`).join('');
-    const ask = (id: string, timeoutMs: number) => {
+    const call = (id: string, timeoutMs: number) => {
       const path = `/v1/served?revision=${revision}&timeoutMs=${timeoutMs}${named}`;
       const call = { method: 'GET', path, caller, timeoutMs: timeoutMs + servedSlackMs } as const;
-      return this.ask(id, call) as Promise<ServedResponse>;
+      return this.call(id, call) as Promise<ServedResponse>;
     };
     const isAlive = (id: string) => host.state.members.get(id)?.alive === true;
-    return servedByOthers({ others: livePeers(host), ask, isAlive }, performance.now() + withinMs);
+    return servedByOthers({ others: livePeers(host), query: call, isAlive }, performance.now() + withinMs);
   }
 }
 

@@ -21,7 +21,7 @@ export async function servedHere(publisher: Publisher, id: string, query: Served
 
 export interface ServedEverywhere {
   readonly others: readonly string[];
-  readonly ask: (id: string, timeoutMs: number) => Promise<ServedResponse>;
+  readonly query: (id: string, timeoutMs: number) => Promise<ServedResponse>;
   /** Used to stop waiting for a peer that has died. */
   readonly isAlive: (id: string) => boolean;
 }
@@ -31,7 +31,7 @@ export interface ServedEverywhere {
  * dead.
  */
 export function servedByOthers(nodes: ServedEverywhere, deadlineMs: number): Promise<ServedResponse[]> {
-  const { others, ask, isAlive } = nodes;
+  const { others, query: ask, isAlive } = nodes;
   const queryPeer = async (id: string): Promise<ServedResponse[]> => {
     for (;;) {
       const leftMs = Math.max(0, Math.round(deadlineMs - performance.now()));

@@ -11,7 +11,7 @@ import type {
   VerdictChange,
 } from './result.ts';
 
-class NotedSet extends Set<string> {
+class OrderedKeys extends Set<string> {
   readonly #onAdd: () => void;
 
   constructor(onAdd: () => void) {
@@ -29,16 +29,16 @@ export class ChangeSet {
   #config = false;
   #revision = false;
   #touched = false;
-  readonly members = this.#notedSet();
-  readonly drains = this.#notedSet();
-  readonly isolated = this.#notedSet();
+  readonly members = this.#orderedKeys();
+  readonly drains = this.#orderedKeys();
+  readonly isolated = this.#orderedKeys();
   /** Names of items that were added, changed or removed. */
   readonly items = { listeners: new Set<string>(), pools: new Set<string>(), certificates: new Set<string>() };
   /** Called before work whose time grows with the whole configuration. It must not touch the state. */
   beforeLongStep: () => void = () => undefined;
   readonly forgotten = new Set<string>();
   /** Names of changed leases. Contains '' if the set of nodes that can hold addresses changed. */
-  readonly leases = this.#notedSet();
+  readonly leases = this.#orderedKeys();
   readonly bgp: BgpChange[] = [];
   readonly discovered: DiscoveryChange[] = [];
   readonly unpinned: SessionKey[] = [];
@@ -78,8 +78,8 @@ export class ChangeSet {
     return touched;
   }
 
-  #notedSet(): Set<string> {
-    return new NotedSet(() => (this.#touched = true));
+  #orderedKeys(): Set<string> {
+    return new OrderedKeys(() => (this.#touched = true));
   }
 
   backend(key: string, pool: string, id: string): void {

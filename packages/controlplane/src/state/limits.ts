@@ -71,8 +71,8 @@ export const SESSION_KEY_MAX_CHARS = 8_192;
  */
 export const DISCOVERED_TOTAL_MAX_COUNT = 10_000;
 /** How long a discovered backend's manually set weight and state are retained after it disappears from DNS. */
-export const ABSENTEE_KEPT_MS = 3_600_000;
-export const ABSENTEES_MAX_COUNT = 10_000;
+export const OVERRIDE_RETENTION_MS = 3_600_000;
+export const RETAINED_OVERRIDES_MAX_COUNT = 10_000;
 /** The maximum number of address leases and user locks combined. */
 export const LEASES_MAX_COUNT = 4_096;
 export const LEASE_NAME_MAX_CHARS = 256;

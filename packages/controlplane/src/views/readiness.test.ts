@@ -5,7 +5,7 @@ import { Readiness, type ReadinessFacts } from './readiness.ts';
 const HEALTHY: ReadinessFacts = {
   caughtUp: true,
   notFound: () => [],
-  listenerFaults: [],
+  listenerErrors: [],
   unknownBackends: () => [],
   awaitsConfig: false,
   draining: false,
@@ -31,7 +31,7 @@ describe('readiness', () => {
     [{ caughtUp: false, notFound: () => ['n2: connection refused'] }, 'n2: connection refused'],
     [{ awaitsConfig: true }, 'initial configuration'],
     [{ unknownBackends: () => ['api/b1'] }, 'api/b1'],
-    [{ listenerFaults: ['listener web cannot open port 80: EACCES'] }, 'EACCES'],
+    [{ listenerErrors: ['listener web cannot open port 80: EACCES'] }, 'EACCES'],
     [{ draining: true }, 'draining'],
     [{ isolated: true }, 'isolated'],
     [{ quarantine: 'quarantined' }, 'quarantined'],

@@ -16,7 +16,7 @@ export interface ReadinessFacts {
   readonly caughtUp: boolean;
   /** The reasons why peers are unreachable. Used until the node has caught up. */
   readonly notFound: () => readonly string[];
-  readonly listenerFaults: readonly string[];
+  readonly listenerErrors: readonly string[];
   /** The probed backends that have no verdict yet, as `pool/backend`. */
   readonly unknownBackends: () => readonly string[];
   /** This node has an initial configuration to propose, and the cluster has none yet. */
@@ -76,7 +76,7 @@ export class Readiness {
     if (!caughtUp) reasons.push('not caught up with the cluster yet', ...facts.notFound());
     else if (awaitsConfig) reasons.push('waiting for the initial configuration');
     else if (!this.#verdictsKnown) reasons.push(`waiting for the first health checks: ${summary(unknown)}`);
-    reasons.push(...facts.listenerFaults);
+    reasons.push(...facts.listenerErrors);
     if (facts.draining) reasons.push('draining');
     if (facts.isolated) reasons.push('isolated: only this node sees most backends as down');
     if (facts.noQuorum !== null && !facts.readyWithoutQuorum) reasons.push(facts.noQuorum);

@@ -23,13 +23,13 @@ const file = (text: string): string => {
 
 function resolveValid(environment: Record<string, string>, path = file('{}')): NodeSettings {
   const resolved = resolveSettings({ file: path, environment, flags: {} });
-  if (!resolved.ok) throw new Error(JSON.stringify(resolved.faults));
+  if (!resolved.ok) throw new Error(JSON.stringify(resolved.errors));
   return resolved.settings;
 }
 
 function errorsOf(environment: Record<string, string>, path = file('{}')): string[] {
   const resolved = resolveSettings({ file: path, environment: { FLOTILLA_NODE_ID: 'n1', ...environment }, flags: {} });
-  return resolved.ok ? [] : resolved.faults.map((error) => `${error.path}: ${error.message}`);
+  return resolved.ok ? [] : resolved.errors.map((error) => `${error.path}: ${error.message}`);
 }
 
 describe('the cluster secret', () => {
@@ -84,7 +84,7 @@ describe('sources', () => {
       environment: { FLOTILLA_CLUSTER_NAME: 'from-env', FLOTILLA_LOG_LEVEL: 'warn' },
       flags: { logLevel: 'error' },
     });
-    if (!resolved.ok) throw new Error(JSON.stringify(resolved.faults));
+    if (!resolved.ok) throw new Error(JSON.stringify(resolved.errors));
     const { nodeId, clusterName, logLevel, portOffset } = resolved.settings;
     expect({ nodeId, clusterName, logLevel, portOffset }).toEqual({
       nodeId: 'n1',
@@ -201,7 +201,7 @@ describe('invalid settings', () => {
       environment: { FLOTILLA_NODE_ID: 'N 1', FLOTILLA_API_LISTEN: 'nowhere', FLOTILLA_API_TOKENS: 'root:hunter2' },
       flags: { portOffset: '99999999' },
     });
-    const errors = resolved.ok ? [] : resolved.faults;
+    const errors = resolved.ok ? [] : resolved.errors;
     expect(errors.map((error) => error.path)).toEqual([
       `raftlisten in ${path}`,
       'FLOTILLA_NODE_ID',

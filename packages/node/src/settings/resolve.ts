@@ -42,7 +42,7 @@ const PUBLIC_ADDRESSES_MAX = 16;
 
 export type ResolvedSettings =
   | { readonly ok: true; readonly settings: NodeSettings }
-  | { readonly ok: false; readonly faults: readonly ErrorDetail[] };
+  | { readonly ok: false; readonly errors: readonly ErrorDetail[] };
 
 /** Reads and validates all sources of settings. It reads files but changes nothing. */
 export function resolveSettings(sources: SettingSources): ResolvedSettings {
@@ -53,7 +53,7 @@ export function resolveSettings(sources: SettingSources): ResolvedSettings {
   const report = (key: SettingKey, message: string): void => reader.report(key, message);
   checkRelations(settings, report);
   checkTlsFiles(settings, report);
-  return errors.length === 0 ? { ok: true, settings } : { ok: false, faults: errors };
+  return errors.length === 0 ? { ok: true, settings } : { ok: false, errors };
 }
 
 function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {

@@ -11,13 +11,13 @@ const resolve = (store: string, more: Record<string, string> = {}) =>
 
 function storeOf(store: string, more: Record<string, string> = {}): unknown {
   const resolved = resolve(store, more);
-  if (!resolved.ok) throw new Error(JSON.stringify(resolved.faults));
+  if (!resolved.ok) throw new Error(JSON.stringify(resolved.errors));
   return resolved.settings.store;
 }
 
 function errorsOf(store: string, more: Record<string, string> = {}): string {
   const resolved = resolve(store, more);
-  return resolved.ok ? '' : resolved.faults.map(({ path, message }) => `${path}: ${message}`).join('\n');
+  return resolved.ok ? '' : resolved.errors.map(({ path, message }) => `${path}: ${message}`).join('\n');
 }
 
 it('parses the endpoints, prefix and credentials of an etcd URL', () => {

@@ -9,7 +9,7 @@ import { flowSyncRetryMs, flowSyncCheckMs, flowSyncTimeoutMs } from '../../limit
 
 export interface FlowSyncOptions {
   readonly host: ClusterHost;
-  readonly askMember: (id: string, call: MemberCall) => Promise<unknown>;
+  readonly callMember: (id: string, call: MemberCall) => Promise<unknown>;
 }
 
 export class FlowSync {
@@ -50,7 +50,7 @@ export class FlowSync {
 
   /** Retries until the timeout, because the peer rejects requests until it learns that this node has restarted. */
   async #fetchWithRetries(node: string, service: string): Promise<FlowSyncResult> {
-    const { host, askMember } = this.#options;
+    const { host, callMember } = this.#options;
     const caller = { role: 'viewer', actor: host.nodeId, authorization: null } as const;
     const call: MemberCall = {
       method: 'GET',
@@ -61,7 +61,7 @@ export class FlowSync {
     const endMs = performance.now() + flowSyncTimeoutMs;
     while (performance.now() < endMs) {
       try {
-        return ((await askMember(node, call)) as { readonly memory: FlowSyncResult }).memory;
+        return ((await callMember(node, call)) as { readonly memory: FlowSyncResult }).memory;
       } catch (error) {
         // Older versions do not have this route.
         if (error instanceof FlotillaError && error.code === 'NOT_FOUND') return 'none';

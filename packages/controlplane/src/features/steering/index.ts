@@ -33,7 +33,7 @@ export const steering: Feature = (node) => ({
       onChange(changes) {
         if (affectsReadiness(changes) || changes.leases.length > 0 || changes.config) controller.reconcile();
       },
-      conditions: () => ({ listenerFaults: controller.listenerErrors, stopping: controller.isLeaving }),
+      conditions: () => ({ listenerErrors: controller.listenerErrors, stopping: controller.isLeaving }),
       checkDrain: (id, caller) => rejectLastRouteDrain(node.api, controller.status?.neighbors ?? [], id, caller),
       warnings: () => controller.status?.faults.map((error) => `steering: ${error}`) ?? [],
       trafficStats() {
@@ -59,7 +59,7 @@ function createSteering(node: NodeServices, member: Member): Steering {
     ready: () => status.traffic().ready,
     isOpen: () => member.opened,
     peers: () => member.peerApis(),
-    askMember: (id, call) => api.callMember(id, call),
+    callMember: (id, call) => api.callMember(id, call),
     tls,
     keepAlive: {
       privateKey: identity.privateKey,

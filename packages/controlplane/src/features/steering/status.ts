@@ -2,7 +2,7 @@
  * Builds the steering status for the API: which node holds each virtual address and why, and which nodes could hold it.
  */
 import type { AddressPlacement, ApiResponse, SteeringNode } from '@flotilla/shared';
-import type { FormerHolder, ReadonlyState, SteeringAgentRow } from '../../state-machine/index.ts';
+import type { PreviousHolder, ReadonlyState, SteeringAgentRow } from '../../state-machine/index.ts';
 import { NO_OVERLAY } from './dns/endpoints.ts';
 import { dnsNames } from './dns/name-status.ts';
 import { addressLease, foreignHolder, planAddresses, steeringOf } from '../../state-machine/index.ts';
@@ -45,7 +45,7 @@ function agentView(state: ReadonlyState, id: string, { can, reasons, bgp = [] }:
   return { id, can, reasons, bgp: alive ? bgp : bgp.map((item) => ({ ...item, ...down })) };
 }
 
-function previousHolderOf(state: ReadonlyState, former: FormerHolder | undefined): string | null {
+function previousHolderOf(state: ReadonlyState, former: PreviousHolder | undefined): string | null {
   return former !== undefined && state.members.get(former.node)?.alive === true ? former.node : null;
 }
 

@@ -53,7 +53,7 @@ export interface SteeringOptions {
   /** Whether the node has loaded all the state that it has locally. */
   readonly isOpen: () => boolean;
   readonly peers: () => readonly { readonly id: string; readonly api: string }[];
-  readonly askMember: (id: string, call: MemberCall) => Promise<unknown>;
+  readonly callMember: (id: string, call: MemberCall) => Promise<unknown>;
   readonly tls: () => NodeTls | null;
   readonly keepAlive: KeepAliveSetup;
   /** Called when endpoints are added to or removed from DNS answers. */

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { compileRouting, readConfig, readHealth } from '../../../state-machine/index.ts';
 import { sampleDocument, TestLog } from '../../../state-machine/testing/log.ts';
-import { ABSENTEE_KEPT_MS } from '../../../state/limits.ts';
+import { OVERRIDE_RETENTION_MS } from '../../../state/limits.ts';
 import type { DiscoveredItem } from './commands.ts';
 
 const SOURCE = 'address pods.test 80 auto';
@@ -71,7 +71,7 @@ it('keeps manual overrides while DNS records change, and for an hour after the a
   expect(routed(log)).toMatchObject([{ weight: 7, state: 'draining' }, defaults]);
   putDiscovered(log, item('10.0.0.2:80', 0, 2));
   expect(ids(log)).toEqual(['10-0-0-2-80']);
-  log.leap(ABSENTEE_KEPT_MS);
+  log.leap(OVERRIDE_RETENTION_MS);
   putDiscovered(log, item('10.0.0.1:80', 0, 1), item('10.0.0.2:80', 0, 2));
   expect(routed(log)).toMatchObject([{ weight: 7, state: 'draining' }, defaults]);
   // Setting the weight to the value from DNS clears the override.
@@ -80,7 +80,7 @@ it('keeps manual overrides while DNS records change, and for an hour after the a
   expect(routed(log)).toMatchObject([defaults, defaults]);
   log.run(drain);
   putDiscovered(log);
-  log.leap(ABSENTEE_KEPT_MS + 1);
+  log.leap(OVERRIDE_RETENTION_MS + 1);
   putDiscovered(log, '10.0.0.1:80');
   expect(routed(log)).toMatchObject([defaults]);
 });

@@ -6,7 +6,11 @@
 import { type DiscoverConfig, isIpv4, isIpv6, parseAddress, PRIORITY_MAX } from '@flotilla/shared/schema';
 import { type Context, ok, refuse } from '../../../state/context.ts';
 import { recordAudit } from '../../../state/journal.ts';
-import { ABSENTEE_KEPT_MS, ABSENTEES_MAX_COUNT, DISCOVERED_TOTAL_MAX_COUNT } from '../../../state/limits.ts';
+import {
+  OVERRIDE_RETENTION_MS,
+  RETAINED_OVERRIDES_MAX_COUNT,
+  DISCOVERED_TOTAL_MAX_COUNT,
+} from '../../../state/limits.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import type { PoolRow } from '../../../state/rows.ts';
 import { backendKey, type ReadonlyState, type State } from '../../../state/state.ts';
@@ -185,7 +189,7 @@ function removeDiscovered(context: Context, key: string): void {
   const overrides = overridesOf(row);
   if (overrides.weight !== null || overrides.state !== 'enabled') {
     state.absentees.set(key, { ...overrides, sinceMs: timeMs });
-    if (state.absentees.size > ABSENTEES_MAX_COUNT) state.absentees.deleteOldest();
+    if (state.absentees.size > RETAINED_OVERRIDES_MAX_COUNT) state.absentees.deleteOldest();
   }
   removeBackend(context, key);
 }
@@ -193,7 +197,7 @@ function removeDiscovered(context: Context, key: string): void {
 export function expireRetainedOverrides({ state, timeMs }: Context): void {
   for (;;) {
     const key = state.absentees.oldestKey();
-    if (key === undefined || timeMs - (state.absentees.get(key)?.sinceMs ?? 0) <= ABSENTEE_KEPT_MS) return;
+    if (key === undefined || timeMs - (state.absentees.get(key)?.sinceMs ?? 0) <= OVERRIDE_RETENTION_MS) return;
     state.absentees.deleteOldest();
   }
 }

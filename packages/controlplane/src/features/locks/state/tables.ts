@@ -17,7 +17,7 @@ export interface LeaseRow {
   readonly grantedMs: number;
   readonly renewedMs: number;
   /** The previous holder, if it released the address gracefully and still serves existing connections. */
-  readonly former?: FormerHolder;
+  readonly former?: PreviousHolder;
   /** Absent until the holder of an address sets terms for keep-alives, which needs feature level 5. */
   readonly keepAlive?: KeepAliveRow;
 }
@@ -43,7 +43,7 @@ export interface KeepAliveRow extends KeepAliveTerms {
   readonly votes: readonly string[];
 }
 
-export interface FormerHolder {
+export interface PreviousHolder {
   readonly node: string;
   /** MAC address of the node's interface. */
   readonly link: string;

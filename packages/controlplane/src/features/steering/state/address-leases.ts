@@ -5,7 +5,7 @@ import { recordAudit } from '../../../state/journal.ts';
 import type { CommandResult } from '../../../state/result.ts';
 import { steeringOf } from '../../configuration/state/reads.ts';
 import { dropLease, grantLease, isLeaseExpired } from '../../locks/state/leases.ts';
-import type { FormerHolder } from '../../locks/state/tables.ts';
+import type { PreviousHolder } from '../../locks/state/tables.ts';
 import { addressLease, planAddresses, singleAddresses } from './address-plan.ts';
 import type { AgentLeaveCommand, AgentReportCommand } from './commands.ts';
 
@@ -67,7 +67,7 @@ export function applyAgentLeave(context: Context, { id, session }: AgentLeaveCom
 /** How a lease ended. */
 interface Ended {
   readonly why: string;
-  readonly former?: FormerHolder;
+  readonly former?: PreviousHolder;
 }
 
 /**
