@@ -1,6 +1,6 @@
 /** Tests the dashboard in a real browser: viewing the cluster, changing it and undoing changes. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { waitFor } from '@flotilla/shared/testing';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser, OpenPage } from '../harness/browser.ts';
 import { Cluster } from '../harness/cluster.ts';
@@ -181,5 +181,18 @@ it.runIf(hasBrowser)('guides the user from an empty cluster to the first proxied
   await page.locator('#pages a', { hasText: 'Overview' }).click();
   await page.locator('#charts h2').waitFor();
   expect(await page.locator('#first').isVisible()).toBe(false);
+  await page.close();
+});
+
+it.runIf(hasBrowser)('reports whether requests fail when all backends of a pool are down', async () => {
+  const [port] = await freePorts(1);
+  const { call } = cluster.nodes[0]!;
+  const health = { intervalMs: 500, timeoutMs: 500 };
+  await call('PUT', '/v1/pools/dead', { body: { health, backends: [{ id: 'x', address: `127.0.0.1:${port}` }] } });
+  const { page } = await open('');
+  await page.locator('#state', { hasText: 'pool dead are down; its requests fail with 503' }).waitFor();
+  await call('PATCH', '/v1/pools/dead', { body: { failOpen: true } });
+  await page.locator('#state', { hasText: 'requests are still sent to them because failOpen is set' }).waitFor();
+  expect((await call('DELETE', '/v1/pools/dead')).status).toBe(200);
   await page.close();
 });

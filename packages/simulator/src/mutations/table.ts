@@ -13,7 +13,7 @@ export interface Mutation {
 }
 
 export interface Change {
-  /** Path relative to packages/raft/src, or to packages/controlplane/src if it starts with `state/`. */
+  /** Path relative to packages/raft/src, or to packages/controlplane/src if it starts with `state` or `features/`. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
