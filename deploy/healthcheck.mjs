@@ -26,11 +26,12 @@ request(url, { rejectUnauthorized: false }, ({ statusCode = 0 }) => {
 
 /** Returns the base URL of the node's API, from its settings file, environment and flags. */
 async function ownApi() {
-  const { isWildcard, parseHostPort, formatHostPort } = await import(`${SETTINGS}/addresses.ts`);
+  const { formatHostPort } = await import('../packages/shared/src/net/host-port.ts');
+  const { isWildcard, parseEndpoint } = await import(`${SETTINGS}/addresses.ts`);
   const { collectSettings } = await import(`${SETTINGS}/sources.ts`);
   const { config: file, ...flags } = flagsOfNode();
   const { apiListen, apiTlsCert } = collectSettings({ file, environment: process.env, flags }, []);
-  const { host, port } = parseHostPort(apiListen?.text ?? '') ?? { host: '127.0.0.1', port: 7400 };
+  const { host, port } = parseEndpoint(apiListen?.text ?? '') ?? { host: '127.0.0.1', port: 7400 };
   const reachable = isWildcard(host) ? { '0.0.0.0': '127.0.0.1', '::': '::1' }[host] : host;
   return `${apiTlsCert === undefined ? 'http' : 'https'}://${formatHostPort({ host: reachable, port })}`;
 }
