@@ -88,7 +88,8 @@ export const storeCases: readonly NamedCase[] = [
       const store = await open();
       const value = Buffer.alloc(Math.min(store.valueMaxBytes, 300_000), 7);
       const keys = Array.from({ length: 30 }, (_, i) => `e/log/${String(i * 3).padStart(16, '0')}`);
-      await Promise.all(keys.map((key) => store.put({ key, value })));
+      // One at a time, so that no request times out behind the others on a busy machine. Reversed, to test the order.
+      for (const key of keys.toReversed()) await store.put({ key, value });
       await store.put({ key: 'e/lot', value: bytes('not in it') });
       const found: string[] = [];
       for (let from = 'e/log/'; ; ) {
