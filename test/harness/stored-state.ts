@@ -108,8 +108,17 @@ const idempotentWrite = (call: ApiCall, at: number) =>
  */
 export async function populateState(cluster: Cluster, writesCount: number): Promise<SessionClients> {
   const users = new SessionClients({ count: USERS, header: HEADER, targets: targetsOf(cluster.nodes) });
-  await users.round(0);
   const leader = await cluster.leader();
+  // A node whose commits are slow skips optional pins and proposes them later, so one round may not store them all.
+  await waitFor(
+    'all sessions to be pinned',
+    async () => {
+      await users.round(0);
+      const { items } = (await leader.call('GET', `/v1/sessions?${PAGE}`)).body as { items: { key: string }[] };
+      return items.filter(({ key }) => key.startsWith('client-')).length === USERS;
+    },
+    { timeoutMs: 60_000, everyMs: 500 },
+  );
   await writeMany(leader.api, writesCount);
   // Wait on each node, because a follower may lag behind.
   for (const { process } of cluster.nodes) await process.waitForOutput('snapshot saved', SNAPSHOT_TIMEOUT_MS);
