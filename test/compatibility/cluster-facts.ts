@@ -9,6 +9,7 @@ import { errorText } from '@flotilla/shared';
 import { CERTIFICATE_ONE, freePorts, waitFor } from '@flotilla/shared/testing';
 import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
+import { pinSessions } from '../harness/pin-sessions.ts';
 import { accessLogFacts, addResponse, metricFacts, requestFacts } from './facts.ts';
 import type { Facts } from './facts.ts';
 import { REQUESTS } from './requests.ts';
@@ -79,18 +80,16 @@ function document(backends: readonly BackendThread[], deadPort: number): object 
 }
 
 /** Sends traffic that creates sessions, retries and a proxy error. */
-async function traffic({ webPort, call }: ClusterNode): Promise<void> {
-  const get = (path: string, user: string): Promise<Response> =>
-    fetch(`http://127.0.0.1:${webPort}${path}`, { headers: { 'x-user': user, connection: 'close' } });
-  for (let index = 0; index < USERS; index += 1) {
-    await get('/', `user-${index}`);
-    await get('/retried', '');
-  }
+async function traffic(node: ClusterNode): Promise<void> {
+  const { webPort } = node;
+  const users = Array.from({ length: USERS }, (_, index) => `user-${index}`);
+  await pinSessions(node, 'x-user', users);
+  for (let index = 0; index < USERS; index += 1)
+    await fetch(`http://127.0.0.1:${webPort}/retried`, { headers: { connection: 'close' } });
   await new Promise((done) => {
     const socket = connect(webPort, '127.0.0.1', () => socket.end('GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n'));
     socket.resume().once('close', done);
   });
-  await waitFor('pins', async () => (await call('GET', '/v1/sessions')).body.items.length === USERS);
 }
 
 /** Configures steering with an address outside any local network, so this machine's interfaces are not changed. */

@@ -6,6 +6,7 @@ import { afterAll, expect, it } from 'vitest';
 import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { type ApiCall, apiOf } from '../harness/api.ts';
 import { Cluster } from '../harness/cluster.ts';
+import { pinSessions } from '../harness/pin-sessions.ts';
 import { flotilla, FlotillaProcess } from '../harness/process.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'flotilla-backup-'));
@@ -24,9 +25,7 @@ it('restores configuration, history, sessions and audit log into a new cluster',
     const affinity = { type: 'header', name: 'x-user', ttlMs: 3_600_000 };
     await using cluster = await Cluster.start({ nodes: 1, backends: 2, pool: { affinity } });
     const [node] = cluster.nodes;
-    for (const user of USERS)
-      await fetch(`http://127.0.0.1:${node!.webPort}/`, { headers: { 'x-user': user, connection: 'close' } });
-    await waitFor('all pins', async () => (await node!.call('GET', paths[2]!)).body.items.length === USERS.length);
+    await pinSessions(node!, 'x-user', USERS);
     for (const weight of [77, 78]) await node!.call('PATCH', '/v1/pools/api/backends/b1', { body: { weight } });
     before = await readState(node!.call);
     ({ revision } = await node!.status());

@@ -6,6 +6,7 @@ import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { waitFor } from '@flotilla/shared/testing';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
+import { pinSessions } from '../harness/pin-sessions.ts';
 import { flotilla } from '../harness/process.ts';
 
 const AFFINITY = { type: 'header', name: 'x-user', ttlMs: 3_600_000 };
@@ -20,14 +21,13 @@ beforeAll(async () => {
   cluster = await Cluster.start({ pool: { affinity: AFFINITY, retry: { attempts: 2 } } });
   await cluster.waitAllListedReady();
   node = (await cluster.followers())[0] as ClusterNode;
-  for (let index = 0; index < 20; index += 1)
-    await fetch(`http://127.0.0.1:${node.webPort}/`, { headers: { 'x-user': `user-${index}`, connection: 'close' } });
+  const users = Array.from({ length: 20 }, (_, index) => `user-${index}`);
+  await pinSessions(node, 'x-user', users);
   // Provoke one proxy error, so that the error metric has a sample.
   await new Promise((done) => {
     const socket = connect(node.webPort, '127.0.0.1', () => socket.end('GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n'));
     socket.resume().once('close', done);
   });
-  await waitFor('pins', async () => (await node.call('GET', '/v1/sessions')).body.items.length === 20);
 });
 afterAll(() => cluster?.[Symbol.asyncDispose]());
 

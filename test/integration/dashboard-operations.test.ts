@@ -9,6 +9,7 @@ import { hasBrowser, openBrowser } from '../harness/browser.ts';
 import type { OpenBrowser } from '../harness/browser.ts';
 import { Cluster } from '../harness/cluster.ts';
 import type { ClusterNode } from '../harness/cluster.ts';
+import { pinSessions } from '../harness/pin-sessions.ts';
 
 const HEADER = 'x-user';
 const USERS = ['alice', 'bob', 'carol'];
@@ -60,7 +61,7 @@ it.runIf(hasBrowser)("drains a backend, undoes the drain and shows each node's o
 });
 
 it.runIf(hasBrowser)("explains a client's backend, finds its session and removes sessions", async () => {
-  for (const user of USERS) await fetch(`http://127.0.0.1:${far.webPort}/`, { headers: { [HEADER]: user } });
+  await pinSessions(far, HEADER, USERS);
   const sessions = async () => (await near.call('GET', '/v1/sessions?pool=api')).body.items.length;
   await waitFor('their sessions', async () => (await sessions()) === USERS.length);
 

@@ -85,6 +85,19 @@ it.runIf(hasBrowser)('previews a configuration change, applies it and undoes it'
   await page.close();
 });
 
+it.runIf(hasBrowser)('reports whether requests fail when all backends of a pool are down', async () => {
+  const [port] = await freePorts(1);
+  const { call } = cluster.nodes[0]!;
+  const health = { intervalMs: 500, timeoutMs: 500 };
+  await call('PUT', '/v1/pools/dead', { body: { health, backends: [{ id: 'x', address: `127.0.0.1:${port}` }] } });
+  const { page } = await open('');
+  await page.locator('#state', { hasText: 'pool dead are down; its requests fail with 503' }).waitFor();
+  await call('PATCH', '/v1/pools/dead', { body: { failOpen: true } });
+  await page.locator('#state', { hasText: 'requests are still sent to them because failOpen is set' }).waitFor();
+  expect((await call('DELETE', '/v1/pools/dead')).status).toBe(200);
+  await page.close();
+});
+
 it.runIf(hasBrowser)('shows dead nodes, leader changes and quorum loss in the status and event list', async () => {
   const { page, errors } = await open('');
   await page.locator('#nodes .card').nth(2).waitFor();
@@ -181,18 +194,5 @@ it.runIf(hasBrowser)('guides the user from an empty cluster to the first proxied
   await page.locator('#pages a', { hasText: 'Overview' }).click();
   await page.locator('#charts h2').waitFor();
   expect(await page.locator('#first').isVisible()).toBe(false);
-  await page.close();
-});
-
-it.runIf(hasBrowser)('reports whether requests fail when all backends of a pool are down', async () => {
-  const [port] = await freePorts(1);
-  const { call } = cluster.nodes[0]!;
-  const health = { intervalMs: 500, timeoutMs: 500 };
-  await call('PUT', '/v1/pools/dead', { body: { health, backends: [{ id: 'x', address: `127.0.0.1:${port}` }] } });
-  const { page } = await open('');
-  await page.locator('#state', { hasText: 'pool dead are down; its requests fail with 503' }).waitFor();
-  await call('PATCH', '/v1/pools/dead', { body: { failOpen: true } });
-  await page.locator('#state', { hasText: 'requests are still sent to them because failOpen is set' }).waitFor();
-  expect((await call('DELETE', '/v1/pools/dead')).status).toBe(200);
   await page.close();
 });
