@@ -1,5 +1,5 @@
 /**
- * Runs fuzz cases until a time limit is reached. Counts how often each mutation was tried, forwarded and refused, and
+ * Runs fuzz cases until a count or a time limit is reached. Counts how often each mutation was tried, forwarded and refused, and
  * records disagreements between the proxy and the reference. Each case can be reproduced from its seed.
  */
 import { startHttp2Round } from './http2-round.ts';
@@ -39,16 +39,16 @@ export interface FuzzReport {
 export interface FuzzOptions {
   /** The seed of the first case. It is incremented for each further case. */
   readonly seed: number;
-  readonly milliseconds: number;
-  /** Runs a single case, regardless of the time limit. */
-  readonly once?: boolean;
+  /** The run ends at whichever limit it reaches first. */
+  readonly milliseconds?: number;
+  readonly casesCount?: number;
   readonly progress?: (text: string) => void;
 }
 
 export async function fuzz({
   seed,
-  milliseconds,
-  once = false,
+  milliseconds = Infinity,
+  casesCount = Infinity,
   progress = () => {},
 }: FuzzOptions): Promise<FuzzReport> {
   const rounds = [
@@ -78,7 +78,11 @@ export async function fuzz({
         shownMs = performance.now();
         progress(`${cases} cases, ${disagreements.length} disagreements, next seed ${seed + cases}`);
       }
-    } while (!once && performance.now() - startedMs < milliseconds && disagreements.length < DISAGREEMENTS_MAX_COUNT);
+    } while (
+      cases < casesCount &&
+      performance.now() - startedMs < milliseconds &&
+      disagreements.length < DISAGREEMENTS_MAX_COUNT
+    );
   } finally {
     for (const round of rounds) await round.close();
   }

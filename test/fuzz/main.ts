@@ -23,7 +23,7 @@ process.on('uncaughtException', (error) => {
 const report = await fuzz({
   seed,
   milliseconds: Number(values.minutes) * MINUTE_MS,
-  once: values.case !== undefined,
+  ...(values.case === undefined ? {} : { casesCount: 1 }),
   progress: print,
 });
 for (const [name, { tried, forwarded, refused }] of report.coverage)
