@@ -53,14 +53,19 @@ describe.skipIf(command === null)('a cluster of containers', () => {
     const scenario = await Scenario.start(compose.nodes);
     const counts = await runCombined(
       { compose, lab, random: new SeededRandom() },
-      { isDone: (count) => count === FAULTS_COUNT, atOnce: 2, nodes: compose.nodes, faults: CONTAINER_FAULTS },
+      {
+        isDone: (count) => scenario.isDone(count, FAULTS_COUNT),
+        atOnce: 2,
+        nodes: compose.nodes,
+        faults: CONTAINER_FAULTS,
+      },
     );
     await compose.waitReady();
     const end = await scenario.end(counts, lab.missing);
     expect(end.errors).toEqual([]);
     expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
-    expect(end.injected).toBe(FAULTS_COUNT);
+    expect(end.injected).toBeGreaterThanOrEqual(FAULTS_COUNT);
     await waitFor(
       'equal digests at one index',
       async () => {

@@ -31,7 +31,7 @@ it('keeps a cluster of processes linearizable under combined faults', async () =
       onBackendUp: () => undefined,
     },
     {
-      isDone: (count) => count === FAULTS_COUNT,
+      isDone: (count) => scenario.isDone(count, FAULTS_COUNT),
       atOnce: 2,
       nodes,
       faults: FAULTS.filter(({ name }) => name !== 'backend killed'),
@@ -43,6 +43,6 @@ it('keeps a cluster of processes linearizable under combined faults', async () =
   expect(end.errors).toEqual([]);
   expect(end.verdict, `see the timeline in ${end.timeline}`).toBe('linearizable');
   expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
-  expect(end.injected).toBe(FAULTS_COUNT);
+  expect(end.injected).toBeGreaterThanOrEqual(FAULTS_COUNT);
   await faulty.cluster.converge(30_000);
 });

@@ -14,6 +14,8 @@ const COUNTER = 'b3';
 const CLIENTS = 5;
 const PAUSE_MS = 40;
 export const OPERATIONS_MIN = 100;
+/** Bounds a run in which the clients make no progress, as a multiple of the planned number of faults. */
+const FAULTS_MAX_RATIO = 5;
 
 interface Document {
   readonly weights: Readonly<Record<string, number>>;
@@ -51,6 +53,12 @@ export class Scenario {
       seed: TEST_SEED,
     };
     return new Scenario({ weights, revision: zero.body.revision as number }, new Clients(options).start());
+  }
+
+  /** Some sequences of faults block all clients for seconds. Faults then continue until the history is long enough. */
+  isDone(injected: number, planned: number): boolean {
+    const isLongEnough = this.#clients.operationCount > OPERATIONS_MIN;
+    return injected >= planned * (isLongEnough ? 1 : FAULTS_MAX_RATIO);
   }
 
   /**

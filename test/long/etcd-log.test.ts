@@ -52,7 +52,7 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
         killBackend: async (_id, kill) => void (await kill()),
         onBackendUp: () => undefined,
       },
-      { isDone: (count) => count === FAULTS_COUNT, atOnce: 2, nodes, faults: storeFaults(etcd, links) },
+      { isDone: (count) => scenario.isDone(count, FAULTS_COUNT), atOnce: 2, nodes, faults: storeFaults(etcd, links) },
     );
     faulty.heal();
     links.heal();
@@ -61,7 +61,7 @@ describe.skipIf(!hasEtcd)('a log in etcd', () => {
     expect(end.errors).toEqual([]);
     expect(end.verdict, `drawn in ${end.timeline}`).toBe('linearizable');
     expect(end.operations).toBeGreaterThan(OPERATIONS_MIN);
-    expect(end.injected).toBe(FAULTS_COUNT);
+    expect(end.injected).toBeGreaterThanOrEqual(FAULTS_COUNT);
     await faulty.cluster.converge(30_000);
   });
 });
