@@ -84,7 +84,7 @@ export async function formCluster(options: FormClusterOptions): Promise<Recovere
   return formed;
 }
 
-/** Persists the cluster identity. This must complete before peers are told about it. */
+/** Persists the cluster identity. This must complete before the identity is sent to peers. */
 async function initialise(options: FormClusterOptions, membership: Membership): Promise<Recovered> {
   const { recovered, storage, transport } = options;
   const createdMs = (options.clock ?? systemClock).wallMs();
