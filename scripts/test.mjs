@@ -198,9 +198,9 @@ function printSummary(results, startMs) {
 
 const startMs = Date.now();
 await bootstrapOrExit();
-const results = [];
-for (const step of steps.filter(({ command }) => command !== undefined))
-  results.push(await runTimed(step.name, () => runCheck(step)));
+// The static checks run at once, because most of them use only one core.
+const checks = steps.filter(({ command }) => command !== undefined);
+const results = await Promise.all(checks.map((step) => runTimed(step.name, () => runCheck(step))));
 const projects = steps.filter(({ command }) => command === undefined);
 const runGroup = (group) => {
   const name = group.map((step) => step.name).join(',');
