@@ -36,7 +36,7 @@ USER node
 # Fill the compile cache. Otherwise every start, and every health check, would strip the types of the sources again. The
 # cache is specific to the user and to V8's flags.
 RUN cd /opt/flotilla/packages \
- && flags='--single-threaded-gc --no-allocation-site-pretenuring' \
+ && flags='--single-threaded-gc --no-allocation-site-pretenuring --compaction-max-evacuated-bytes-mb=1' \
  && node $flags cli/src/main.ts --help >/dev/null \
  && node $flags -e "for (const name of ['node', 'controlplane', 'dataplane']) await import('./' + name + '/src/index.ts')"
 WORKDIR /var/lib/flotilla
@@ -47,5 +47,6 @@ HEALTHCHECK --interval=10s --timeout=3s --start-period=30s --retries=3 \
   CMD ["node", "/opt/flotilla/deploy/healthcheck.mjs", "/live"]
 # The process is PID 1 and handles its signals itself.
 # The launcher script explains the flags.
-ENTRYPOINT ["node", "--single-threaded-gc", "--no-allocation-site-pretenuring", "/opt/flotilla/packages/cli/src/main.ts"]
+ENTRYPOINT ["node", "--single-threaded-gc", "--no-allocation-site-pretenuring", "--compaction-max-evacuated-bytes-mb=1", \
+  "/opt/flotilla/packages/cli/src/main.ts"]
 CMD ["node"]

@@ -7,7 +7,11 @@ import { type CommandResult, runInThread } from '@flotilla/cli/testing';
 import { IS_RELEASE_RUN, NodeLog, waitFor } from '@flotilla/shared/testing';
 
 export const REPOSITORY = fileURLToPath(new URL('../../', import.meta.url));
-const LAUNCHER_FLAGS = ['--single-threaded-gc', '--no-allocation-site-pretenuring'];
+const LAUNCHER_FLAGS = [
+  '--single-threaded-gc',
+  '--no-allocation-site-pretenuring',
+  '--compaction-max-evacuated-bytes-mb=1',
+];
 const CRASH_SIGNALS = new Set<string | null>(['SIGSEGV', 'SIGABRT', 'SIGBUS', 'SIGILL', 'SIGTRAP']);
 /** Commands that cannot run in a thread: they handle signals, spawn, open a data directory or call `process.exit`. */
 const PROCESS_COMMANDS = new Set(

@@ -197,7 +197,7 @@ class Control implements ControlHandle {
       sealing: this.#sealing,
       tls: this.#node.tls,
       attach: (member) => this.#features.flatMap((feature) => feature.attach?.(member) ?? []),
-      onLongWork: (isActive) => this.#links.onLongWork?.(isActive),
+      onWorkload: (workload) => this.#links.onWorkload?.(workload),
       onHalt: (error: unknown) => this.#fatal(error),
     });
     await this.#member.open();

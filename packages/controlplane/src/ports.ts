@@ -15,6 +15,12 @@ import type {
   StartSteering,
 } from '@flotilla/shared';
 
+/**
+ * What the control thread is doing: `blocking` work may take seconds, and a `heavy` workload is the routine work and
+ * garbage collection of a large configuration.
+ */
+export type Workload = 'light' | 'heavy' | 'blocking';
+
 export type ApiRole = 'viewer' | 'operator' | 'admin';
 
 /** An API token. Only its hash is kept. */
@@ -142,11 +148,8 @@ export interface ControlLinks {
   readonly onEnd?: (how: 'restart' | 'stop') => void;
   /** Restarts the control thread while the proxy threads keep running. */
   readonly onStartAgain?: () => void;
-  /**
-   * Called with true when work begins that may block this thread for seconds, and with false when all such work has
-   * ended.
-   */
-  readonly onLongWork?: (isActive: boolean) => void;
+  /** Called when the kind of work on this thread changes, so that the caller can adjust its priority. */
+  readonly onWorkload?: (workload: Workload) => void;
   /** Called at most once, if the process must exit with this code. The caller must still call `close`. */
   readonly onFatal?: (exitCode: number, message: string) => void;
 }

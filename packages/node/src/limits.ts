@@ -41,7 +41,7 @@ export const PROXY_HEAP_MAX_MB = 768;
  * A proxy thread's young generation, in which most per-request garbage is collected. Its size bounds the GC pause when
  * many objects survive, as during a large configuration change.
  */
-export const PROXY_YOUNG_MAX_MB = 12;
+export const PROXY_YOUNG_MAX_MB = 6;
 /** The default and the limit of the obsolete setting `warmUpMs`. */
 export const WARM_UP_DEFAULT_MS = 1_500;
 export const WARM_UP_MAX_MS = 60_000;

@@ -34,12 +34,12 @@ test('reports overlapping long-running work once, until all of it has ended', as
   cluster = await TestCluster.start({ names: ['n1'], machine: () => new ClusterStateMachine() });
   const { name, node, machine } = await cluster.leader();
   const host = new ClusterHost(node, machine, name);
-  const reports: boolean[] = [];
-  host.onLongWork = (isActive) => reports.push(isActive);
+  const reports: string[] = [];
+  host.onWorkload = (workload) => reports.push(workload);
   const [endFirst, endSecond] = [host.announceBusy(), host.announceBusy()];
   endFirst();
   endFirst();
-  expect(reports).toEqual([true]);
+  expect(reports).toEqual(['blocking']);
   endSecond();
-  expect(reports).toEqual([true, false]);
+  expect(reports).toEqual(['blocking', 'light']);
 });

@@ -16,6 +16,7 @@ import {
   proposalTimeoutPerMibMs,
   quorumCheckMs,
 } from '../limits.ts';
+import type { Workload } from '../ports.ts';
 import {
   clusterLevel,
   type ClusterStateMachine,
@@ -44,7 +45,7 @@ export class ClusterHost {
   readonly machine: ClusterStateMachine;
   readonly nodeId: string;
   /** Called when the first announced work begins, and when the last one ends. */
-  onLongWork: (isActive: boolean) => void = () => undefined;
+  onWorkload: (workload: Workload) => void = () => undefined;
   readonly #longWork = new Set<object>();
   readonly #nowMs: () => number;
   readonly #checkpoints: Checkpoint[] = [];
@@ -77,10 +78,11 @@ export class ClusterHost {
   /** Keeps work that blocks this thread from causing an election. Returns the function to call after it. */
   announceBusy(): () => void {
     const work = { end: clusterLevel(this.state) >= BUSY_LEVEL ? this.raft.announceBusy() : null };
-    if (this.#longWork.add(work).size === 1) this.onLongWork(true);
+    if (this.#longWork.add(work).size === 1) this.onWorkload('blocking');
     return () => {
       work.end?.();
-      if (this.#longWork.delete(work) && this.#longWork.size === 0) this.onLongWork(false);
+      if (this.#longWork.delete(work) && this.#longWork.size === 0)
+        this.onWorkload(this.hasLargeConfig ? 'heavy' : 'light');
     };
   }
 

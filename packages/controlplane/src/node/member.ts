@@ -38,7 +38,7 @@ export interface MemberOptions extends Opened {
   readonly tls: () => NodeTls | null;
   /** Creates the hooks of all features. Called by the constructor, so it must not use `tasks` or `leaderTasks` yet. */
   readonly attach: (member: Member) => readonly MemberHooks[];
-  readonly onLongWork: (isActive: boolean) => void;
+  readonly onWorkload: ClusterHost['onWorkload'];
   readonly onHalt: (error: unknown) => void;
 }
 
@@ -67,7 +67,7 @@ export class Member {
     this.#recoveredCommit = Math.max(hard.commit, snapshot?.index ?? 0);
     this.#learnedAddresses = options.learnedAddresses;
     const host = (this.host = new ClusterHost(raft, machine, settings.nodeId));
-    host.onLongWork = options.onLongWork;
+    host.onWorkload = options.onWorkload;
     this.certificates = new CertificateOpener(options.sealing.keyring, (message) => log.error(message));
     const onSnapshot = (routing: RoutingSnapshot, removed?: RemovedNames): void => {
       for (const hooks of this.hooks) hooks.onRouting?.(routing, removed);

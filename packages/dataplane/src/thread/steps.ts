@@ -1,5 +1,8 @@
 /** Runs a long task in steps, so that the thread can serve requests in between. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+/** A thread that never sleeps uses up its time slice, and the kernel then preempts it in the middle of a request. */
+const PAUSE_MS = 1;
 
 /** Runs the first step synchronously. Returns undefined if there are no more steps. */
 export function runInSteps(steps: Iterator<void>): Promise<void> | undefined {
@@ -7,6 +10,6 @@ export function runInSteps(steps: Iterator<void>): Promise<void> | undefined {
 }
 
 async function runRemaining(steps: Iterator<void>): Promise<void> {
-  do await nextTurn();
+  do await sleep(PAUSE_MS);
   while (steps.next().done !== true);
 }

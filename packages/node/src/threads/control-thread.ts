@@ -29,8 +29,10 @@ const onStartAgain = (): void => send({ type: 'again' });
 const onFatal = (exitCode: number, message: string): void => send({ type: 'fatal', exitCode, message });
 
 const mayRaisePriority = setThreadNiceness(NICENESS.control);
-function onLongWork(isActive: boolean): void {
-  if (mayRaisePriority) setThreadNiceness(isActive ? NICENESS.longWork : NICENESS.control);
+/** With a heavy workload, a higher priority than the proxy threads' would make requests wait for several ticks. */
+const NICENESS_FOR = { light: NICENESS.control, heavy: NICENESS.proxy, blocking: NICENESS.longWork };
+function onWorkload(workload: keyof typeof NICENESS_FOR): void {
+  if (mayRaisePriority) setThreadNiceness(NICENESS_FOR[workload]);
 }
 
 try {
@@ -42,7 +44,7 @@ try {
       onFatal,
       onEnd,
       onStartAgain,
-      onLongWork,
+      onWorkload,
       explain,
       kernelChoice,
       pages: dashboardFiles(),
