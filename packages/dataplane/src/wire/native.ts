@@ -5,7 +5,7 @@
  * This is the only file that accesses these internals, and only on Node.js versions known to be compatible. Other
  * versions use the slower public sockets.
  */
-import { hasKnownSocketHandles, systemError } from '@flotilla/shared/runtime';
+import { hasKnownSocketHandles } from '@flotilla/shared/runtime';
 
 /** A write that the kernel did not accept immediately. */
 export interface PendingWrite {
@@ -83,28 +83,6 @@ function load(): Native | null {
 
 /** Null if this Node.js version is not known to have compatible handles. */
 export const native: Native | null = load();
-
-interface PipeBinding {
-  readonly Pipe: new (type: number) => StreamHandle & { open(fd: number): number };
-  readonly constants: { readonly SOCKET: number };
-}
-
-/**
- * Calls `listener` in each event loop iteration in which `fd` is readable, without reading from it: given an empty
- * buffer, libuv reports ENOBUFS instead. Takes ownership of `fd` and returns a function that closes it. Requires {@link
- * native}.
- */
-export function watchReadable(fd: number, listener: () => void): () => void {
-  const { binding } = process as unknown as { binding(name: 'pipe_wrap'): PipeBinding };
-  const { Pipe, constants } = binding('pipe_wrap');
-  const handle = new Pipe(constants.SOCKET);
-  const status = handle.open(fd);
-  if (status !== 0) throw systemError(-status, 'open');
-  handle.useUserBuffer(Buffer.alloc(0));
-  handle.onread = listener;
-  handle.readStart();
-  return () => handle.close(() => {});
-}
 
 /** Returns the handle of a Node.js server or socket, or null if it is closed or handles are unsupported. */
 export function handleOf(owner: object): TcpHandle | null {

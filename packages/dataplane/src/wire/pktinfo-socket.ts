@@ -4,10 +4,16 @@
  * directly.
  */
 import { constants } from 'node:os';
-import { bindListeningSocket, canBindNatively, libcFunctions, type ListeningAddress } from '@flotilla/shared/runtime';
+import {
+  bindListeningSocket,
+  canBindNatively,
+  hasKnownSocketHandles,
+  libcFunctions,
+  type ListeningAddress,
+  watchReadable,
+} from '@flotilla/shared/runtime';
 import { UDP_READS_PER_TURN_COUNT, UDP_SEND_QUEUE_BYTES, UDP_SEND_RETRY_MS } from '../limits.ts';
 import type { DatagramPeer, DatagramReceiver, DatagramSocket } from './datagram-socket.ts';
-import { native, watchReadable } from './native.ts';
 
 const AF_INET = 2;
 const [IPPROTO_IP, IP_PKTINFO, IPPROTO_IPV6, IPV6_PKTINFO] = [0, 8, 41, 50];
@@ -49,7 +55,7 @@ function message(): { readonly bytes: Buffer; readonly pointer: bigint } {
 let system: ReturnType<typeof load> | undefined;
 
 export function hasPktinfo(host: string): boolean {
-  return native !== null && canBindNatively(host);
+  return hasKnownSocketHandles() && canBindNatively(host);
 }
 
 /** The destination and source of a reply. */
@@ -74,8 +80,9 @@ export class PktinfoSocket implements DatagramSocket {
 
   static open(address: ListeningAddress, receiver: DatagramReceiver): PktinfoSocket {
     const socket = new PktinfoSocket(receiver);
-    socket.#fd = bindListeningSocket('udp', address).detach();
-    socket.#closeHandle = watchReadable(socket.#fd, () => socket.#read());
+    const watch = watchReadable(bindListeningSocket('udp', address).detach(), () => socket.#read());
+    socket.#fd = watch.fd;
+    socket.#closeHandle = () => watch.close();
     return socket;
   }
 

@@ -2,7 +2,6 @@
 export * from './backend-tls.ts';
 export * from './certificate-facts.ts';
 export * from './http-client.ts';
-export * from './libc.ts';
 export * from './listening-socket.ts';
 export * from './log.ts';
 export * from './log-output.ts';
@@ -14,5 +13,6 @@ export * from './ports.ts';
 export * from './regex.ts';
 export * from './tcp-exchange.ts';
 export * from './text-file.ts';
+export * from '../native/index.ts';
 export * from '../schema/certificate-chain.ts';
 export * from '../schema/certificates.ts';

@@ -4,8 +4,8 @@
  */
 import { isIPv6 } from 'node:net';
 import { formatHostPort } from '../net/host-port.ts';
-import { libcFunctions } from './libc.ts';
-import { ipSocketAddress, isSystemError, NativeSocket } from './native-socket.ts';
+import { isSystemError, libcFunctions } from '../native/libc.ts';
+import { ipSocketAddress, NativeSocket } from './native-socket.ts';
 import { openFilesLimit } from './open-files.ts';
 
 const [SOL_SOCKET, SO_REUSEADDR, SO_REUSEPORT] = [1, 2, 15];

@@ -3,7 +3,8 @@
  * thread or the exit of the process. pino's own destinations block one or the other.
  */
 import { constants, fstatSync, openSync, writeSync } from 'node:fs';
-import { hasNativeSockets, isSystemError, sendWithoutBlocking } from './native-socket.ts';
+import { isSystemError } from '../native/libc.ts';
+import { hasNativeSockets, sendWithoutBlocking } from './native-socket.ts';
 
 const STDOUT = 1;
 const QUEUE_MAX_BYTES = 8_388_608;

@@ -6,9 +6,8 @@
  */
 import { isIPv4 } from 'node:net';
 import { constants } from 'node:os';
-import { getSystemErrorMessage, getSystemErrorName } from 'node:util';
 import { addressBytes } from '../net/address-bytes.ts';
-import { libcFunctions } from './libc.ts';
+import { errnoCell, libcFunctions, systemError } from '../native/libc.ts';
 
 /** These numbers, and the little-endian layouts below, are the same on x86-64 and ARM64. */
 const FAMILIES = { unix: 1, ipv4: 2, ipv6: 10, netlink: 16, packet: 17 } as const;
@@ -22,24 +21,8 @@ const { EAGAIN, EINPROGRESS, ENOSYS } = constants.errno;
 
 export type SocketFamily = keyof typeof FAMILIES;
 
-export interface SystemError extends Error {
-  /** The name of errno, such as `EPERM`. */
-  readonly code: string;
-  readonly syscall: string;
-}
-
-/** `detail` replaces the generic text of errno. */
-export function systemError(errno: number, syscall: string, detail = getSystemErrorMessage(-errno)): SystemError {
-  return Object.assign(new Error(detail), { code: getSystemErrorName(-errno), syscall });
-}
-
-export function isSystemError(error: unknown): error is SystemError {
-  return error instanceof Error && 'code' in error && 'syscall' in error;
-}
-
 function load() {
   const functions = libcFunctions({
-    __errno_location: { arguments: [], return: 'pointer' },
     socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
     bind: { arguments: ['int32', 'buffer', 'uint32'], return: 'int32' },
     connect: { arguments: ['int32', 'buffer', 'uint32'], return: 'int32' },
@@ -50,10 +33,7 @@ function load() {
     close: { arguments: ['int32'], return: 'int32' },
   });
   if (functions === null) return null;
-  // A view of this thread's errno, so that reading it runs no native code that could overwrite it.
-  const errno = new Int32Array(
-    process.getBuiltinModule('node:ffi').toArrayBuffer(functions.__errno_location(), 4, false),
-  );
+  const errno = errnoCell();
   return { ...functions, errno: () => errno[0] ?? 0 };
 }
 

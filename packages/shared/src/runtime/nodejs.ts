@@ -1,7 +1,7 @@
 /**
  * Features that depend on the version or build of Node.js. A node runs without them, and logs which ones are missing.
  */
-import { libcFunctions } from './libc.ts';
+import { libcFunctions } from '../native/libc.ts';
 
 export interface DisabledFeature {
   readonly feature: string;

@@ -3,7 +3,7 @@
  * `net.Socket`, which matters at thousands of health checks per second. Requires `hasKnownSocketHandles()`.
  */
 import { isIPv4 } from 'node:net';
-import { systemError } from './native-socket.ts';
+import { systemError } from '../native/libc.ts';
 
 export interface TcpExchangeEvents {
   /** Returns the request as Latin-1, or null to send nothing. */

@@ -1,0 +1,53 @@
+/**
+ * Loads C library functions for the few Linux features that Node.js does not expose. Callers must work without them,
+ * because other systems and some builds of Node.js lack `node:ffi`.
+ */
+import type { FunctionDefinitions, WrappedFunctionsFromDefinitions } from 'node:ffi';
+import { getSystemErrorMessage, getSystemErrorName } from 'node:util';
+
+export function libcFunctions<const T extends FunctionDefinitions>(
+  definitions: T,
+): WrappedFunctionsFromDefinitions<T> | null {
+  if (process.platform !== 'linux') return null;
+  // Suppress the warning that the module is experimental, since operators cannot act on it.
+  const { emitWarning } = process;
+  process.emitWarning = () => {};
+  try {
+    return process.getBuiltinModule('node:ffi').dlopen(null, definitions).functions;
+  } catch {
+    // This Node.js lacks `node:ffi`, or its permissions do not allow it.
+    return null;
+  } finally {
+    process.emitWarning = emitWarning;
+  }
+}
+
+/** Like {@link libcFunctions}, for callers that have already checked that they are available. */
+export function requireFunctions<const T extends FunctionDefinitions>(
+  definitions: T,
+): WrappedFunctionsFromDefinitions<T> {
+  const functions = libcFunctions(definitions);
+  if (functions === null) throw new Error('this needs Linux and a Node.js with node:ffi');
+  return functions;
+}
+
+/** Returns a view of this thread's errno. Reading it runs no native code that could overwrite the value. */
+export function errnoCell(): Int32Array {
+  const { __errno_location: location } = requireFunctions({ __errno_location: { arguments: [], return: 'pointer' } });
+  return new Int32Array(process.getBuiltinModule('node:ffi').toArrayBuffer(location(), 4, false));
+}
+
+export interface SystemError extends Error {
+  /** The name of errno, such as `EPERM`. */
+  readonly code: string;
+  readonly syscall: string;
+}
+
+/** `detail` replaces the generic text of errno. */
+export function systemError(errno: number, syscall: string, detail = getSystemErrorMessage(-errno)): SystemError {
+  return Object.assign(new Error(detail), { code: getSystemErrorName(-errno), syscall });
+}
+
+export function isSystemError(error: unknown): error is SystemError {
+  return error instanceof Error && 'code' in error && 'syscall' in error;
+}
