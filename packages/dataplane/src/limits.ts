@@ -19,12 +19,14 @@ export const TRAILERS_MAX_BYTES = 16_384;
 /** Maximum number of digits in Content-Length. Any 15-digit number is a safe integer. */
 export const CONTENT_LENGTH_MAX_DIGITS = 15;
 
-/** Up to this size, head and body are written as one Latin-1 string, which Node.js sends without a heap copy. */
+/** Up to this size, head and body are written as one Latin-1 string, at the end of the turn. */
 export const COALESCE_MAX_BYTES = 16_384;
 /** Body fragments above this size stay buffers, because converting them to strings would copy them three times. */
 export const SPAN_AS_TEXT_MAX_BYTES = 4_096;
-/** Backpressure threshold: when a socket has more unsent bytes than this, its source is paused. */
+/** Backpressure threshold: when a Node.js socket has more unsent bytes than this, its source is paused. */
 export const BACKPRESSURE_BYTES = 262_144;
+/** The same for a native wire, which queues only if the kernel's buffer is full, and that holds enough. */
+export const NATIVE_BACKPRESSURE_BYTES = 4_096;
 /** The client is paused when more pipelined bytes than this are buffered behind the current request. */
 export const PIPELINE_BUFFER_MAX_BYTES = 65_536;
 /** Request bodies up to this size are buffered for retries. */

@@ -128,6 +128,7 @@ function statusCommand(): Command {
           ['applied', `${status.appliedIndex} of ${status.commitIndex}`],
           ['stale', duration(status.staleMs)],
           ['digest', status.digest],
+          ['proxy I/O', [...new Set(status.proxyThreads.map(({ io }) => io ?? 'node'))].join(', ') || 'none'],
         ]),
       );
       const down = await describePoolsDown(client, await findPoolsDown(client));

@@ -149,10 +149,11 @@ export class NodeStatusReader implements NodeViews {
         ...[storeErrorText(raft?.store), raft?.store?.warning ?? null].filter((text) => text !== null),
         ...this.#featureWarnings(),
       ],
-      proxyThreads: publisher.threads.map(({ id, activeRevision }) => ({
+      proxyThreads: publisher.threads.map(({ id, activeRevision, io }) => ({
         id,
         activeRevision,
         connections: this.#connectionsOf(id),
+        ...(io === undefined ? {} : { io }),
       })),
       eventLoopDelayMs: metrics.eventLoopDelayMs,
       uptimeMs: Math.round(performance.now() - this.#startedMs),

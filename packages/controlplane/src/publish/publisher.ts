@@ -157,11 +157,12 @@ export class Publisher {
     return this.#drain !== null && [...this.#links.values()].every((link) => link.drained !== null);
   }
 
-  get threads(): readonly { readonly id: number; readonly activeRevision: number; readonly activeIndex: number }[] {
-    return [...this.#links.values()].map(({ threadId, activeRevision, activeIndex }) => ({
+  get threads(): readonly ({ readonly id: number } & Pick<ThreadLink, 'activeRevision' | 'activeIndex' | 'io'>)[] {
+    return [...this.#links.values()].map(({ threadId, activeRevision, activeIndex, io }) => ({
       id: threadId,
       activeRevision,
       activeIndex,
+      io,
     }));
   }
 
@@ -255,6 +256,7 @@ export class Publisher {
   #onMessage(link: ThreadLink, message: ProxyToControl): void {
     switch (message.type) {
       case 'hello':
+        link.io = message.io;
         link.recordPosition(message, message.posted);
         this.#onActive();
         break;

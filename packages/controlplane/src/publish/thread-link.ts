@@ -3,7 +3,7 @@
  * counters.
  */
 import type { MessagePort } from 'node:worker_threads';
-import type { ControlToProxy, ProxyStats, ProxyToControl, RoutingUpdate } from '@flotilla/shared';
+import type { ControlToProxy, ProxyIo, ProxyStats, ProxyToControl, RoutingUpdate } from '@flotilla/shared';
 
 export interface ListenerReport {
   readonly name: string;
@@ -36,6 +36,8 @@ export class ThreadLink {
   #posted: Int32Array | null = null;
   /** The thread's latest report for each listener, by name. */
   readonly listeners = new Map<string, ListenerReport>();
+  /** Undefined until the thread has reported it. */
+  io: ProxyIo | undefined;
   lastStats: ProxyStats | null = null;
   /** The parts of a statistics report that have arrived so far. */
   readonly statsParts: ProxyStats[] = [];

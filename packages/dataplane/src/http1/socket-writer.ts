@@ -4,16 +4,20 @@
  *
  * Flushed text is written at the end of the event loop turn (see `write-turn.ts`). Large parts are written immediately.
  */
-import { BACKPRESSURE_BYTES, COALESCE_MAX_BYTES, SPAN_AS_TEXT_MAX_BYTES } from '../limits.ts';
-import { HandleWire } from '../wire/handle-wire.ts';
-import type { DirectWrites } from '../wire/handle-writes.ts';
+import { TRANSFER_BYTES } from '@flotilla/shared/runtime';
+import {
+  BACKPRESSURE_BYTES,
+  COALESCE_MAX_BYTES,
+  NATIVE_BACKPRESSURE_BYTES,
+  SPAN_AS_TEXT_MAX_BYTES,
+} from '../limits.ts';
+import type { NativeOutput } from '../wire/native-output.ts';
+import { NativeWire } from '../wire/native-wire.ts';
 import type { Wire } from '../wire/wire.ts';
+import { atEndOfTurn } from '../wire/write-turn.ts';
+import type { TurnWriter } from '../wire/write-turn.ts';
 import type { MessageWriter } from './message-writer.ts';
-import { atEndOfTurn } from './write-turn.ts';
-import type { TurnWriter } from './write-turn.ts';
 
-/** The size of a pooled transfer buffer, which matches the largest possible read. */
-const TRANSFER_BYTES = 65_536;
 const FREE_TRANSFERS_MAX_COUNT = 64;
 const freeTransfers: Buffer[] = [];
 
@@ -24,8 +28,8 @@ function free(transfers: readonly Buffer[]): void {
 export class SocketWriter implements MessageWriter, TurnWriter {
   readonly framesBodies = false;
   readonly #wire: Wire;
-  /** Writes directly to the socket's handle, bypassing Node streams. Null if the handle is not available. */
-  #writes: DirectWrites | null;
+  /** Null for a Node.js socket. */
+  readonly #output: NativeOutput | null;
   #text = '';
   /** The length of the prefix of `#text` that has been flushed and will be written at the end of this turn. */
   #flushedLength = 0;
@@ -39,17 +43,7 @@ export class SocketWriter implements MessageWriter, TurnWriter {
 
   constructor(wire: Wire) {
     this.#wire = wire;
-    this.#writes = wire instanceof HandleWire ? wire.writes : null;
-  }
-
-  /** Switches to direct writes. Must be called before anything is written. */
-  writeThrough(writes: DirectWrites | null): void {
-    this.#writes = writes;
-  }
-
-  /** Bytes that the kernel has not accepted yet. */
-  get #queuedBytes(): number {
-    return this.#writes === null ? this.#wire.writableLength : this.#writes.queuedBytes;
+    this.#output = wire instanceof NativeWire ? wire.output : null;
   }
 
   /**
@@ -66,11 +60,11 @@ export class SocketWriter implements MessageWriter, TurnWriter {
 
   /** True if the kernel has accepted everything that was passed to the socket. */
   get isDelivered(): boolean {
-    return this.#queuedBytes === 0;
+    return this.#wire.writableLength === 0;
   }
 
   get isCongested(): boolean {
-    return this.#queuedBytes > BACKPRESSURE_BYTES;
+    return this.#wire.writableLength > (this.#output === null ? BACKPRESSURE_BYTES : NATIVE_BACKPRESSURE_BYTES);
   }
 
   text(latin1: string): void {
@@ -195,35 +189,43 @@ export class SocketWriter implements MessageWriter, TurnWriter {
 
   #flushParts(parts: (string | Buffer)[]): void {
     const wire = this.#wire;
-    const writes = this.#writes;
     const transfers = this.#transfers;
     this.#parts = null;
     this.#transfers = null;
     for (const part of parts) this.#bytes += part.length;
     if (wire.destroyed || wire.writableEnded) return;
-    const done = transfers === null ? null : () => free(transfers);
     const [first] = parts;
     if (this.#aheadBytes !== 0 && typeof first === 'string') parts[0] = this.#withoutAhead(first);
-    if (writes === null) this.#writeToStream(parts, done);
-    else if (parts.length === 1 && typeof first === 'object') writes.bytes(first, done);
-    else writes.parts(parts, done);
+    if (this.#output === null) this.#writeToStream(parts);
+    else this.#output.parts(parts);
+    // A Node.js socket still uses the buffers while it has them queued.
+    if (transfers !== null && (this.#output !== null || wire.writableLength === 0)) free(transfers);
   }
 
-  #writeToStream(parts: readonly (string | Buffer)[], done: (() => void) | null): void {
+  #writeToStream(parts: readonly (string | Buffer)[]): void {
     const wire = this.#wire;
     wire.cork?.();
     for (const part of parts)
       if (typeof part === 'string') wire.write(part, 'latin1');
       else wire.write(part);
     wire.uncork?.();
-    // The buffers cannot be reused while the socket still has them queued.
-    if (wire.writableLength === 0) done?.();
+  }
+
+  /** Returns the wire if data may bypass this writer, which is when nothing that it holds would be overtaken. */
+  spliceTarget(): Wire | null {
+    this.writeFlushed();
+    return this.isEmpty && this.#aheadBytes === 0 ? this.#wire : null;
+  }
+
+  /** Counts data that has bypassed this writer. */
+  spliced(length: number): void {
+    this.#bytes += length;
   }
 
   #write(latin1: string): void {
     const wire = this.#wire;
     if (wire.destroyed || wire.writableEnded) return;
-    if (this.#writes === null) wire.write(latin1, 'latin1');
-    else this.#writes.text(latin1);
+    if (this.#output === null) wire.write(latin1, 'latin1');
+    else this.#output.text(latin1);
   }
 }

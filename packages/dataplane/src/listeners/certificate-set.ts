@@ -5,48 +5,25 @@
  * preferred over all others. The best one of each key algorithm is offered to OpenSSL, which selects one that the
  * client supports.
  */
-import { createSecureContext } from 'node:tls';
-import type { SecureContext, SecureContextOptions, Server } from 'node:tls';
+import type { TlsSettings } from '@flotilla/shared/runtime';
 import type { Certificate, Certificates } from '../routing/certificate-store.ts';
 import { TLS_CONTEXTS_MAX_COUNT } from './limits.ts';
-
-type Material = Pick<SecureContextOptions, 'cert' | 'key'>;
-
-/** An LRU cache of objects built from certificates, keyed by the name of the first certificate. */
-class Cache<T> {
-  readonly #entries = new Map<string, { readonly certificates: readonly Certificate[]; readonly value: T }>();
-
-  get(certificates: readonly Certificate[], create: (material: Material) => T): T {
-    const key = certificates[0]?.name ?? '';
-    let entry = this.#entries.get(key);
-    if (
-      entry?.certificates.length !== certificates.length ||
-      entry.certificates.some((certificate, index) => certificate !== certificates[index])
-    ) {
-      const material = {
-        cert: certificates.map(({ certPem }) => certPem),
-        key: certificates.map(({ keyPem }) => keyPem),
-      };
-      entry = { certificates, value: create(material) };
-    }
-    this.#entries.delete(key);
-    this.#entries.set(key, entry);
-    if (this.#entries.size > TLS_CONTEXTS_MAX_COUNT) this.#entries.delete(this.#entries.keys().next().value ?? '');
-    return entry.value;
-  }
-}
+import { TlsAcceptor } from './tls-acceptor.ts';
 
 export class CertificateSet {
-  readonly #options: SecureContextOptions;
-  readonly #contexts = new Cache<SecureContext>();
-  readonly #servers = new Cache<Server>();
+  readonly #settings: TlsSettings;
+  /** An LRU cache, keyed by the name of the first certificate. */
+  readonly #cache = new Map<
+    string,
+    { readonly certificates: readonly Certificate[]; readonly acceptor: TlsAcceptor }
+  >();
   #names: readonly string[] = [];
   /** Filled on first use: indexing thousands of names at once would stall traffic. */
   readonly #positions = new Map<string, number>();
   #store: Certificates | null = null;
 
-  constructor(options: SecureContextOptions) {
-    this.#options = options;
+  constructor(settings: TlsSettings) {
+    this.#settings = settings;
   }
 
   update(names: readonly string[], store: Certificates): void {
@@ -56,25 +33,33 @@ export class CertificateSet {
     this.#positions.clear();
   }
 
-  get hasAlternatives(): boolean {
-    return this.#store?.hasAlternatives === true;
+  /** Returns null if no certificate matches the lowercase name. Throws if the chosen one cannot be used. */
+  acceptorFor(serverName: string): TlsAcceptor | null {
+    const certificates = serverName === '' ? [] : this.#choose(serverName, Date.now());
+    const key = certificates[0]?.name;
+    if (key === undefined) return null;
+    let entry = this.#cache.get(key);
+    if (
+      entry?.certificates.length !== certificates.length ||
+      entry.certificates.some((certificate, index) => certificate !== certificates[index])
+    ) {
+      this.#evict(key);
+      entry = { certificates, acceptor: new TlsAcceptor(this.#settings, certificates) };
+    }
+    this.#cache.delete(key);
+    this.#cache.set(key, entry);
+    if (this.#cache.size > TLS_CONTEXTS_MAX_COUNT) this.#evict(this.#cache.keys().next().value ?? '');
+    return entry.acceptor;
   }
 
-  /** Returns null if no certificate matches the name. Throws if the chosen one cannot be used. */
-  contextFor(serverName: string): SecureContext | null {
-    const [best] = this.#choose(serverName.toLowerCase(), Date.now());
-    if (best === undefined) return null;
-    return this.#contexts.get([best], (material) => createSecureContext({ ...this.#options, ...material }));
+  /** Frees the cached contexts. */
+  clear(): void {
+    for (const key of this.#cache.keys()) this.#evict(key);
   }
 
-  /**
-   * Returns a dedicated server if the name has certificates with different key algorithms, and null otherwise. Node.js
-   * uses only one certificate from a context that is selected during the handshake.
-   */
-  serverFor(serverName: string, create: (options: SecureContextOptions) => Server): Server | null {
-    const chosen = this.#choose(serverName, Date.now());
-    if (chosen.length <= 1) return null;
-    return this.#servers.get(chosen, (material) => create({ ...this.#options, ...material }));
+  #evict(key: string): void {
+    this.#cache.get(key)?.acceptor.close();
+    this.#cache.delete(key);
   }
 
   #choose(name: string, nowMs: number): Certificate[] {

@@ -1,7 +1,5 @@
 /** Fixed limits of listeners, threads and stream proxying. */
 
-/** The listen backlog: how many connections the kernel queues while this thread is busy. */
-export const ACCEPT_BACKLOG_COUNT = 4_096;
 /** Jitter for maxConnectionAgeMs, so that clients that connected together do not reconnect together. */
 export const CONNECTION_AGE_JITTER_RATIO = 0.1;
 /**

@@ -4,7 +4,6 @@
  *
  * A configuration change replaces only its table. A new listener is created only if it keeps none of its ports.
  */
-import { Socket } from 'node:net';
 import { AccessList, CLIENT_DENIED } from '../base/access-list.ts';
 import { NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, Endpoints, ListenerHandle, PortMapping, TlsIdentity } from '../base/connection.ts';
@@ -56,7 +55,7 @@ export class StreamListener implements ListenerHandle {
     this.stats = environment.context.stats.listener(this.name);
     this.#environment = environment;
     this.#table = table;
-    this.#tls = new TlsTermination(this.name);
+    this.#tls = new TlsTermination(this.name, environment.context.timers);
   }
 
   /** Applies the table to new connections and requests. Returns '' or the error in its TLS settings. */
@@ -70,7 +69,7 @@ export class StreamListener implements ListenerHandle {
     return this.#table;
   }
 
-  get terminatesTls(): boolean {
+  get #terminatesTls(): boolean {
     const { protocol, tls } = this.#table.spec;
     return protocol === 'https' || (protocol === 'tcp' && tls !== null);
   }
@@ -86,6 +85,7 @@ export class StreamListener implements ListenerHandle {
   /** Marks the listener as closing. Open connections continue until they are closed or destroyed. */
   stopAccepting(): void {
     this.#removed = true;
+    this.#tls.close();
   }
 
   closeConnections(): void {
@@ -113,7 +113,7 @@ export class StreamListener implements ListenerHandle {
 
   #configureTls(): string {
     const { spec } = this.#table;
-    if (!this.terminatesTls) return '';
+    if (!this.#terminatesTls) return '';
     return this.#tls.configure(spec, this.#environment.context.table());
   }
 
@@ -189,13 +189,8 @@ export class StreamListener implements ListenerHandle {
     }
     tracked.client = client;
     tracked.clientIp = endpoints.clientIp;
-    if (!this.terminatesTls) {
+    if (!this.#terminatesTls) {
       this.#start(tracked, { socket, endpoints, tls: null });
-      return;
-    }
-    // The listener was changed to TLS after this connection was accepted as plaintext.
-    if (!(socket instanceof Socket)) {
-      this.#reject(socket, 'tls-handshake');
       return;
     }
     this.#tls.handshake(socket, (result) => {

@@ -4,14 +4,12 @@
  *
  * The payload is not inspected, except for the ClientHello on a `tls` listener, which is forwarded unchanged.
  */
-import type { Socket } from 'node:net';
 import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import type { Pool } from '../routing/table.ts';
-import { writesOf } from '../wire/handle-writes.ts';
 import { receive } from '../wire/wire.ts';
-import type { Wire } from '../wire/wire.ts';
+import type { DialedWire, Receiver, Wire } from '../wire/wire.ts';
 import { parseClientHello } from './client-hello.ts';
 import { BACKEND_POLL_MS } from './limits.ts';
 import { logStream } from './stream-log.ts';
@@ -43,8 +41,7 @@ export class StreamProxy implements ClientConnection {
     accepted.socket.once('end', () => (this.#clientEnded = true));
     const { spec } = accepted.listener.table();
     if (spec.protocol === 'tls') this.#readClientHello(spec.timeouts.headerMs);
-    else if (accepted.tls === null) this.#route('');
-    else this.#afterHandshake(accepted.tls.serverName);
+    else this.#route(accepted.tls?.serverName ?? '');
   }
 
   /** A stream is never idle for the purpose of a drain. */
@@ -87,17 +84,6 @@ export class StreamProxy implements ClientConnection {
     socket.once('close', () => timer.cancel());
   }
 
-  #afterHandshake(serverName: string): void {
-    const { socket } = this.#accepted;
-    // A paused TLS socket still delivers the records that it has already read.
-    receive(socket, { received: (buffer, length) => this.#early.push(Buffer.from(buffer.subarray(0, length))) });
-    socket.pause();
-    // Routing may fail, and destroying a resumed session inside the OpenSSL callback crashes the process.
-    setImmediate(() => {
-      if (!socket.destroyed) this.#route(serverName);
-    });
-  }
-
   #route(serverName: string): void {
     const { socket, context, listener } = this.#accepted;
     this.#serverName = serverName;
@@ -121,7 +107,6 @@ export class StreamProxy implements ClientConnection {
     this.#upstream = upstream;
     const toUpstream = new SocketWriter(upstream.socket);
     const toClient = new SocketWriter(client);
-    toUpstream.writeThrough(writesOf(upstream.socket));
     const { proxyProtocol, tls } = pool.spec.upstream;
     if (proxyProtocol !== 'none' && tls === null) toUpstream.text(streamProxyHeader(this.#accepted, proxyProtocol));
     this.#idleMs = listener.table().spec.timeouts.tunnelMs;
@@ -130,19 +115,19 @@ export class StreamProxy implements ClientConnection {
     if (pool.spec.closeWhenDown)
       this.#backendCheck = context.timers.after(BACKEND_POLL_MS, () => this.#checkBackend(upstream));
     const { stats } = listener;
-    const received = (buffer: Buffer, length: number): void => {
+    const fromClient = this.#forwarder(client, toUpstream, (length) => {
       stats.bytesIn += length;
       this.#bytesIn += length;
-      this.#forward(buffer, length, client, toUpstream);
-    };
-    for (const chunk of this.#early.splice(0)) received(chunk, chunk.length);
+    });
+    // Resume first, because the early data may be enough to pause the client again.
+    client.resume();
+    for (const chunk of this.#early.splice(0)) fromClient.received(chunk, chunk.length);
     toUpstream.flush();
-    receive(client, { received });
-    upstream.receiver = (buffer, length) => {
+    receive(client, fromClient);
+    upstream.receiver = this.#forwarder(upstream.socket, toClient, (length) => {
       stats.bytesOut += length;
       this.#bytesOut += length;
-      this.#forward(buffer, length, upstream.socket, toClient);
-    };
+    });
     if (this.#clientEnded) toUpstream.end();
     else client.on('end', () => toUpstream.end());
     upstream.socket.on('end', () => toClient.end());
@@ -152,14 +137,24 @@ export class StreamProxy implements ClientConnection {
       if (hadError) client.resetAndDestroy();
       else toClient.end();
     });
-    client.resume();
   }
 
-  #forward(buffer: Buffer, length: number, from: Wire, to: SocketWriter): void {
-    this.#lastByteMs = this.#accepted.context.timers.nowMs;
-    to.copy(buffer, 0, length);
-    to.flush();
-    if (to.isCongested) from.pause();
+  #forwarder(from: Wire, to: SocketWriter, count: (length: number) => void): Receiver {
+    const { timers } = this.#accepted.context;
+    const forwarded = (length: number): void => {
+      count(length);
+      this.#lastByteMs = timers.nowMs;
+      if (to.isCongested) from.pause();
+    };
+    return {
+      received(buffer, length) {
+        to.copy(buffer, 0, length);
+        to.flush();
+        forwarded(length);
+      },
+      spliceTarget: () => to.spliceTarget(),
+      spliced: forwarded,
+    };
   }
 
   /** Activity only records a timestamp, so when the timer fires, check it and restart the timer if time remains. */
@@ -187,7 +182,7 @@ export class StreamProxy implements ClientConnection {
   }
 
   /** Sends the client's remaining data to the backend and then closes, waiting at most the idle timeout. */
-  #flushAndClose(upstream: Socket): void {
+  #flushAndClose(upstream: DialedWire): void {
     const deadline = this.#accepted.context.timers.after(this.#idleMs, () => upstream.destroy());
     upstream.once('close', () => deadline.cancel());
     // Do not keep the thread alive for this socket.

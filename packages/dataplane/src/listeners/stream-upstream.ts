@@ -13,15 +13,16 @@ import { secureContext } from '../upstream/dial.ts';
 import { proxyHeader } from '../upstream/proxy-header-out.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
+import type { DialedWire, Receiver } from '../wire/wire.ts';
 import { FIXED_PORT } from './backend-port.ts';
 import { chooseByAddress, pickByAddress } from './choose-by-address.ts';
 import { withTlsExtensions } from './tls-extensions.ts';
 
 export interface Upstream {
   readonly backend: Backend;
-  readonly socket: Socket;
-  /** Receives data from the backend. The buffer is valid only during the call. */
-  receiver: (buffer: Buffer, length: number) => void;
+  readonly socket: DialedWire;
+  /** Receives data from the backend. */
+  receiver: Receiver | null;
 }
 
 /**
@@ -31,7 +32,7 @@ export interface Upstream {
 export function connectUpstream(accepted: Accepted, pool: Pool, done: (upstream: Upstream | null) => void): () => void {
   const { context, endpoints, backendPort = FIXED_PORT } = accepted;
   const pick = pickByAddress(endpoints.clientIp);
-  let current: Socket | null = null;
+  let current: DialedWire | null = null;
   let isCanceled = false;
 
   function attempt(): void {
@@ -97,12 +98,16 @@ type Address = Pick<Backend, 'host' | 'port'>;
 type UpstreamTls = NonNullable<PoolSpec['upstream']['tls']>;
 
 function dial(accepted: Accepted, backend: Backend, port: number, spec: PoolSpec): Upstream {
-  const received = (buffer: Buffer, length: number): void => upstream.receiver(buffer, length);
+  const receiver: Receiver = {
+    received: (buffer, length) => upstream.receiver?.received(buffer, length),
+    spliceTarget: () => upstream.receiver?.spliceTarget?.() ?? null,
+    spliced: (length) => upstream.receiver?.spliced?.(length),
+  };
   const { tls } = spec.upstream;
   const address = { host: backend.host, port };
-  const socket = tls === null ? dialPlain(address, received) : dialSecure(accepted, address, spec, tls);
-  if (tls !== null) socket.on('data', (chunk: Buffer) => received(chunk, chunk.length));
-  const upstream: Upstream = { backend, socket, receiver: () => {} };
+  const socket: DialedWire = tls === null ? dialPlain(address, receiver) : dialSecure(accepted, address, spec, tls);
+  if (tls !== null) socket.on('data', (chunk) => receiver.received(chunk, chunk.length));
+  const upstream: Upstream = { backend, socket, receiver: null };
   return upstream;
 }
 

@@ -1,27 +1,17 @@
 /** A listening TCP socket, bound with SO_REUSEPORT. Passes each connection to the listener for its local address. */
-import { once } from 'node:events';
-import type { Server } from 'node:net';
 import { errorText } from '@flotilla/shared';
-import {
-  bindListeningSocket,
-  canBindNatively,
-  cannotListenText,
-  type Logger,
-  reusePort,
-} from '@flotilla/shared/runtime';
+import { cannotListenText, type Logger } from '@flotilla/shared/runtime';
 import { canonicalAddress } from '../routing/address.ts';
-import type { Address, TcpHandle } from '../wire/native.ts';
-import { createWireServer } from '../wire/wire-server.ts';
+import { listenForWires, type WireServer } from '../wire/wire-server.ts';
 import type { Wire } from '../wire/wire.ts';
 import type { Endpoint, EndpointAddress, Target } from './endpoint.ts';
-import { ACCEPT_BACKLOG_COUNT } from './limits.ts';
 import type { StreamListener } from './stream-listener.ts';
 
 export class TcpEndpoint implements Endpoint<StreamListener> {
   target: Target<StreamListener>;
   readonly #address: EndpointAddress;
   readonly #log: Logger;
-  #server: Server | null = null;
+  #server: WireServer | null = null;
   #isClosed = false;
 
   constructor(address: EndpointAddress, target: Target<StreamListener>, log: Logger) {
@@ -31,29 +21,15 @@ export class TcpEndpoint implements Endpoint<StreamListener> {
   }
 
   async open(): Promise<string> {
-    const { host, port, isBindAddress } = this.#address;
-    const server = createWireServer({
-      needsSocket: (client) => this.#needsTls(client),
-      accepted: (wire) => this.#accept(wire),
-    });
+    const { host, port } = this.#address;
     try {
-      if (!isBindAddress && canBindNatively(host))
-        server.listen({ fd: bindListeningSocket('tcp', this.#address).detach() }, ACCEPT_BACKLOG_COUNT);
-      else
-        server.listen({
-          host,
-          port,
-          reusePort,
-          ipv6Only: !isBindAddress && host === '::',
-          backlog: ACCEPT_BACKLOG_COUNT,
-        });
-      await once(server, 'listening');
+      this.#server = await listenForWires(this.#address, {
+        accepted: (wire) => this.#accept(wire),
+        failed: (error) => this.#log.error({ err: error, host, port }, 'accept'),
+      });
     } catch (error) {
       return cannotListenText('tcp', this.#address, errorText(error));
     }
-    // A failed accept (for example EMFILE) must lose only that connection, not crash the thread.
-    server.on('error', (error) => this.#log.error({ err: error, host, port }, 'accept'));
-    this.#server = server;
     if (this.#isClosed) this.close();
     return '';
   }
@@ -64,8 +40,7 @@ export class TcpEndpoint implements Endpoint<StreamListener> {
 
   /** The actual port, which the kernel chooses if port 0 was requested. */
   get boundPort(): number {
-    const address = this.#server?.address();
-    return typeof address === 'object' && address !== null ? address.port : 0;
+    return this.#server?.port ?? 0;
   }
 
   /** Closes immediately, because accepted connections do not depend on the listening socket. */
@@ -76,14 +51,6 @@ export class TcpEndpoint implements Endpoint<StreamListener> {
   }
 
   cancelClose(): void {}
-
-  #needsTls(client: TcpHandle): boolean {
-    const { target } = this;
-    if (typeof target !== 'function') return target?.terminatesTls === true;
-    const local: Address = {};
-    client.getsockname(local);
-    return target(canonicalAddress(local.address ?? ''))?.terminatesTls === true;
-  }
 
   #accept(wire: Wire): void {
     const { target } = this;

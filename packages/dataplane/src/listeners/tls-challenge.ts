@@ -1,35 +1,43 @@
 /**
  * Responds to the validation of an ACME tls-alpn-01 challenge (RFC 8737).
  *
- * Each challenge has its own TLS server that shares nothing with a listener. It therefore works without the listener's
+ * Each validation has its own TLS context that shares no keys with a listener. It therefore works without the listener's
  * certificates and requests none from the client, and its sessions cannot be resumed on the listener.
  */
-import type { Socket } from 'node:net';
-import { createServer, type Server } from 'node:tls';
+import { randomBytes } from 'node:crypto';
 import type { AcmeChallenge } from '@flotilla/shared';
+import { type KeyPair, TICKET_KEYS_BYTES } from '@flotilla/shared/runtime';
+import type { Wire } from '../wire/wire.ts';
 import { challengeCertificate } from './challenge-certificate.ts';
 import { ACME_PROTOCOL } from './client-hello.ts';
+import { TlsAcceptor } from './tls-acceptor.ts';
 
 /** Created on first use, so that a snapshot with many challenges does not stall traffic. */
-const servers = new WeakMap<AcmeChallenge, Server>();
+const keyPairs = new WeakMap<AcmeChallenge, KeyPair>();
 
 /** Completes the handshake and closes the connection. The ClientHello must still be unread. */
-export function answerTlsChallenge(socket: Socket, challenge: AcmeChallenge, timeoutMs: number): void {
-  const timer = setTimeout(() => socket.destroy(), timeoutMs);
-  socket.once('close', () => clearTimeout(timer));
-  serverOf(challenge).emit('connection', socket);
+export function answerTlsChallenge(wire: Wire, challenge: AcmeChallenge, ciphers: readonly string[]): void {
+  const settings = {
+    minVersion: '1.2',
+    ciphers,
+    alpn: [ACME_PROTOCOL],
+    ticketKeys: randomBytes(TICKET_KEYS_BYTES),
+    sessionIdContext: ACME_PROTOCOL,
+    clientCa: '',
+    requiresClientCertificate: false,
+  } as const;
+  const acceptor = new TlsAcceptor(settings, [keyPairOf(challenge)]);
+  try {
+    acceptor.accept(wire, ({ socket }) => socket.destroySoon());
+  } finally {
+    acceptor.close();
+  }
 }
 
-function serverOf(challenge: AcmeChallenge): Server {
-  const known = servers.get(challenge);
+function keyPairOf(challenge: AcmeChallenge): KeyPair {
+  const known = keyPairs.get(challenge);
   if (known !== undefined) return known;
-  const options = { ...challengeCertificate(challenge), ALPNProtocols: [ACME_PROTOCOL] };
-  const server = createServer({ ...options, minVersion: 'TLSv1.2' }, (socket) => {
-    socket.on('error', () => socket.destroy());
-    // OpenSSL is still processing the handshake during this callback.
-    setImmediate(() => socket.destroySoon());
-  });
-  server.on('tlsClientError', (_error, socket) => socket.destroy());
-  servers.set(challenge, server);
-  return server;
+  const { cert: certPem, key: keyPem } = challengeCertificate(challenge);
+  keyPairs.set(challenge, { certPem, keyPem });
+  return { certPem, keyPem };
 }

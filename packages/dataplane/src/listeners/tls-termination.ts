@@ -2,24 +2,23 @@
  * TLS termination for one listener, with certificate selection by SNI, certificate rotation that keeps connections
  * open, and optional client certificates.
  *
- * Handshakes run on a `tls.Server` that never listens, so the listener can change its settings or read a PROXY header
- * first without rebinding. New settings create a new server, and handshakes in progress finish on the old one. All
- * nodes derive the same session ticket key, so a session can resume on any thread of any node.
+ * The ClientHello is read first, and decides which certificates the handshake uses. Handshakes in progress finish with
+ * the settings that they began with. All nodes derive the same session ticket key, so a session can resume on any
+ * thread of any node.
  */
 import { createHash, hkdfSync } from 'node:crypto';
-import type { Socket } from 'node:net';
-import { createServer } from 'node:tls';
-import type { SecureContextOptions, Server, TLSSocket } from 'node:tls';
 import type { ListenerSpec, ListenerTls } from '@flotilla/shared';
 import { errorText } from '@flotilla/shared';
+import { TICKET_KEYS_BYTES, type TlsSettings } from '@flotilla/shared/runtime';
 import type { TlsIdentity } from '../base/connection.ts';
+import type { Timers } from '../base/timers.ts';
 import type { Certificate, Certificates } from '../routing/certificate-store.ts';
 import { type Challenges, NO_CHALLENGES } from '../routing/challenges.ts';
 import type { RoutingTable } from '../routing/table.ts';
-import { wireOf } from '../wire/tls-wire.ts';
 import type { Wire } from '../wire/wire.ts';
 import { CertificateSet } from './certificate-set.ts';
 import { peekServerName } from './peek-server-name.ts';
+import { type Secured, TlsAcceptor } from './tls-acceptor.ts';
 import { answerTlsChallenge } from './tls-challenge.ts';
 
 export type HandshakeOutcome =
@@ -39,40 +38,29 @@ const CIPHERS = [
   'ECDHE-RSA-AES256-GCM-SHA384',
   'ECDHE-ECDSA-CHACHA20-POLY1305',
   'ECDHE-RSA-CHACHA20-POLY1305',
-].join(':');
-/** 16 bytes name, 16 bytes HMAC key, 16 bytes AES key. */
-const TICKET_KEY_BYTES = 48;
+];
 
 interface Current {
-  readonly spec: ListenerSpec;
-  readonly server: Server;
   readonly set: CertificateSet;
-  /** The serialized settings that `server` and `set` were built from, used to detect changes. */
-  readonly setKey: string;
+  /** The serialized settings that `set` and `acceptor` were built from, used to detect changes. */
+  readonly settingsKey: string;
   /** Null while all certificates are still being ordered. Handshakes then fail, except those of ACME challenges. */
   readonly fallback: Certificate | null;
-}
-
-/** A handshake in progress. */
-interface Pending {
-  /**
-   * Cleared after the call. The Map's old hash table can retain this object for a long time (see `base/roster.ts`), and
-   * it must not keep the connection alive.
-   */
-  done: ((outcome: HandshakeOutcome) => void) | null;
-  /** The name in the ClientHello, or '' if it has none or was not read. */
-  serverName: string;
+  /** For names without a certificate of their own. */
+  readonly acceptor: TlsAcceptor;
 }
 
 export class TlsTermination {
   readonly #listener: string;
-  /** Keyed by peer address, because a TLS socket does not expose its underlying socket. */
-  readonly #pending = new Map<string, Pending>();
+  readonly #timers: Timers;
   #current: Current | null = null;
   #challenges: Challenges = NO_CHALLENGES;
+  #timeoutMs = 0;
+  #isClosed = false;
 
-  constructor(listener: string) {
+  constructor(listener: string, timers: Timers) {
     this.#listener = listener;
+    this.#timers = timers;
   }
 
   /** Applies new settings to future handshakes. Returns '', or an error message if the old settings stay in effect. */
@@ -80,19 +68,21 @@ export class TlsTermination {
     const { tls } = spec;
     const ticketSecret = settings.affinityKey;
     this.#challenges = challenges;
+    this.#timeoutMs = spec.timeouts.headerMs;
     if (tls === null) return 'an https listener requires tls settings';
-    const offered = { ...tls, certificates: [], alpn: alpnOf(spec) };
+    const alpn = alpnOf(spec);
     try {
       const clientCa = tls.clientCa === null ? '' : requireAuthority(certificates, tls.clientCa);
       const fallback = firstIssued(certificates, tls.certificates);
-      const setKey = JSON.stringify([offered, spec.protocol, clientCa, spec.timeouts.headerMs, ticketSecret]);
+      const settingsKey = JSON.stringify([{ ...tls, certificates: [], alpn }, clientCa, ticketSecret]);
       const previous = this.#current;
-      if (setKey !== previous?.setKey || fallback !== previous.fallback) {
-        const options = contextOptions(tls, { listener: this.#listener, ticketSecret, clientCa });
-        const set = setKey === previous?.setKey ? previous.set : new CertificateSet(options);
-        const material = fallback === null ? {} : { cert: fallback.certPem, key: fallback.keyPem };
-        const server = this.#createServer(spec, set, { ...options, ...material });
-        this.#current = { spec, server, set, setKey, fallback };
+      if (settingsKey !== previous?.settingsKey || fallback !== previous.fallback) {
+        const shared = tlsSettings(tls, { listener: this.#listener, ticketSecret, clientCa, alpn });
+        const acceptor = new TlsAcceptor(shared, fallback === null ? [] : [fallback]);
+        const set = settingsKey === previous?.settingsKey ? previous.set : new CertificateSet(shared);
+        this.#current = { set, settingsKey, fallback, acceptor };
+        previous?.acceptor.close();
+        if (set !== previous?.set) previous?.set.clear();
       }
     } catch (error) {
       return `invalid TLS settings: ${errorText(error)}`;
@@ -101,85 +91,48 @@ export class TlsTermination {
     return '';
   }
 
+  /** Frees OpenSSL's memory. Connections that were already accepted can still complete their handshakes. */
+  close(): void {
+    this.#isClosed = true;
+    this.#current?.acceptor.close();
+    this.#current?.set.clear();
+  }
+
   /** `done` is not called if the connection only validates an ACME challenge. */
-  handshake(socket: Socket, done: (outcome: HandshakeOutcome) => void): void {
-    if (this.#current === null) {
-      done({ type: 'error', reason: 'tls-not-configured' });
-      return;
+  handshake(socket: Wire, done: (outcome: HandshakeOutcome) => void): void {
+    if (this.#current === null) return done({ type: 'error', reason: 'tls-not-configured' });
+    const timeout = this.#timers.after(this.#timeoutMs, () => socket.destroy());
+    let isChallenge = false;
+    const failed = (): void => {
+      timeout.cancel();
+      if (!isChallenge)
+        done({ type: 'error', reason: this.#current?.fallback ? 'tls-handshake' : 'tls-not-configured' });
+    };
+    socket.on('close', failed);
+    peekServerName(socket, ({ serverName, isAcme }) => {
+      const challenge = isAcme === true ? this.#challenges.byServerName.get(serverName) : undefined;
+      isChallenge = challenge !== undefined;
+      if (challenge !== undefined) return answerTlsChallenge(socket, challenge, CIPHERS);
+      this.#acceptorFor(serverName).accept(socket, (secured) => {
+        // A resumed session is not verified again, and its certificate may have expired since.
+        if ((secured.clientCertificate?.validToDate.getTime() ?? Infinity) < Date.now())
+          return void secured.socket.destroy();
+        timeout.cancel();
+        socket.off('close', failed);
+        done({ type: 'done', socket: secured.socket, identity: identityOf(secured, serverName) });
+      });
+      if (this.#isClosed) this.close();
+    });
+  }
+
+  #acceptorFor(serverName: string): TlsAcceptor {
+    const { set, acceptor } = this.#current as Current;
+    try {
+      return set.acceptorFor(serverName) ?? acceptor;
+    } catch {
+      // OpenSSL rejected one of the name's certificates, so fall back to the default one.
+      return acceptor;
     }
-    const key = peerKey(socket);
-    const pending: Pending = { done, serverName: '' };
-    this.#pending.set(key, pending);
-    socket.once('close', () => {
-      if (this.#pending.get(key) === pending) this.#fail(key);
-    });
-    const { spec, server, set } = this.#current;
-    // Streams are routed by server name, which Node.js does not report for a resumed TLS 1.2 session.
-    const needsHello = set.hasAlternatives || spec.protocol === 'tcp' || this.#challenges.byServerName.size > 0;
-    if (!needsHello) return void server.emit('connection', socket);
-    peekServerName(socket, spec.timeouts.headerMs, ({ serverName: name, isAcme }) => {
-      const challenge = isAcme === true ? this.#challenges.byServerName.get(name) : undefined;
-      if (challenge !== undefined) {
-        pending.done = null;
-        return answerTlsChallenge(socket, challenge, spec.timeouts.headerMs);
-      }
-      pending.serverName = name;
-      try {
-        const create = (options: SecureContextOptions): Server => this.#createServer(spec, null, options);
-        ((set.hasAlternatives ? set.serverFor(name, create) : null) ?? server).emit('connection', socket);
-      } catch {
-        // OpenSSL rejected one of the certificates, so fall back to the default server.
-        server.emit('connection', socket);
-      }
-    });
-  }
-
-  #settle(key: string, outcome: HandshakeOutcome): void {
-    const pending = this.#pending.get(key);
-    if (pending === undefined) return;
-    this.#pending.delete(key);
-    const { done } = pending;
-    pending.done = null;
-    done?.(outcome);
-  }
-
-  #createServer(spec: ListenerSpec, set: CertificateSet | null, options: SecureContextOptions): Server {
-    const tls = spec.tls as ListenerTls;
-    const alpn = alpnOf(spec);
-    const server = createServer({
-      ...options,
-      allowHalfOpen: true,
-      handshakeTimeout: spec.timeouts.headerMs,
-      SNICallback(this: TLSSocket, name, done) {
-        const context = set?.contextFor(name) ?? null;
-        // If the context is passed to `done`, Node.js loses ALPN after a HelloRetryRequest.
-        if (context !== null) this.setKeyCert(context);
-        done(null);
-      },
-      ...(alpn.length > 0 ? { ALPNProtocols: [...alpn] } : {}),
-      ...(tls.clientCa === null ? {} : { requestCert: true, rejectUnauthorized: tls.clientAuth === 'require' }),
-    });
-    server.on('secureConnection', (socket) => {
-      if (hasExpiredCertificate(socket)) {
-        // Destroying a resumed session inside the OpenSSL callback crashes the process, so defer it.
-        setImmediate(() => this.#refuse(socket));
-        return;
-      }
-      const key = peerKey(socket);
-      const identity = identityOf(socket, this.#pending.get(key)?.serverName ?? '');
-      this.#settle(key, { type: 'done', socket: wireOf(socket), identity });
-    });
-    server.on('tlsClientError', (_error, socket) => this.#refuse(socket));
-    return server;
-  }
-
-  #fail(key: string): void {
-    this.#settle(key, { type: 'error', reason: this.#current?.fallback ? 'tls-handshake' : 'tls-not-configured' });
-  }
-
-  #refuse(socket: TLSSocket): void {
-    this.#fail(peerKey(socket));
-    socket.destroy();
   }
 }
 
@@ -209,48 +162,27 @@ function firstIssued(certificates: Certificates, names: readonly string[]): Cert
   return null;
 }
 
-/** Returns the options shared by all TLS contexts of a listener. */
-function contextOptions(
-  tls: ListenerTls,
-  inputs: { readonly listener: string; readonly ticketSecret: string; readonly clientCa: string },
-): SecureContextOptions {
-  const ticketKeys = hkdfSync('sha256', inputs.ticketSecret, inputs.listener, 'session tickets', TICKET_KEY_BYTES);
+/** Returns the settings shared by all TLS contexts of a listener. */
+function tlsSettings(
+  { minVersion, clientAuth }: ListenerTls,
+  inputs: Pick<TlsSettings, 'clientCa' | 'alpn'> & { readonly listener: string; readonly ticketSecret: string },
+): TlsSettings {
+  const { listener, ticketSecret, clientCa, alpn } = inputs;
   return {
-    minVersion: `TLSv${tls.minVersion}`,
+    minVersion,
     ciphers: CIPHERS,
-    honorCipherOrder: true,
-    ticketKeys: Buffer.from(ticketKeys),
+    alpn,
+    // The label differs from that of earlier versions, whose tickets have another format.
+    ticketKeys: Buffer.from(hkdfSync('sha256', ticketSecret, listener, 'session ticket keys', TICKET_KEYS_BYTES)),
     // This must be the same on every node for sessions to resume across nodes. A session stores the result of client
     // certificate verification, so it must become invalid when the client CA or clientAuth changes.
-    sessionIdContext: createHash('sha256')
-      .update(`${inputs.listener}\0${tls.clientAuth}\0${inputs.clientCa}`)
-      .digest('hex')
-      .slice(0, 32),
-    // The CA may be an intermediate CA or a client's self-signed certificate.
-    ...(inputs.clientCa === '' ? {} : { ca: inputs.clientCa, allowPartialTrustChain: true }),
+    sessionIdContext: createHash('sha256').update(`${listener}\0${clientAuth}\0${clientCa}`).digest('hex').slice(0, 32),
+    clientCa,
+    requiresClientCertificate: clientAuth === 'require',
   };
 }
 
-/** Resumed sessions are not verified again, so check whether the client certificate has expired since. */
-function hasExpiredCertificate(socket: TLSSocket): boolean {
-  if (!socket.authorized || !socket.isSessionReused()) return false;
-  const certificate = socket.getPeerX509Certificate();
-  return certificate !== undefined && certificate.validToDate.getTime() < Date.now();
-}
-
-function identityOf(socket: TLSSocket, helloName: string): TlsIdentity {
-  // Without a client certificate, or with one that no trusted CA signed, there is no identity to forward.
-  const peer = socket.authorized ? socket.getPeerX509Certificate() : undefined;
-  return {
-    serverName: helloName === '' && typeof socket.servername === 'string' ? socket.servername.toLowerCase() : helloName,
-    alpn: typeof socket.alpnProtocol === 'string' ? socket.alpnProtocol : '',
-    protocol: socket.getProtocol() ?? '',
-    cipher: socket.getCipher().name,
-    clientSubject: peer?.subject ?? '',
-    clientFingerprint: peer?.fingerprint256.replaceAll(':', '').toLowerCase() ?? '',
-  };
-}
-
-function peerKey(socket: Socket): string {
-  return `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}|${socket.localPort}`;
+function identityOf({ alpn, protocol, cipher, clientCertificate }: Secured, serverName: string): TlsIdentity {
+  const clientFingerprint = clientCertificate?.fingerprint256.replaceAll(':', '').toLowerCase() ?? '';
+  return { serverName, alpn, protocol, cipher, clientSubject: clientCertificate?.subject ?? '', clientFingerprint };
 }

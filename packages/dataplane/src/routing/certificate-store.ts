@@ -11,8 +11,6 @@ export interface Certificates {
   get(name: string | null): Certificate | undefined;
   /** `host` is a lowercase name exactly as it appears in certificates, such as `*.example.com`. */
   forHost(host: string): readonly Certificate[];
-  /** True if the store has several key algorithms, such as ECDSA and RSA, so a host may have more than one. */
-  readonly hasAlternatives: boolean;
 }
 
 type Source = CertificateSpec | EncodedItem<CertificateSpec>;
@@ -22,14 +20,12 @@ const specOf = (source: Source): CertificateSpec => (source instanceof EncodedIt
 /** One version of a certificate, parsed on first use. */
 class Entry {
   readonly hosts: readonly string[];
-  readonly keyAlgorithm: string;
   /** Replaced by the decoded spec on first use, so that a long-lived entry does not retain the update's buffer. */
   #source: Source;
   #certificate: Certificate | null = null;
 
-  constructor({ dnsNames, keyAlgorithm }: CertificateKey, source: Source) {
+  constructor({ dnsNames }: CertificateKey, source: Source) {
     this.hosts = dnsNames;
-    this.keyAlgorithm = keyAlgorithm;
     this.#source = source;
   }
 
@@ -52,17 +48,10 @@ export class CertificateStore implements Certificates {
   readonly #byName: Map<string, Entry>;
   /** The arrays are immutable, so copies of the store can share them. */
   readonly #byHost: Map<string, readonly Entry[]>;
-  /** The number of certificates per key algorithm, counting only those with host names. */
-  readonly #algorithms: Map<string, number>;
 
   constructor(original?: CertificateStore) {
     this.#byName = new Map(original && original.#byName);
     this.#byHost = new Map(original && original.#byHost);
-    this.#algorithms = new Map(original && original.#algorithms);
-  }
-
-  get hasAlternatives(): boolean {
-    return this.#algorithms.size > 1;
   }
 
   get(name: string | null): Certificate | undefined {
@@ -81,7 +70,6 @@ export class CertificateStore implements Certificates {
     const entry = existing?.isInUseAs(source) === true ? existing : new Entry(key, source);
     this.delete(key.name);
     this.#byName.set(key.name, entry);
-    this.#count(entry, 1);
     for (const host of entry.hosts) this.#setHost(host, this.#entriesOf(host).concat(entry));
   }
 
@@ -89,7 +77,6 @@ export class CertificateStore implements Certificates {
     const entry = this.#byName.get(name);
     if (entry === undefined) return;
     this.#byName.delete(name);
-    this.#count(entry, -1);
     const isOther = (other: Entry): boolean => other !== entry;
     for (const host of entry.hosts) this.#setHost(host, this.#entriesOf(host).filter(isOther));
   }
@@ -101,12 +88,5 @@ export class CertificateStore implements Certificates {
   #setHost(host: string, entries: readonly Entry[]): void {
     if (entries.length > 0) this.#byHost.set(host, entries);
     else this.#byHost.delete(host);
-  }
-
-  #count({ hosts, keyAlgorithm }: Entry, change: number): void {
-    if (hosts.length === 0) return;
-    const count = (this.#algorithms.get(keyAlgorithm) ?? 0) + change;
-    if (count > 0) this.#algorithms.set(keyAlgorithm, count);
-    else this.#algorithms.delete(keyAlgorithm);
   }
 }

@@ -2,11 +2,10 @@
  * Runs the HTTP engine in the current thread with a given routing table, so that tests can inspect its state and
  * profiles show only the engine.
  */
-import type { AddressInfo, Server } from 'node:net';
-import { createServer as createTlsServer } from 'node:tls';
 import { allocateQuotas, BACKEND_SLOTS_MAX, openQuotas } from '@flotilla/shared';
 import type { Quotas, RoutingSnapshot } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
+import { waitFor } from '@flotilla/shared/testing';
 import { NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, ListenerHandle } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
@@ -20,10 +19,10 @@ import type { LiveTable } from '../routing/build-table.ts';
 import { privateCounts, RuntimeRegistry } from '../routing/runtime-registry.ts';
 import type { Backend, ListenerTable, Pool } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-factory.ts';
-import { wireOf } from '../wire/tls-wire.ts';
-import { createWireServer } from '../wire/wire-server.ts';
+import type { WireServer } from '../wire/wire-server.ts';
 import type { Wire } from '../wire/wire.ts';
 import { runningClock } from './running-clock.ts';
+import { listenOnLoopback } from './wire-server.ts';
 
 export class InProcessProxy {
   /** The proxy's monotonic clock, which falls behind `performance.now` when the event loop stalls. */
@@ -50,7 +49,7 @@ export class InProcessProxy {
   );
   readonly #listenerName: string;
   #table: LiveTable;
-  #server: Server | null = null;
+  #server: WireServer | null = null;
   #engine: HttpEngine | null = null;
   /** Replaces parts of the context. Must be set before `listen`. */
   overrides: Partial<DataplaneContext> = {};
@@ -64,7 +63,7 @@ export class InProcessProxy {
 
   get port(): number {
     if (this.#server === null) throw new Error('not listening');
-    return (this.#server.address() as AddressInfo).port;
+    return this.#server.port;
   }
 
   pool(name: string): Pool {
@@ -108,14 +107,9 @@ export class InProcessProxy {
       this.connections.add(connection);
       socket.on('close', () => this.connections.delete(connection));
     };
-    const secure = { allowHalfOpen: true, noDelay: true, ALPNProtocols: ['h2', 'http/1.1'] };
-    const server =
-      options.tls === undefined
-        ? createWireServer({ needsSocket: () => false, accepted: (wire) => accept(wire, null) })
-        : createTlsServer({ ...secure, ...options.tls }, (socket) => accept(wireOf(socket), socket.alpnProtocol || ''));
-    this.#server = server;
     this.timers.start();
-    await new Promise<void>((resolve) => server.listen(options.port ?? 0, '127.0.0.1', resolve));
+    const keyPair = options.tls && { certPem: options.tls.cert, keyPem: options.tls.key };
+    this.#server = await listenOnLoopback({ port: options.port, keyPair }, accept);
     return this;
   }
 
@@ -126,7 +120,8 @@ export class InProcessProxy {
     this.#engine?.filters.close();
     this.timers.close();
     this.#registry.sweep(new Set());
-    if (server !== null) await new Promise<void>((resolve) => server.close(() => resolve()));
+    server?.close();
+    await waitFor('the connections to close', () => this.connections.size === 0, { everyMs: 1 });
   }
 
   #build(snapshot: RoutingSnapshot): LiveTable {

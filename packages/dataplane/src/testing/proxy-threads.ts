@@ -7,14 +7,24 @@ import { MessageChannel, Worker } from 'node:worker_threads';
 import type { MessagePort, ResourceLimits } from 'node:worker_threads';
 import { BACKEND_SLOTS_MAX } from '@flotilla/shared';
 import type { ControlToProxy, ProxyStats, ProxyToControl, RoutingSnapshot, SharedMemory } from '@flotilla/shared';
+import { allocateResources, releaseResources } from '@flotilla/shared/runtime';
 import { NodeLog, waitFor } from '@flotilla/shared/testing';
 import type { ShedThresholds } from '../thread/overload.ts';
+import { TEST_IO } from './io.ts';
 import type { Stall, ThreadStart } from './proxy-thread-main.ts';
 
 const INT32_BYTES = 4;
 const ENTRY = new URL('proxy-thread-main.ts', import.meta.url);
 
 const idleWorkers: Worker[] = [];
+const resourcesOf = new WeakMap<Worker, SharedArrayBuffer>();
+
+function startWorker(resourceLimits: ResourceLimits): Worker {
+  const worker = new Worker(ENTRY, { resourceLimits });
+  const resources = allocateResources();
+  resourcesOf.set(worker, resources);
+  return worker.once('exit', () => releaseResources(resources));
+}
 
 export class TestProxyThread {
   readonly worker: Worker;
@@ -133,9 +143,10 @@ export function startProxyThreads(
   const { bindAddress = '127.0.0.1', ownWorkers, shed, names = {} } = options;
   const isReused = ownWorkers === undefined;
   const threads = Array.from({ length: count }, (_, threadId) => {
-    const worker = (isReused ? idleWorkers.pop() : null) ?? new Worker(ENTRY, { resourceLimits: ownWorkers ?? {} });
+    const worker = (isReused ? idleWorkers.pop() : null) ?? startWorker(ownWorkers ?? {});
+    const io = { wanted: TEST_IO, resources: resourcesOf.get(worker) as SharedArrayBuffer };
     const [supervisor, stalls] = [new MessageChannel(), new MessageChannel()];
-    const data = { nodeId: 'n1', threadId, bindAddress, portOffset: 0, memory, logLevel: 'silent' } as const;
+    const data = { nodeId: 'n1', threadId, bindAddress, portOffset: 0, memory, io, logLevel: 'silent' } as const;
     const start: ThreadStart = { data, supervisor: supervisor.port2, stalls: stalls.port2, shed, names, isReused };
     worker.postMessage(start, [start.supervisor, start.stalls]);
     return new TestProxyThread(worker, supervisor.port1, stalls.port1);

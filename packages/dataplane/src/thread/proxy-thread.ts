@@ -10,6 +10,7 @@ import type { MessagePort } from 'node:worker_threads';
 import { allocateQuotas, isQuotaMemory, openQuotas } from '@flotilla/shared';
 import type {
   ControlToProxy,
+  ProxyIo,
   ProxyThreadData,
   ProxyToSupervisor,
   Quotas,
@@ -31,6 +32,7 @@ import { LogClock } from '../routing/log-clock.ts';
 import { RuntimeRegistry, sharedCounts } from '../routing/runtime-registry.ts';
 import type { Backend } from '../routing/table.ts';
 import { retireUpstream } from '../upstream/pool-factory.ts';
+import { selectIo } from '../wire/io-loop.ts';
 import { AccessLog } from './access-log.ts';
 import { ControlLink } from './control-link.ts';
 import { Drain } from './drain.ts';
@@ -46,6 +48,7 @@ export function runProxyThread(data: ProxyThreadData, supervisorPort: MessagePor
 class ProxyThread {
   readonly #data: ProxyThreadData;
   readonly #supervisor: MessagePort;
+  readonly #io: ProxyIo;
   readonly #overload: Overload;
   readonly #timers = new Timers(undefined, (delayMs) => this.#overload.recordDelay(delayMs));
   readonly #stats = new StatsRecorder();
@@ -71,6 +74,8 @@ class ProxyThread {
 
   constructor(data: ProxyThreadData, supervisor: MessagePort, shed?: ShedThresholds) {
     this.#data = data;
+    // After an upgrade in place, the supervisor is too old to close the descriptors of a thread that crashes.
+    this.#io = selectIo(data.io?.wanted ?? 'node', data.io?.resources);
     this.#overload = new Overload(shed);
     this.#supervisor = supervisor;
     this.#log = createLogger({ level: data.logLevel, nodeId: data.nodeId, thread: `proxy-${data.threadId}` });
@@ -189,7 +194,8 @@ class ProxyThread {
   #attach(port: MessagePort): void {
     this.#link.attach(port);
     const { index, revision } = this.#routing.table();
-    this.#link.send({ type: 'hello', threadId: this.#data.threadId, index, revision, posted: this.#link.posted });
+    const { threadId } = this.#data;
+    this.#link.send({ type: 'hello', threadId, index, revision, posted: this.#link.posted, io: this.#io });
     for (const state of this.#listeners.states()) this.#link.send({ type: 'listener', ...state });
     if (index > 0 && !this.#isReconciling) this.#link.send({ type: 'active', index, revision });
   }

@@ -4,7 +4,6 @@
  * It never guesses where a response ends: unexpected bytes and truncated or malformed responses close the connection.
  * It knows nothing about clients, retries or routes.
  */
-import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { ChunkedDecoder } from '../http1/chunked-decoder.ts';
 import { ERROR } from '../http1/errors.ts';
@@ -16,9 +15,10 @@ import { parseResponse } from '../http1/parse-response.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { wasOffered } from '../http1/upgrade.ts';
 import { DELIVERY_POLL_MAX_MS, HEAD_MAX_BYTES, INTERIM_MAX_COUNT } from '../limits.ts';
-import { bytesWritten, ackedNothingSince } from '../wire/delivery.ts';
-import { writesOf } from '../wire/handle-writes.ts';
+import { ackedNothingSince } from '../wire/delivery.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
+import { bytesWritten } from '../wire/node-handle.ts';
+import type { Wire } from '../wire/wire.ts';
 import type { BodyFraming, UpstreamHandle, UpstreamUser } from './user.ts';
 
 const STATE = { connecting: 0, idle: 1, head: 2, body: 3, tunnel: 4, closed: 5 } as const;
@@ -36,7 +36,7 @@ export interface ConnectionOwner {
 
 export class UpstreamConnection implements UpstreamHandle {
   readonly pool: ConnectionOwner;
-  readonly socket: Socket;
+  readonly socket: Wire;
   readonly out: SocketWriter;
   /** When the connection became idle, by the coarse clock. */
   idleSinceMs = 0;
@@ -67,7 +67,7 @@ export class UpstreamConnection implements UpstreamHandle {
   #paused = false;
   #isUnwritable = false;
 
-  constructor(pool: ConnectionOwner, socket: Socket, user: UpstreamUser) {
+  constructor(pool: ConnectionOwner, socket: Wire, user: UpstreamUser) {
     this.pool = pool;
     this.socket = socket;
     this.out = new SocketWriter(socket);
@@ -139,10 +139,7 @@ export class UpstreamConnection implements UpstreamHandle {
   connected(): void {
     const user = this.#user;
     if (user === null || this.#state !== STATE.connecting) return;
-    const failed = (): void => this.#writeFailed();
-    const writes = writesOf(this.socket, failed);
-    if (writes === null) keepReadingOnWriteError(this.socket, failed);
-    this.out.writeThrough(writes);
+    keepReadingOnWriteError(this.socket, () => this.#writeFailed());
     this.#begin();
     user.upstreamReady(this);
   }

@@ -10,9 +10,10 @@ import type { HttpError } from '../http1/errors.ts';
 import type { Certificates } from '../routing/certificate-store.ts';
 import { dialPlain } from '../wire/dial-plain.ts';
 import { dialTls } from '../wire/dial-tls.ts';
+import type { Receiver, Wire } from '../wire/wire.ts';
 import { proxyHeader } from './proxy-header-out.ts';
 
-export interface DialEvents {
+export interface DialEvents extends Receiver {
   /**
    * Addresses for the PROXY header before a TLS handshake, or null if the request was canceled. Without TLS, the header
    * is sent with the first request.
@@ -20,8 +21,6 @@ export interface DialEvents {
   addresses(): ProxiedAddresses | null;
   /** Called when the connection is established, after the TLS handshake if there is one. */
   connected(): void;
-  /** `buffer` is valid only during the call, so copy any data that is needed later. */
-  received(buffer: Buffer, length: number): void;
 }
 
 /** Opens connections with a pool's upstream settings. Created once per configuration, not per connection. */
@@ -36,10 +35,10 @@ export class Dialer {
     this.context = context;
   }
 
-  dial(host: string, port: number, events: DialEvents): Socket {
+  dial(host: string, port: number, events: DialEvents): Wire {
     const { tls } = this.spec;
     if (tls === null || this.context === null) {
-      const socket = dialPlain({ host, port }, (buffer, length) => events.received(buffer, length));
+      const socket = dialPlain({ host, port }, events);
       socket.once('connect', () => events.connected());
       return socket;
     }

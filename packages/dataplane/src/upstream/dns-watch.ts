@@ -4,9 +4,9 @@
  */
 import dns from 'node:dns';
 import { isIP } from 'node:net';
-import type { Socket } from 'node:net';
 import type { Timers } from '../base/timers.ts';
 import { NAME_LOOKUPS_MAX_COUNT, NAME_REFRESH_MS } from '../limits.ts';
+import type { Wire } from '../wire/wire.ts';
 
 /**
  * Lookups in progress on this thread. They share libuv's thread pool with writes to the cluster log, so a slow DNS
@@ -46,7 +46,7 @@ export class DnsWatch {
   }
 
   /** Whether the socket is connected to one of the name's current addresses. Also true if either is unknown. */
-  isCurrent(socket: Socket): boolean {
+  isCurrent(socket: Wire): boolean {
     const { remoteAddress } = socket;
     return (
       this.#addresses === null || remoteAddress === undefined || this.#addresses.includes(withoutZone(remoteAddress))

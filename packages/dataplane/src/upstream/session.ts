@@ -2,7 +2,6 @@
  * An HTTP/2 connection to a backend. It connects, waits for the backend's SETTINGS, carries as many streams as they
  * allow, and closes if the backend stops responding.
  */
-import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { UpstreamSpec } from '@flotilla/shared';
 import { Roster } from '../base/roster.ts';
@@ -14,6 +13,7 @@ import { Http2Session } from '../http2/session.ts';
 import type { SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { keepReadingOnWriteError } from '../wire/keep-reading.ts';
+import type { Wire } from '../wire/wire.ts';
 import { connectError } from './dial.ts';
 import type { Dialer } from './dial.ts';
 import type { DnsWatch } from './dns-watch.ts';
@@ -44,7 +44,7 @@ export class UpstreamSession implements SessionOwner, StreamCarrier {
   readonly openedMs: number;
   readonly #pool: SessionPool;
   readonly #spec: UpstreamSpec;
-  readonly #socket: Socket;
+  readonly #socket: Wire;
   readonly #streams = new Roster<UpstreamStream>();
   readonly #connectTimeout: Timer;
   #session: Http2Session | null = null;

@@ -6,7 +6,9 @@
  */
 import type { Socket } from 'node:net';
 import { libcFunctions } from '@flotilla/shared/runtime';
-import { tcpHandleOf } from './native.ts';
+import { NativeWire } from './native-wire.ts';
+import { descriptorOf } from './node-handle.ts';
+import type { Wire } from './wire.ts';
 
 const IPPROTO_TCP = 6;
 const TCP_INFO = 11;
@@ -33,13 +35,8 @@ function acknowledged(fd: number): number {
   return Number(info.readBigUInt64LE(BYTES_ACKED_OFFSET)) - 1;
 }
 
-/** Returns the number of bytes written to the TCP connection, including TLS overhead, or -1 if it is unknown. */
-export function bytesWritten(socket: Socket): number {
-  return tcpHandleOf(socket)?.bytesWritten ?? -1;
-}
-
-/** Whether the peer has acknowledged exactly the first `before` bytes (as counted by {@link bytesWritten}). */
-export function ackedNothingSince(socket: Socket, before: number): boolean {
-  const fd = tcpHandleOf(socket)?.fd ?? -1;
+/** Whether the peer has acknowledged exactly the first `before` bytes of the TCP connection. */
+export function ackedNothingSince(wire: Wire, before: number): boolean {
+  const fd = wire instanceof NativeWire ? (wire.socket?.fd ?? -1) : descriptorOf(wire as Socket);
   return before >= 0 && acknowledged(fd) === before;
 }

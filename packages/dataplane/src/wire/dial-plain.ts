@@ -1,35 +1,82 @@
 /** Opens a plain TCP connection to a backend, for HTTP or raw streams, that reads without allocating. */
-import { connect } from 'node:net';
-import type { Socket } from 'node:net';
-import { handleOf, native } from './native.ts';
+import { connect, isIP, type Socket } from 'node:net';
+import { ipSocketAddress, POLL, systemError, TcpSocket } from '@flotilla/shared/runtime';
+import { currentLoop } from './io-loop.ts';
+import { NativeWire } from './native-wire.ts';
+import { descriptorOf } from './node-handle.ts';
+import type { DialedWire, Receiver } from './wire.ts';
 
-/** The read buffer shared by all of these connections. */
+/** The read buffer shared by all Node.js sockets. */
 const READ_BUFFER = Buffer.allocUnsafeSlow(65_536);
 
-/** The buffer passed to `received` is valid only during the call. The socket allows half-open and emits no `data`. */
-export function dialPlain(
-  target: { readonly host: string; readonly port: number },
-  received: (buffer: Buffer, length: number) => void,
-): Socket {
-  const callback = (length: number) => {
-    received(READ_BUFFER, length);
-    return true;
-  };
-  const onread = { buffer: READ_BUFFER, callback };
-  const socket = connect({ host: target.host, port: target.port, noDelay: true, allowHalfOpen: true, onread });
-  socket.once('connect', () => readDirectly(socket, received));
-  return socket;
+interface Target {
+  readonly host: string;
+  readonly port: number;
 }
 
-/** Delivers data straight from the handle. EOF and errors still go through the socket. */
-function readDirectly(socket: Socket, received: (buffer: Buffer, length: number) => void): void {
-  const handle = handleOf(socket);
-  if (handle === null || native === null) return;
-  const { lastRead } = native;
-  const { onread } = handle;
-  handle.onread = () => {
-    const length = lastRead();
-    if (length > 0) received(READ_BUFFER, length);
-    else onread.call(handle);
-  };
+/** The wire allows half-open, and emits no `data`. */
+export function dialPlain({ host, port }: Target, receiver: Receiver): DialedWire {
+  const loop = currentLoop();
+  if (loop === null) {
+    const callback = (length: number): boolean => {
+      receiver.received(READ_BUFFER, length);
+      return true;
+    };
+    return connect({ host, port, noDelay: true, allowHalfOpen: true, onread: { buffer: READ_BUFFER, callback } });
+  }
+  const wire = new NativeWire(loop);
+  wire.receiver = receiver;
+  if (isIP(host) === 0 || host.includes('%')) connectByName(wire, { host, port });
+  else connectToAddress(wire, { host, port });
+  return wire;
+}
+
+function connectToAddress(wire: NativeWire, { host, port }: Target): void {
+  let socket: TcpSocket;
+  try {
+    socket = TcpSocket.connect(ipSocketAddress(host, port), wire.loop.resources);
+  } catch (error) {
+    // The caller has not added its listeners yet. The delay also keeps its retries from starving the loop.
+    setImmediate(() => fail(wire, error as Error));
+    return;
+  }
+  wire.attach(socket, { address: host, port });
+  wire.waitFor(POLL.writable, (events) => {
+    const errno = (events & POLL.failed) === 0 ? 0 : socket.takeError();
+    if (errno === 0) established(wire);
+    else fail(wire, systemError(errno, 'connect'));
+  });
+}
+
+/** Node.js resolves the name and races its addresses (RFC 8305). The wire then takes over the connection. */
+function connectByName(wire: NativeWire, target: Target): void {
+  // A paused socket reads nothing, so that a backend's greeting stays in the kernel.
+  const socket: Socket = connect({ ...target, noDelay: true }).pause();
+  const cancel = (): void => void socket.destroy();
+  wire.once('close', cancel);
+  socket.on('error', (error) => fail(wire, error));
+  socket.once('connect', () => {
+    wire.off('close', cancel);
+    if (wire.destroyed) return cancel();
+    try {
+      const peer = { address: socket.remoteAddress ?? '', port: target.port };
+      wire.attach(TcpSocket.duplicate(descriptorOf(socket), wire.loop.resources), peer);
+    } catch (error) {
+      return fail(wire, error as Error);
+    } finally {
+      socket.destroy();
+    }
+    established(wire);
+  });
+}
+
+function established(wire: NativeWire): void {
+  wire.start();
+  if (!wire.destroyed) wire.emit('connect');
+}
+
+function fail(wire: NativeWire, error: Error): void {
+  if (wire.destroyed) return;
+  wire.destroy(error);
+  wire.emit('error', error);
 }

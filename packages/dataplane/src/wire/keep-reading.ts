@@ -1,16 +1,20 @@
 /**
  * Keeps a socket readable after a write fails. Node.js normally discards unread data then, which loses the response of
  * a peer that rejects an upload and closes the connection.
- *
- * This is for sockets that write through Node.js streams, such as TLS connections to backends. `handle-writes.ts`
- * notifies its owner instead.
  */
 import type { Socket } from 'node:net';
+import { NativeWire } from './native-wire.ts';
+import type { Wire } from './wire.ts';
 
 type WriteCallback = (error?: Error | null) => void;
 
 /** Makes the socket discard writes once the peer has closed, instead of being destroyed. Calls `failed` once. */
-export function keepReadingOnWriteError(socket: Socket, failed: () => void = () => {}): void {
+export function keepReadingOnWriteError(wire: Wire, failed: () => void = () => {}): void {
+  if (wire instanceof NativeWire) wire.output.onError = failed;
+  else wrapWrites(wire as Socket, failed);
+}
+
+function wrapWrites(socket: Socket, failed: () => void): void {
   const { _write: write, _writev: writev } = socket;
   let isPeerClosed = false;
   // Streams pass the same callback for every write, so cache its wrapper.

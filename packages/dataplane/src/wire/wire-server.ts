@@ -1,41 +1,129 @@
-/**
- * A TCP server that accepts connections as wires. Plain TCP connections use their handle directly if this Node.js
- * version supports it. All others are Node.js sockets.
- */
-import { createServer } from 'node:net';
-import type { Server } from 'node:net';
-import { handleOf } from './native.ts';
-import type { TcpHandle } from './native.ts';
-import { TcpWire } from './tcp-wire.ts';
+/** A listening TCP socket that accepts connections as wires, in the thread's own I/O loop if it has one. */
+import { once } from 'node:events';
+import { type AddressInfo, createServer, isIP } from 'node:net';
+import { constants } from 'node:os';
+import {
+  bindListeningSocket,
+  canBindNatively,
+  type ListeningAddress,
+  POLL,
+  reusePort,
+  systemError,
+  TcpSocket,
+} from '@flotilla/shared/runtime';
+import { currentLoop, type IoHandler, type IoLoop } from './io-loop.ts';
+import { NativeWire } from './native-wire.ts';
 import type { Wire } from './wire.ts';
 
-export interface WireServerOptions {
-  /** Whether this connection needs a Node.js socket, as TLS does. */
-  needsSocket(client: TcpHandle): boolean;
+/** How many connections the kernel queues while this thread is busy. */
+const BACKLOG_COUNT = 4_096;
+const ACCEPTS_PER_TURN_COUNT = 64;
+/** How long connections stay in the kernel's queue if the process has no descriptors or memory left. */
+const EXHAUSTED_PAUSE_MS = 100;
+const { EAGAIN, EMFILE, ENFILE, ENOBUFS, ENOMEM } = constants.errno;
+const EXHAUSTED = new Set([EMFILE, ENFILE, ENOBUFS, ENOMEM]);
+
+export interface WireServerEvents {
   accepted(wire: Wire): void;
+  /** Called if accepting fails. The server keeps trying. */
+  failed(error: Error): void;
 }
 
-/** Creates the server. The caller must call `listen`. */
-export function createWireServer(options: WireServerOptions): Server {
+export interface WireServer {
+  /** The actual port, which the kernel chooses if port 0 was requested. */
+  readonly port: number;
+  /** Accepted connections stay open. */
+  close(): void;
+}
+
+export async function listenForWires(address: ListeningAddress, events: WireServerEvents): Promise<WireServer> {
+  const { host, port, isBindAddress } = address;
+  const loop = currentLoop();
+  const bindsNatively = isIP(host) !== 0 && canBindNatively(host);
+  if (loop !== null && bindsNatively) return new NativeServer(loop, address, events);
   const server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     // Keep an error from crashing the thread before the new owner has added its own handler.
     socket.on('error', () => socket.destroy());
-    options.accepted(socket);
+    events.accepted(socket);
   });
-  server.on('listening', () => {
-    const handle = handleOf(server);
-    if (handle !== null) takeOver(handle, options);
-  });
-  return server;
+  if (bindsNatively && !isBindAddress)
+    server.listen({ fd: bindListeningSocket('tcp', address).detach() }, BACKLOG_COUNT);
+  else {
+    // With SO_REUSEPORT and port 0, Linux could choose a port that another listener already uses.
+    const options = { reusePort: reusePort && port !== 0, ipv6Only: !isBindAddress && host === '::' };
+    server.listen({ host, port, backlog: BACKLOG_COUNT, ...options });
+  }
+  await once(server, 'listening');
+  server.on('error', (error) => events.failed(error));
+  return { port: (server.address() as AddressInfo).port, close: () => void server.close() };
 }
 
-function takeOver(handle: TcpHandle, { needsSocket, accepted }: WireServerOptions): void {
-  const acceptSocket = handle.onconnection;
-  if (acceptSocket === undefined) return;
-  // Accepted connections inherit TCP_NODELAY, which saves a system call for each.
-  handle.setNoDelay(true);
-  handle.onconnection = function accept(status, client) {
-    if (status !== 0 || client === undefined || needsSocket(client)) acceptSocket.call(handle, status, client);
-    else accepted(new TcpWire(client));
-  };
+class NativeServer implements WireServer, IoHandler {
+  readonly port: number;
+  readonly #loop: IoLoop;
+  readonly #socket: TcpSocket;
+  readonly #events: WireServerEvents;
+  #pause: NodeJS.Timeout | undefined;
+  #isExhausted = false;
+
+  constructor(loop: IoLoop, address: ListeningAddress, events: WireServerEvents) {
+    const socket = new TcpSocket(bindListeningSocket('tcp', address).detach(), loop.resources);
+    this.#loop = loop;
+    this.#socket = socket;
+    this.#events = events;
+    loop.add(socket, this);
+    try {
+      socket.listen(BACKLOG_COUNT);
+    } catch (error) {
+      loop.close(socket);
+      throw error;
+    }
+    this.port = socket.local()?.port ?? 0;
+    loop.countUsers(1);
+    this.#watch();
+  }
+
+  close(): void {
+    if (this.#socket.fd < 0) return;
+    clearTimeout(this.#pause);
+    this.#loop.close(this.#socket);
+    this.#loop.countUsers(-1);
+  }
+
+  ready(): void {
+    for (let count = 0; count < ACCEPTS_PER_TURN_COUNT && this.#socket.fd >= 0; count++) {
+      const socket = this.#socket.accept();
+      if (typeof socket !== 'number') this.#accept(socket);
+      else if (socket === -EAGAIN) return void (this.#isExhausted = false);
+      else if (EXHAUSTED.has(-socket)) return this.#backOff(-socket);
+      // Any other error belongs to one connection, which has already failed (accept(2)).
+    }
+  }
+
+  socketToRead(): null {
+    return null;
+  }
+
+  wasRead(): void {}
+
+  crashed(): void {}
+
+  #accept(socket: TcpSocket): void {
+    const wire = new NativeWire(this.#loop);
+    wire.attach(socket, socket.peer);
+    wire.start();
+    this.#events.accepted(wire);
+  }
+
+  /** The socket stays readable, so watching it would keep the thread spinning. */
+  #backOff(errno: number): void {
+    if (!this.#isExhausted) this.#events.failed(systemError(errno, 'accept'));
+    this.#isExhausted = true;
+    this.#loop.watch(this.#socket, POLL.readable, 0);
+    this.#pause = setTimeout(() => this.#watch(), EXHAUSTED_PAUSE_MS);
+  }
+
+  #watch(): void {
+    if (!this.#loop.watch(this.#socket, 0, POLL.readable)) this.#backOff(ENOMEM);
+  }
 }

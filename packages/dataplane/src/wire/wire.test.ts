@@ -1,20 +1,20 @@
-/** Tests the behavior that protocols rely on for every kind of wire: plain or TLS, direct handle or Node.js socket. */
+/** Tests the behavior that protocols rely on for every kind of wire: plain or TLS, with each I/O implementation. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
-import type { AddressInfo, Server, Socket } from 'node:net';
-import { connect as connectTls, createServer as createTlsServer } from 'node:tls';
+import type { Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { PROXY_IO, type ProxyIo } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import { TestAuthority } from '../testing/certificates.ts';
-import { native } from './native.ts';
-import { TcpWire } from './tcp-wire.ts';
-import { TlsWire, wireOf } from './tls-wire.ts';
-import { createWireServer } from './wire-server.ts';
+import { listenOnLoopback } from '../testing/wire-server.ts';
+import { NativeWire } from './native-wire.ts';
+import type { WireServer } from './wire-server.ts';
 import { receive } from './wire.ts';
 import type { Wire } from './wire.ts';
 
-const servers: Server[] = [];
+const servers: WireServer[] = [];
 afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
@@ -26,29 +26,27 @@ beforeAll(async () => {
 
 interface Kind {
   readonly isTls: boolean;
-  /** Use a Node.js socket even if direct handle access is supported. */
-  readonly isSocket: boolean;
+  readonly io: ProxyIo;
 }
-const PLAIN: Kind = { isTls: false, isSocket: false };
-const TLS: Kind = { isTls: true, isSocket: false };
+const PLAIN: Kind = { isTls: false, io: 'io_uring' };
+const TLS: Kind = { isTls: true, io: 'io_uring' };
+const KINDS = PROXY_IO.flatMap((io) => [false, true].map((isTls) => ({ io, isTls })));
 
 /** Starts a server. Each call to `next` resolves with the next accepted connection. */
-async function listen({ isTls, isSocket }: Kind): Promise<{ server: Server; port: number; next: () => Promise<Wire> }> {
+async function listen({ isTls, io }: Kind): Promise<{ port: number; next: () => Promise<Wire> }> {
   const waiting: ((wire: Wire) => void)[] = [];
-  const accepted = (wire: Wire): void => {
-    wire.on('error', () => {});
+  const server = await listenOnLoopback({ io, keyPair: isTls ? certificate : undefined }, (wire) => {
+    // The test gets the wire only after the current turn, in which data may already arrive.
+    wire.pause();
     waiting.shift()?.(wire);
-  };
-  const server = isTls
-    ? createTlsServer({ cert: certificate.certPem, key: certificate.keyPem, allowHalfOpen: true }, (socket) =>
-        accepted(isSocket ? socket : wireOf(socket)),
-      )
-    : createWireServer({ needsSocket: () => isSocket, accepted });
+  });
   servers.push(server);
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const next = (): Promise<Wire> => new Promise((resolve) => waiting.push(resolve));
-  return { server, port: (server.address() as AddressInfo).port, next };
+  const next = async (): Promise<Wire> => {
+    const wire = await new Promise<Wire>((resolve) => waiting.push(resolve));
+    wire.resume();
+    return wire;
+  };
+  return { port: server.port, next };
 }
 
 /** Returns both ends of a new connection. The client sends `hello` as early as possible. */
@@ -76,19 +74,13 @@ async function readAll(client: Socket): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-test('uses direct handles for TCP and TLS on a supported Node.js version', async () => {
-  const [{ wire: plain }, { wire: tls }] = [await pair(PLAIN), await pair(TLS)];
-  expect([plain instanceof TcpWire, tls instanceof TlsWire]).toEqual([native !== null, native !== null]);
-  plain.destroy();
-  tls.destroy();
-});
+describe.each(KINDS)('$io, TLS: $isTls', (kind) => {
+  test('uses the selected implementation', async () => {
+    const { wire } = await pair(kind);
+    expect(wire instanceof NativeWire).toBe(kind.io !== 'node' && process.platform === 'linux');
+    wire.destroy();
+  });
 
-describe.each([
-  ['a TCP handle', PLAIN],
-  ['a Node.js socket', { ...PLAIN, isSocket: true }],
-  ['a TLS handle', TLS],
-  ['a Node.js TLS socket', { ...TLS, isSocket: true }],
-])('%s', (_name, kind) => {
   test('reports its local and remote address', async () => {
     const { wire, client, port } = await pair(kind);
     expect([wire.remoteAddress, wire.remotePort]).toEqual(['127.0.0.1', client.localPort]);
@@ -215,11 +207,8 @@ describe.each([
   });
 });
 
-test.each([
-  ['a TCP handle', PLAIN],
-  ['a Node.js socket', { ...PLAIN, isSocket: true }],
-])('resetAndDestroy on %s sends a reset to the peer', async (_name, kind) => {
-  const { wire, client } = await pair(kind);
+test.each(PROXY_IO)('resetAndDestroy with %s sends a reset to the peer', async (io) => {
+  const { wire, client } = await pair({ io, isTls: false });
   const failure = new Promise<NodeJS.ErrnoException>((resolve) => client.once('error', resolve));
   wire.resetAndDestroy();
   client.resume();

@@ -1,15 +1,26 @@
 /**
- * The connection interface used by listeners and protocols. It is implemented by the TCP and TLS wires, which use libuv
- * handles directly, and by Node.js sockets, which are the fallback on other Node.js versions.
+ * The connection interface used by listeners and protocols. It is implemented by `NativeWire`, in the thread's own I/O
+ * loop, and by Node.js sockets, which are the portable fallback and carry TLS to backends.
  *
  * Connections always allow half-open: the peer can still receive after it has finished sending.
  */
-import { HandleWire } from './handle-wire.ts';
-import type { Receiver } from './handle-wire.ts';
+import { NativeWire } from './native-wire.ts';
+
+export interface Receiver {
+  /** Receives incoming data. `buffer` is valid only during the call, so copy any data that is needed later. */
+  received(buffer: Buffer, length: number): void;
+  /**
+   * Returns the wire to which the next data would be written unchanged, or null. Data may then go there directly, and
+   * `spliced` is called instead of `received`.
+   */
+  spliceTarget?(): Wire | null;
+  spliced?(length: number): void;
+}
 
 interface WireEvents {
   (event: 'data', listener: (chunk: Buffer) => void): unknown;
-  (event: 'end' | 'drain', listener: () => void): unknown;
+  /** Only a connection to a backend emits `connect`, and with TLS also `secureConnect`. */
+  (event: 'end' | 'drain' | 'connect' | 'secureConnect', listener: () => void): unknown;
   /** The last event. `hadError` is true if the connection failed, was reset, or was destroyed with an error. */
   (event: 'close', listener: (hadError: boolean) => void): unknown;
   (event: 'error', listener: (error: Error) => void): unknown;
@@ -31,7 +42,7 @@ export interface Wire {
   /** Returns false if some data was queued. `drain` then follows. */
   write(latin1: string, encoding: 'latin1'): boolean;
   write(bytes: Uint8Array, done?: () => void): boolean;
-  /** Writes between `cork` and `uncork` are combined into one. Absent on wires that write directly to a handle. */
+  /** Writes between `cork` and `uncork` are combined into one. Absent on native wires. */
   cork?(): void;
   uncork?(): void;
   isPaused(): boolean;
@@ -47,11 +58,16 @@ export interface Wire {
   resetAndDestroy(): unknown;
 }
 
+export interface DialedWire extends Wire {
+  /** Lets the thread exit while this connection is open. */
+  unref(): unknown;
+}
+
 /**
  * Delivers all further data to `receiver`, replacing any previous consumer. The buffer is valid only during the call.
  */
 export function receive(wire: Wire, receiver: Receiver): void {
-  if (wire instanceof HandleWire) {
+  if (wire instanceof NativeWire) {
     wire.receiver = receiver;
     return;
   }

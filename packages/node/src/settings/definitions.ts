@@ -80,6 +80,10 @@ export const SETTINGS = {
     value: 'N',
     help: 'The number of threads that handle traffic. The default is the number of cores minus one, and at least 1. On macOS it is always 1.',
   },
+  proxyIo: {
+    value: 'NAME',
+    help: 'How proxy threads do their I/O: io_uring, epoll or node. If that one is not available, the next is used, and status shows which. The default is io_uring.',
+  },
   warmUpMs: {
     value: 'MS',
     help: 'Has no effect, and is accepted for compatibility with 0.2.0.',

@@ -7,7 +7,7 @@ import { availableParallelism, hostname } from 'node:os';
 import { isIP } from 'node:net';
 import { join, resolve } from 'node:path';
 import { parseYaml } from '@flotilla/shared/yaml';
-import { type ErrorDetail, errorText, type HostPort, parseDurationMs } from '@flotilla/shared';
+import { type ErrorDetail, errorText, type HostPort, parseDurationMs, PROXY_IO } from '@flotilla/shared';
 import { readTextFile, reusePort, type TextFile } from '@flotilla/shared/runtime';
 import {
   DRAIN_DEFAULT_MS,
@@ -93,6 +93,7 @@ function assemble(reader: Reader): Omit<NodeSettings, 'exposedFiles'> {
     zone: reader.text('zone'),
     pluginDir: reader.directory('pluginDir'),
     proxyThreads: witness ? 0 : proxyThreads(reader),
+    proxyIo: reader.choice('proxyIo', 'io_uring', PROXY_IO),
     warmUpMs: reader.integer('warmUpMs', WARM_UP_DEFAULT_MS, { min: 0, max: WARM_UP_MAX_MS }),
     witness,
     apiTokens: tokens.hashed,

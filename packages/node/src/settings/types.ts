@@ -1,5 +1,5 @@
 /** The validated settings of a node. Unset values are null. */
-import type { HostPort } from '@flotilla/shared';
+import type { HostPort, ProxyIo } from '@flotilla/shared';
 
 export interface PeerSetting extends HostPort {
   readonly id: string;
@@ -67,6 +67,7 @@ export interface NodeSettings {
   readonly pluginDir: string | null;
   /** 0 on a witness. */
   readonly proxyThreads: number;
+  readonly proxyIo: ProxyIo;
   /** Has no effect. It is still accepted so that settings written for 0.2.0 remain valid. */
   readonly warmUpMs: number;
   /** Whether the node only votes and serves no traffic. */

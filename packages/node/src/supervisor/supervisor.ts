@@ -12,7 +12,7 @@ import type {
   ProxyToSupervisor,
   SharedMemory,
 } from '@flotilla/shared';
-import { writeLogLines } from '@flotilla/shared/runtime';
+import { allocateResources, releaseResources, writeLogLines } from '@flotilla/shared/runtime';
 import type { Logger } from '@flotilla/shared/runtime';
 import {
   ACCESS_DROPS_WARN_MS,
@@ -188,15 +188,17 @@ export class Supervisor {
   }
 
   #spawnProxy(threadId: number): Worker {
-    const { nodeId, bindAddress, portOffset, logLevel, zone, pluginDir } = this.#settings;
+    const { nodeId, bindAddress, portOffset, logLevel, zone, pluginDir, proxyIo } = this.#settings;
+    const io = { wanted: proxyIo, resources: allocateResources() };
     const location = { bindAddress, portOffset, ...(zone === null ? {} : { zone }) };
-    const own = { nodeId, threadId, logLevel, spans: this.#spans !== null, ...location };
+    const own = { nodeId, threadId, logLevel, io, spans: this.#spans !== null, ...location };
     const data: ProxyThreadData = { ...own, ...(pluginDir === null ? {} : { pluginDir }), memory: this.#memory };
     const worker = new Worker(this.#code.thread('proxy-thread'), {
       name: `proxy-${threadId}`,
       workerData: data,
       resourceLimits: { maxOldGenerationSizeMb: PROXY_HEAP_MAX_MB, maxYoungGenerationSizeMb: PROXY_YOUNG_MAX_MB },
     });
+    worker.once('exit', () => releaseResources(io.resources));
     worker.on('message', (message: ProxyToSupervisor) => {
       if (message.type === 'alive') this.#proxies[threadId]?.onProbeResponse();
       else if (message.type === 'spans') this.#spans?.add(message.text);

@@ -62,7 +62,14 @@ export const StatusSchema = object({
   ...readinessFields,
   certificates: array(CertificateAgeSchema, "The node's own certificates, and configured ones that need attention."),
   warnings: strings('Problems that do not affect traffic yet.'),
-  proxyThreads: array(object({ id: integer(), activeRevision: integer(), connections: integer() })),
+  proxyThreads: array(
+    object({
+      id: integer(),
+      activeRevision: integer(),
+      connections: integer(),
+      io: optional(string('How the thread does its I/O: io_uring, epoll or node.')),
+    }),
+  ),
   eventLoopDelayMs: number(),
   uptimeMs: number(),
 });

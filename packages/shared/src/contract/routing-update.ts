@@ -27,7 +27,6 @@ export interface CertificateKey {
   readonly name: string;
   /** See `CertificateFacts`. Both are empty if the certificate cannot be read. */
   readonly dnsNames: readonly string[];
-  readonly keyAlgorithm: string;
 }
 
 export interface RouteKey {
@@ -58,8 +57,7 @@ export function routingUpdate(snapshot: RoutingSnapshot, removed?: RemovedNames)
 }
 
 export function certificateKey({ name, certPem }: CertificateSpec): CertificateKey {
-  const { dnsNames = [], keyAlgorithm = '' } = certificateFacts(certPem) ?? {};
-  return { name, dnsNames, keyAlgorithm };
+  return { name, dnsNames: certificateFacts(certPem)?.dnsNames ?? [] };
 }
 
 export function routeKey(route: RouteSpec): RouteKey {

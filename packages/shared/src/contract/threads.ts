@@ -52,6 +52,8 @@ export interface ProxyThreadData {
   readonly spans?: boolean;
   /** The directory from which plug-ins are loaded. */
   readonly pluginDir?: string;
+  /** The supervisor releases the `resources` that the thread leaves. Released versions do not, and omit this. */
+  readonly io?: { readonly wanted: ProxyIo; readonly resources: SharedArrayBuffer };
 }
 
 /**
@@ -117,6 +119,7 @@ export type ProxyToControl =
        * connection.
        */
       readonly posted: SharedArrayBuffer;
+      readonly io?: ProxyIo;
     }
   /**
    * All new requests and connections use the snapshot at this index, plus any deltas posted since. Deltas therefore
@@ -241,3 +244,7 @@ export type ControlToSupervisor =
   | { readonly type: 'again' }
   /** Exit the process with this code, such as 74 for a disk failure or 78 for invalid settings. */
   | { readonly type: 'fatal'; readonly exitCode: number; readonly message: string };
+
+/** How a proxy thread does its I/O, fastest first. If one is not available, the next is used. */
+export const PROXY_IO = ['io_uring', 'epoll', 'node'] as const;
+export type ProxyIo = (typeof PROXY_IO)[number];

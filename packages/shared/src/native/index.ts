@@ -13,4 +13,12 @@
  * 5. A proxy thread records what it owns in a `Resources` table, so that the supervisor can release it after a crash.
  */
 export { isSystemError, libcFunctions, type SystemError, systemError } from './libc.ts';
+export { hasOpenssl } from './openssl.ts';
+export * from './poller.ts';
 export * from './readable-watch.ts';
+export { allocateResources, releaseResources, Resources } from './resources.ts';
+export * from './ring.ts';
+export * from './splice-pipe.ts';
+export { type IpEndpoint, TcpSocket, TRANSFER_BYTES, transferBuffers } from './tcp-socket.ts';
+export * from './tls-context.ts';
+export type { TlsSession } from './tls-session.ts';

@@ -14,12 +14,17 @@ export function hasKnownSocketHandles(): boolean {
   return major === 26 && minor >= 10;
 }
 
+/** Whether the proxy can call the kernel itself. The structures that it passes are those of these two architectures. */
+export function hasNativeIo(): boolean {
+  return hasKnownSocketHandles() && ['x64', 'arm64'].includes(process.arch) && libcFunctions({}) !== null;
+}
+
 export function disabledFeatures(): DisabledFeature[] {
   const isLinux = process.platform === 'linux';
   const handles = hasKnownSocketHandles() ? null : 'it needs Node.js 26.10 or a later 26.x';
   const ffi = libcFunctions({}) === null ? `it needs ${isLinux ? 'a Node.js with node:ffi' : 'Linux'}` : null;
   const features = [
-    { feature: 'the fast socket path', reason: handles },
+    { feature: 'the fast socket path', reason: handles ?? ffi },
     { feature: 'the safe retry of POST requests that a backend did not read', reason: handles ?? ffi },
     { feature: 'virtual addresses and the kernel engine', reason: isLinux ? ffi : null },
     { feature: 'the correct source of UDP replies on secondary addresses', reason: handles ?? ffi },

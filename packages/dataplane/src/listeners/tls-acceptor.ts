@@ -1,0 +1,132 @@
+/**
+ * Completes TLS handshakes with one set of certificates and settings. Native wires use OpenSSL directly. Node.js sockets
+ * use a `tls.Server` that never listens.
+ */
+import { X509Certificate } from 'node:crypto';
+import type { Socket } from 'node:net';
+import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { type KeyPair, TlsContext, type TlsSettings } from '@flotilla/shared/runtime';
+import { currentLoop, type IoLoop } from '../wire/io-loop.ts';
+import { startHandshake } from '../wire/native-handshake.ts';
+import { NativeWire } from '../wire/native-wire.ts';
+import type { Wire } from '../wire/wire.ts';
+
+/** Node.js has its own format for tickets, with shorter keys. They are the last bytes, so that the names differ. */
+const NODE_TICKET_KEYS_BYTES = 48;
+/** The listener has its own timeout, which is shorter. */
+const NODE_HANDSHAKE_TIMEOUT_MS = 2 ** 31 - 1;
+
+export interface Secured {
+  readonly socket: Wire;
+  /** '' if no protocol was negotiated. */
+  readonly alpn: string;
+  readonly protocol: string;
+  readonly cipher: string;
+  /** Undefined if the client sent no certificate, or one that no trusted CA signed. */
+  readonly clientCertificate: X509Certificate | undefined;
+}
+
+type Done = (secured: Secured) => void;
+
+export class TlsAcceptor {
+  readonly #settings: TlsSettings;
+  readonly #keyPairs: readonly KeyPair[];
+  #context: TlsContext | null = null;
+  #server: Server | null = null;
+  /** The server's handshakes by peer address, because a TLS socket does not expose its underlying socket. */
+  readonly #pending = new Map<string, Done>();
+  #isClosed = false;
+
+  /** Throws if OpenSSL rejects a certificate or key. */
+  constructor(settings: TlsSettings, keyPairs: readonly KeyPair[]) {
+    this.#settings = settings;
+    this.#keyPairs = keyPairs;
+    const loop = currentLoop();
+    if (loop === null) this.#server = this.#createServer();
+    else this.#context = this.#createContext(loop);
+  }
+
+  /** The wire must be paused, with its ClientHello unread. Calls `done` on success, and otherwise destroys the wire. */
+  accept(wire: Wire, done: Done): void {
+    if (wire instanceof NativeWire) return this.#acceptNative(wire, done);
+    const key = peerKey(wire);
+    this.#pending.set(key, done);
+    wire.once('close', () => {
+      if (this.#pending.get(key) === done) this.#pending.delete(key);
+    });
+    (this.#server ??= this.#createServer()).emit('connection', wire as Socket);
+  }
+
+  /** Frees OpenSSL's memory. Handshakes in progress continue, and late ones still work. */
+  close(): void {
+    this.#isClosed = true;
+    this.#context?.close();
+    this.#context = null;
+  }
+
+  #createContext({ resources }: IoLoop): TlsContext {
+    return new TlsContext(this.#settings, this.#keyPairs, resources);
+  }
+
+  #acceptNative(socket: NativeWire, done: Done): void {
+    try {
+      startHandshake(socket, (this.#context ??= this.#createContext(socket.loop)), (session) => {
+        const { alpn, protocol, cipher } = session;
+        const der = this.#settings.clientCa === '' ? null : session.verifiedCertificate();
+        done({
+          socket,
+          alpn,
+          protocol,
+          cipher,
+          clientCertificate: der === null ? undefined : new X509Certificate(der),
+        });
+      });
+    } finally {
+      if (this.#isClosed) this.close();
+    }
+  }
+
+  #createServer(): Server {
+    const { alpn, ciphers, clientCa, minVersion, requiresClientCertificate, sessionIdContext, ticketKeys } =
+      this.#settings;
+    const verification = { ca: clientCa, allowPartialTrustChain: true, requestCert: true };
+    const server = createServer({
+      cert: this.#keyPairs.map(({ certPem }) => certPem),
+      key: this.#keyPairs.map(({ keyPem }) => keyPem),
+      minVersion: `TLSv${minVersion}`,
+      ciphers: ciphers.join(':'),
+      honorCipherOrder: true,
+      ticketKeys: ticketKeys.subarray(-NODE_TICKET_KEYS_BYTES),
+      sessionIdContext,
+      allowHalfOpen: true,
+      handshakeTimeout: NODE_HANDSHAKE_TIMEOUT_MS,
+      ...(alpn.length > 0 ? { ALPNProtocols: [...alpn] } : {}),
+      ...(clientCa === '' ? {} : { ...verification, rejectUnauthorized: requiresClientCertificate }),
+    });
+    server.on('secureConnection', (socket) => this.#secured(socket));
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    return server;
+  }
+
+  #secured(socket: TLSSocket): void {
+    const key = peerKey(socket);
+    const done = this.#pending.get(key);
+    this.#pending.delete(key);
+    socket.on('error', () => socket.destroy());
+    // Node.js can reset only a plain socket. Closing without close_notify is the equivalent.
+    socket.resetAndDestroy = () => socket.destroy();
+    const secured = {
+      socket,
+      alpn: socket.alpnProtocol || '',
+      protocol: socket.getProtocol() ?? '',
+      cipher: socket.getCipher().name,
+      clientCertificate: socket.authorized ? socket.getPeerX509Certificate() : undefined,
+    };
+    // OpenSSL is still processing the handshake, and destroying a resumed session now would crash the process.
+    setImmediate(() => (done === undefined || socket.destroyed ? socket.destroy() : done(secured)));
+  }
+}
+
+function peerKey(socket: Wire): string {
+  return `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}|${socket.localPort}`;
+}

@@ -1,0 +1,177 @@
+/**
+ * A proxy thread's own I/O loop. It runs inside the event loop of Node.js, which sees it as one descriptor. Each turn
+ * takes the ready sockets from epoll, reads them, runs their handlers, and then writes the results. With io_uring, the
+ * reads and the writes of a turn each take one system call.
+ */
+import type { ProxyIo } from '@flotilla/shared';
+import {
+  hasNativeIo,
+  hasOpenssl,
+  POLL_EVENTS_COUNT,
+  Poller,
+  Resources,
+  Ring,
+  SplicePipe,
+  type TcpSocket,
+  transferBuffers,
+} from '@flotilla/shared/runtime';
+import { SendBatch } from './send-batch.ts';
+import { beginTurn, endTurn, setWriteBatch } from './write-turn.ts';
+
+/** The owner of a socket in the loop. */
+export interface IoHandler {
+  /** Handles a combination of `POLL` events. Some may be outdated. */
+  ready(events: number): void;
+  /** Returns the socket if all that these events call for is a small read, which the loop may then do instead. */
+  socketToRead(events: number): TcpSocket | null;
+  /** Takes the result of that read. */
+  wasRead(result: number, buffer: Buffer): void;
+  /** Called if one of these methods threw. */
+  crashed(error: unknown): void;
+}
+
+export class IoLoop {
+  readonly resources: Resources;
+  readonly input = transferBuffers().input;
+  readonly output = transferBuffers().output;
+  readonly pipe: SplicePipe;
+  /** Null without io_uring. */
+  batch: SendBatch | null = null;
+  #ring: Ring | null = null;
+  #openedRing: Ring | null | undefined;
+  readonly #poller = new Poller(() => this.#turn());
+  /** By the slot of their socket. */
+  readonly #handlers: (IoHandler | null)[] = [];
+  /**
+   * Distinguishes the sockets that have used a slot. Epoll can still report a closed socket, as long as a process that
+   * is being spawned has a copy of its descriptor.
+   */
+  readonly #serials: number[] = [];
+  readonly #ready: (IoHandler | null)[] = Array.from({ length: POLL_EVENTS_COUNT }, () => null);
+  /** For each ready socket, the position of its read in the batch, or -1. */
+  readonly #positions = new Int32Array(POLL_EVENTS_COUNT);
+  readonly #results = new Int32Array(POLL_EVENTS_COUNT);
+  #deferred: (() => void)[] = [];
+  #willRunDeferred = false;
+  #usersCount = 0;
+
+  constructor(resources: Resources) {
+    this.resources = resources;
+    this.pipe = new SplicePipe(resources);
+  }
+
+  /** Returns whether io_uring is in use from now on. */
+  useRing(isWanted: boolean): boolean {
+    this.#ring = isWanted ? (this.#openedRing ??= Ring.open(this.resources)) : null;
+    this.batch = this.#ring === null ? null : new SendBatch(this.#ring);
+    setWriteBatch(this.batch);
+    return this.#ring !== null;
+  }
+
+  add({ slot }: TcpSocket, handler: IoHandler): void {
+    while (this.#handlers.length <= slot) {
+      this.#handlers.push(null);
+      this.#serials.push(0);
+    }
+    this.#handlers[slot] = handler;
+    this.#serials[slot] = ((this.#serials[slot] as number) + 1) | 0;
+  }
+
+  /** Changes the events of interest. Returns false if the kernel refuses. */
+  watch(socket: TcpSocket, before: number, after: number): boolean {
+    return this.#poller.change(socket, this.#serials[socket.slot] as number, before, after) === 0;
+  }
+
+  close(socket: TcpSocket): void {
+    this.#handlers[socket.slot] = null;
+    socket.close();
+  }
+
+  /** The loop keeps its thread alive as long as it has users. */
+  countUsers(change: 1 | -1): void {
+    this.#usersCount += change;
+    if (this.#usersCount === (change === 1 ? 1 : 0)) this.#poller.keepAlive(change === 1);
+  }
+
+  /** Runs a callback after the handlers of the current turn, or soon if there is none. */
+  defer(callback: () => void): void {
+    this.#deferred.push(callback);
+    if (this.#willRunDeferred) return;
+    this.#willRunDeferred = true;
+    setImmediate(() => this.#runDeferred());
+  }
+
+  #turn(): void {
+    const poller = this.#poller;
+    const count = poller.wait();
+    const ring = count > 1 ? this.#ring : null;
+    for (let at = 0; at < count; at++) {
+      const slot = poller.slotAt(at);
+      const handler = this.#serials[slot] === poller.serialAt(at) ? (this.#handlers[slot] ?? null) : null;
+      const socket = ring === null || handler === null ? null : handler.socketToRead(poller.eventsAt(at));
+      this.#ready[at] = handler;
+      this.#positions[at] = ring === null || socket === null ? -1 : ring.read(socket);
+    }
+    if (ring !== null) {
+      ring.submit();
+      // Handlers may submit writes, which replace the ring's results.
+      this.#results.set(ring.results);
+    }
+    this.#willRunDeferred = true;
+    beginTurn();
+    for (let at = 0; at < count; at++) this.#dispatch(at, ring);
+    this.#runDeferred();
+    endTurn();
+  }
+
+  #dispatch(at: number, ring: Ring | null): void {
+    const handler = this.#ready[at] as IoHandler | null;
+    if (handler === null) return;
+    this.#ready[at] = null;
+    const position = this.#positions[at] as number;
+    try {
+      if (ring === null || position < 0) handler.ready(this.#poller.eventsAt(at));
+      else handler.wasRead(this.#results[position] as number, ring.inputs[position] as Buffer);
+    } catch (error) {
+      reportLater(error);
+      handler.crashed(error);
+    }
+  }
+
+  #runDeferred(): void {
+    this.#willRunDeferred = false;
+    const callbacks = this.#deferred;
+    if (callbacks.length === 0) return;
+    this.#deferred = [];
+    for (const callback of callbacks) {
+      try {
+        callback();
+      } catch (error) {
+        reportLater(error);
+      }
+    }
+  }
+}
+
+/** Throws outside the turn, so that the other sockets of the turn do not lose the data that was read for them. */
+export function reportLater(error: unknown): void {
+  process.nextTick(() => {
+    throw error;
+  });
+}
+
+let loop: IoLoop | undefined;
+let current: IoLoop | null = null;
+
+/**
+ * Selects how this thread's new connections do their I/O, and returns the choice: the wanted one, or the next that is
+ * available. `resources` is where the thread records its descriptors. Only that of the first call is used.
+ */
+export function selectIo(wanted: ProxyIo, resources?: SharedArrayBuffer): ProxyIo {
+  current = wanted !== 'node' && hasNativeIo() && hasOpenssl() ? (loop ??= new IoLoop(new Resources(resources))) : null;
+  if (current === null) return 'node';
+  return current.useRing(wanted === 'io_uring') ? 'io_uring' : 'epoll';
+}
+
+/** Null if connections use the sockets of Node.js. */
+export const currentLoop = (): IoLoop | null => current;

@@ -1,0 +1,168 @@
+/**
+ * The sending side of a `NativeWire`. The kernel nearly always accepts all data at once. Otherwise the rest is queued,
+ * and the wire emits `drain` when it has been sent. The caller's buffers are free as soon as a method returns.
+ */
+import { constants } from 'node:os';
+import { POLL, type TcpSocket, type TlsSession } from '@flotilla/shared/runtime';
+import type { IoLoop } from './io-loop.ts';
+import type { BatchedWriter } from './send-batch.ts';
+import { SendQueue } from './send-queue.ts';
+
+const { EAGAIN } = constants.errno;
+
+interface Owner {
+  readonly loop: IoLoop;
+  readonly socket: TcpSocket | null;
+  readonly tls: TlsSession | null;
+  readonly destroyed: boolean;
+  emit(event: 'drain'): unknown;
+  updateWatch(): void;
+  closeIfDone(): void;
+  destroy(error: Error): void;
+}
+
+export class NativeOutput implements BatchedWriter {
+  /** If set, a write error calls this and discards all further data, but the wire can still be read. */
+  onError: (() => void) | null = null;
+  isEnded = false;
+  isShutDown = false;
+  readonly #wire: Owner;
+  #queue: SendQueue | null = null;
+  #isBatched = false;
+  #hasFailed = false;
+
+  constructor(wire: Owner) {
+    this.#wire = wire;
+  }
+
+  /** Bytes that the kernel has not accepted yet. */
+  get queuedBytes(): number {
+    return this.#queue === null ? 0 : this.#queue.length;
+  }
+
+  /** The events after which `flush` can continue. */
+  get awaitedEvents(): number {
+    const isWaiting = this.#queue !== null || (this.isEnded && !this.isShutDown);
+    return isWaiting ? (this.#wire.tls?.writeWaitsFor ?? POLL.writable) : 0;
+  }
+
+  /** Whether data may be written to the socket directly, without overtaking any. */
+  get canSplice(): boolean {
+    return this.#mayWrite() && this.#queue === null && this.#wire.tls === null;
+  }
+
+  text(latin1: string): void {
+    if (!this.#mayWrite()) return;
+    const { loop, socket, tls } = this.#wire;
+    const { length } = latin1;
+    if (length > loop.output.length) this.parts([latin1]);
+    else if (tls === null && this.#queue === null && loop.batch?.add(this, socket as TcpSocket, latin1) === true)
+      this.#isBatched = true;
+    else this.#send(loop.output.write(latin1, 0, length, 'latin1'));
+  }
+
+  /** Writes several parts with as few system calls as possible. */
+  parts(parts: readonly (string | Uint8Array)[]): void {
+    if (!this.#mayWrite()) return;
+    const { output } = this.#wire.loop;
+    let used = 0;
+    for (const part of parts)
+      for (let at = 0; at < part.length; ) {
+        if (used === output.length) {
+          this.#send(used);
+          if (!this.#mayWrite()) return;
+          used = 0;
+        }
+        const count = Math.min(part.length - at, output.length - used);
+        if (typeof part === 'string') output.write(part.slice(at, at + count), used, count, 'latin1');
+        else output.set(count === part.length ? part : part.subarray(at, at + count), used);
+        at += count;
+        used += count;
+      }
+    this.#send(used);
+  }
+
+  batchSent(result: number, buffer: Buffer, start: number, end: number): boolean {
+    this.#isBatched = false;
+    if (result < 0 && result !== -EAGAIN) return false;
+    if (result < end - start) this.#enqueue(buffer, start + Math.max(0, result), end);
+    return true;
+  }
+
+  writeFailed(): void {
+    this.#hasFailed = true;
+    this.discard();
+    if (this.#wire.destroyed) return;
+    if (this.onError === null) return this.#wire.destroy(WRITE_ERROR);
+    this.onError();
+    if (this.isEnded) this.#shutDown();
+  }
+
+  /** Continues after one of the awaited events. */
+  flush(): void {
+    const queue = this.#queue;
+    if (queue !== null) {
+      const result = this.#transmit(queue.peek(this.#wire.loop.output));
+      if (result < 0) return this.writeFailed();
+      queue.drop(result);
+      if (queue.length > 0) return;
+      this.#queue = null;
+    }
+    if (this.isEnded) this.#shutDown();
+    if (queue !== null && !this.#wire.destroyed) this.#wire.emit('drain');
+  }
+
+  /** Sends close_notify and FIN after all queued data. */
+  end(): void {
+    this.#submitBatch();
+    if (this.isEnded || this.#wire.destroyed) return;
+    this.isEnded = true;
+    if (this.#queue === null) this.#shutDown();
+    this.#wire.updateWatch();
+  }
+
+  discard(): void {
+    this.#submitBatch();
+    this.#queue?.drop(this.#queue.length);
+    this.#queue = null;
+  }
+
+  #mayWrite(): boolean {
+    this.#submitBatch();
+    return !this.isEnded && !this.#hasFailed && this.#wire.socket !== null;
+  }
+
+  #submitBatch(): void {
+    if (this.#isBatched) this.#wire.loop.batch?.submit();
+  }
+
+  /** Sends or queues the start of the loop's output buffer. */
+  #send(length: number): void {
+    const result = this.#queue === null ? this.#transmit(length) : 0;
+    if (result < 0) this.writeFailed();
+    else if (result < length) this.#enqueue(this.#wire.loop.output, result, length);
+  }
+
+  /** Returns the number of bytes that the kernel accepted, or a negative number on failure. */
+  #transmit(length: number): number {
+    const { socket, tls } = this.#wire;
+    // An empty write goes to the socket, where it reports a reset.
+    const result = tls === null || length === 0 ? (socket as TcpSocket).write(length) : tls.write(length);
+    return result === -EAGAIN ? 0 : result;
+  }
+
+  #enqueue(buffer: Buffer, start: number, end: number): void {
+    (this.#queue ??= new SendQueue()).push(buffer, start, end);
+    this.#wire.updateWatch();
+  }
+
+  #shutDown(): void {
+    const { socket, tls } = this.#wire;
+    if (this.isShutDown || tls?.shutdown() === false) return;
+    socket?.shutdown();
+    this.isShutDown = true;
+    this.#wire.closeIfDone();
+  }
+}
+
+const WRITE_ERROR = new Error('write failed');

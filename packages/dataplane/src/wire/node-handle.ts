@@ -1,0 +1,23 @@
+/** Reads two properties of the handle underneath a Node.js socket, which have no public API. */
+import type { Socket } from 'node:net';
+import { hasKnownSocketHandles } from '@flotilla/shared/runtime';
+
+interface Handle {
+  readonly fd: number;
+  readonly bytesWritten: number;
+  /** The TCP handle of a TLS handle. */
+  readonly _parent?: Handle;
+}
+
+const isKnown = hasKnownSocketHandles();
+
+function tcpHandleOf(socket: Socket): Handle | null {
+  const handle = isKnown ? ((socket as { _handle?: Handle | null })._handle ?? null) : null;
+  return handle?._parent ?? handle;
+}
+
+/** Returns -1 if the socket is closed, or this version of Node.js is not known. */
+export const descriptorOf = (socket: Socket): number => tcpHandleOf(socket)?.fd ?? -1;
+
+/** Returns the number of bytes written to the TCP connection, including TLS overhead, or -1 if it is unknown. */
+export const bytesWritten = (socket: Socket): number => tcpHandleOf(socket)?.bytesWritten ?? -1;

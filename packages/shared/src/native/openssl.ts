@@ -1,0 +1,117 @@
+/** The functions of the OpenSSL inside Node.js that terminate TLS, and the two callbacks that it needs. */
+import { libcFunctions } from './libc.ts';
+import { ADDRESS } from './region.ts';
+
+const [P, INT] = ['pointer', 'int32'] as const;
+const [TLSEXT_ERR_OK, TLSEXT_ERR_ALERT_FATAL] = [0, 2];
+
+const DEFINITIONS = {
+  BIO_s_mem: { return: P },
+  BIO_new: { arguments: [P], return: P },
+  BIO_new_socket: { arguments: [INT, INT], return: P },
+  BIO_write: { arguments: [P, 'buffer', INT], return: INT },
+  BIO_free: { arguments: [P], return: INT },
+  ERR_clear_error: {},
+  ERR_peek_error: { return: 'uint64' },
+  ERR_reason_error_string: { arguments: ['uint64'], return: P },
+  PEM_read_bio_X509_AUX: { arguments: [P, P, P, 'string'], return: P },
+  PEM_read_bio_PrivateKey: { arguments: [P, P, P, 'string'], return: P },
+  EVP_PKEY_free: { arguments: [P] },
+  X509_free: { arguments: [P] },
+  X509_STORE_add_cert: { arguments: [P, P], return: INT },
+  X509_STORE_set_flags: { arguments: [P, 'uint64'], return: INT },
+  i2d_X509: { arguments: [P, P], return: INT },
+  TLS_server_method: { return: P },
+  SSL_CTX_new: { arguments: [P], return: P },
+  SSL_CTX_free: { arguments: [P] },
+  SSL_CTX_ctrl: { arguments: [P, INT, 'int64', P], return: INT },
+  SSL_CTX_set_options: { arguments: [P, 'uint64'], return: 'uint64' },
+  SSL_CTX_set_cipher_list: { arguments: [P, 'string'], return: INT },
+  SSL_CTX_set_ciphersuites: { arguments: [P, 'string'], return: INT },
+  SSL_CTX_set_session_id_context: { arguments: [P, 'string', 'uint32'], return: INT },
+  SSL_CTX_set_alpn_select_cb: { arguments: [P, P, P] },
+  SSL_CTX_set_verify: { arguments: [P, INT, P] },
+  SSL_CTX_get_cert_store: { arguments: [P], return: P },
+  SSL_CTX_add_client_CA: { arguments: [P, P], return: INT },
+  SSL_CTX_use_certificate: { arguments: [P, P], return: INT },
+  SSL_CTX_use_PrivateKey: { arguments: [P, P], return: INT },
+  SSL_CTX_check_private_key: { arguments: [P], return: INT },
+  SSL_new: { arguments: [P], return: P },
+  SSL_free: { arguments: [P] },
+  SSL_set_bio: { arguments: [P, P, P] },
+  SSL_set_rfd: { arguments: [P, INT], return: INT },
+  SSL_accept: { arguments: [ADDRESS], return: INT },
+  SSL_read: { arguments: [P, P, INT], return: INT },
+  SSL_write: { arguments: [P, P, INT], return: INT },
+  SSL_shutdown: { arguments: [P], return: INT },
+  SSL_has_pending: { arguments: [P], return: INT },
+  SSL_get_error: { arguments: [P, INT], return: INT },
+  SSL_get_version: { arguments: [P], return: P },
+  SSL_get_current_cipher: { arguments: [P], return: P },
+  SSL_CIPHER_get_name: { arguments: [P], return: P },
+  SSL_get_verify_result: { arguments: [P], return: INT },
+  SSL_get0_peer_certificate: { arguments: [P], return: P },
+} as const;
+
+/** The ALPN state of the handshake that is running. Callbacks run only during `SSL_accept`. */
+export const alpn = { offered: [] as readonly string[], chosen: '' };
+
+/** Chooses by the server's preference, and fails without a common protocol (RFC 7301 §3.2). */
+function selectProtocol(out: bigint, outLength: bigint, list: bigint, listLength: number): number {
+  const ffi = process.getBuiltinModule('node:ffi');
+  const wanted = ffi.toBuffer(list, listLength).toString('latin1');
+  for (const protocol of alpn.offered)
+    for (let at = 0; at < wanted.length; at += 1 + wanted.charCodeAt(at)) {
+      if (wanted.charCodeAt(at) !== protocol.length || !wanted.startsWith(protocol, at + 1)) continue;
+      ffi.setUint64(out, 0, list + BigInt(at + 1));
+      ffi.setUint8(outLength, 0, protocol.length);
+      alpn.chosen = protocol;
+      return TLSEXT_ERR_OK;
+    }
+  return TLSEXT_ERR_ALERT_FATAL;
+}
+
+function load() {
+  // The numbers of options and controls are those of OpenSSL 3.
+  const functions = process.versions.openssl.startsWith('3.') ? libcFunctions(DEFINITIONS) : null;
+  if (functions === null) return null;
+  // The library object owns the callbacks.
+  const library = new (process.getBuiltinModule('node:ffi').DynamicLibrary)(null);
+  const onAlpn = library.registerCallback(
+    { arguments: [P, P, P, P, 'uint32', P], return: INT },
+    (...[, out, outLength, list, length]) =>
+      selectProtocol(out as bigint, outLength as bigint, list as bigint, length as number),
+  );
+  const acceptAnyCertificate = library.registerCallback({ arguments: [INT, P], return: INT }, () => 1);
+  return { ...functions, library, onAlpn, acceptAnyCertificate };
+}
+
+let loaded: ReturnType<typeof load> | undefined;
+
+/** False if Node.js does not export OpenSSL 3. */
+export const hasOpenssl = (): boolean => (loaded ??= load()) !== null;
+
+export function openssl(): NonNullable<typeof loaded> {
+  loaded ??= load();
+  if (loaded === null) throw new Error('this needs a Node.js with node:ffi and OpenSSL 3');
+  return loaded;
+}
+
+export const textAt = (address: bigint): string => process.getBuiltinModule('node:ffi').toString(address) ?? '';
+
+/** Returns the result of a call that gives 0 or NULL on failure, or throws OpenSSL's reason. */
+export function succeeded<T extends number | bigint>(result: T, what: string): T {
+  if (result > 0) return result;
+  const { ERR_clear_error: clear, ERR_peek_error: peek, ERR_reason_error_string: reasonOf } = openssl();
+  const reason = textAt(reasonOf(peek()));
+  clear();
+  throw new Error(`${what}: ${reason || 'rejected by OpenSSL'}`);
+}
+
+/** Returns a memory BIO with a copy of the bytes. The caller owns it. */
+export function memoryBio(bytes: Buffer): bigint {
+  const ssl = openssl();
+  const bio = succeeded(ssl.BIO_new(ssl.BIO_s_mem()), 'cannot allocate a buffer');
+  ssl.BIO_write(bio, bytes, bytes.length);
+  return bio;
+}

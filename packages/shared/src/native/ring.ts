@@ -1,0 +1,155 @@
+/**
+ * Performs many reads or writes in one system call, through io_uring(7).
+ *
+ * No operation waits: one that would block fails with EAGAIN, as on a non-blocking socket. All of them have therefore
+ * completed when `submit` returns. The kernel holds no buffer or socket in between, nothing needs cancelling, and the
+ * system call orders all accesses to the rings.
+ */
+import { constants } from 'node:os';
+import { requireFunctions } from './libc.ts';
+import { ADDRESS, Region } from './region.ts';
+import { MAPPING_BYTES, RESOURCE, type Resources } from './resources.ts';
+import { libc, type TcpSocket } from './tcp-socket.ts';
+
+/** The most operations in one batch. Their entries fill one mapping. */
+export const RING_ENTRIES_COUNT = 128;
+/** The most bytes that one read of a batch returns. */
+export const RING_READ_BYTES = 16_384;
+const OUTPUT_BYTES = 262_144;
+
+const [SYS_SETUP, SYS_ENTER, OP_SEND, OP_RECV, ENTER_GETEVENTS] = [425, 426, 26, 27, 1];
+/** SUBMIT_ALL, SINGLE_ISSUER and DEFER_TASKRUN, which need Linux 6.1. */
+const SETUP_FLAGS = (1 << 7) | (1 << 12) | (1 << 13);
+const [MSG_DONTWAIT, MSG_NOSIGNAL] = [0x40, 0x4000];
+const [PROT_READ_WRITE, MAP_SHARED, MAP_FAILED, OFF_SQES] = [3, 1, 2n ** 64n - 1n, 0x10000000n];
+/** Offsets in `struct io_uring_params`. */
+const PARAMS = { flags: 8, sqHead: 40, sqTail: 44, sqArray: 64, cqHead: 80, cqTail: 84, cqes: 100, end: 120 } as const;
+/** Offsets in `struct io_uring_sqe` and `struct io_uring_cqe`, in 32-bit words. */
+const SQE = { opcode: 0, fd: 1, address: 4, length: 6, flags: 7, data: 8, end: 16 } as const;
+const CQE = { data: 0, result: 2, end: 4 } as const;
+const { EAGAIN } = constants.errno;
+
+export class Ring {
+  /** The destination of the read at each position of a batch. */
+  readonly inputs: readonly Buffer[];
+  /** The source of the writes of a batch. */
+  readonly output: Buffer;
+  /** For each position of the last batch, the number of bytes or the negated errno. */
+  readonly results = new Int32Array(RING_ENTRIES_COUNT);
+  readonly #syscall = requireFunctions({
+    syscall: { arguments: ['int32', 'int32', 'int32', 'int32', 'int32', ADDRESS, ADDRESS], return: 'int32' },
+  }).syscall;
+  readonly #input = new Region(RING_ENTRIES_COUNT * RING_READ_BYTES);
+  readonly #output = new Region(OUTPUT_BYTES);
+  /** Addresses have at most 48 bits, so numbers hold them exactly, and without allocation. */
+  readonly #inputAddress = Number(this.#input.at(0, 0));
+  readonly #outputAddress = Number(this.#output.at(0, 0));
+  readonly #fd: number;
+  readonly #rings: Int32Array;
+  readonly #entries: Int32Array;
+  /** Indexes in `#rings`. */
+  readonly #at: Readonly<Record<'sqHead' | 'sqTail' | 'cqHead' | 'cqTail' | 'cqes', number>>;
+  #count = 0;
+
+  /** Returns null if the kernel is too old or forbids io_uring. The ring lives as long as its thread. */
+  static open(resources: Resources): Ring | null {
+    const { syscall, mmap } = requireFunctions({
+      syscall: { arguments: ['int32', 'int32', 'buffer'], return: 'int32' },
+      mmap: { arguments: ['pointer', 'uint64', 'int32', 'int32', 'int32', 'int64'], return: 'pointer' },
+    });
+    const params = Buffer.alloc(PARAMS.end);
+    params.writeUInt32LE(SETUP_FLAGS, PARAMS.flags);
+    const fd = syscall(SYS_SETUP, RING_ENTRIES_COUNT, params);
+    if (fd < 0) return null;
+    const [rings, entries] = [0n, OFF_SQES].map((offset) => {
+      const address = mmap(0n, BigInt(MAPPING_BYTES), PROT_READ_WRITE, MAP_SHARED, fd, offset);
+      if (address === MAP_FAILED) return undefined;
+      resources.add(RESOURCE.mapping, address);
+      return new Int32Array(process.getBuiltinModule('node:ffi').toArrayBuffer(address, MAPPING_BYTES, false));
+    });
+    if (rings === undefined || entries === undefined) {
+      libc().close(fd);
+      return null;
+    }
+    resources.add(RESOURCE.descriptor, fd);
+    return new Ring(fd, params, rings, entries);
+  }
+
+  private constructor(fd: number, params: Buffer, rings: Int32Array, entries: Int32Array) {
+    const word = (name: keyof typeof PARAMS): number => params.readUInt32LE(PARAMS[name]) / 4;
+    this.#fd = fd;
+    this.#rings = rings;
+    this.#entries = entries;
+    this.#at = {
+      sqHead: word('sqHead'),
+      sqTail: word('sqTail'),
+      cqHead: word('cqHead'),
+      cqTail: word('cqTail'),
+      cqes: word('cqes'),
+    };
+    for (let index = 0; index < RING_ENTRIES_COUNT; index++) rings[word('sqArray') + index] = index;
+    this.output = this.#output.bytes;
+    this.inputs = Array.from({ length: RING_ENTRIES_COUNT }, (_, index) =>
+      this.#input.bytes.subarray(index * RING_READ_BYTES, (index + 1) * RING_READ_BYTES),
+    );
+  }
+
+  /** Adds a read to the batch, and returns its position. The socket must stay open until `submit`. */
+  read(socket: TcpSocket): number {
+    return this.#add(OP_RECV, socket, this.#inputAddress + this.#count * RING_READ_BYTES, RING_READ_BYTES);
+  }
+
+  /** Adds a write of a part of `output`, like {@link read}. */
+  write(socket: TcpSocket, start: number, length: number): number {
+    this.#output.check(start, length);
+    return this.#add(OP_SEND, socket, this.#outputAddress + start, length);
+  }
+
+  /** Performs the batch, and fills `results`. */
+  submit(): void {
+    const count = this.#count;
+    if (count === 0) return;
+    const rings = this.#rings;
+    const { sqHead, sqTail } = this.#at;
+    this.#count = 0;
+    rings[sqTail] = (rings[sqHead] as number) + count;
+    const submitted = Math.max(0, this.#enter(count, count));
+    // Without memory, the kernel takes only some entries. The others are withdrawn and keep the result EAGAIN.
+    rings[sqTail] = rings[sqHead] as number;
+    for (let done = this.#reap(); done < submitted; done += this.#reap()) this.#enter(0, submitted - done);
+  }
+
+  #add(opcode: number, socket: TcpSocket, address: number, length: number): number {
+    const position = this.#count;
+    if (position === RING_ENTRIES_COUNT) throw new RangeError('the batch is full');
+    const entries = this.#entries;
+    const at = (((this.#rings[this.#at.sqHead] as number) + position) & (RING_ENTRIES_COUNT - 1)) * SQE.end;
+    entries[at + SQE.opcode] = opcode;
+    entries[at + SQE.fd] = socket.fd;
+    entries[at + SQE.address] = address;
+    entries[at + SQE.address + 1] = address / 2 ** 32;
+    entries[at + SQE.length] = length;
+    entries[at + SQE.flags] = MSG_DONTWAIT | MSG_NOSIGNAL;
+    entries[at + SQE.data] = position;
+    this.results[position] = -EAGAIN;
+    return this.#count++;
+  }
+
+  #enter(toSubmit: number, toComplete: number): number {
+    return this.#syscall(SYS_ENTER, this.#fd, toSubmit, toComplete, ENTER_GETEVENTS, 0n, 0n);
+  }
+
+  #reap(): number {
+    const rings = this.#rings;
+    const { cqHead, cqTail, cqes } = this.#at;
+    const head = rings[cqHead] as number;
+    const count = ((rings[cqTail] as number) - head) | 0;
+    for (let index = 0; index < count; index++) {
+      // The completion ring has twice as many entries as the submission ring.
+      const at = cqes + ((head + index) & (2 * RING_ENTRIES_COUNT - 1)) * CQE.end;
+      this.results[rings[at + CQE.data] as number] = rings[at + CQE.result] as number;
+    }
+    rings[cqHead] = head + count;
+    return count;
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * Non-blocking TCP sockets. All sockets of a thread read into one buffer and write from another. Methods that transfer
+ * data return the number of bytes, or the negated errno.
+ */
+import { constants } from 'node:os';
+import { errnoCell, requireFunctions, systemError } from './libc.ts';
+import { ADDRESS, Region } from './region.ts';
+import { RESOURCE, type Resources } from './resources.ts';
+
+/** The size of both buffers. */
+export const TRANSFER_BYTES = 131_072;
+
+const [AF_INET, SOCK_STREAM, NONBLOCK_CLOEXEC, F_DUPFD_CLOEXEC, SHUT_WR] = [2, 1, 0o2004000, 1_030, 1];
+const [SOL_SOCKET, SO_ERROR, SO_LINGER, IPPROTO_TCP, TCP_NODELAY] = [1, 4, 13, 6, 1];
+/** The size of `struct sockaddr_in6`, rounded up. The length of an address or option is stored after it. */
+const NAME_BYTES = 32;
+const { EINPROGRESS } = constants.errno;
+
+export interface IpEndpoint {
+  /** An IPv6 address is not compressed, and an IPv4-mapped one is given as IPv4. */
+  readonly address: string;
+  readonly port: number;
+}
+
+function load() {
+  const name = new Region(NAME_BYTES + 4);
+  const functions = requireFunctions({
+    socket: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
+    connect: { arguments: ['int32', 'buffer', 'uint32'], return: 'int32' },
+    listen: { arguments: ['int32', 'int32'], return: 'int32' },
+    accept4: { arguments: ['int32', ADDRESS, ADDRESS, 'int32'], return: 'int32' },
+    getsockname: { arguments: ['int32', 'pointer', 'pointer'], return: 'int32' },
+    getsockopt: { arguments: ['int32', 'int32', 'int32', ADDRESS, ADDRESS], return: 'int32' },
+    setsockopt: { arguments: ['int32', 'int32', 'int32', ADDRESS, 'uint32'], return: 'int32' },
+    fcntl: { arguments: ['int32', 'int32', 'int32'], return: 'int32' },
+    // These return ssize_t. Its low 32 bits are enough, and avoid a BigInt.
+    read: { arguments: ['int32', 'pointer', 'uint64'], return: 'int32' },
+    write: { arguments: ['int32', 'pointer', 'uint64'], return: 'int32' },
+    shutdown: { arguments: ['int32', 'int32'], return: 'int32' },
+    close: { arguments: ['int32'], return: 'int32' },
+  });
+  const buffers = { input: new Region(TRANSFER_BYTES), output: new Region(TRANSFER_BYTES), name: name.bytes };
+  return {
+    ...functions,
+    ...buffers,
+    errno: errnoCell(),
+    nameAt: name.at(0, NAME_BYTES),
+    lengthAt: name.at(NAME_BYTES, 4),
+  };
+}
+
+let loaded: ReturnType<typeof load> | undefined;
+export const libc = (): ReturnType<typeof load> => (loaded ??= load());
+
+/** Returns the thread's two buffers. Their content is valid only until the next transfer on any socket. */
+export const transferBuffers = (): { input: Buffer; output: Buffer } => ({
+  input: libc().input.bytes,
+  output: libc().output.bytes,
+});
+
+export const resultOf = (result: number): number => (result < 0 ? -(libc().errno[0] as number) : result);
+
+export function checked(result: number, syscall: string): number {
+  if (result < 0) throw systemError(libc().errno[0] as number, syscall);
+  return result;
+}
+
+export class TcpSocket {
+  /** Identifies the socket among the open ones of its thread. */
+  readonly slot: number;
+  /** Set for accepted sockets. */
+  peer: IpEndpoint | null = null;
+  readonly #resources: Resources;
+  #fd: number;
+
+  /** Takes ownership of a non-blocking descriptor. */
+  constructor(fd: number, resources: Resources) {
+    this.#fd = fd;
+    this.#resources = resources;
+    this.slot = resources.add(RESOURCE.descriptor, fd);
+  }
+
+  /** Starts to connect to a `struct sockaddr`. The socket becomes writable when the outcome is known. */
+  static connect(address: Buffer, resources: Resources): TcpSocket {
+    const fd = checked(libc().socket(address.readUInt16LE(0), SOCK_STREAM | NONBLOCK_CLOEXEC, 0), 'connect');
+    const socket = new TcpSocket(fd, resources);
+    socket.#setOption(IPPROTO_TCP, TCP_NODELAY, 4);
+    const result = resultOf(libc().connect(fd, address, address.length));
+    if (result === 0 || result === -EINPROGRESS) return socket;
+    socket.close();
+    throw systemError(-result, 'connect');
+  }
+
+  /** Shares the connection of another descriptor, whose owner should then close it. */
+  static duplicate(fd: number, resources: Resources): TcpSocket {
+    return new TcpSocket(checked(libc().fcntl(fd, F_DUPFD_CLOEXEC, 0), 'connect'), resources);
+  }
+
+  /** -1 after `close`. */
+  get fd(): number {
+    return this.#fd;
+  }
+
+  listen(backlog: number): void {
+    // Accepted connections inherit the option, which saves a system call for each.
+    this.#setOption(IPPROTO_TCP, TCP_NODELAY, 4);
+    checked(libc().listen(this.#fd, backlog), 'listen');
+  }
+
+  accept(): TcpSocket | number {
+    const { accept4, name, nameAt, lengthAt } = libc();
+    name[NAME_BYTES] = NAME_BYTES;
+    const fd = resultOf(accept4(this.#fd, nameAt, lengthAt, NONBLOCK_CLOEXEC));
+    if (fd < 0) return fd;
+    const socket = new TcpSocket(fd, this.#resources);
+    socket.peer = endpointOf(name);
+    return socket;
+  }
+
+  /** Returns null if the socket is closed. */
+  local(): IpEndpoint | null {
+    const { getsockname, name, nameAt, lengthAt } = libc();
+    name[NAME_BYTES] = NAME_BYTES;
+    return getsockname(this.#fd, nameAt, lengthAt) === 0 ? endpointOf(name) : null;
+  }
+
+  /** Returns and clears the pending errno, or 0. */
+  takeError(): number {
+    const { getsockopt, name, nameAt, lengthAt } = libc();
+    name[NAME_BYTES] = 4;
+    return -resultOf(getsockopt(this.#fd, SOL_SOCKET, SO_ERROR, nameAt, lengthAt)) || name.readInt32LE(0);
+  }
+
+  /** Reads to the start of the input buffer. Returns 0 at the end of the stream. */
+  read(): number {
+    const { read, input } = libc();
+    return resultOf(read(this.#fd, input.at(0, TRANSFER_BYTES), TRANSFER_SIZE));
+  }
+
+  /** Writes the start of the output buffer. */
+  write(length: number): number {
+    const { write, output } = libc();
+    return resultOf(write(this.#fd, output.at(0, length), BigInt(length)));
+  }
+
+  /** Sends FIN. */
+  shutdown(): void {
+    libc().shutdown(this.#fd, SHUT_WR);
+  }
+
+  /** Makes `close` send a reset. */
+  resetOnClose(): void {
+    this.#setOption(SOL_SOCKET, SO_LINGER, 8);
+  }
+
+  close(): void {
+    const fd = this.#fd;
+    if (fd < 0) return;
+    this.#fd = -1;
+    this.#resources.remove(this.slot);
+    libc().close(fd);
+  }
+
+  /** Sets an option whose first `int` is 1, and whose second one, if it has one, is 0. */
+  #setOption(level: number, option: number, length: 4 | 8): void {
+    const { setsockopt, name, nameAt } = libc();
+    name.writeBigUInt64LE(1n);
+    setsockopt(this.#fd, level, option, nameAt, length);
+  }
+}
+
+const TRANSFER_SIZE = BigInt(TRANSFER_BYTES);
+
+function endpointOf(name: Buffer): IpEndpoint {
+  const port = name.readUInt16BE(2);
+  if (name[0] === AF_INET) return { address: ipv4At(name, 4), port };
+  const isMapped = name.readBigUInt64BE(8) === 0n && name.readUInt32BE(16) === 0xffff;
+  return { address: isMapped ? ipv4At(name, 20) : name.toString('hex', 8, 24).replace(/.{4}(?!$)/g, '$&:'), port };
+}
+
+const ipv4At = (name: Buffer, at: number): string => `${name[at]}.${name[at + 1]}.${name[at + 2]}.${name[at + 3]}`;
