@@ -1,30 +1,26 @@
 /**
- * Measures one node under load: latency at half of HAProxy's maximum, the cost of the access log and of reading
- * metrics, and the gain from a second proxy thread.
+ * Measures one node under load: the cost of the access log and of reading metrics, and the gain from a second proxy
+ * thread.
  *
- *   ./scripts/with-node node bench/proxy-load.ts [--rounds 3] [--seconds 3] [--only latency,log,threads,scaling]
+ *   ./scripts/with-node node bench/proxy-load.ts [--rounds 3] [--seconds 3] [--only log,threads,scaling]
  *
- * - latency: p99 of paced requests over 64 connections, for both proxies, at half of HAProxy's maximum rate.
  * - log, threads: CPU time per request, because two cores cannot run two proxy threads and also saturate them.
  * - scaling: requests per second with one and two proxy threads. Each is limited to a quarter of a core, so that the
  *   load generator can saturate them. Needs root and cgroup v1.
  *
- * Needs nginx, haproxy, wrk, h2load (nghttp2), openssl and ports 8102, 8110-8310, 9001-9013, 17410, 17510.
+ * Needs nginx, wrk, openssl and ports 8110-8310, 9001-9013, 17410, 17510.
  */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { cpuUs, generate, median, processes, Testbed, wrk } from './harness/testbed.ts';
+import { cpuUs, median, processes, Testbed, wrk } from './harness/testbed.ts';
 import type { Contestant } from './harness/testbed.ts';
-import { haproxy } from './harness/peers.ts';
 import { canLimitThreads, nameOf, ThreadQuota, threadsOf } from './harness/quota.ts';
 
 const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '3' },
-    only: { type: 'string', default: 'latency,log,threads,scaling' },
+    only: { type: 'string', default: 'log,threads,scaling' },
   },
 });
 const NODE = fileURLToPath(new URL('single-node.sh', import.meta.url));
@@ -39,32 +35,6 @@ const table: Record<string, Record<string, string>> = {};
 
 function node(env: Record<string, string> = {}): Contestant {
   return { name: 'flotilla', port: PORT, command: NODE, env };
-}
-
-/** Returns the p99 latency of paced requests in milliseconds. h2load logs start time, status and microseconds. */
-function pacedP99(port: number, perSecond: number): number {
-  const log = join(testbed.folder, `paced-${port}.log`);
-  const pace = ['--h1', '-t1', `-c${CONNECTIONS}`, `--rps=${perSecond / CONNECTIONS}`, '-D', String(seconds)];
-  generate('h2load', [...pace, `--log-file=${log}`, `http://127.0.0.1:${port}/`]);
-  const lines = readFileSync(log, 'utf8').trimEnd().split('\n');
-  const tookUs = lines.map((line) => Number(line.split('\t')[2])).toSorted((a, b) => a - b);
-  return (tookUs[Math.floor(tookUs.length * 0.99)] ?? NaN) / 1000;
-}
-
-async function latency(): Promise<void> {
-  const p99s = new Map<string, number[]>();
-  let perSecond = 0;
-  for (let round = 0; round < Number(values.rounds); round += 1)
-    for (const contestant of [haproxy(testbed), node()])
-      await testbed.during(contestant, '0', async () => {
-        const most = wrk(`http://127.0.0.1:${contestant.port}/`, { seconds: 2, connections: CONNECTIONS });
-        if (contestant.name === 'haproxy') perSecond = Math.round(most.perSecond / 2);
-        const all = p99s.get(contestant.name) ?? [];
-        p99s.set(contestant.name, all);
-        all.push(pacedP99(contestant.port, perSecond));
-      });
-  for (const [name, all] of p99s) table[`p99 at half load, ${name}`] = { result: `${median(all).toFixed(2)} ms` };
-  table['load of the last round'] = { result: `${perSecond} requests/s` };
 }
 
 /** Measures the CPU time per request of each variant, alternating between them. */
@@ -138,7 +108,6 @@ async function limitedRate(cpus: readonly number[]): Promise<number> {
 }
 
 const measures: Record<string, () => Promise<void>> = {
-  latency,
   scaling,
   log: () =>
     costs({

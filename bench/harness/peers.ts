@@ -1,14 +1,22 @@
 /**
- * The proxies that Flotilla is compared with: HAProxy, nginx and Caddy from Debian. Each runs on one core, with
- * keep-alive connections to the three origins. HTTP is on `port` and HTTPS on `port + 100`.
+ * The proxies in a comparison. Each has one worker, keep-alive connections to the three origins and no access log, and
+ * adds X-Forwarded-For. HTTP is on `port`, HTTPS on `port + 100` and TCP on `port + 200`.
  */
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { ORIGIN_PORTS } from './testbed.ts';
 import type { Contestant, Testbed } from './testbed.ts';
 
-const HAPROXY_PORT = 8102;
+export const TLS_OFFSET = 100;
+export const TCP_OFFSET = 200;
 const NGINX_PORT = 8101;
+const HAPROXY_PORT = 8102;
 const CADDY_PORT = 8103;
+const TRAEFIK_PORT = 8104;
+const FLOTILLA_PORT = 8110;
+const ORIGINS = ORIGIN_PORTS.map((port) => `127.0.0.1:${port}`);
+const IDLE_CONNECTIONS = 512;
 
 export interface Certificate {
   readonly cert: string;
@@ -21,56 +29,149 @@ export interface NginxDirectives {
   readonly server?: string;
 }
 
-/** `rules` are additional lines of the frontend. The backend is named `b`. */
+/** `name` is `flotilla`, or `flotilla:VALUE` to set FLOTILLA_PROXY_IO. Nodes that run together need distinct slots. */
+export function flotilla(name: string, slot = 0): Contestant {
+  const io = name.split(':')[1];
+  const port = FLOTILLA_PORT + slot;
+  const command = `${fileURLToPath(new URL('../single-node.sh', import.meta.url))} ${port}`;
+  return { name, port, command, env: { THREADS: '1', ...(io === undefined ? {} : { FLOTILLA_PROXY_IO: io }) } };
+}
+
+/** `rules` are additional lines of the HTTP frontend. Its backend is named `b`. */
 export function haproxy(
   testbed: Testbed,
   certificate: Certificate | null = null,
   rules: readonly string[] = [],
 ): Contestant {
-  const servers = ORIGIN_PORTS.map((port) => `  server s${port} 127.0.0.1:${port}`).join('\n');
+  const servers = ORIGINS.map((address, at) => `server s${at} ${address}`).join('\n');
   let secure = '';
   if (certificate !== null) {
     const both = testbed.file('both.pem', `${read(certificate.key)}${read(certificate.cert)}`);
-    secure = `  bind 127.0.0.1:${HAPROXY_PORT + 100} ssl crt ${both}\n`;
+    secure = `bind 127.0.0.1:${HAPROXY_PORT + TLS_OFFSET} ssl crt ${both}`;
   }
   const config = testbed.file(
     'haproxy.cfg',
-    `global\n  nbthread 1\n  maxconn 4000\ndefaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n` +
-      `  option forwardfor\n  http-reuse always\nfrontend f\n  bind 127.0.0.1:${HAPROXY_PORT}\n${secure}  default_backend b\n` +
-      rules.map((rule) => `  ${rule}\n`).join('') +
-      `backend b\n  balance roundrobin\n${servers}\n`,
+    `global
+      nbthread 1
+      maxconn 4000
+    defaults
+      timeout connect 5s
+      timeout client 60s
+      timeout server 60s
+      balance roundrobin
+    frontend f
+      mode http
+      option forwardfor
+      bind 127.0.0.1:${HAPROXY_PORT}
+      ${secure}
+      default_backend b
+      ${rules.join('\n')}
+    backend b
+      mode http
+      http-reuse always
+      ${servers}
+    listen raw
+      mode tcp
+      option splice-response
+      bind 127.0.0.1:${HAPROXY_PORT + TCP_OFFSET}
+      ${servers}\n`,
   );
   return { name: 'haproxy', port: HAPROXY_PORT, command: `haproxy -db -q -f ${config}` };
 }
 
-export function nginx(testbed: Testbed, { cert, key }: Certificate, more: NginxDirectives = {}): Contestant {
-  const servers = ORIGIN_PORTS.map((port) => `server 127.0.0.1:${port};`).join(' ');
+/** `program` is conda-forge's nginx. The default is the one in PATH, without a TCP listener, which needs a module. */
+export function nginx(testbed: Testbed, tls: Certificate, more: NginxDirectives = {}, program?: string): Contestant {
+  const { folder } = testbed;
+  const servers = ORIGINS.map((address) => `server ${address};`).join(' ');
+  const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
+    (use) => `${use}_temp_path ${folder}/${use};`,
+  );
+  const stream = `stream { upstream origins { ${servers} }
+    server { listen 127.0.0.1:${NGINX_PORT + TCP_OFFSET}; proxy_buffer_size 64k; proxy_pass origins; } }`;
+  // conda-forge's nginx defaults to the group `nobody`, which Debian lacks.
+  const user =
+    process.getuid?.() === 0 ? `user nobody ${execFileSync('id', ['-gn', 'nobody'], { encoding: 'utf8' })};` : '';
+  // With the default buffers, nginx would read a response in pieces of 4 KiB and spill it to a file.
   const config = testbed.file(
     'nginx.conf',
-    `daemon off; worker_processes 1; pid ${testbed.folder}/nginx.pid; error_log ${testbed.folder}/nginx.log;
+    `${program === undefined ? '' : 'load_module lib/nginx/modules/ngx_stream_module.so;'}
+    ${user} daemon off; worker_processes 1; pid ${folder}/nginx.pid; error_log ${folder}/nginx.log;
     events { worker_connections 8192; }
-    http { access_log off; keepalive_requests 1000000000; ${more.http ?? ''}
-      upstream origins { ${servers} keepalive 512; keepalive_requests 1000000000; }
-      server { listen 127.0.0.1:${NGINX_PORT}; listen 127.0.0.1:${NGINX_PORT + 100} ssl;
-        ssl_certificate ${cert}; ssl_certificate_key ${key};
+    ${program === undefined ? '' : stream}
+    http { access_log off; keepalive_requests 1000000000; ${temporary.join(' ')} ${more.http ?? ''}
+      upstream origins { ${servers} keepalive ${IDLE_CONNECTIONS}; keepalive_requests 1000000000; }
+      server { listen 127.0.0.1:${NGINX_PORT}; listen 127.0.0.1:${NGINX_PORT + TLS_OFFSET} ssl;
+        ssl_certificate ${tls.cert}; ssl_certificate_key ${tls.key};
         proxy_http_version 1.1; proxy_set_header Connection "";
+        proxy_buffers 4 64k; proxy_max_temp_file_size 0;
         proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;
         ${more.server ?? ''}
         location / { proxy_pass http://origins; } } }`,
   );
-  return { name: 'nginx', port: NGINX_PORT, command: `nginx -c ${config}` };
+  return { name: 'nginx', port: NGINX_PORT, command: `${program ?? 'nginx'} -e stderr -c ${config}` };
 }
 
-export function caddy(testbed: Testbed, { cert, key }: Certificate): Contestant {
-  const origins = ORIGIN_PORTS.map((port) => `127.0.0.1:${port}`).join(' ');
-  const forward = `reverse_proxy ${origins} {\n lb_policy round_robin\n transport http {\n keepalive_idle_conns_per_host 512\n }\n }`;
+/** Caddy has no TCP listener. Without automatic HTTPS and OCSP stapling, it contacts only the origins. */
+export function caddy(testbed: Testbed, { cert, key }: Certificate, program: string): Contestant {
+  const forward = `bind 127.0.0.1
+    reverse_proxy ${ORIGINS.join(' ')} {
+      lb_policy round_robin
+      transport http {
+        keepalive_idle_conns_per_host ${IDLE_CONNECTIONS}
+        compression off
+      }
+    }`;
   const config = testbed.file(
     'Caddyfile',
-    `{\n admin off\n auto_https off\n}\nhttp://:${CADDY_PORT} {\n ${forward}\n}\n` +
-      `https://localhost:${CADDY_PORT + 100} {\n tls ${cert} ${key}\n ${forward}\n}\n`,
+    `{
+      admin off
+      auto_https off
+      ocsp_stapling off
+      log {
+        output file ${testbed.folder}/caddy.log
+        level ERROR
+      }
+      servers {
+        protocols h1 h2
+      }
+    }
+    http://:${CADDY_PORT} {
+      ${forward}
+    }
+    https://localhost:${CADDY_PORT + TLS_OFFSET} {
+      tls ${cert} ${key}
+      ${forward}
+    }\n`,
   );
   const env = { GOMAXPROCS: '1', XDG_DATA_HOME: testbed.folder, XDG_CONFIG_HOME: testbed.folder };
-  return { name: 'caddy', port: CADDY_PORT, command: `caddy run --config ${config} --adapter caddyfile`, env };
+  const command = `${program} run --config ${config} --adapter caddyfile 2>${testbed.folder}/caddy-start.log`;
+  return { name: 'caddy', port: CADDY_PORT, command, env };
+}
+
+/** Without the version check, usage reports and certificate resolvers, Traefik contacts only the origins. */
+export function traefik(testbed: Testbed, { cert, key }: Certificate, program: string): Contestant {
+  const router = { rule: 'PathPrefix(`/`)', service: 'origins' };
+  const routes = {
+    http: {
+      routers: { web: { ...router, entryPoints: ['web'] }, secure: { ...router, entryPoints: ['secure'], tls: {} } },
+      services: { origins: { loadBalancer: { servers: ORIGINS.map((address) => ({ url: `http://${address}` })) } } },
+    },
+    tcp: {
+      routers: { raw: { rule: 'HostSNI(`*`)', service: 'origins', entryPoints: ['raw'] } },
+      services: { origins: { loadBalancer: { servers: ORIGINS.map((address) => ({ address })) } } },
+    },
+    tls: { stores: { default: { defaultCertificate: { certFile: cert, keyFile: key } } } },
+  };
+  const entry = (offset: number): object => ({ address: `127.0.0.1:${TRAEFIK_PORT + offset}` });
+  const settings = {
+    global: { checkNewVersion: false, sendAnonymousUsage: false },
+    log: { level: 'FATAL' },
+    entryPoints: { web: entry(0), secure: entry(TLS_OFFSET), raw: entry(TCP_OFFSET) },
+    serversTransport: { maxIdleConnsPerHost: IDLE_CONNECTIONS },
+    providers: { file: { filename: testbed.file('routes.yaml', JSON.stringify(routes)), watch: false } },
+  };
+  const command = `${program} --configFile=${testbed.file('traefik.yaml', JSON.stringify(settings))}`;
+  return { name: 'traefik', port: TRAEFIK_PORT, command, env: { GOMAXPROCS: '1' } };
 }
 
 function read(path: string): string {

@@ -10,7 +10,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { waitFor } from '@flotilla/shared/testing';
+import { FatalError, waitFor } from '@flotilla/shared/testing';
 
 export const LAUNCHER = fileURLToPath(new URL('../../flotilla', import.meta.url));
 /** HTTP/1.1 origins that respond with `hello world`. */
@@ -44,9 +44,15 @@ export interface TimedLoad extends Load {
   readonly p99Ms: number;
 }
 
+export interface Paced {
+  readonly requests: number;
+  readonly p99Ms: number;
+}
+
 export class Testbed {
   readonly folder = mkdtempSync(join(tmpdir(), 'flotilla-beside-'));
-  #origin: ChildProcess | null = null;
+  /** The origin and the running contestants, in order of creation. */
+  readonly #children: ChildProcess[] = [];
 
   file(name: string, content: string | Buffer): string {
     const path = join(this.folder, name);
@@ -82,18 +88,18 @@ export class Testbed {
       events { worker_connections 16384; }
       http { access_log off; keepalive_requests 1000000000; keepalive_timeout 1000; ${plain.join('\n')} ${grpc.join('\n')} }`,
     );
-    this.#origin = spawn('taskset', ['-c', '1', 'nginx', '-c', config], { stdio: ['ignore', 'ignore', 'inherit'] });
-    await waitFor('the origin', () => accepts(ORIGIN_PORTS[0] as number), { timeoutMs: START_MS });
+    await this.start({ name: 'the origin', port: ORIGIN_PORTS[0] as number, command: `nginx -c ${config}` }, '1');
+  }
+
+  /** Starts the contestant on the given CPUs and returns its pid. It runs until `close`. */
+  async start(contestant: Contestant, cpus: string): Promise<number> {
+    return (await this.#launch(contestant, cpus)).pid as number;
   }
 
   /** Starts the contestant on the given CPUs, runs `measure`, and stops the contestant. */
   async during<T>(contestant: Contestant, cpus: string, measure: (pid: number) => Promise<T>): Promise<T> {
-    const child = spawn('taskset', ['-c', cpus, 'sh', '-c', `exec ${contestant.command}`], {
-      stdio: ['ignore', 'ignore', 'inherit'],
-      env: { ...process.env, ...contestant.env },
-    });
+    const child = await this.#launch(contestant, cpus);
     try {
-      await waitFor(contestant.name, () => accepts(contestant.port), { timeoutMs: START_MS });
       return await measure(child.pid as number);
     } finally {
       await stop(child);
@@ -101,8 +107,22 @@ export class Testbed {
   }
 
   async close(): Promise<void> {
-    if (this.#origin !== null) await stop(this.#origin);
+    for (const child of this.#children.toReversed()) await stop(child);
     rmSync(this.folder, { recursive: true, force: true });
+  }
+
+  async #launch({ name, command, port, env }: Contestant, cpus: string): Promise<ChildProcess> {
+    const child = spawn('taskset', ['-c', cpus, 'sh', '-c', `exec ${command}`], {
+      stdio: ['ignore', 'ignore', 'inherit'],
+      env: { ...process.env, ...env },
+    });
+    this.#children.push(child);
+    const ready = (): Promise<boolean> => {
+      if (child.exitCode !== null) throw new FatalError(`${name} exited with ${child.exitCode}: ${command}`);
+      return accepts(port);
+    };
+    await waitFor(name, ready, { timeoutMs: START_MS });
+    return child;
   }
 }
 
@@ -119,11 +139,23 @@ export function accepts(port: number): Promise<boolean> {
 
 async function stop(child: ChildProcess): Promise<void> {
   const ended = new Promise((resolve) => child.once('exit', resolve));
-  if (child.exitCode !== null) return;
+  if (child.exitCode !== null || child.signalCode !== null) return;
   const limit = setTimeout(() => child.kill('SIGKILL'), START_MS);
-  for (const pid of processes(child.pid as number).toReversed()) process.kill(pid, 'SIGTERM');
+  signalAll(child.pid as number, 'SIGTERM');
+  // A paused process handles the signal only after it continues.
+  signalAll(child.pid as number, 'SIGCONT');
   await ended;
   clearTimeout(limit);
+}
+
+/** Sends a signal to a process and all its descendants. */
+export function signalAll(root: number, signal: NodeJS.Signals): void {
+  for (const pid of processes(root).toReversed())
+    try {
+      process.kill(pid, signal);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    }
 }
 
 /** Returns the pids of a process and all its descendants. */
@@ -158,10 +190,31 @@ export function cpuUs(root: number): number {
   }, 0);
 }
 
-/** Returns the resident memory of a process and its descendants, in MiB. */
-export function residentMiB(root: number): number {
+/**
+ * Returns a function that reports the microseconds of CPU time that a process and its descendants have used since this
+ * call. Unlike `cpuUs`, it resolves nanoseconds, which short measurements need, but it misses threads that have exited.
+ */
+export function startCpuClock(root: number): () => number {
+  const before = threadTimesNs(root);
+  return () => [...threadTimesNs(root)].reduce((sum, [tid, ns]) => sum + ns - (before.get(tid) ?? 0), 0) / 1000;
+}
+
+function threadTimesNs(root: number): Map<string, number> {
+  const times = new Map<string, number>();
+  for (const pid of processes(root))
+    for (const tid of readdirSync(`/proc/${pid}/task`))
+      try {
+        times.set(tid, Number.parseInt(readFileSync(`/proc/${pid}/task/${tid}/schedstat`, 'utf8'), 10));
+      } catch {
+        // The thread has exited since the directory was read.
+      }
+  return times;
+}
+
+/** Returns the resident memory of a process and its descendants, in MiB. `VmHWM` selects the peak. */
+export function residentMiB(root: number, field: 'VmRSS' | 'VmHWM' = 'VmRSS'): number {
   return processes(root).reduce((sum, pid) => {
-    const kib = /VmRSS:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? '0';
+    const kib = new RegExp(`${field}:\\s+(\\d+)`).exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1] ?? '0';
     return sum + Number(kib) / 1024;
   }, 0);
 }
@@ -187,7 +240,11 @@ const UNIT_MS: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 };
 /** Runs wrk with HTTP/1.1 keep-alive connections. */
 export function wrk(url: string, { seconds, connections, fields = [], script }: WrkOptions): TimedLoad {
   const more = [...fields.flatMap((field) => ['-H', field]), ...(script === undefined ? [] : ['-s', script])];
-  const text = generate('wrk', ['-t1', `-c${connections}`, `-d${seconds}`, '--latency', ...more, url]);
+  const load = ['-t1', `-c${connections}`, `-d${Math.ceil(seconds)}`, '--latency', ...more, url];
+  // wrk takes only whole seconds, but it also ends normally on SIGINT.
+  const text = Number.isInteger(seconds)
+    ? generate('wrk', load)
+    : generate('timeout', ['--foreground', '--preserve-status', '-sINT', String(seconds), 'wrk', ...load]);
   if (/Non-2xx|Socket errors/.test(text)) throw new Error(`wrk saw failures: ${text}`);
   const requests = Number(/(\d+) requests in/.exec(text)?.[1]);
   const quantile = (percent: number): number => {
@@ -204,6 +261,33 @@ export function h2load(url: string, seconds: number, more: readonly string[]): L
   const [, done = '', failed = ''] = /(\d+) succeeded, (\d+) failed/.exec(text) ?? [];
   if (done === '' || Number(failed) > 0) throw new Error(`h2load saw failures: ${text}`);
   return { requests: Number(done), perSecond: Number(/, ([\d.]+) req\/s/.exec(text)?.[1]) };
+}
+
+const PACED_CONNECTIONS = 50;
+
+/**
+ * Sends HTTP/1.1 requests at a fixed rate over keep-alive connections, and returns their number and the 99th percentile
+ * of their latency. A connection waits for its response, so a long stall delays requests without counting against them.
+ */
+export function paced(testbed: Testbed, url: string, seconds: number, perSecond: number): Paced {
+  const log = testbed.file('paced.log', '');
+  const requests = Math.max(Math.round(seconds * perSecond), 2 * PACED_CONNECTIONS);
+  // Connections that start together would also send all their requests in bursts.
+  const staggered = [`-c${PACED_CONNECTIONS}`, '-r1', '--rate-period=1ms'];
+  const pace = [`-n${requests}`, `--rps=${perSecond / PACED_CONNECTIONS}`];
+  const text = generate('h2load', ['--h1', ...staggered, ...pace, `--log-file=${log}`, url]);
+  if (!text.includes(`status codes: ${requests} 2xx`)) throw new Error(`h2load saw failures: ${text}`);
+  // Each line has the start time, the status and the duration, in microseconds.
+  const rows = readFileSync(log, 'utf8')
+    .trimEnd()
+    .split('\n')
+    .map((line) => line.split('\t').map(Number));
+  // The first fifth is left out, because connections are still being set up then.
+  const tookUs = rows
+    .slice(rows.length / 5)
+    .map((row) => row[2] ?? NaN)
+    .toSorted((a, b) => a - b);
+  return { requests, p99Ms: (tookUs[Math.floor(tookUs.length * 0.99)] ?? NaN) / 1000 };
 }
 
 export const median = (numbers: readonly number[]): number =>

@@ -1,0 +1,290 @@
+/**
+ * Regenerates the proxy table of docs/performance.md: one node with one proxy thread beside HAProxy, nginx, Traefik and
+ * Caddy. The default run takes less than five minutes.
+ *
+ *   ./scripts/with-node node bench/compare.ts --install     once; needs micromamba and the network
+ *   ./scripts/with-node node bench/compare.ts [--write] [--rounds 3] [--seconds 1.5] [--rate 2000] [--peers DIR]
+ *       [--only flotilla,nginx,traefik,caddy] [--workloads get,tls,browser,close,handshake,64k,bulk,paced]
+ *
+ * --install puts nginx, Traefik and Caddy from conda-forge into --peers, by default .tools/peers. HAProxy is the
+ * reference and always runs. The contestant `flotilla:VALUE` is a node with FLOTILLA_PROXY_IO=VALUE. --rate is the
+ * requests per second of the workload `paced`. --write also puts the table into docs/performance.md.
+ *
+ * The proxy runs on core 0, the origins and the load generator on core 1. Contestants take turns within each round,
+ * because the machine's speed drifts, and are paused in between, so that their timers do not disturb the others.
+ * Needs haproxy, nginx, wrk, h2load (nghttp2), openssl and ports 8101-8319, 9001-9013, 17410-17519 of 127.0.0.1.
+ */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { availableParallelism, cpus, release, totalmem } from 'node:os';
+import { resolve } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { waitFor } from '@flotilla/shared/testing';
+import { observeHandshakes } from './harness/handshakes.ts';
+import { caddy, flotilla, haproxy, nginx, TCP_OFFSET, TLS_OFFSET, traefik } from './harness/peers.ts';
+import type { Certificate } from './harness/peers.ts';
+import { LAUNCHER, median, paced, residentMiB, signalAll, startCpuClock, Testbed, wrk } from './harness/testbed.ts';
+import type { Contestant, Paced } from './harness/testbed.ts';
+
+const PACKAGES = ['nginx=1.31.1', 'traefik=3.7.1', 'caddy=2.11.2'];
+const DOCUMENT = fileURLToPath(new URL('../docs/performance.md', import.meta.url));
+const MARKED = /(?<=<!-- compare -->)[\s\S]*(?=<!-- \/compare -->)/;
+const CONNECTIONS = 64;
+/** Unmeasured load before each workload. A node needs longer, for its JIT compiler. */
+const WARM_UP_SECONDS = { node: 2.5, peer: 0.4 };
+/** Time for a paused contestant to run its overdue timers. */
+const SETTLE_MS = 100;
+/** The header fields of a desktop browser that navigates within a site where it has a session. */
+const BROWSER_FIELDS = [
+  'Connection: keep-alive',
+  'sec-ch-ua: "Chromium";v="140", "Not=A?Brand";v="24", "Google Chrome";v="140"',
+  'sec-ch-ua-mobile: ?0',
+  'sec-ch-ua-platform: "Windows"',
+  'Upgrade-Insecure-Requests: 1',
+  'User-Agent: Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36',
+  'Accept: text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,image/apng,*/*;q=0.8',
+  'Sec-Fetch-Site: same-origin',
+  'Sec-Fetch-Mode: navigate',
+  'Sec-Fetch-User: ?1',
+  'Sec-Fetch-Dest: document',
+  'Referer: https://localhost/products/search?q=lamp&page=2',
+  'Accept-Encoding: gzip, deflate, br, zstd',
+  'Accept-Language: en-US,en;q=0.9,de;q=0.8',
+  `Cookie: session=${'5f3a9c1e'.repeat(16)}; csrf=${'b7d2'.repeat(8)}; consent=necessary; theme=dark`,
+];
+
+const { values } = parseArgs({
+  options: {
+    install: { type: 'boolean', default: false },
+    write: { type: 'boolean', default: false },
+    peers: { type: 'string', default: fileURLToPath(new URL('../.tools/peers', import.meta.url)) },
+    only: { type: 'string', default: 'flotilla,nginx,traefik,caddy' },
+    workloads: { type: 'string', default: 'get,tls,browser,close,handshake,64k,bulk,paced' },
+    rounds: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '1.5' },
+    rate: { type: 'string', default: '2000' },
+  },
+});
+
+interface Workload {
+  readonly title: string;
+  readonly load: (port: number, seconds: number, testbed: Testbed) => Paced;
+  /** A contestant that cannot serve this workload. */
+  readonly without?: string;
+}
+
+function saturating(offset: number, path: string, fields: readonly string[] = []): Workload['load'] {
+  const scheme = offset === TLS_OFFSET ? 'https' : 'http';
+  return (port, seconds) =>
+    wrk(`${scheme}://localhost:${port + offset}${path}`, { seconds, connections: CONNECTIONS, fields });
+}
+
+const WORKLOADS: Readonly<Record<string, Workload>> = {
+  get: { title: 'small GETs, keep-alive', load: saturating(0, '/') },
+  tls: { title: '… over TLS', load: saturating(TLS_OFFSET, '/') },
+  browser: { title: "… with a browser's headers, without TLS", load: saturating(0, '/', BROWSER_FIELDS) },
+  close: { title: 'a connection per request', load: saturating(0, '/', ['Connection: close']) },
+  handshake: { title: 'a TLS handshake per request', load: saturating(TLS_OFFSET, '/', ['Connection: close']) },
+  '64k': { title: 'bodies of 64 KiB', load: saturating(0, '/64k') },
+  bulk: { title: 'downloads of 1 MiB through a TCP listener', load: saturating(TCP_OFFSET, '/1m'), without: 'caddy' },
+  paced: {
+    title: `small GETs at ${Number(values.rate).toLocaleString('en')} per second`,
+    load: (port, seconds, testbed) => paced(testbed, `http://127.0.0.1:${port}/`, seconds, Number(values.rate)),
+  },
+};
+
+interface Entrant extends Contestant {
+  /** The product's name and version. */
+  readonly title: string;
+}
+
+interface Running extends Entrant {
+  readonly pid: number;
+}
+
+function version(program: string, flag: string): string {
+  const { stdout, stderr, error } = spawnSync(program, [flag], { encoding: 'utf8' });
+  if (error !== undefined) throw error;
+  return /\d+\.\d+\.\d+/.exec(stdout + stderr)?.[0] ?? '(unknown version)';
+}
+
+function installed(name: string): string {
+  const path = resolve(values.peers, 'bin', name);
+  if (!existsSync(path)) throw new Error(`${path} does not exist. Run this command with --install first.`);
+  return path;
+}
+
+function entrant(testbed: Testbed, tls: Certificate, name: string, slot: number): Entrant {
+  if (name === 'haproxy') return { ...haproxy(testbed, tls), title: `HAProxy ${version(name, '-v')}` };
+  if (name === 'nginx')
+    return { ...nginx(testbed, tls, {}, installed(name)), title: `nginx ${version(installed(name), '-v')}` };
+  if (name === 'traefik')
+    return { ...traefik(testbed, tls, installed(name)), title: `Traefik ${version(installed(name), 'version')}` };
+  if (name === 'caddy')
+    return { ...caddy(testbed, tls, installed(name)), title: `Caddy ${version(installed(name), 'version')}` };
+  const match = /^flotilla(?::(\w+))?$/.exec(name);
+  if (match === null)
+    throw new Error(`Unknown contestant ${name}. Use flotilla, flotilla:VALUE, nginx, traefik or caddy.`);
+  return { ...flotilla(name, slot), title: match[1] === undefined ? 'Flotilla' : `Flotilla, ${match[1]}` };
+}
+
+async function serves(port: number): Promise<boolean> {
+  const response = await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } });
+  await response.arrayBuffer();
+  return response.ok;
+}
+
+/** Lets a contestant run for the duration of `act`, and leaves it paused. */
+async function turn<T>({ name, pid, port }: Running, act: () => T | Promise<T>): Promise<T> {
+  signalAll(pid, 'SIGCONT');
+  await sleep(SETTLE_MS);
+  await waitFor(`a response from ${name}`, () => serves(port));
+  const result = await act();
+  signalAll(pid, 'SIGSTOP');
+  return result;
+}
+
+interface Sample {
+  readonly usPerRequest: number;
+  readonly p99Ms: number;
+}
+
+/** Returns the samples of each contestant, one per round. */
+async function measure(testbed: Testbed, all: readonly Running[], workload: Workload): Promise<Sample[][]> {
+  const samples = new Map(all.map((contestant) => [contestant, [] as Sample[]]));
+  const able = all.filter(({ name }) => name !== workload.without);
+  for (const contestant of able) {
+    const seconds = contestant.name.startsWith('flotilla') ? WARM_UP_SECONDS.node : WARM_UP_SECONDS.peer;
+    await turn(contestant, () => workload.load(contestant.port, seconds, testbed));
+  }
+  for (let round = 1; round <= Number(values.rounds); round += 1) {
+    process.stderr.write(`  round ${round}, µs per request:`);
+    // Reversing the order cancels a steady drift.
+    for (const contestant of round % 2 === 1 ? able : able.toReversed())
+      await turn(contestant, () => {
+        const usedUs = startCpuClock(contestant.pid);
+        const { requests, p99Ms } = workload.load(contestant.port, Number(values.seconds), testbed);
+        const usPerRequest = usedUs() / requests;
+        samples.get(contestant)?.push({ usPerRequest, p99Ms });
+        process.stderr.write(`  ${contestant.name} ${usPerRequest.toFixed(1)}`);
+      });
+    process.stderr.write('\n');
+  }
+  return [...samples.values()];
+}
+
+function summary(numbers: readonly number[], digits: number, unit = ''): string {
+  if (numbers.length === 0) return 'not supported';
+  const [middle, low, high] = [median(numbers), Math.min(...numbers), Math.max(...numbers)].map((n) =>
+    n.toFixed(digits),
+  );
+  return `${middle}${unit} (${low}–${high})`;
+}
+
+/** Returns the cells of a row: the reference's CPU time, and the others' as multiples of it in the same round. */
+function costs([reference = [], ...others]: readonly Sample[][]): string[] {
+  const referenceUs = reference.map(({ usPerRequest }) => usPerRequest);
+  const ratio = ({ usPerRequest }: Sample, round: number): number => usPerRequest / (referenceUs[round] ?? NaN);
+  return [summary(referenceUs, 1, ' µs'), ...others.map((samples) => summary(samples.map(ratio), 2))];
+}
+
+async function tabulate(
+  testbed: Testbed,
+  all: readonly Running[],
+  workloads: readonly Workload[],
+): Promise<string[][]> {
+  const rows: string[][] = [];
+  const facts: string[][] = [];
+  const peaks = (): string[] => all.map(({ pid }) => `${residentMiB(pid, 'VmHWM').toFixed(0)} MiB`);
+  for (const [at, workload] of workloads.entries()) {
+    console.error(`[${at + 1}/${workloads.length}, ${process.uptime().toFixed(0)} s] ${workload.title}`);
+    const samples = await measure(testbed, all, workload);
+    rows.push([workload.title, ...costs(samples)]);
+    if (workload === WORKLOADS['paced'])
+      rows.push([
+        '… p99 latency',
+        ...samples.map((own) =>
+          summary(
+            own.map(({ p99Ms }) => p99Ms),
+            2,
+            ' ms',
+          ),
+        ),
+      ]);
+    if (workload === WORKLOADS['get'] && at === 0) facts.push(['peak memory with small GETs', ...peaks()]);
+  }
+  facts.push(['peak memory of the whole run', ...peaks()]);
+  if (workloads.some((workload) => workload === WORKLOADS['tls'] || workload === WORKLOADS['handshake'])) {
+    const kinds: string[] = [];
+    for (const contestant of all)
+      kinds.push(await turn(contestant, () => observeHandshakes(contestant.port + TLS_OFFSET)));
+    facts.push(['TLS 1.3 handshakes', ...kinds]);
+  }
+  return [...rows, ...facts];
+}
+
+function markdown(all: readonly Running[], rows: readonly string[][]): string {
+  const system = /PRETTY_NAME="(.*)"/.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'unknown distribution';
+  const hardware = `${availableParallelism()} cores (${cpus()[0]?.model}), ${(totalmem() / 2 ** 30).toFixed(0)} GiB of memory`;
+  return [
+    `CPU time per request, as a multiple of HAProxy's in the same round; lower is better. Each cell has the median and the range`,
+    `of ${values.rounds} rounds of ${values.seconds} s. The load comes from ${CONNECTIONS} connections, as fast as possible unless a rate is given.`,
+    '',
+    `| | ${all.map(({ title }) => title).join(' | ')} |`,
+    `|---|${'---:|'.repeat(all.length)}`,
+    ...rows.map((cells) => `| ${cells.join(' | ')} |`),
+    '',
+    `Machine: ${hardware}, ${system}, Linux ${/^[\d.]+/.exec(release())?.[0]}.`,
+    `Flotilla ${version(LAUNCHER, '--version')} on Node.js ${process.versions.node}. The certificates have ECDSA P-256 keys.`,
+  ].join('\n');
+}
+
+async function compare(): Promise<string> {
+  const workloads = values.workloads.split(',').map((name) => {
+    const workload = WORKLOADS[name];
+    if (workload === undefined) throw new Error(`Unknown workload ${name}. Use ${Object.keys(WORKLOADS).join(', ')}.`);
+    return workload;
+  });
+  for (const option of ['rounds', 'seconds', 'rate'] as const)
+    if (!(Number(values[option]) > 0)) throw new Error(`--${option} must be a positive number.`);
+  // The host's configuration could select other TLS groups, and only for the programs that use its OpenSSL.
+  process.env['OPENSSL_CONF'] = '/dev/null';
+  const testbed = new Testbed();
+  // Paused contestants would otherwise outlive an interrupted run.
+  for (const signal of ['SIGINT', 'SIGTERM'])
+    process.once(signal, () => void testbed.close().finally(() => process.exit(1)));
+  try {
+    const tls = testbed.certificate();
+    const names = [...new Set(['haproxy', ...values.only.split(',')])];
+    const entrants = names.map((name, slot) => entrant(testbed, tls, name, slot));
+    await testbed.startOrigin();
+    const all: Running[] = [];
+    for (const item of entrants) {
+      console.error(`starting ${item.title}`);
+      const running = { ...item, pid: await testbed.start(item, '0') };
+      await turn(running, () => all.push(running));
+    }
+    return markdown(all, await tabulate(testbed, all, workloads));
+  } finally {
+    await testbed.close();
+  }
+}
+
+if (values.install) {
+  const channel = ['--override-channels', '-c', 'conda-forge'];
+  execFileSync('micromamba', ['create', '-y', '-p', resolve(values.peers), ...channel, ...PACKAGES], {
+    stdio: 'inherit',
+  });
+} else {
+  if (values.write && !MARKED.test(readFileSync(DOCUMENT, 'utf8')))
+    throw new Error(`${DOCUMENT} lacks the markers <!-- compare --> and <!-- /compare -->. Add them around the table.`);
+  const table = await compare();
+  console.log(table);
+  if (values.write)
+    writeFileSync(
+      DOCUMENT,
+      readFileSync(DOCUMENT, 'utf8').replace(MARKED, () => `\n${table}\n`),
+    );
+}
