@@ -25,7 +25,7 @@ export type EncodedList<Key, Item> = Uint8Array & { readonly types?: readonly [K
 
 export interface CertificateKey {
   readonly name: string;
-  /** See `CertificateFacts`. Both are empty if the certificate cannot be read. */
+  /** See `CertificateFacts`. Empty if the certificate cannot be read. */
   readonly dnsNames: readonly string[];
 }
 
