@@ -138,7 +138,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     this.#sinceMs = this.#context.timers.nowMs;
     this.resumeReading();
     if (this.#rest !== null) this.#processRest();
-    else if (this.#clientEnded) this.#pipeline.clientTunnelEnd();
+    else if (this.#clientEnded) this.#pipeline.tunnel?.clientEnd();
   }
 
   tunnelDone(): void {
@@ -163,6 +163,15 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
       this.#bufferInput(buffer, 0, length);
       this.#processRest();
     }
+  }
+
+  spliceTarget(): Wire | null {
+    return this.#state === STATE.tunnel ? (this.#pipeline.tunnel?.clientSpliceTarget() ?? null) : null;
+  }
+
+  spliced(length: number): void {
+    this.#sinceMs = this.#context.timers.nowMs;
+    this.#pipeline.tunnel?.clientForwarded(length);
   }
 
   #bufferInput(buffer: Buffer, start: number, end: number): void {
@@ -194,7 +203,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     if (this.#state <= STATE.response) this.#bufferInput(buffer, start, end);
     if (this.#state !== STATE.tunnel) return;
     this.#sinceMs = this.#context.timers.nowMs;
-    this.#pipeline.clientTunnelBytes(buffer, start, end);
+    this.#pipeline.tunnel?.clientBytes(buffer, start, end);
   }
 
   #readHead(buffer: Buffer, start: number, length: number): number {
@@ -261,7 +270,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
     if (this.#state === STATE.response && this.listener().spec.abortOnClose) this.destroy();
     else if (this.#state === STATE.response) this.#context.timers.restart(this.#watch, HALF_CLOSE_PROBE_MS);
     else if (this.#state === STATE.body) this.#failBody(ERROR.incomplete);
-    else if (this.#state === STATE.tunnel) this.#pipeline.clientTunnelEnd();
+    else if (this.#state === STATE.tunnel) this.#pipeline.tunnel?.clientEnd();
     else if (this.#state === STATE.closing) this.#socket.destroySoon();
     else if (this.#head !== null && this.#state === STATE.head) this.#reject(ERROR.incomplete);
     else if (this.#state === STATE.head) this.#startClosing();

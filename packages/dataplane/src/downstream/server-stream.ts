@@ -126,7 +126,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
   data(buffer: Buffer, start: number, end: number): void {
     this.#sinceMs = this.#client.engine.context.timers.nowMs;
     if (this.#isTunnel) {
-      this.#pipeline.clientTunnelBytes(buffer, start, end);
+      this.#pipeline.tunnel?.clientBytes(buffer, start, end);
       return;
     }
     const head = this.#head;
@@ -162,7 +162,7 @@ export class ServerStream implements ClientSide, StreamUser, RequestTraits {
 
   #endOfBody(trailers: string): void {
     if (this.#isTunnel) {
-      this.#pipeline.clientTunnelEnd();
+      this.#pipeline.tunnel?.clientEnd();
       return;
     }
     const head = this.#head;

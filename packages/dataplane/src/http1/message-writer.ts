@@ -2,6 +2,7 @@
  * The output of the request pipeline: an HTTP/1.1 socket or an HTTP/2 stream. The pipeline always writes HTTP/1.1 text,
  * and the HTTP/2 writers translate it.
  */
+import type { Wire } from '../wire/wire.ts';
 
 export interface MessageWriter {
   /** True if the transport delimits bodies itself (HTTP/2), so that chunked encoding is not needed. */
@@ -22,4 +23,8 @@ export interface MessageWriter {
   discard(): void;
   /** Returns the number of bytes flushed since the last call. */
   takeBytes(): number;
+  /** Returns the wire if data may bypass this writer, which is when it would overtake nothing. Absent for HTTP/2. */
+  spliceTarget?(): Wire | null;
+  /** Counts data that has bypassed this writer. */
+  spliced?(length: number): void;
 }

@@ -13,6 +13,7 @@ import {
 } from '../limits.ts';
 import type { NativeOutput } from '../wire/native-output.ts';
 import { NativeWire } from '../wire/native-wire.ts';
+import { borrow, type Borrower } from '../wire/read-loan.ts';
 import type { Wire } from '../wire/wire.ts';
 import { atEndOfTurn } from '../wire/write-turn.ts';
 import type { TurnWriter } from '../wire/write-turn.ts';
@@ -25,7 +26,7 @@ function free(transfers: readonly Buffer[]): void {
   for (const transfer of transfers) if (freeTransfers.length < FREE_TRANSFERS_MAX_COUNT) freeTransfers.push(transfer);
 }
 
-export class SocketWriter implements MessageWriter, TurnWriter {
+export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
   readonly framesBodies = false;
   readonly #wire: Wire;
   /** Null for a Node.js socket. */
@@ -87,7 +88,16 @@ export class SocketWriter implements MessageWriter, TurnWriter {
 
   copy(buffer: Buffer, start: number, end: number): void {
     if (this.#parts === null && this.#isSmall(end - start)) this.#text += buffer.toString('latin1', start, end);
+    // A Node.js socket may keep what it is given, so it cannot borrow.
+    else if (this.#output !== null && borrow(buffer, this)) this.bytes(buffer, start, end);
     else this.#transfer(buffer, start, end);
+  }
+
+  returnBuffer({ buffer }: Buffer): void {
+    if (this.#parts === null) return;
+    this.#parts = this.#parts.map((part) =>
+      typeof part !== 'string' && part.buffer === buffer ? Buffer.from(part) : part,
+    );
   }
 
   #isSmall(length: number): boolean {
@@ -211,13 +221,11 @@ export class SocketWriter implements MessageWriter, TurnWriter {
     wire.uncork?.();
   }
 
-  /** Returns the wire if data may bypass this writer, which is when nothing that it holds would be overtaken. */
   spliceTarget(): Wire | null {
     this.writeFlushed();
     return this.isEmpty && this.#aheadBytes === 0 ? this.#wire : null;
   }
 
-  /** Counts data that has bypassed this writer. */
   spliced(length: number): void {
     this.#bytes += length;
   }

@@ -12,6 +12,7 @@ import { FAILURES_REPORTED_PER_SECOND_COUNT, ERRORS_LOGGED_PER_SECOND_COUNT } fr
 import type { Pool } from '../routing/table.ts';
 import { RetryBudget } from '../upstream/retry-budget.ts';
 import { sendSubrequest } from './subrequest.ts';
+import { flat } from './flat.ts';
 
 const SECOND_MS = 1000;
 /** The last three digits of a request ID come from a table, which is cheaper than formatting a number. */
@@ -56,15 +57,15 @@ export class HttpEngine {
     const name = this.context.viaName();
     if (name === this.#viaName) return;
     this.#viaName = name;
-    this.via10 = `Via: 1.0 ${name}\r\n`;
-    this.via11 = `Via: 1.1 ${name}\r\n`;
-    this.via2 = `Via: 2 ${name}\r\n`;
+    this.via10 = flat('Via: 1.0 ', name, '\r\n');
+    this.via11 = flat('Via: 1.1 ', name, '\r\n');
+    this.via2 = flat('Via: 2 ', name, '\r\n');
   }
 
   nextRequestId(): string {
     const count = this.#idCount++;
     const low = count % ID_LOW_COUNT;
-    if (low === 0) this.#idHigh = this.#idPrefix + ((count - low) / ID_LOW_COUNT).toString(16).padStart(5, '0');
+    if (low === 0) this.#idHigh = flat(this.#idPrefix, ((count - low) / ID_LOW_COUNT).toString(16).padStart(5, '0'));
     return this.#idHigh + (ID_LOW[low] as string);
   }
 

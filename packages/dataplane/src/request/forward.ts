@@ -7,6 +7,7 @@ import { FIELD } from '../http1/known-fields.ts';
 import { forwardableTrailers } from '../http1/trailers.ts';
 import type { ClientSide } from './client.ts';
 import type { Exchange } from './exchange.ts';
+import { flat } from './flat.ts';
 import { idLine, requestIdLine } from './request-id.ts';
 import { rewriteTarget, routeEdits } from './route-edits.ts';
 import { replacedTraceFields } from './trace-context.ts';
@@ -104,10 +105,10 @@ function rewritten(exchange: Exchange, mask: Uint8Array, names: readonly string[
 }
 
 /** Builds the forwarding headers that depend only on the connection and the host, and can therefore be cached. */
-function peerLines(client: ClientSide, host: string): string {
+function peerLines({ remoteAddress: peer, scheme, certificateField }: ClientSide, host: string): string {
   const forwardedHost = host === '' ? '' : `X-Forwarded-Host: ${host}\r\n`;
-  const from = `X-Forwarded-For: ${client.remoteAddress}\r\nX-Forwarded-Proto: ${client.scheme}\r\n`;
-  return `${from}${forwardedHost}X-Real-IP: ${client.remoteAddress}\r\n${client.certificateField}`;
+  const from = `X-Forwarded-For: ${peer}\r\nX-Forwarded-Proto: ${scheme}\r\n`;
+  return flat(from, forwardedHost, 'X-Real-IP: ', peer, '\r\n', certificateField);
 }
 
 function forwardingLines(exchange: Exchange): string {

@@ -30,16 +30,18 @@ import { sendContinue, writeInterim } from './respond.ts';
 import { ResponseSender, type SenderHost } from './response-sender.ts';
 import { afterConnectFailure, afterFailure, afterRefusal, afterStale, afterStatus, proofFor } from './retry.ts';
 import { runAction } from './route-action.ts';
+import { Tunnel } from './tunnel.ts';
 
 export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, SenderHost {
   readonly exchange: Exchange;
+  /** Set from a 101 response until the next request. */
+  tunnel: Tunnel | null = null;
   readonly #client: ClientSide;
   readonly #engine: HttpEngine;
   readonly #replay = new ReplayBuffer();
   readonly #attempt: Attempt;
   readonly #sender: ResponseSender;
   #active = false;
-  #tunneled = false;
   #heldTrailers: string | null = null;
 
   constructor(client: ClientSide, engine: HttpEngine) {
@@ -84,7 +86,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   begin(head: RequestHead): void {
     const { exchange } = this;
     this.#active = true;
-    this.#tunneled = false;
+    this.tunnel = null;
     this.#heldTrailers = null;
     this.#replay.reset();
     this.#engine.refreshViaName();
@@ -150,27 +152,14 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
   /** Cancels the request because the client has disconnected. */
   cancel(): void {
     if (!this.#active) return;
-    if (this.#tunneled) this.#attempt.connection?.finish();
+    if (this.tunnel !== null) this.#attempt.connection?.finish();
     this.#attempt.drop();
-    if (!this.#tunneled) this.exchange.reason = 'client-abort';
+    if (this.tunnel === null) this.exchange.reason = 'client-abort';
     this.#finish();
   }
 
   clientDrain(): void {
     this.#sender.drain();
-  }
-
-  clientTunnelBytes(buffer: Buffer, start: number, end: number): void {
-    const upstream = this.#attempt.connection;
-    if (upstream === null) return;
-    this.exchange.bytesIn += end - start;
-    upstream.out.copy(buffer, start, end);
-    upstream.out.flush();
-    if (upstream.out.isCongested) this.#client.pauseReading();
-  }
-
-  clientTunnelEnd(): void {
-    this.#attempt.connection?.out.end();
   }
 
   // ---- filter events ----
@@ -241,7 +230,7 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     const connection = this.#attempt.connection;
     this.#attempt.connection = null;
     const { exchange } = this;
-    if (this.#tunneled) {
+    if (this.tunnel !== null) {
       this.#finish();
       this.#client.tunnelDone();
       return;
@@ -296,17 +285,8 @@ export class RequestPipeline implements UpstreamUser, QueuedRequest, ChainHost, 
     this.#attempt.cancelTimer();
     recordOutcome(exchange, false);
     if (!this.#sender.switchingHead(head)) return;
-    this.#tunneled = true;
+    this.tunnel = new Tunnel(exchange, this.#attempt, this.#sender);
     this.#client.startTunnel();
-  }
-
-  tunnelBytes(buffer: Buffer, start: number, end: number): void {
-    this.#client.out.copy(buffer, start, end);
-    this.responseFlush();
-  }
-
-  tunnelEnd(): void {
-    this.#client.out.end();
   }
 
   upstreamDrain(): void {

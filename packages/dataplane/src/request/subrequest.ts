@@ -41,6 +41,7 @@ export async function sendSubrequest(context: DataplaneContext, name: string, re
 class PendingSubrequest implements UpstreamUser {
   readonly exchange = { own: null };
   readonly upgradeOffer = '';
+  readonly tunnel = null;
   readonly method: string;
   readonly reuseCheck;
   readonly #context: DataplaneContext;
@@ -145,8 +146,6 @@ class PendingSubrequest implements UpstreamUser {
   interimResponse(): void {}
   responseFlush(): void {}
   switchedProtocols(): void {}
-  tunnelBytes(): void {}
-  tunnelEnd(): void {}
   upstreamDrain(): void {}
 
   #tryNextBackend(error: HttpError): void {

@@ -224,7 +224,7 @@ export class UpstreamConnection implements UpstreamHandle {
         this.#readBody(buffer, 0, length);
         break;
       case STATE.tunnel:
-        this.#user?.tunnelBytes(buffer, 0, length);
+        this.#user?.tunnel?.backendBytes(buffer, 0, length);
         return;
       case STATE.closed:
         return;
@@ -234,6 +234,14 @@ export class UpstreamConnection implements UpstreamHandle {
         return;
     }
     this.#user?.responseFlush();
+  }
+
+  spliceTarget(): Wire | null {
+    return this.#isTunnel ? (this.#user?.tunnel?.backendSpliceTarget() ?? null) : null;
+  }
+
+  spliced(length: number): void {
+    this.#user?.tunnel?.backendSpliced(length);
   }
 
   #readHead(chunk: Buffer, length: number): void {
@@ -255,7 +263,7 @@ export class UpstreamConnection implements UpstreamHandle {
       }
       offset += head.end - before;
       this.#headDone(head);
-      if (this.#isTunnel && offset < length) this.#user?.tunnelBytes(chunk, offset, length);
+      if (this.#isTunnel && offset < length) this.#user?.tunnel?.backendBytes(chunk, offset, length);
       // If the connection was closed meanwhile, the head has already been returned to its pool.
       if (this.#head === head) {
         this.#head = null;
@@ -326,7 +334,7 @@ export class UpstreamConnection implements UpstreamHandle {
 
   #onEnd(): void {
     if (this.#state === STATE.tunnel && !this.#isUnwritable) {
-      this.#user?.tunnelEnd();
+      this.#user?.tunnel?.backendEnd();
     } else if (this.#state === STATE.body && this.#framing === 'close') {
       const user = this.#user;
       user?.responseEnd('');

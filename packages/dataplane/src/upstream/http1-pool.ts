@@ -183,6 +183,8 @@ export class Http1Pool implements ConnectionOwner, Upstreams {
         connection.connected();
       },
       received: (buffer, length) => connection.received(buffer, length),
+      spliceTarget: () => connection.spliceTarget(),
+      spliced: (length) => connection.spliced(length),
     });
     const timeout = timers.after(spec.connectTimeoutMs, () => connection.connectFailed(ERROR.connectTimeout));
     // Register this before the connection's own handler, which would report only a generic failure.

@@ -229,7 +229,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     this.#headSeen = true;
     this.#user?.switchedProtocols(head);
     releaseResponseHead(head);
-    if (endStream) this.#user?.tunnelEnd();
+    if (endStream) this.#user?.tunnel?.backendEnd();
   }
 
   #trailers(fields: string[], endStream: boolean): void {
@@ -246,7 +246,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
     const user = this.#user;
     if (user === null) return;
     if (!this.#headSeen) this.#fail(ERROR.upstreamInvalid);
-    else if (this.#isTunnel) user.tunnelBytes(buffer, start, end);
+    else if (this.#isTunnel) user.tunnel?.backendBytes(buffer, start, end);
     else if (this.#framing === 'close') user.bodyBytes(buffer, start, end);
     else {
       this.#remainingBytes -= end - start;
@@ -256,7 +256,7 @@ export class UpstreamStream implements UpstreamHandle, StreamUser, StreamOpener,
   }
 
   ended(): void {
-    if (this.#isTunnel && this.#headSeen) this.#user?.tunnelEnd();
+    if (this.#isTunnel && this.#headSeen) this.#user?.tunnel?.backendEnd();
     else this.#ended('');
   }
 

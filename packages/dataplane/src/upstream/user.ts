@@ -7,6 +7,7 @@ import type { BodySink } from '../http1/chunked-decoder.ts';
 import type { HttpError } from '../http1/errors.ts';
 import type { ResponseHead } from '../http1/head.ts';
 import type { MessageWriter } from '../http1/message-writer.ts';
+import type { Wire } from '../wire/wire.ts';
 
 /** How the body of a response ends (RFC 9112 §6.3). */
 export type BodyFraming = 'none' | 'length' | 'chunked' | 'close';
@@ -94,8 +95,17 @@ export interface UpstreamUser extends BodySink {
   /** Called after each event that triggered any of the callbacks above, so that the user can flush its output. */
   responseFlush(): void;
   switchedProtocols(head: ResponseHead): void;
-  /** Like all buffers passed to the user, `buffer` is valid only during the call. */
-  tunnelBytes(buffer: Buffer, start: number, end: number): void;
-  tunnelEnd(): void;
+  /** Set by `switchedProtocols`, unless the user has closed the connection instead. */
+  readonly tunnel: TunnelUser | null;
   upstreamDrain(): void;
+}
+
+/** Takes the backend's data after a protocol switch. */
+export interface TunnelUser {
+  /** Like all buffers passed to a user, `buffer` is valid only during the call. */
+  backendBytes(buffer: Buffer, start: number, end: number): void;
+  /** See `Receiver`. */
+  backendSpliceTarget(): Wire | null;
+  backendSpliced(length: number): void;
+  backendEnd(): void;
 }

@@ -115,7 +115,7 @@ export class IoLoop {
     if (ring !== null) {
       ring.submit();
       // Handlers may submit writes, which replace the ring's results.
-      this.#results.set(ring.results);
+      for (let at = 0; at < count; at++) this.#results[at] = ring.results[at] as number;
     }
     this.#willRunDeferred = true;
     beginTurn();

@@ -64,9 +64,11 @@ export class NativeOutput implements BatchedWriter {
   /** Writes several parts with as few system calls as possible. */
   parts(parts: readonly (string | Uint8Array)[]): void {
     if (!this.#mayWrite()) return;
-    const { output } = this.#wire.loop;
+    const { input, output } = this.#wire.loop;
+    const last = parts.at(-1);
+    const isDirect = typeof last === 'object' && last.buffer === input.buffer && this.#wire.tls === null;
     let used = 0;
-    for (const part of parts)
+    for (const part of isDirect ? parts.slice(0, -1) : parts)
       for (let at = 0; at < part.length; ) {
         if (used === output.length) {
           this.#send(used);
@@ -79,7 +81,8 @@ export class NativeOutput implements BatchedWriter {
         at += count;
         used += count;
       }
-    this.#send(used);
+    if (isDirect) this.#sendWithInput(used, last.byteOffset, last.length);
+    else this.#send(used);
   }
 
   batchSent(result: number, buffer: Buffer, start: number, end: number): boolean {
@@ -143,6 +146,16 @@ export class NativeOutput implements BatchedWriter {
     else if (result < length) this.#enqueue(this.#wire.loop.output, result, length);
   }
 
+  /** Like {@link #send}, followed by a part of the loop's input buffer. */
+  #sendWithInput(length: number, start: number, count: number): void {
+    const { loop, socket } = this.#wire;
+    const result = this.#queue === null ? (socket as TcpSocket).writeWithInput(length, start, count) : 0;
+    if (result < 0 && result !== -EAGAIN) return this.writeFailed();
+    const sent = Math.max(0, result);
+    if (sent < length) this.#enqueue(loop.output, sent, length);
+    if (sent < length + count) this.#enqueue(loop.input, start + Math.max(0, sent - length), start + count);
+  }
+
   /** Returns the number of bytes that the kernel accepted, or a negative number on failure. */
   #transmit(length: number): number {
     const { socket, tls } = this.#wire;
@@ -152,6 +165,7 @@ export class NativeOutput implements BatchedWriter {
   }
 
   #enqueue(buffer: Buffer, start: number, end: number): void {
+    if (this.#wire.destroyed) return;
     (this.#queue ??= new SendQueue()).push(buffer, start, end);
     this.#wire.updateWatch();
   }

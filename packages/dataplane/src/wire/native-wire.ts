@@ -9,6 +9,7 @@ import { constants } from 'node:os';
 import { type IpEndpoint, POLL, RING_READ_BYTES, type TcpSocket, type TlsSession } from '@flotilla/shared/runtime';
 import type { IoHandler, IoLoop } from './io-loop.ts';
 import { NativeOutput } from './native-output.ts';
+import { beginLoan, endLoan } from './read-loan.ts';
 import type { Receiver } from './wire.ts';
 
 const { EAGAIN } = constants.errno;
@@ -183,8 +184,13 @@ export class NativeWire extends EventEmitter implements IoHandler {
   }
 
   #deliver(buffer: Buffer, length: number): void {
-    if (this.receiver === null) this.emit('data', Buffer.from(buffer.subarray(0, length)));
-    else this.receiver.received(buffer, length);
+    if (this.receiver === null) return void this.emit('data', Buffer.from(buffer.subarray(0, length)));
+    beginLoan(buffer);
+    try {
+      this.receiver.received(buffer, length);
+    } finally {
+      endLoan(buffer);
+    }
   }
 
   #readSoon(): void {

@@ -36,10 +36,16 @@ function load() {
     // These return ssize_t. Its low 32 bits are enough, and avoid a BigInt.
     read: { arguments: ['int32', 'pointer', 'uint64'], return: 'int32' },
     write: { arguments: ['int32', 'pointer', 'uint64'], return: 'int32' },
+    writev: { arguments: ['int32', 'pointer', 'int32'], return: 'int32' },
     shutdown: { arguments: ['int32', 'int32'], return: 'int32' },
     close: { arguments: ['int32'], return: 'int32' },
   });
-  const buffers = { input: new Region(TRANSFER_BYTES), output: new Region(TRANSFER_BYTES), name: name.bytes };
+  const buffers = {
+    input: new Region(TRANSFER_BYTES),
+    output: new Region(TRANSFER_BYTES),
+    name: name.bytes,
+    vectors: new Region(32),
+  };
   return {
     ...functions,
     ...buffers,
@@ -141,6 +147,17 @@ export class TcpSocket {
   write(length: number): number {
     const { write, output } = libc();
     return resultOf(write(this.#fd, output.at(0, length), BigInt(length)));
+  }
+
+  /** Writes the start of the output buffer, followed by a part of the input buffer, which saves copying that part. */
+  writeWithInput(length: number, inputStart: number, inputLength: number): number {
+    const { writev, input, output, vectors } = libc();
+    const { bytes } = vectors;
+    bytes.writeBigUInt64LE(output.at(0, length), 0);
+    bytes.writeUInt32LE(length, 8);
+    bytes.writeBigUInt64LE(input.at(inputStart, inputLength), 16);
+    bytes.writeUInt32LE(inputLength, 24);
+    return resultOf(writev(this.#fd, vectors.at(0, 32), 2));
   }
 
   /** Sends FIN. */

@@ -1,0 +1,63 @@
+/** Forwards the data of an upgraded connection, such as a WebSocket, unchanged in both directions. */
+import type { TunnelUser } from '../upstream/user.ts';
+import type { Wire } from '../wire/wire.ts';
+import type { Attempt } from './attempt.ts';
+import type { Exchange } from './exchange.ts';
+import type { ResponseSender } from './response-sender.ts';
+
+export class Tunnel implements TunnelUser {
+  readonly #exchange: Exchange;
+  readonly #attempt: Attempt;
+  readonly #sender: ResponseSender;
+
+  constructor(exchange: Exchange, attempt: Attempt, sender: ResponseSender) {
+    this.#exchange = exchange;
+    this.#attempt = attempt;
+    this.#sender = sender;
+  }
+
+  // ---- from the client ----
+
+  clientBytes(buffer: Buffer, start: number, end: number): void {
+    const upstream = this.#attempt.connection;
+    if (upstream === null) return;
+    upstream.out.copy(buffer, start, end);
+    upstream.out.flush();
+    this.clientForwarded(end - start);
+  }
+
+  clientSpliceTarget(): Wire | null {
+    return this.#attempt.connection?.out.spliceTarget?.() ?? null;
+  }
+
+  clientForwarded(length: number): void {
+    this.#exchange.bytesIn += length;
+    if (this.#attempt.connection?.out.isCongested === true) this.#exchange.client.pauseReading();
+  }
+
+  clientEnd(): void {
+    this.#attempt.connection?.out.end();
+  }
+
+  // ---- from the backend ----
+
+  backendBytes(buffer: Buffer, start: number, end: number): void {
+    this.#exchange.client.out.copy(buffer, start, end);
+    this.#sender.flush();
+  }
+
+  backendSpliceTarget(): Wire | null {
+    return this.#exchange.client.out.spliceTarget?.() ?? null;
+  }
+
+  backendSpliced(length: number): void {
+    const { client, engine } = this.#exchange;
+    client.out.spliced?.(length);
+    this.#sender.lastByteMs = engine.context.timers.nowMs;
+    if (client.out.isCongested) this.#attempt.connection?.pauseReading();
+  }
+
+  backendEnd(): void {
+    this.#exchange.client.out.end();
+  }
+}
