@@ -32,6 +32,17 @@ const COMPONENT_TESTS = [
  */
 const EXCLUSIVE_TESTS = ['test/long/pacemaker-cluster.test.ts'];
 
+/** The unit tests that also run without io_uring. A release run repeats all those of the data plane. */
+const IO_TESTS =
+  process.env['FLOTILLA_TEST_RELEASE'] === '1'
+    ? ['packages/dataplane/src/**/*.test.ts']
+    : [
+        'packages/dataplane/src/downstream/{client-disconnect,closing,http2-threads}.test.ts',
+        'packages/dataplane/src/listeners/{stream,tls}-*.test.ts',
+        'packages/dataplane/src/request/{keep-alive-race,random-disconnects,streaming}.test.ts',
+        'packages/dataplane/src/upstream/{early-responses,pool}.test.ts',
+      ];
+
 const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
 if (!/^\d{1,10}$/.test(seed))
   throw new Error(`FLOTILLA_TEST_SEED must be an integer of up to 10 digits, not "${seed}"`);
@@ -86,6 +97,9 @@ export default defineConfig({
       project('repo', FAST_GROUP, UNIT_TIMEOUT_MS, { include: ['test/{repo,runner}/**/*.test.ts'] }),
       project('smoke', FAST_GROUP, PROCESS_TIMEOUT_MS, { include: ['test/smoke/**/*.test.ts'] }),
       project('component', PROCESS_GROUP, PROCESS_TIMEOUT_MS, { include: COMPONENT_TESTS }),
+      ...['epoll', 'node'].map((io) =>
+        project(`io-${io}`, PROCESS_GROUP, UNIT_TIMEOUT_MS, { include: IO_TESTS, env: { FLOTILLA_TEST_IO: io } }),
+      ),
       project('integration', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
         include: ['test/{fuzz,harness,integration,interop}/**/*.test.ts'],
       }),

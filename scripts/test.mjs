@@ -32,6 +32,8 @@ const STEPS = [
   { name: 'repo' },
   { name: 'smoke' },
   { name: 'component', optIn: true },
+  { name: 'io-epoll', optIn: true },
+  { name: 'io-node', optIn: true },
   { name: 'integration', optIn: true },
   { name: 'long', optIn: true },
   { name: 'exclusive', optIn: true },

@@ -4,7 +4,7 @@
  */
 import { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { createSecureContext, createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls';
 import { type KeyPair, TlsContext, type TlsSettings } from '@flotilla/shared/runtime';
 import { currentLoop, type IoLoop } from '../wire/io-loop.ts';
 import { startHandshake } from '../wire/native-handshake.ts';
@@ -87,21 +87,30 @@ export class TlsAcceptor {
   }
 
   #createServer(): Server {
-    const { alpn, ciphers, clientCa, minVersion, requiresClientCertificate, sessionIdContext, ticketKeys } =
-      this.#settings;
-    const verification = { ca: clientCa, allowPartialTrustChain: true, requestCert: true };
-    const server = createServer({
+    const { alpn, ciphers, clientCa, minVersion, requiresClientCertificate, sessionIdContext } = this.#settings;
+    const options: SecureContextOptions = {
       cert: this.#keyPairs.map(({ certPem }) => certPem),
       key: this.#keyPairs.map(({ keyPem }) => keyPem),
       minVersion: `TLSv${minVersion}`,
       ciphers: ciphers.join(':'),
       honorCipherOrder: true,
-      ticketKeys: ticketKeys.subarray(-NODE_TICKET_KEYS_BYTES),
+      ticketKeys: this.#settings.ticketKeys.subarray(-NODE_TICKET_KEYS_BYTES),
       sessionIdContext,
+      ...(clientCa === '' ? {} : { ca: clientCa, allowPartialTrustChain: true }),
+    };
+    // A server ignores `allowPartialTrustChain`. A context that is set later does not, but can have only one key pair.
+    const context = clientCa !== '' && this.#keyPairs.length === 1 ? createSecureContext(options) : null;
+    const server = createServer({
+      ...options,
       allowHalfOpen: true,
       handshakeTimeout: NODE_HANDSHAKE_TIMEOUT_MS,
+      SNICallback(this: TLSSocket, _name, done) {
+        // If the context is passed to `done`, Node.js loses ALPN after a HelloRetryRequest.
+        if (context !== null) this.setKeyCert(context);
+        done(null);
+      },
       ...(alpn.length > 0 ? { ALPNProtocols: [...alpn] } : {}),
-      ...(clientCa === '' ? {} : { ...verification, rejectUnauthorized: requiresClientCertificate }),
+      ...(clientCa === '' ? {} : { requestCert: true, rejectUnauthorized: requiresClientCertificate }),
     });
     server.on('secureConnection', (socket) => this.#secured(socket));
     server.on('tlsClientError', (_error, socket) => socket.destroy());
