@@ -3,8 +3,8 @@
  * Caddy. The default run takes less than five minutes.
  *
  *   ./scripts/with-node node bench/compare.ts --install     once; needs micromamba and the network
- *   ./scripts/with-node node bench/compare.ts [--write] [--rounds 3] [--seconds 1.5] [--rate 2000] [--peers DIR]
- *       [--only flotilla,nginx,traefik,caddy] [--workloads get,tls,browser,close,handshake,64k,bulk,paced]
+ *   ./scripts/with-node node bench/compare.ts [--write] [--rounds 3] [--seconds 1.2] [--rate 2000] [--peers DIR]
+ *       [--only flotilla,nginx,traefik,caddy] [--workloads get,tls,browser,close,resumed,handshake,64k,bulk,paced]
  *
  * --install puts nginx, Traefik and Caddy from conda-forge into --peers, by default .tools/peers. HAProxy is the
  * reference and always runs. The contestant `flotilla:VALUE` is a node with FLOTILLA_PROXY_IO=VALUE. --rate is the
@@ -23,10 +23,20 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { waitFor } from '@flotilla/shared/testing';
 import { observeHandshakes } from './harness/handshakes.ts';
+import { fullHandshakes, paced, resumedHandshakes, saturate } from './harness/load.ts';
 import { caddy, flotilla, haproxy, nginx, TCP_OFFSET, TLS_OFFSET, traefik } from './harness/peers.ts';
 import type { Certificate } from './harness/peers.ts';
-import { LAUNCHER, median, paced, residentMiB, signalAll, startCpuClock, Testbed, wrk } from './harness/testbed.ts';
-import type { Contestant, Paced } from './harness/testbed.ts';
+import {
+  LAUNCHER,
+  originRequests,
+  residentMiB,
+  serves,
+  signalAll,
+  spread,
+  startCpuClock,
+  Testbed,
+} from './harness/testbed.ts';
+import type { Contestant } from './harness/testbed.ts';
 
 const PACKAGES = ['nginx=1.31.1', 'traefik=3.7.1', 'caddy=2.11.2'];
 const DOCUMENT = fileURLToPath(new URL('../docs/performance.md', import.meta.url));
@@ -34,8 +44,11 @@ const MARKED = /(?<=<!-- compare -->)[\s\S]*(?=<!-- \/compare -->)/;
 const CONNECTIONS = 64;
 /** Unmeasured load before each workload. A node needs longer, for its JIT compiler. */
 const WARM_UP_SECONDS = { node: 2.5, peer: 0.4 };
-/** Time for a paused contestant to run its overdue timers. */
-const SETTLE_MS = 100;
+/** Unmeasured load at the start of each round, while connections are set up and overdue timers run. */
+const RAMP_SECONDS = 0.25;
+/** The load outlasts the measurement by this time, which keeps the closing of connections out of it. */
+const TAIL_SECONDS = 0.05;
+const OBSERVE_SECONDS = 0.3;
 /** The header fields of a desktop browser that navigates within a site where it has a session. */
 const BROWSER_FIELDS = [
   'Connection: keep-alive',
@@ -61,37 +74,49 @@ const { values } = parseArgs({
     write: { type: 'boolean', default: false },
     peers: { type: 'string', default: fileURLToPath(new URL('../.tools/peers', import.meta.url)) },
     only: { type: 'string', default: 'flotilla,nginx,traefik,caddy' },
-    workloads: { type: 'string', default: 'get,tls,browser,close,handshake,64k,bulk,paced' },
+    workloads: { type: 'string', default: 'get,tls,browser,close,resumed,handshake,64k,bulk,paced' },
     rounds: { type: 'string', default: '3' },
-    seconds: { type: 'string', default: '1.5' },
+    seconds: { type: 'string', default: '1.2' },
     rate: { type: 'string', default: '2000' },
   },
 });
 
 interface Workload {
   readonly title: string;
-  readonly load: (port: number, seconds: number, testbed: Testbed) => Paced;
+  /** The listener's distance from the contestant's HTTP port. */
+  readonly offset?: number;
+  readonly path?: string;
+  /** Generates the load. A generator with a fixed rate returns the p99 latency in milliseconds. */
+  readonly load: (url: string, seconds: number, connections: number) => Promise<number | void>;
+  /** Each request has its own TLS handshake. */
+  readonly handshakes?: boolean;
   /** A contestant that cannot serve this workload. */
   readonly without?: string;
 }
 
-function saturating(offset: number, path: string, fields: readonly string[] = []): Workload['load'] {
-  const scheme = offset === TLS_OFFSET ? 'https' : 'http';
-  return (port, seconds) =>
-    wrk(`${scheme}://localhost:${port + offset}${path}`, { seconds, connections: CONNECTIONS, fields });
-}
-
 const WORKLOADS: Readonly<Record<string, Workload>> = {
-  get: { title: 'small GETs, keep-alive', load: saturating(0, '/') },
-  tls: { title: '… over TLS', load: saturating(TLS_OFFSET, '/') },
-  browser: { title: "… with a browser's headers, without TLS", load: saturating(0, '/', BROWSER_FIELDS) },
-  close: { title: 'a connection per request', load: saturating(0, '/', ['Connection: close']) },
-  handshake: { title: 'a TLS handshake per request', load: saturating(TLS_OFFSET, '/', ['Connection: close']) },
-  '64k': { title: 'bodies of 64 KiB', load: saturating(0, '/64k') },
-  bulk: { title: 'downloads of 1 MiB through a TCP listener', load: saturating(TCP_OFFSET, '/1m'), without: 'caddy' },
+  get: { title: 'small GETs, keep-alive', load: saturate },
+  tls: { title: 'small GETs over TLS, keep-alive', offset: TLS_OFFSET, load: saturate },
+  browser: { title: "small GETs with a browser's headers", load: (...common) => saturate(...common, BROWSER_FIELDS) },
+  close: { title: 'a connection per request', load: (...common) => saturate(...common, ['Connection: close']) },
+  resumed: {
+    title: 'a resumed TLS handshake per request',
+    offset: TLS_OFFSET,
+    load: resumedHandshakes,
+    handshakes: true,
+  },
+  handshake: { title: 'a full TLS handshake per request', offset: TLS_OFFSET, load: fullHandshakes, handshakes: true },
+  '64k': { title: 'bodies of 64 KiB', path: '/64k', load: saturate },
+  bulk: {
+    title: 'downloads of 1 MiB through a TCP listener',
+    offset: TCP_OFFSET,
+    path: '/1m',
+    load: saturate,
+    without: 'caddy',
+  },
   paced: {
     title: `small GETs at ${Number(values.rate).toLocaleString('en')} per second`,
-    load: (port, seconds, testbed) => paced(testbed, `http://127.0.0.1:${port}/`, seconds, Number(values.rate)),
+    load: (url, seconds, connections) => paced(url, seconds, connections, Number(values.rate)),
   },
 };
 
@@ -124,22 +149,12 @@ function entrant(testbed: Testbed, tls: Certificate, name: string, slot: number)
     return { ...traefik(testbed, tls, installed(name)), title: `Traefik ${version(installed(name), 'version')}` };
   if (name === 'caddy')
     return { ...caddy(testbed, tls, installed(name)), title: `Caddy ${version(installed(name), 'version')}` };
-  const match = /^flotilla(?::(\w+))?$/.exec(name);
-  if (match === null)
-    throw new Error(`Unknown contestant ${name}. Use flotilla, flotilla:VALUE, nginx, traefik or caddy.`);
-  return { ...flotilla(name, slot), title: match[1] === undefined ? 'Flotilla' : `Flotilla, ${match[1]}` };
-}
-
-async function serves(port: number): Promise<boolean> {
-  const response = await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } });
-  await response.arrayBuffer();
-  return response.ok;
+  return { ...flotilla(name, slot), title: name.replace('flotilla', 'Flotilla').replace(':', ', ') };
 }
 
 /** Lets a contestant run for the duration of `act`, and leaves it paused. */
 async function turn<T>({ name, pid, port }: Running, act: () => T | Promise<T>): Promise<T> {
   signalAll(pid, 'SIGCONT');
-  await sleep(SETTLE_MS);
   await waitFor(`a response from ${name}`, () => serves(port));
   const result = await act();
   signalAll(pid, 'SIGSTOP');
@@ -148,81 +163,86 @@ async function turn<T>({ name, pid, port }: Running, act: () => T | Promise<T>):
 
 interface Sample {
   readonly usPerRequest: number;
-  readonly p99Ms: number;
+  readonly p99Ms: number | void;
+}
+
+function generate(
+  { port }: Running,
+  { offset = 0, path = '/', load }: Workload,
+  seconds: number,
+): Promise<number | void> {
+  const origin = offset === TLS_OFFSET ? 'https://localhost' : 'http://127.0.0.1';
+  return load(`${origin}:${port + offset}${path}`, seconds, CONNECTIONS);
+}
+
+/** Returns the CPU time per request within a running load. The origins count the requests, as generators give only totals. */
+async function cost(pid: number, seconds: number): Promise<number> {
+  await sleep(RAMP_SECONDS * 1000);
+  const usedUs = startCpuClock(pid);
+  const before = await originRequests();
+  await sleep(seconds * 1000);
+  return usedUs() / ((await originRequests()) - before);
+}
+
+async function warmUp(all: readonly Running[], workload: Workload, factor: number): Promise<void> {
+  for (const contestant of all.filter(({ name }) => name !== workload.without)) {
+    const seconds = contestant.name.startsWith('flotilla') ? WARM_UP_SECONDS.node * factor : WARM_UP_SECONDS.peer;
+    await turn(contestant, () => generate(contestant, workload, seconds));
+  }
 }
 
 /** Returns the samples of each contestant, one per round. */
-async function measure(testbed: Testbed, all: readonly Running[], workload: Workload): Promise<Sample[][]> {
+async function measure(all: readonly Running[], workload: Workload): Promise<Sample[][]> {
   const samples = new Map(all.map((contestant) => [contestant, [] as Sample[]]));
   const able = all.filter(({ name }) => name !== workload.without);
-  for (const contestant of able) {
-    const seconds = contestant.name.startsWith('flotilla') ? WARM_UP_SECONDS.node : WARM_UP_SECONDS.peer;
-    await turn(contestant, () => workload.load(contestant.port, seconds, testbed));
-  }
+  const seconds = Number(values.seconds);
   for (let round = 1; round <= Number(values.rounds); round += 1) {
     process.stderr.write(`  round ${round}, µs per request:`);
     // Reversing the order cancels a steady drift.
-    for (const contestant of round % 2 === 1 ? able : able.toReversed())
-      await turn(contestant, () => {
-        const usedUs = startCpuClock(contestant.pid);
-        const { requests, p99Ms } = workload.load(contestant.port, Number(values.seconds), testbed);
-        const usPerRequest = usedUs() / requests;
-        samples.get(contestant)?.push({ usPerRequest, p99Ms });
-        process.stderr.write(`  ${contestant.name} ${usPerRequest.toFixed(1)}`);
-      });
+    for (const contestant of round % 2 === 1 ? able : able.toReversed()) {
+      const [usPerRequest, p99Ms] = await turn(contestant, () =>
+        Promise.all([
+          cost(contestant.pid, seconds),
+          generate(contestant, workload, RAMP_SECONDS + seconds + TAIL_SECONDS),
+        ]),
+      );
+      samples.get(contestant)?.push({ usPerRequest, p99Ms });
+      process.stderr.write(`  ${contestant.name} ${usPerRequest.toFixed(1)}`);
+    }
     process.stderr.write('\n');
   }
   return [...samples.values()];
-}
-
-function summary(numbers: readonly number[], digits: number, unit = ''): string {
-  if (numbers.length === 0) return 'not supported';
-  const [middle, low, high] = [median(numbers), Math.min(...numbers), Math.max(...numbers)].map((n) =>
-    n.toFixed(digits),
-  );
-  return `${middle}${unit} (${low}–${high})`;
 }
 
 /** Returns the cells of a row: the reference's CPU time, and the others' as multiples of it in the same round. */
 function costs([reference = [], ...others]: readonly Sample[][]): string[] {
   const referenceUs = reference.map(({ usPerRequest }) => usPerRequest);
   const ratio = ({ usPerRequest }: Sample, round: number): number => usPerRequest / (referenceUs[round] ?? NaN);
-  return [summary(referenceUs, 1, ' µs'), ...others.map((samples) => summary(samples.map(ratio), 2))];
+  const cells = others.map((samples) => (samples.length === 0 ? 'not supported' : spread(samples.map(ratio), 2)));
+  return [spread(referenceUs, 1, ' µs'), ...cells];
 }
 
-async function tabulate(
-  testbed: Testbed,
-  all: readonly Running[],
-  workloads: readonly Workload[],
-): Promise<string[][]> {
+async function tabulate(all: readonly Running[], workloads: readonly Workload[]): Promise<string[][]> {
   const rows: string[][] = [];
-  const facts: string[][] = [];
+  const memory: string[][] = [];
   const peaks = (): string[] => all.map(({ pid }) => `${residentMiB(pid, 'VmHWM').toFixed(0)} MiB`);
   for (const [at, workload] of workloads.entries()) {
     console.error(`[${at + 1}/${workloads.length}, ${process.uptime().toFixed(0)} s] ${workload.title}`);
-    const samples = await measure(testbed, all, workload);
+    // The first workload also has to compile the code that all workloads share.
+    await warmUp(all, workload, at === 0 ? 2 : 1);
+    const samples = await measure(all, workload);
     rows.push([workload.title, ...costs(samples)]);
-    if (workload === WORKLOADS['paced'])
-      rows.push([
-        '… p99 latency',
-        ...samples.map((own) =>
-          summary(
-            own.map(({ p99Ms }) => p99Ms),
-            2,
-            ' ms',
-          ),
-        ),
-      ]);
-    if (workload === WORKLOADS['get'] && at === 0) facts.push(['peak memory with small GETs', ...peaks()]);
+    const p99s = samples.map((own) => own.flatMap(({ p99Ms }) => p99Ms ?? []));
+    if (p99s.flat().length > 0) rows.push(['… p99 latency', ...p99s.map((own) => spread(own, 2, ' ms'))]);
+    if (workload.handshakes === true) {
+      const load = (url: string): Promise<unknown> => workload.load(url, OBSERVE_SECONDS, 1);
+      const kinds: string[] = [];
+      for (const item of all) kinds.push(await turn(item, () => observeHandshakes(item.port + TLS_OFFSET, load)));
+      rows.push(['… as observed (TLS 1.3)', ...kinds]);
+    }
+    if (at === 0 && workloads.length > 1) memory.push([`peak memory: ${workload.title}`, ...peaks()]);
   }
-  facts.push(['peak memory of the whole run', ...peaks()]);
-  if (workloads.some((workload) => workload === WORKLOADS['tls'] || workload === WORKLOADS['handshake'])) {
-    const kinds: string[] = [];
-    for (const contestant of all)
-      kinds.push(await turn(contestant, () => observeHandshakes(contestant.port + TLS_OFFSET)));
-    facts.push(['TLS 1.3 handshakes', ...kinds]);
-  }
-  return [...rows, ...facts];
+  return [...rows, ...memory, ['peak memory: whole run', ...peaks()]];
 }
 
 function markdown(all: readonly Running[], rows: readonly string[][]): string {
@@ -238,6 +258,7 @@ function markdown(all: readonly Running[], rows: readonly string[][]): string {
     '',
     `Machine: ${hardware}, ${system}, Linux ${/^[\d.]+/.exec(release())?.[0]}.`,
     `Flotilla ${version(LAUNCHER, '--version')} on Node.js ${process.versions.node}. The certificates have ECDSA P-256 keys.`,
+    "HAProxy is the system's build. The other peers are conda-forge's, whose nginx is built with `--with-debug`.",
   ].join('\n');
 }
 
@@ -266,7 +287,7 @@ async function compare(): Promise<string> {
       const running = { ...item, pid: await testbed.start(item, '0') };
       await turn(running, () => all.push(running));
     }
-    return markdown(all, await tabulate(testbed, all, workloads));
+    return markdown(all, await tabulate(all, workloads));
   } finally {
     await testbed.close();
   }

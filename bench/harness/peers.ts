@@ -31,6 +31,8 @@ export interface NginxDirectives {
 
 /** `name` is `flotilla`, or `flotilla:VALUE` to set FLOTILLA_PROXY_IO. Nodes that run together need distinct slots. */
 export function flotilla(name: string, slot = 0): Contestant {
+  if (!/^flotilla(:\w+)?$/.test(name))
+    throw new Error(`Unknown contestant ${name}. The head of the script lists them.`);
   const io = name.split(':')[1];
   const port = FLOTILLA_PORT + slot;
   const command = `${fileURLToPath(new URL('../single-node.sh', import.meta.url))} ${port}`;
@@ -47,7 +49,7 @@ export function haproxy(
   let secure = '';
   if (certificate !== null) {
     const both = testbed.file('both.pem', `${read(certificate.key)}${read(certificate.cert)}`);
-    secure = `bind 127.0.0.1:${HAPROXY_PORT + TLS_OFFSET} ssl crt ${both}`;
+    secure = `bind 127.0.0.1:${HAPROXY_PORT + TLS_OFFSET} ssl crt ${both} alpn h2,http/1.1`;
   }
   const config = testbed.file(
     'haproxy.cfg',

@@ -44,11 +44,6 @@ export interface TimedLoad extends Load {
   readonly p99Ms: number;
 }
 
-export interface Paced {
-  readonly requests: number;
-  readonly p99Ms: number;
-}
-
 export class Testbed {
   readonly folder = mkdtempSync(join(tmpdir(), 'flotilla-beside-'));
   /** The origin and the running contestants, in order of creation. */
@@ -76,7 +71,8 @@ export class Testbed {
     for (const [name, bytes] of Object.entries(BODIES_BYTES)) this.file(name, randomBytes(bytes));
     const plain = ORIGIN_PORTS.map(
       (port) =>
-        `server { listen 127.0.0.1:${port}; root ${this.folder}; location = / { return 200 "hello world\\n"; } }`,
+        `server { listen 127.0.0.1:${port}; root ${this.folder}; location = / { return 200 "hello world\\n"; }
+          location = /status { stub_status; } }`,
     );
     const grpc = GRPC_PORTS.map(
       (port) => `server { listen 127.0.0.1:${port} http2; root ${this.folder}; location / {
@@ -124,6 +120,19 @@ export class Testbed {
     await waitFor(name, ready, { timeoutMs: START_MS });
     return child;
   }
+}
+
+/** Returns the number of requests that the origins have received. */
+export async function originRequests(): Promise<number> {
+  const status = await (await fetch(`http://127.0.0.1:${ORIGIN_PORTS[0]}/status`)).text();
+  return Number(/requests\s+\d+ \d+ (\d+)/.exec(status)?.[1]);
+}
+
+/** Returns true if a request to a local HTTP port succeeds. */
+export async function serves(port: number): Promise<boolean> {
+  const response = await fetch(`http://127.0.0.1:${port}/`, { headers: { connection: 'close' } });
+  await response.arrayBuffer();
+  return response.ok;
 }
 
 /** Returns true if a local port accepts connections. */
@@ -195,13 +204,14 @@ export function cpuUs(root: number): number {
  * call. Unlike `cpuUs`, it resolves nanoseconds, which short measurements need, but it misses threads that have exited.
  */
 export function startCpuClock(root: number): () => number {
-  const before = threadTimesNs(root);
-  return () => [...threadTimesNs(root)].reduce((sum, [tid, ns]) => sum + ns - (before.get(tid) ?? 0), 0) / 1000;
+  const pids = processes(root);
+  const before = threadTimesNs(pids);
+  return () => [...threadTimesNs(pids)].reduce((sum, [tid, ns]) => sum + ns - (before.get(tid) ?? 0), 0) / 1000;
 }
 
-function threadTimesNs(root: number): Map<string, number> {
+function threadTimesNs(pids: readonly number[]): Map<string, number> {
   const times = new Map<string, number>();
-  for (const pid of processes(root))
+  for (const pid of pids)
     for (const tid of readdirSync(`/proc/${pid}/task`))
       try {
         times.set(tid, Number.parseInt(readFileSync(`/proc/${pid}/task/${tid}/schedstat`, 'utf8'), 10));
@@ -240,11 +250,7 @@ const UNIT_MS: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 };
 /** Runs wrk with HTTP/1.1 keep-alive connections. */
 export function wrk(url: string, { seconds, connections, fields = [], script }: WrkOptions): TimedLoad {
   const more = [...fields.flatMap((field) => ['-H', field]), ...(script === undefined ? [] : ['-s', script])];
-  const load = ['-t1', `-c${connections}`, `-d${Math.ceil(seconds)}`, '--latency', ...more, url];
-  // wrk takes only whole seconds, but it also ends normally on SIGINT.
-  const text = Number.isInteger(seconds)
-    ? generate('wrk', load)
-    : generate('timeout', ['--foreground', '--preserve-status', '-sINT', String(seconds), 'wrk', ...load]);
+  const text = generate('wrk', ['-t1', `-c${connections}`, `-d${seconds}`, '--latency', ...more, url]);
   if (/Non-2xx|Socket errors/.test(text)) throw new Error(`wrk saw failures: ${text}`);
   const requests = Number(/(\d+) requests in/.exec(text)?.[1]);
   const quantile = (percent: number): number => {
@@ -263,31 +269,12 @@ export function h2load(url: string, seconds: number, more: readonly string[]): L
   return { requests: Number(done), perSecond: Number(/, ([\d.]+) req\/s/.exec(text)?.[1]) };
 }
 
-const PACED_CONNECTIONS = 50;
-
-/**
- * Sends HTTP/1.1 requests at a fixed rate over keep-alive connections, and returns their number and the 99th percentile
- * of their latency. A connection waits for its response, so a long stall delays requests without counting against them.
- */
-export function paced(testbed: Testbed, url: string, seconds: number, perSecond: number): Paced {
-  const log = testbed.file('paced.log', '');
-  const requests = Math.max(Math.round(seconds * perSecond), 2 * PACED_CONNECTIONS);
-  // Connections that start together would also send all their requests in bursts.
-  const staggered = [`-c${PACED_CONNECTIONS}`, '-r1', '--rate-period=1ms'];
-  const pace = [`-n${requests}`, `--rps=${perSecond / PACED_CONNECTIONS}`];
-  const text = generate('h2load', ['--h1', ...staggered, ...pace, `--log-file=${log}`, url]);
-  if (!text.includes(`status codes: ${requests} 2xx`)) throw new Error(`h2load saw failures: ${text}`);
-  // Each line has the start time, the status and the duration, in microseconds.
-  const rows = readFileSync(log, 'utf8')
-    .trimEnd()
-    .split('\n')
-    .map((line) => line.split('\t').map(Number));
-  // The first fifth is left out, because connections are still being set up then.
-  const tookUs = rows
-    .slice(rows.length / 5)
-    .map((row) => row[2] ?? NaN)
-    .toSorted((a, b) => a - b);
-  return { requests, p99Ms: (tookUs[Math.floor(tookUs.length * 0.99)] ?? NaN) / 1000 };
+/** Formats the median and the range of some measurements, such as `1.2 ms (1.1–1.5)`. */
+export function spread(numbers: readonly number[], digits: number, unit = ''): string {
+  const [middle, low, high] = [median(numbers), Math.min(...numbers), Math.max(...numbers)].map((n) =>
+    n.toFixed(digits),
+  );
+  return `${middle}${unit} (${low}–${high})`;
 }
 
 export const median = (numbers: readonly number[]): number =>
