@@ -56,7 +56,8 @@ const BROWSER_FIELDS = [
   'sec-ch-ua-mobile: ?0',
   'sec-ch-ua-platform: "Windows"',
   'Upgrade-Insecure-Requests: 1',
-  'User-Agent: Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36',
+  'User-Agent: Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 ' +
+    '(KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36',
   'Accept: text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,image/apng,*/*;q=0.8',
   'Sec-Fetch-Site: same-origin',
   'Sec-Fetch-Mode: navigate',
@@ -175,7 +176,7 @@ function generate(
   return load(`${origin}:${port + offset}${path}`, seconds, CONNECTIONS);
 }
 
-/** Returns the CPU time per request within a running load. The origins count the requests, as generators give only totals. */
+/** Returns the CPU time per request within a running load. Generators report only totals, so the origins count. */
 async function cost(pid: number, seconds: number): Promise<number> {
   await sleep(RAMP_SECONDS * 1000);
   const usedUs = startCpuClock(pid);
@@ -247,17 +248,19 @@ async function tabulate(all: readonly Running[], workloads: readonly Workload[])
 
 function markdown(all: readonly Running[], rows: readonly string[][]): string {
   const system = /PRETTY_NAME="(.*)"/.exec(readFileSync('/etc/os-release', 'utf8'))?.[1] ?? 'unknown distribution';
-  const hardware = `${availableParallelism()} cores (${cpus()[0]?.model}), ${(totalmem() / 2 ** 30).toFixed(0)} GiB of memory`;
+  const hardware = `${availableParallelism()} cores (${cpus()[0]?.model}), ${(totalmem() / 2 ** 30).toFixed(0)} GiB`;
   return [
-    `CPU time per request, as a multiple of HAProxy's in the same round; lower is better. Each cell has the median and the range`,
-    `of ${values.rounds} rounds of ${values.seconds} s. The load comes from ${CONNECTIONS} connections, as fast as possible unless a rate is given.`,
+    "CPU time per request, as a multiple of HAProxy's in the same round; lower is better.",
+    `Each cell has the median and the range of ${values.rounds} rounds of ${values.seconds} s.`,
+    `The load comes from ${CONNECTIONS} connections, as fast as possible unless a rate is given.`,
     '',
     `| | ${all.map(({ title }) => title).join(' | ')} |`,
     `|---|${'---:|'.repeat(all.length)}`,
     ...rows.map((cells) => `| ${cells.join(' | ')} |`),
     '',
     `Machine: ${hardware}, ${system}, Linux ${/^[\d.]+/.exec(release())?.[0]}.`,
-    `Flotilla ${version(LAUNCHER, '--version')} on Node.js ${process.versions.node}. The certificates have ECDSA P-256 keys.`,
+    `Flotilla ${version(LAUNCHER, '--version')} on Node.js ${process.versions.node}.`,
+    'The certificates have ECDSA P-256 keys.',
     "HAProxy is the system's build. The other peers are conda-forge's, whose nginx is built with `--with-debug`.",
   ].join('\n');
 }

@@ -1,8 +1,8 @@
 /**
  * Compares the cost of connections with HAProxy's. Takes about half a minute.
  *
- *   ./scripts/with-node node bench/connections.ts [--only haproxy,flotilla] [--parts websocket,download,tls-download,flood]
- *                                                 [--websockets 1500] [--downloads 100] [--rounds 3] [--seconds 1]
+ *   ./scripts/with-node node bench/connections.ts [--only haproxy,flotilla] [--rounds 3] [--seconds 1]
+ *       [--parts websocket,download,tls-download,flood] [--websockets 1500] [--downloads 100]
  *
  * - websocket: resident memory per idle WebSocket over TLS.
  * - download, tls-download: resident memory per download whose client has stopped reading. The kernel's socket buffers
