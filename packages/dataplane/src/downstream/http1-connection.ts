@@ -321,8 +321,7 @@ export class Http1Connection extends HttpConnection implements ClientSide, Clien
 
   /** Closes without lingering, which is safe if no more input is expected. Returns false with TLS or unsent output. */
   #closeAtOnce(): boolean {
-    this.out.flush();
-    this.out.writeFlushed();
+    this.out.end();
     if (this.scheme !== 'http' || !this.out.isDelivered) return false;
     this.#state = STATE.closing;
     this.#socket.destroy();

@@ -5,11 +5,14 @@
  * was split into reads.
  */
 import { FIELDS_MAX_COUNT, HEAD_MAX_BYTES } from '../limits.ts';
-import { BYTE_CLASS, COLON, CR, DEL, HTAB, LF, SP, TOKEN } from './bytes.ts';
+import * as syntax from './bytes.ts';
 import { ERROR } from './errors.ts';
 import type { HttpError } from './errors.ts';
 import type { MessageHead } from './head.ts';
 import { fieldId } from './known-fields.ts';
+
+/** V8 treats a module's own constants as literals, but loads an imported one at each use, here for every byte. */
+const { BYTE_CLASS, COLON, CR, DEL, HTAB, LF, SP, TOKEN } = syntax;
 
 export const MORE = 0;
 export const DONE = 1;

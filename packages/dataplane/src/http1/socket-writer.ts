@@ -163,6 +163,7 @@ export class SocketWriter implements MessageWriter, TurnWriter, Borrower {
 
   end(): void {
     this.flush();
+    if (this.#flushedLength > 0) this.#output?.expectEnd();
     this.writeFlushed();
     this.#wire.end();
   }

@@ -5,6 +5,8 @@
  * It has no dependency on Raft. Without a control thread it keeps serving the last table. Invalid messages are logged
  * and ignored.
  */
+// The global of the same name is a getter, which each request would call.
+import { performance } from 'node:perf_hooks';
 import { createSecureContext } from 'node:tls';
 import type { MessagePort } from 'node:worker_threads';
 import { allocateQuotas, isQuotaMemory, openQuotas } from '@flotilla/shared';

@@ -16,7 +16,7 @@ import {
   transferBuffers,
 } from '@flotilla/shared/runtime';
 import { SendBatch } from './send-batch.ts';
-import { beginTurn, endTurn, setWriteBatch } from './write-turn.ts';
+import { beginTurn, endTurn, reportLater, setWriteBatch } from './write-turn.ts';
 
 /** The owner of a socket in the loop. */
 export interface IoHandler {
@@ -151,13 +151,6 @@ export class IoLoop {
       }
     }
   }
-}
-
-/** Throws outside the turn, so that the other sockets of the turn do not lose the data that was read for them. */
-export function reportLater(error: unknown): void {
-  process.nextTick(() => {
-    throw error;
-  });
 }
 
 let loop: IoLoop | undefined;

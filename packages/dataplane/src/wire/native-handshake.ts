@@ -4,8 +4,8 @@
  */
 import { constants } from 'node:os';
 import type { TlsContext, TlsSession } from '@flotilla/shared/runtime';
-import { reportLater } from './io-loop.ts';
 import type { NativeWire } from './native-wire.ts';
+import { reportLater } from './write-turn.ts';
 
 const TURN_BUDGET_MS = 2;
 const { EAGAIN } = constants.errno;

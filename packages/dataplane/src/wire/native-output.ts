@@ -115,6 +115,11 @@ export class NativeOutput implements BatchedWriter {
     if (queue !== null && !this.#wire.destroyed) this.#wire.emit('drain');
   }
 
+  /** Lets the next write share a packet with the FIN. `end` must follow at once. */
+  expectEnd(): void {
+    if (this.#mayWrite() && this.#queue === null) this.#wire.socket?.cork();
+  }
+
   /** Sends close_notify and FIN after all queued data. */
   end(): void {
     this.#submitBatch();

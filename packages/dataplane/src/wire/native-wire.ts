@@ -198,8 +198,14 @@ export class NativeWire extends EventEmitter implements IoHandler {
       if (this.#isPaused || this.destroyed || this.#setup !== null) return;
       const bytes = this.#unread;
       this.#unread = null;
-      if (bytes !== null) this.#deliver(bytes, bytes.length);
-      if (this.tls !== null && this.#wantsRead) this.#readTls(this.tls);
+      try {
+        if (bytes !== null) this.#deliver(bytes, bytes.length);
+        if (this.tls !== null && this.#wantsRead) this.#readTls(this.tls);
+      } catch (error) {
+        // The bytes are lost, so the stream must not continue.
+        this.crashed();
+        throw error;
+      }
       this.updateWatch();
     });
   }

@@ -112,7 +112,12 @@ class NativeServer implements WireServer, IoHandler {
     const wire = new NativeWire(this.#loop);
     wire.attach(socket, socket.peer);
     wire.start();
-    this.#events.accepted(wire);
+    try {
+      this.#events.accepted(wire);
+    } catch (error) {
+      wire.crashed();
+      throw error;
+    }
   }
 
   /** The socket stays readable, so watching it would keep the thread spinning. */

@@ -57,9 +57,19 @@ function writeAll(): void {
   waiting = [];
   const shared = writers.length > 1 ? batch : null;
   shared?.begin();
-  try {
-    for (const writer of writers) writer.turnEnded();
-  } finally {
-    shared?.end();
+  for (const writer of writers) {
+    try {
+      writer.turnEnded();
+    } catch (error) {
+      reportLater(error);
+    }
   }
+  shared?.end();
+}
+
+/** Throws outside the turn, so that the other sockets of the turn lose neither what was read nor what is to be sent. */
+export function reportLater(error: unknown): void {
+  process.nextTick(() => {
+    throw error;
+  });
 }

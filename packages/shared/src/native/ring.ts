@@ -15,6 +15,8 @@ import { libc, type TcpSocket } from './tcp-socket.ts';
 export const RING_ENTRIES_COUNT = 128;
 /** The most bytes that one read of a batch returns. */
 export const RING_READ_BYTES = 16_384;
+/** Most reads are short. With a power of two as their distance, they would compete for the same cache sets. */
+const INPUT_STRIDE_BYTES = RING_READ_BYTES + 320;
 const OUTPUT_BYTES = 262_144;
 
 const [SYS_SETUP, SYS_ENTER, OP_SEND, OP_RECV, ENTER_GETEVENTS] = [425, 426, 26, 27, 1];
@@ -39,7 +41,7 @@ export class Ring {
   readonly #syscall = requireFunctions({
     syscall: { arguments: ['int32', 'int32', 'int32', 'int32', 'int32', ADDRESS, ADDRESS], return: 'int32' },
   }).syscall;
-  readonly #input = new Region(RING_ENTRIES_COUNT * RING_READ_BYTES);
+  readonly #input = new Region(RING_ENTRIES_COUNT * INPUT_STRIDE_BYTES);
   readonly #output = new Region(OUTPUT_BYTES);
   /** Addresses have at most 48 bits, so numbers hold them exactly, and without allocation. */
   readonly #inputAddress = Number(this.#input.at(0, 0));
@@ -90,13 +92,13 @@ export class Ring {
     for (let index = 0; index < RING_ENTRIES_COUNT; index++) rings[word('sqArray') + index] = index;
     this.output = this.#output.bytes;
     this.inputs = Array.from({ length: RING_ENTRIES_COUNT }, (_, index) =>
-      this.#input.bytes.subarray(index * RING_READ_BYTES, (index + 1) * RING_READ_BYTES),
+      this.#input.bytes.subarray(index * INPUT_STRIDE_BYTES, index * INPUT_STRIDE_BYTES + RING_READ_BYTES),
     );
   }
 
   /** Adds a read to the batch, and returns its position. The socket must stay open until `submit`. */
   read(socket: TcpSocket): number {
-    return this.#add(OP_RECV, socket, this.#inputAddress + this.#count * RING_READ_BYTES, RING_READ_BYTES);
+    return this.#add(OP_RECV, socket, this.#inputAddress + this.#count * INPUT_STRIDE_BYTES, RING_READ_BYTES);
   }
 
   /** Adds a write of a part of `output`, like {@link read}. */

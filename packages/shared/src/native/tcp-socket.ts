@@ -11,7 +11,7 @@ import { RESOURCE, type Resources } from './resources.ts';
 export const TRANSFER_BYTES = 131_072;
 
 const [AF_INET, SOCK_STREAM, NONBLOCK_CLOEXEC, F_DUPFD_CLOEXEC, SHUT_WR] = [2, 1, 0o2004000, 1_030, 1];
-const [SOL_SOCKET, SO_ERROR, SO_LINGER, IPPROTO_TCP, TCP_NODELAY] = [1, 4, 13, 6, 1];
+const [SOL_SOCKET, SO_ERROR, SO_LINGER, IPPROTO_TCP, TCP_NODELAY, TCP_CORK] = [1, 4, 13, 6, 1, 3];
 /** The size of `struct sockaddr_in6`, rounded up. The length of an address or option is stored after it. */
 const NAME_BYTES = 32;
 const { EINPROGRESS } = constants.errno;
@@ -160,6 +160,11 @@ export class TcpSocket {
     return resultOf(writev(this.#fd, vectors.at(0, 32), 2));
   }
 
+  /** Holds back incomplete packets until `shutdown`. */
+  cork(): void {
+    this.#setOption(IPPROTO_TCP, TCP_CORK, 4);
+  }
+
   /** Sends FIN. */
   shutdown(): void {
     libc().shutdown(this.#fd, SHUT_WR);
@@ -181,7 +186,8 @@ export class TcpSocket {
   /** Sets an option whose first `int` is 1, and whose second one, if it has one, is 0. */
   #setOption(level: number, option: number, length: 4 | 8): void {
     const { setsockopt, name, nameAt } = libc();
-    name.writeBigUInt64LE(1n);
+    name.writeInt32LE(1, 0);
+    name.writeInt32LE(0, 4);
     setsockopt(this.#fd, level, option, nameAt, length);
   }
 }

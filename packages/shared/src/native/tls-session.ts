@@ -9,7 +9,7 @@ import { Region } from './region.ts';
 import { RESOURCE, type Resources } from './resources.ts';
 import { libc, type TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
 
-const [WANT_READ, WANT_WRITE, ZERO_RETURN, BIO_NOCLOSE, X509_V_OK] = [2, 3, 6, 0, 0];
+const [FAILED, WANT_READ, WANT_WRITE, ZERO_RETURN, BIO_NOCLOSE, X509_V_OK] = [1, 2, 3, 6, 0, 0];
 const { EAGAIN, EPROTO } = constants.errno;
 
 interface Start {
@@ -129,7 +129,7 @@ export class TlsSession {
   #readOutcome(result: number): number {
     this.readWaitsFor = POLL.readable;
     if (result > 0) return result;
-    const error = this.#errorOf(result);
+    const error = this.#errorOf(result, true);
     if (error === WANT_WRITE) this.readWaitsFor = POLL.writable;
     this.#hasEnded = error === ZERO_RETURN;
     if (this.#hasEnded) return 0;
@@ -139,7 +139,7 @@ export class TlsSession {
   #writeOutcome(result: number): number {
     this.writeWaitsFor = POLL.writable;
     if (result > 0) return result;
-    const error = this.#errorOf(result);
+    const error = this.#errorOf(result, false);
     if (error === WANT_READ) this.writeWaitsFor = POLL.readable;
     return error === WANT_READ || error === WANT_WRITE ? -EAGAIN : -EPROTO;
   }
@@ -148,8 +148,11 @@ export class TlsSession {
    * The thread's error queue is shared with other connections and with Node.js, and any entry would turn "try again"
    * into a failure. Without the queue, a real failure is still reported as one, only not with its reason.
    */
-  #errorOf(result: number): number {
-    this.#ssl.ERR_clear_error();
-    return this.#ssl.SSL_get_error(this.#address, result);
+  #errorOf(result: number, isRead: boolean): number {
+    const hasEntry = this.#ssl.ERR_peek_error() !== 0n;
+    if (hasEntry) this.#ssl.ERR_clear_error();
+    const error = this.#ssl.SSL_get_error(this.#address, result);
+    // If a failed read could not send its alert, OpenSSL asks to wait for the socket, and repeats that forever.
+    return isRead && hasEntry && error === WANT_WRITE ? FAILED : error;
   }
 }
