@@ -11,7 +11,7 @@ import {
   type DatagramSocket,
   openDgramSocket,
 } from '../wire/datagram-socket.ts';
-import { hasPktinfo, PktinfoSocket } from '../wire/pktinfo-socket.ts';
+import { hasPktinfo, openPktinfoSocket } from '../wire/pktinfo-socket.ts';
 import type { Endpoint, EndpointAddress, Target } from './endpoint.ts';
 import type { UdpListener, UdpSession } from './udp-listener.ts';
 
@@ -32,9 +32,7 @@ export class UdpEndpoint implements Endpoint<UdpListener>, DatagramReceiver {
   async open(): Promise<string> {
     const address = this.#address;
     try {
-      this.#socket = hasPktinfo(address.host)
-        ? PktinfoSocket.open(address, this)
-        : await openDgramSocket(address, this);
+      this.#socket = hasPktinfo(address.host) ? openPktinfoSocket(address, this) : await openDgramSocket(address, this);
     } catch (error) {
       return cannotListenText('udp', address, errorText(error));
     }

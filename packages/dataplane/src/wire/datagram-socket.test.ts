@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { promisify } from 'node:util';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { type DatagramReceiver, openDgramSocket } from './datagram-socket.ts';
-import { hasPktinfo, PktinfoSocket } from './pktinfo-socket.ts';
+import { hasPktinfo, openPktinfoSocket } from './pktinfo-socket.ts';
 
 const echo: DatagramReceiver = {
   received: (datagram, _key, peer) => peer().send(datagram),
@@ -15,8 +15,8 @@ const echo: DatagramReceiver = {
 describe.skipIf(!hasPktinfo('::')).each([
   ['dgram', openDgramSocket, '127.0.0.2', false],
   ['dgram on the bind address', openDgramSocket, '127.0.0.2', true],
-  ['IP_PKTINFO', PktinfoSocket.open, '0.0.0.0', true],
-  ['IP_PKTINFO on a dual-stack socket', PktinfoSocket.open, '::', true],
+  ['IP_PKTINFO', openPktinfoSocket, '0.0.0.0', true],
+  ['IP_PKTINFO on a dual-stack socket', openPktinfoSocket, '::', true],
 ])('%s', (_, open, host, isBindAddress) => {
   test.each([0, 1, 65_507])('echoes %i bytes from the address that the client used', async (length) => {
     const socket = await open({ host, port: 0, isBindAddress }, echo);
@@ -40,9 +40,9 @@ async function inNamespace(count: number, script: string): Promise<string> {
     import { execSync } from 'node:child_process';
     import { createSocket } from 'node:dgram';
     import { once } from 'node:events';
-    import { PktinfoSocket } from '${import.meta.resolve('./pktinfo-socket.ts')}';
+    import { openPktinfoSocket } from '${import.meta.resolve('./pktinfo-socket.ts')}';
     execSync('ip link set lo up');
-    PktinfoSocket.open({ host: '::', port: 53, isBindAddress: true }, {
+    openPktinfoSocket({ host: '::', port: 53, isBindAddress: true }, {
       received(datagram, key, peer) { for (let at = 0; at < ${count}; at++) peer().send(Buffer.alloc(1000, at)); },
     });
     ${script}
@@ -82,4 +82,34 @@ test.skipIf(!canUnshare)('queues replies while the send buffer is full', async (
     console.log(sent());`,
   );
   expect(output).toBe('401\n');
+});
+
+test.skipIf(!canUnshare)('keeps the replies of two clients apart and in order, and limits their queue', async () => {
+  const output = await inNamespace(
+    0,
+    `
+    execSync('tc qdisc add dev lo root tbf rate 200mbit burst 70k limit 10m');
+    const peers = [];
+    openPktinfoSocket({ host: '::', port: 54, isBindAddress: true }, { received: (_, key, peer) => peers.push(peer()) });
+    const tags = [[], []];
+    let hasEnded = false;
+    const pause = () => new Promise((resolve) => setTimeout(resolve, 5));
+    for (const [at, host] of ['127.0.0.1', '::1'].entries()) {
+      createSocket(at === 0 ? 'udp4' : 'udp6').on('message', (reply) => {
+        if (reply.length === 0) hasEnded = true;
+        else tags[at].push(reply.equals(Buffer.alloc(30_000, reply.subarray(0, 2))) ? reply.readUInt16BE() : -1);
+      }).send('?', 54, host);
+      while (peers.length === at) await pause();
+    }
+    for (let tag = 0; tag < 1000; tag++) peers[tag % 2].send(Buffer.alloc(30_000, Buffer.of(tag >> 8, tag)));
+    for (; !hasEnded; await pause()) peers[0].send(Buffer.alloc(0));
+    console.log(JSON.stringify(tags));`,
+  );
+  for (const [at, tags] of (JSON.parse(output) as number[][]).entries()) {
+    expect(tags.filter((tag) => tag % 2 !== at)).toEqual([]);
+    expect(tags).toEqual([...new Set(tags)].toSorted((a, b) => a - b));
+    // The queue holds about 140 replies, and the send buffer a few more.
+    expect(tags.at(-1)).toBeGreaterThan(100);
+    expect(tags.at(-1)).toBeLessThan(900);
+  }
 });

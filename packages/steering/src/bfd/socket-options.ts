@@ -2,11 +2,10 @@
  * Socket options that BFD and BGP share: binding to an interface, and filters on header bytes that the kernel applies.
  */
 import { errorText } from '@flotilla/shared';
-import type { NativeSocket } from '@flotilla/shared/runtime';
+import { attachFilter, type NativeSocket } from '@flotilla/shared/runtime';
 
 export const SOL_SOCKET = 1;
 const SO_BINDTODEVICE = 25;
-const SO_ATTACH_FILTER = 26;
 /** Makes an offset in a filter relative to the IP header. */
 const SKF_NET_OFF = -0x10_0000;
 const BPF_LOAD_BYTE = 0x30;
@@ -38,12 +37,7 @@ export function acceptOnly(socket: NativeSocket, bytes: readonly HeaderByte[]): 
     instruction(BPF_RETURN, -1),
     instruction(BPF_RETURN, 0),
   ];
-  // `struct sock_fprog`, followed by the program that it points to: one buffer keeps both alive during the call.
-  const memory = Buffer.from(new ArrayBuffer(16 + 8 * instructions.length));
-  memory.set(Buffer.concat(instructions), 16);
-  memory.writeUInt16LE(instructions.length, 0);
-  memory.writeBigUInt64LE(process.getBuiltinModule('node:ffi').getRawPointer(memory) + 16n, 8);
-  socket.setOption(SOL_SOCKET, SO_ATTACH_FILTER, memory.subarray(0, 16));
+  attachFilter(socket, Buffer.concat(instructions));
 }
 
 function instruction(code: number, operand: number, skipIfFalse = 0): Buffer {
