@@ -90,7 +90,8 @@ const zones = new Zones({
 const random = () => 0.5;
 
 function send(message: Buffer, more: Partial<Parameters<typeof answerQuery>[1]> = {}): Buffer | null {
-  return answerQuery(message, { zones, overTcp: false, node: 'n1', random, ...more });
+  const answer = answerQuery(message, { zones, overTcp: false, node: 'n1', random, ...more });
+  return answer && Buffer.from(answer);
 }
 
 function encodeQuery(first: string, type: string, more: Partial<Packet> = {}): Buffer {

@@ -6,7 +6,7 @@ import { isChallengeName } from './challenges.ts';
 import { ALIASES_MAX_COUNT, TCP_MAX_BYTES, UDP_MAX_BYTES, UDP_PLAIN_MAX_BYTES } from './limits.ts';
 import { type Edns, OPCODE_QUERY, type Query, readQuery } from './query.ts';
 import { TYPE } from './records.ts';
-import { type DnsRecord, Writer } from './writer.ts';
+import { type DnsRecord, SECTION, Writer } from './writer.ts';
 import type { Owner, Zone, Zones } from './zones.ts';
 
 const RCODE = { NOERROR: 0, FORMERR: 1, SERVFAIL: 2, NXDOMAIN: 3, NOTIMP: 4, REFUSED: 5, BADVERS: 16 } as const;
@@ -19,7 +19,7 @@ const NO_OPTIONS = Buffer.alloc(0);
 /** The extended DNS error "Not Ready" (RFC 8914 section 4.15). It has no text, so that the response stays small. */
 const NOT_READY_OPTION = Buffer.from([0, 15, 0, 2, 0, 14]);
 
-/** Responses are built in this buffer and then copied, because their length is not known in advance. */
+/** All responses are built in this buffer, so that a query needs no memory outside the heap. */
 const scratch = Buffer.alloc(TCP_MAX_BYTES);
 
 /** The HINFO data that is returned for ANY queries instead of all records (RFC 8482 section 4.2). */
@@ -45,7 +45,7 @@ interface Outcome {
 
 const refused: Outcome = { rcode: RCODE.REFUSED, isAuthoritative: false, isTruncated: false };
 
-/** Returns the response to a query, or null if the message must be ignored. */
+/** Returns the response to a query, or null if the message must be ignored. The next call overwrites the response. */
 export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | null {
   const query = readQuery(message);
   if (query === null) return null;
@@ -56,7 +56,8 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
   const optBytes = edns === null ? 0 : OPT_BYTES + nsid.length;
   const maxBytes = answerMaxBytes(query, options.overTcp);
   const buffer = scratch;
-  message.copy(buffer, 0, 0, questionEnd);
+  // For so few bytes, a loop is faster than `copy`.
+  for (let at = 0; at < questionEnd; at++) buffer[at] = message[at] ?? 0;
   const writer = new Writer(buffer, { question: question?.name ?? '', at: questionEnd, end: maxBytes - optBytes });
   const outcome = decide(query, writer, options);
   if (outcome.isTruncated) writer.clear(questionEnd);
@@ -65,7 +66,7 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
   // SERVFAIL has no records, so there is room for another option.
   const optData = rcode === RCODE.SERVFAIL ? Buffer.concat([nsid, NOT_READY_OPTION]) : nsid;
   const end = edns === null ? writer.at : writeOpt(buffer, writer.at, { edns, rcode, optData });
-  return Buffer.from(buffer.subarray(0, end));
+  return buffer.subarray(0, end);
 }
 
 const RESULTS = new Map<number, string>(Object.entries(RCODE).map(([name, code]) => [code, name.toLowerCase()]));
@@ -93,7 +94,7 @@ function decide({ opcode, question, edns, isMalformed }: Query, writer: Writer, 
   const { name, type } = question;
   if (question.class !== CLASS_IN || type === TYPE.AXFR || type === TYPE.IXFR) return refused;
   const found = options.zones.find(name);
-  return found.zone === null ? refused : resolve({ name, type, ...found, zone: found.zone }, writer, options);
+  return found.zone === null ? refused : resolve({ name, type, owner: found.owner, zone: found.zone }, writer, options);
 }
 
 interface Found {
@@ -113,7 +114,7 @@ function resolve(found: Found, writer: Writer, { zones, random, isStale }: Answe
     // Pools that fall back to each other can form a loop. The resolver detects it in the chain.
     if (alias === undefined || followed.includes(name) || followed.length === ALIASES_MAX_COUNT)
       return done(RCODE.NOERROR);
-    if (!writer.add('answer', name, withTtlFor(name, [alias]))) return done(RCODE.NOERROR, true);
+    if (!writer.add(SECTION.answer, name, withTtlFor(name, [alias]))) return done(RCODE.NOERROR, true);
     followed.push(name);
     const next = zones.find(alias.target);
     // The target is outside this server's zones, so the resolver must follow it.
@@ -127,10 +128,10 @@ function resolve(found: Found, writer: Writer, { zones, random, isStale }: Answe
     return followed.length > 0 ? done(RCODE.NOERROR) : { ...refused, rcode: RCODE.SERVFAIL };
   const records = owner === null ? [] : recordsOf(owner, type, random);
   if (records.length === 0) {
-    const fits = writer.add('authority', zone.name, withTtlFor(name, [zone.negativeSoa]));
+    const fits = writer.add(SECTION.authority, zone.name, withTtlFor(name, [zone.negativeSoa]));
     return done(owner === null ? RCODE.NXDOMAIN : RCODE.NOERROR, !fits);
   }
-  if (!writer.add('answer', name, withTtlFor(name, records))) return done(RCODE.NOERROR, true);
+  if (!writer.add(SECTION.answer, name, withTtlFor(name, records))) return done(RCODE.NOERROR, true);
   if (owner !== null && (type === TYPE.NS || type === TYPE.SRV)) addAdditional(owner, writer, zones);
   return done(RCODE.NOERROR);
 }
@@ -154,7 +155,7 @@ function addAdditional({ targets }: Owner, writer: Writer, zones: Zones): void {
     const { owner } = zones.find(name);
     for (const type of [TYPE.A, TYPE.AAAA])
       for (const records of [owner?.records.get(type)?.all ?? []])
-        if (records.length > 0 && !writer.add('additional', name, records)) return;
+        if (records.length > 0 && !writer.add(SECTION.additional, name, records)) return;
   }
 }
 
@@ -168,9 +169,9 @@ function writeHeader(
   buffer[2] = 0x80 | copiedFlags | (isAuthoritative ? 0x04 : 0) | (isTruncated ? 0x02 : 0);
   buffer[3] = ((buffer[3] ?? 0) & 0x10) | (rcode & 0x0f);
   buffer.writeUInt16BE(query.question === null ? 0 : 1, 4);
-  buffer.writeUInt16BE(writer.count('answer'), 6);
-  buffer.writeUInt16BE(writer.count('authority'), 8);
-  buffer.writeUInt16BE(writer.count('additional') + (query.edns === null ? 0 : 1), 10);
+  buffer.writeUInt16BE(writer.count(SECTION.answer), 6);
+  buffer.writeUInt16BE(writer.count(SECTION.authority), 8);
+  buffer.writeUInt16BE(writer.count(SECTION.additional) + (query.edns === null ? 0 : 1), 10);
 }
 
 function writeOpt(

@@ -7,6 +7,7 @@ import { addressBytes } from '@flotilla/shared';
 import { NETWORKS_COUNT } from './limits.ts';
 
 const SEED_MAX = 2 ** 31;
+const V4_NETWORK_BYTES = 3;
 /** IPv6 clients are grouped by /56, the usual allocation for one customer. */
 const V6_NETWORK_BYTES = 7;
 const SECOND_MS = 1_000;
@@ -17,8 +18,8 @@ export class NetworkCounts {
   readonly #counts = new Uint32Array(NETWORKS_COUNT);
   #windowMs = 0;
 
-  /** Counts a query, and returns the number of queries from its network in the current second. */
-  count(address: string, nowMs: number): number {
+  /** Counts a query from a 4-byte or 16-byte address. Returns the count of its network in the current second. */
+  count(address: Buffer, nowMs: number): number {
     if (nowMs - this.#windowMs >= SECOND_MS) {
       this.#windowMs = nowMs;
       this.#counts.fill(0);
@@ -30,13 +31,10 @@ export class NetworkCounts {
   }
 
   /** Hashes the client's network to a counter with FNV-1a. */
-  #slotOf(address: string): number {
+  #slotOf(address: Buffer): number {
+    const length = address.length === 4 ? V4_NETWORK_BYTES : V6_NETWORK_BYTES;
     let hash = this.#seed;
-    const mix = (value: number): void => {
-      hash = Math.imul(hash ^ value, 0x01000193);
-    };
-    const network = networkOf(address);
-    for (let at = 0; at < network.length; at++) mix(network.charCodeAt(at));
+    for (let at = 0; at < length; at++) hash = Math.imul(hash ^ (address[at] ?? 0), 0x01000193);
     return (hash ^ (hash >>> 16)) & (NETWORKS_COUNT - 1);
   }
 }

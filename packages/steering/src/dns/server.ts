@@ -2,7 +2,6 @@
  * The DNS server of a node. It serves the zones of the latest view, and listens on each address of the machine
  * separately: a UDP response must come from the address that was queried, which a wildcard socket does not guarantee.
  */
-import type { Socket } from 'node:dgram';
 import { isIP, type Server } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import type { DnsChallenge, DnsView } from '@flotilla/shared';
@@ -12,13 +11,13 @@ import { Challenges } from './challenges.ts';
 import { RECONCILE_EVERY_MS, REMOVED_ADDRESS_LINGER_MS } from './limits.ts';
 import { NetworkCounts } from './rate-limit.ts';
 import { Connections, listenTcp } from './tcp.ts';
-import { listenUdp, type Responder } from './udp.ts';
+import { listenUdp, type UdpSocket } from './udp.ts';
 import { Zones } from './zones.ts';
 
 const PRIVILEGED_PORTS = 1_024;
 
 interface Listening {
-  readonly udp: Socket;
+  readonly udp: UdpSocket;
   readonly tcp: Server;
   readonly port: number;
   /** When the address was last seen on the machine. */
@@ -114,9 +113,9 @@ export class DnsServer {
   async #listen(key: string, endpoint: { readonly address: string; readonly port: number }): Promise<void> {
     if (this.#isClosed) return;
     try {
-      const udp = await listenUdp(endpoint.address, endpoint.port, this.#responder(false));
+      const udp = await listenUdp(endpoint.address, endpoint.port, (message, client) => this.#respond(message, client));
       try {
-        const tcp = await listenTcp(endpoint, this.#responder(true), this.#connections);
+        const tcp = await listenTcp(endpoint, (message) => this.#respond(message, null), this.#connections);
         this.#listening.set(key, { udp, tcp, port: endpoint.port, seenMs: performance.now() });
         this.#errors.delete(key);
       } catch (error) {
@@ -135,24 +134,17 @@ export class DnsServer {
     listening?.tcp.close();
   }
 
-  #responder(overTcp: boolean): Responder {
-    return (message, client) => {
-      const { node, isStale = false, maxAnswersPerSecond: max } = this.#view;
-      const isLimited = !overTcp && max > 0 && this.#counts.count(client, performance.now()) > max;
-      const answer = answerQuery(message, {
-        zones: this.#zones,
-        overTcp,
-        isLimited,
-        isStale,
-        node,
-        random: Math.random,
-      });
-      if (answer === null) return null;
-      const result = isLimited ? 'limited' : resultOf(answer);
-      this.responses[result] = (this.responses[result] ?? 0) + 1;
-      this.#hasNewResponses = true;
-      return answer;
-    };
+  /** `udpClient` is the address that the rate limit applies to, or null for a query over TCP. */
+  #respond(message: Buffer, udpClient: Buffer | null): Buffer | null {
+    const { node, isStale = false, maxAnswersPerSecond: max } = this.#view;
+    const overTcp = udpClient === null;
+    const isLimited = !overTcp && max > 0 && this.#counts.count(udpClient, performance.now()) > max;
+    const answer = answerQuery(message, { zones: this.#zones, overTcp, isLimited, isStale, node, random: Math.random });
+    if (answer === null) return null;
+    const result = isLimited ? 'limited' : resultOf(answer);
+    this.responses[result] = (this.responses[result] ?? 0) + 1;
+    this.#hasNewResponses = true;
+    return answer;
   }
 }
 

@@ -8,9 +8,11 @@ import {
   UNSENT_MAX_BYTES,
 } from './limits.ts';
 import { networkOf } from './rate-limit.ts';
-import type { Responder } from './udp.ts';
 
 const LENGTH_BYTES = 2;
+
+/** Returns the response to a query, which is valid until the next call, or null to close the connection. */
+type Responder = (message: Buffer) => Buffer | null;
 
 /** Open connections on all addresses of a node. */
 export class Connections {
@@ -71,7 +73,6 @@ export async function listenTcp(
 }
 
 function serve(socket: Socket, respond: Responder, connections: Connections): void {
-  const client = socket.remoteAddress ?? '';
   let rest: Buffer = Buffer.alloc(0);
   // Only a complete query resets the idle timer, so a client cannot hold a connection by
   // trickling bytes or not reading.
@@ -83,7 +84,7 @@ function serve(socket: Socket, respond: Responder, connections: Connections): vo
     while (socket.writableLength <= UNSENT_MAX_BYTES && rest.length - at >= LENGTH_BYTES) {
       const end = at + LENGTH_BYTES + rest.readUInt16BE(at);
       if (end > rest.length) break;
-      const answer = respond(rest.subarray(at + LENGTH_BYTES, end), client);
+      const answer = respond(rest.subarray(at + LENGTH_BYTES, end));
       at = end;
       if (answer === null) return void socket.destroy();
       const length = Buffer.allocUnsafe(LENGTH_BYTES);

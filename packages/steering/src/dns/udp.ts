@@ -1,13 +1,64 @@
-/** DNS over UDP on one address. */
-import { createSocket, type Socket } from 'node:dgram';
-import { isIPv6 } from 'node:net';
+/** DNS over UDP on one address: in batches if this system allows it, and otherwise with `node:dgram`. */
+import { createSocket } from 'node:dgram';
+import { isIP, isIPv6 } from 'node:net';
+import { addressBytes } from '@flotilla/shared';
+import {
+  BatchSocket,
+  canBindNatively,
+  hasKnownSocketHandles,
+  ipSocketAddress,
+  isSystemError,
+  NativeSocket,
+} from '@flotilla/shared/runtime';
 import { UDP_QUEUE_BYTES } from './limits.ts';
 
-/** Returns the response to a query synchronously, or null to send none. */
-export type Responder = (message: Buffer, client: string) => Buffer | null;
+const [SOL_SOCKET, SO_RCVBUF, IPPROTO_IPV6, IPV6_V6ONLY] = [1, 8, 41, 26];
+
+/**
+ * Returns the response to a query, or null to send none. `client` has the 4 or 16 bytes of the address. The arguments
+ * are valid only during the call, and the response until the next one.
+ */
+export type UdpResponder = (message: Buffer, client: Buffer) => Buffer | null;
+
+export interface UdpSocket {
+  close(): void;
+}
 
 /** Resolves with a bound socket, which the caller must close. If binding fails, closes the socket and rejects. */
-export async function listenUdp(address: string, port: number, respond: Responder): Promise<Socket> {
+export async function listenUdp(address: string, port: number, respond: UdpResponder): Promise<UdpSocket> {
+  const hasBatches = hasKnownSocketHandles() && isIP(address) !== 0 && canBindNatively(address);
+  return hasBatches ? listenInBatches(address, port, respond) : await listenWithDgram(address, port, respond);
+}
+
+function listenInBatches(address: string, port: number, respond: UdpResponder): UdpSocket {
+  const socket: BatchSocket = new BatchSocket(bind(address, port), (query) => {
+    const answer = respond(query.payload, query.ip);
+    // The socket requests no control messages, so the path of the query is also that of the response.
+    if (answer !== null) socket.send(answer, query);
+  });
+  return socket;
+}
+
+/** Returns a descriptor. Unlike that of a listener, it does not share its port, so that a conflict is reported. */
+function bind(address: string, port: number): number {
+  const isV6 = isIPv6(address);
+  const socket = NativeSocket.open(isV6 ? 'ipv6' : 'ipv4', 'datagram');
+  try {
+    if (isV6) socket.setOption(IPPROTO_IPV6, IPV6_V6ONLY, 1);
+    // Linux lowers the size to net.core.rmem_max instead of failing.
+    socket.setOption(SOL_SOCKET, SO_RCVBUF, UDP_QUEUE_BYTES);
+    if (port > 65_535) throw new RangeError('invalid port number');
+    socket.bind(ipSocketAddress(address, port));
+    return socket.detach();
+  } catch (error) {
+    socket.close();
+    // Use the message format of Node.js, because operators search for its error codes.
+    if (isSystemError(error)) error.message = `${error.syscall} ${error.code} ${address}:${port}`;
+    throw error;
+  }
+}
+
+export async function listenWithDgram(address: string, port: number, respond: UdpResponder): Promise<UdpSocket> {
   const isV6 = isIPv6(address);
   const socket = createSocket({
     type: isV6 ? 'udp6' : 'udp4',
@@ -16,9 +67,9 @@ export async function listenUdp(address: string, port: number, respond: Responde
     lookup: (host, _options, done) => done(null, host, isV6 ? 6 : 4),
   });
   socket.on('message', (message, { address: client, port: clientPort }) => {
-    const answer = respond(message, client);
+    const answer = respond(message, addressBytes(client));
     // Send errors are ignored: a real client retries, and the source address may be spoofed.
-    if (answer !== null && clientPort !== 0) socket.send(answer, clientPort, client);
+    if (answer !== null && clientPort !== 0) socket.send(Buffer.from(answer), clientPort, client);
   });
   await new Promise<void>((resolve, reject) => {
     socket.once('error', reject);

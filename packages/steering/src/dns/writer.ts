@@ -2,17 +2,18 @@
  * Writes a DNS response into a buffer, with name compression (RFC 1035 section 4.1.4).
  * Records that do not fit are rolled back.
  */
-import { parentOf, ROOT } from './names.ts';
 
 const HEADER_BYTES = 12;
 const POINTER = 0xc000;
 /** Pointers have 14 bits. */
 const POINTER_MAX = 0x3fff;
 const CLASS_IN = 1;
+const ADDRESS_MAX_BYTES = 16;
 /** A pointer to the question's name. */
 const QUESTION_NAME = POINTER | HEADER_BYTES;
 
-export type Section = 'answer' | 'authority' | 'additional';
+export const SECTION = { answer: 0, authority: 1, additional: 2 } as const;
+type Section = (typeof SECTION)[keyof typeof SECTION];
 
 export interface DnsRecord {
   readonly type: number;
@@ -20,16 +21,21 @@ export interface DnsRecord {
   readonly data: Buffer | ((writer: Writer) => void);
 }
 
+/** The end of a name, from the label at `start`, and its offset in the response. */
+interface Suffix {
+  readonly name: string;
+  readonly start: number;
+  readonly offset: number;
+}
+
 export class Writer {
   readonly #buffer: Buffer;
   /** The offset that records must not exceed. */
   readonly #end: number;
-  /**
-   * Offsets of the names written so far, for compression. Created lazily: most responses only use the question's name.
-   */
-  #offsets: Map<string, number> | null = null;
+  /** The names written so far, for compression. Created lazily: most responses only use the question's name. */
+  #suffixes: Suffix[] | null = null;
   readonly #question: string;
-  readonly #counts = { answer: 0, authority: 0, additional: 0 };
+  readonly #counts: [number, number, number] = [0, 0, 0];
   #at: number;
 
   /** `buffer` must already hold the header and the question, which ends at `at`. */
@@ -50,64 +56,63 @@ export class Writer {
 
   /** Adds all of the records or none. Returns false if they do not fit. */
   add(section: Section, name: string, records: readonly DnsRecord[]): boolean {
-    const before = { at: this.#at, offsets: this.#offsets };
-    // Work on a copy, so that no later name points into records that were rolled back.
-    if (this.#offsets !== null) this.#offsets = new Map(this.#offsets);
-    if (records.every((record) => this.#record(name, record))) {
-      this.#counts[section] += records.length;
-      return true;
+    const start = this.#at;
+    for (const record of records) {
+      if (this.#record(name, record)) continue;
+      this.#rollBack(start);
+      return false;
     }
-    this.#at = before.at;
-    this.#offsets = before.offsets;
-    return false;
+    this.#counts[section] += records.length;
+    return true;
   }
 
   /** Discards all records, leaving only the question. */
   clear(at: number): void {
-    this.#at = at;
-    this.#offsets = null;
-    this.#counts.answer = this.#counts.authority = this.#counts.additional = 0;
+    this.#rollBack(at);
+    this.#counts.fill(0);
   }
 
+  /** Like all writes, it relies on the buffer to ignore bytes beyond its end. Such a record is then rolled back. */
   uint16(value: number): void {
-    if (this.#at + 2 <= this.#buffer.length) this.#buffer.writeUInt16BE(value, this.#at);
+    this.#buffer[this.#at] = value >> 8;
+    this.#buffer[this.#at + 1] = value;
     this.#at += 2;
   }
 
   uint32(value: number): void {
-    if (this.#at + 4 <= this.#buffer.length) this.#buffer.writeUInt32BE(value, this.#at);
-    this.#at += 4;
+    this.uint16(value >>> 16);
+    this.uint16(value & 0xffff);
   }
 
   bytes(data: Buffer): void {
-    data.copy(this.#buffer, this.#at);
+    // Most data is an address, for which a loop is faster than `copy`.
+    if (data.length > ADDRESS_MAX_BYTES) data.copy(this.#buffer, this.#at);
+    else for (let index = 0; index < data.length; index++) this.#buffer[this.#at + index] = data[index] ?? 0;
     this.#at += data.length;
   }
 
   name(name: string): void {
-    const offsets = (this.#offsets ??= this.#questionOffsets());
-    for (let rest = name; ; ) {
-      const known = offsets.get(rest);
-      if (known !== undefined) return this.uint16(POINTER | known);
-      if (this.#at <= POINTER_MAX && rest !== ROOT) offsets.set(rest, this.#at);
-      const next = parentOf(rest);
-      const label = next === null ? rest : rest.slice(0, rest.length - next.length);
-      this.#text(label);
-      if (next === null) return;
-      rest = next;
+    const suffixes = (this.#suffixes ??= this.#questionSuffixes());
+    for (let start = 0; start < name.length - 1; ) {
+      for (const known of suffixes) if (isSameSuffix(known, name, start)) return this.uint16(POINTER | known.offset);
+      if (this.#at <= POINTER_MAX) suffixes.push({ name, start, offset: this.#at });
+      for (const end = nextLabel(name, start); start < end; start++) this.#buffer[this.#at++] = name.charCodeAt(start);
     }
+    this.#buffer[this.#at++] = 0;
   }
 
-  #text(name: string): void {
-    this.#buffer.write(name, Math.min(this.#at, this.#buffer.length), 'latin1');
-    this.#at += name.length;
+  #rollBack(at: number): void {
+    this.#at = at;
+    // No later name may point into the discarded records.
+    this.#suffixes &&= this.#suffixes.filter(({ offset }) => offset < at);
   }
 
-  #questionOffsets(): Map<string, number> {
-    const offsets = new Map<string, number>();
-    for (let rest: string | null = this.#question; rest !== null && rest !== ROOT; rest = parentOf(rest))
-      offsets.set(rest, HEADER_BYTES + this.#question.length - rest.length);
-    return offsets;
+  #questionSuffixes(): Suffix[] {
+    const name = this.#question;
+    const suffixes: Suffix[] = [];
+    for (let start = 0; start < name.length - 1; start = nextLabel(name, start))
+      suffixes.push({ name, start, offset: HEADER_BYTES + start });
+    return suffixes;
   }
 
   #record(name: string, { type, ttlSeconds, data }: DnsRecord): boolean {
@@ -124,4 +129,15 @@ export class Writer {
     this.#buffer.writeUInt16BE(this.#at - lengthAt - 2, lengthAt);
     return true;
   }
+}
+
+const nextLabel = (name: string, start: number): number => start + name.charCodeAt(start) + 1;
+
+/** Compares in place, because slicing and hashing the names would cost more than the rest of a negative response. */
+function isSameSuffix(known: Suffix, name: string, start: number): boolean {
+  const length = name.length - start;
+  if (known.name.length - known.start !== length) return false;
+  for (let at = 0; at < length; at++)
+    if (known.name.charCodeAt(known.start + at) !== name.charCodeAt(start + at)) return false;
+  return true;
 }
