@@ -10,6 +10,8 @@ const SLOT_COUNT = 32;
 export const DATAGRAM_MAX_BYTES = 65_535;
 /** Not a power of two, because the starts of all slots would then compete for one set of the CPU's cache. */
 const PAYLOAD_STRIDE_BYTES = 65_536 + 128;
+/** Views of shorter payloads, such as DNS queries, are reused, because they are expensive to create. */
+const CACHED_VIEW_BYTES = 96;
 /** The sizes of `struct sockaddr_in` and `sockaddr_in6`. */
 const [IPV4_NAME_BYTES, IPV6_NAME_BYTES] = [16, 28];
 /** Room for both IP_PKTINFO and IPV6_PKTINFO. */
@@ -66,6 +68,8 @@ class Slot implements Datagram {
   readonly #header: Uint32Array;
   readonly #vector: Uint32Array;
   readonly #payload: Buffer;
+  /** Views of the payload, by length. */
+  readonly #views: (Buffer | undefined)[] = [];
   readonly #control: Buffer;
   readonly #ipv4: Pick<Datagram, 'name' | 'ip'>;
   readonly #ipv6: Pick<Datagram, 'name' | 'ip'>;
@@ -86,7 +90,9 @@ class Slot implements Datagram {
   }
 
   get payload(): Buffer {
-    return this.#payload.subarray(0, this.#header[RECEIVED_LENGTH]);
+    const length = this.#header[RECEIVED_LENGTH] as number;
+    if (length >= CACHED_VIEW_BYTES) return this.#payload.subarray(0, length);
+    return (this.#views[length] ??= this.#payload.subarray(0, length));
   }
 
   get name(): Buffer {

@@ -21,6 +21,8 @@ const NOT_READY_OPTION = Buffer.from([0, 15, 0, 2, 0, 14]);
 
 /** All responses are built in this buffer, so that a query needs no memory outside the heap. */
 const scratch = Buffer.alloc(TCP_MAX_BYTES);
+/** Views of the start of `scratch`, by length, because they are expensive to create. */
+const scratchViews = Array.from<Buffer | undefined>({ length: UDP_MAX_BYTES + 1 });
 
 /** The HINFO data that is returned for ANY queries instead of all records (RFC 8482 section 4.2). */
 const ANY_DATA = Buffer.from('\x07RFC8482\0', 'latin1');
@@ -43,7 +45,9 @@ interface Outcome {
   readonly isTruncated: boolean;
 }
 
-const refused: Outcome = { rcode: RCODE.REFUSED, isAuthoritative: false, isTruncated: false };
+const failure = (rcode: number): Outcome => ({ rcode, isAuthoritative: false, isTruncated: false });
+const done = (rcode: number, isTruncated = false): Outcome => ({ rcode, isAuthoritative: true, isTruncated });
+const refused = failure(RCODE.REFUSED);
 
 /** Returns the response to a query, or null if the message must be ignored. The next call overwrites the response. */
 export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | null {
@@ -66,7 +70,7 @@ export function answerQuery(message: Buffer, options: AnswerOptions): Buffer | n
   // SERVFAIL has no records, so there is room for another option.
   const optData = rcode === RCODE.SERVFAIL ? Buffer.concat([nsid, NOT_READY_OPTION]) : nsid;
   const end = edns === null ? writer.at : writeOpt(buffer, writer.at, { edns, rcode, optData });
-  return buffer.subarray(0, end);
+  return end > UDP_MAX_BYTES ? buffer.subarray(0, end) : (scratchViews[end] ??= buffer.subarray(0, end));
 }
 
 const RESULTS = new Map<number, string>(Object.entries(RCODE).map(([name, code]) => [code, name.toLowerCase()]));
@@ -86,7 +90,6 @@ function answerMaxBytes({ edns }: Query, overTcp: boolean): number {
 }
 
 function decide({ opcode, question, edns, isMalformed }: Query, writer: Writer, options: AnswerOptions): Outcome {
-  const failure = (rcode: number): Outcome => ({ ...refused, rcode });
   if (opcode !== OPCODE_QUERY) return failure(RCODE.NOTIMP);
   if (isMalformed || question === null) return failure(RCODE.FORMERR);
   if (edns !== null && edns.version > 0) return failure(RCODE.BADVERS);
@@ -107,7 +110,6 @@ interface Found {
 function resolve(found: Found, writer: Writer, { zones, random, isStale }: AnswerOptions): Outcome {
   let { name, owner, zone } = found;
   const { type } = found;
-  const done = (rcode: number, isTruncated = false): Outcome => ({ rcode, isAuthoritative: true, isTruncated });
   const followed: string[] = [];
   while (owner?.alias && type !== TYPE.CNAME && type !== TYPE.ANY) {
     const [alias] = owner.alias.pick(random);
@@ -124,8 +126,7 @@ function resolve(found: Found, writer: Writer, { zones, random, isStale }: Answe
   }
   // Resolvers cache NXDOMAIN, but try another server after SERVFAIL. After a CNAME, they query its target themselves.
   // A missing type is still answered: some clients fail the whole lookup if the query for AAAA fails.
-  if (owner === null && isStale === true)
-    return followed.length > 0 ? done(RCODE.NOERROR) : { ...refused, rcode: RCODE.SERVFAIL };
+  if (owner === null && isStale === true) return followed.length > 0 ? done(RCODE.NOERROR) : failure(RCODE.SERVFAIL);
   const records = owner === null ? [] : recordsOf(owner, type, random);
   if (records.length === 0) {
     const fits = writer.add(SECTION.authority, zone.name, withTtlFor(name, [zone.negativeSoa]));

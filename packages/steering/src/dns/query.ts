@@ -11,6 +11,8 @@ const POINTER = 0xc0;
 const TYPE_OPT = 41;
 const OPTION_NSID = 3;
 const DNSSEC_OK = 0x8000;
+/** A power of two. */
+const RECENT_NAMES_COUNT = 1_024;
 
 export interface Edns {
   readonly version: number;
@@ -70,12 +72,28 @@ function readQuestion(message: Buffer): Question | null {
   const nameEnd = skipName(message, HEADER_BYTES, false);
   if (nameEnd === null || nameEnd + 4 > message.length) return null;
   return {
-    // Label lengths are below 64, so lowercasing does not change them.
-    name: message.toString('latin1', HEADER_BYTES, nameEnd).toLowerCase(),
+    name: questionName(message, nameEnd),
     type: message.readUInt16BE(nameEnd),
     class: message.readUInt16BE(nameEnd + 2),
     end: nameEnd + 4,
   };
+}
+
+/** Names of recent questions, by hash. To create a string and hash it for a `Map` costs more than to recognize it. */
+const recentNames = Array.from({ length: RECENT_NAMES_COUNT }, () => '');
+
+/** Label lengths are below 64, so lowercasing does not change them. */
+const lowerCase = (byte = 0): number => (byte >= 0x41 && byte <= 0x5a ? byte | 0x20 : byte);
+
+function questionName(message: Buffer, end: number): string {
+  let hash = 0;
+  for (let at = HEADER_BYTES; at < end; at++) hash = (Math.imul(hash, 31) + lowerCase(message[at])) | 0;
+  const slot = hash & (RECENT_NAMES_COUNT - 1);
+  const recent = recentNames[slot] ?? '';
+  let isSame = recent.length === end - HEADER_BYTES;
+  for (let at = 0; isSame && at < recent.length; at++)
+    isSame = recent.charCodeAt(at) === lowerCase(message[HEADER_BYTES + at]);
+  return isSame ? recent : (recentNames[slot] = message.toString('latin1', HEADER_BYTES, end).toLowerCase());
 }
 
 /** Returns the offset after a name, or null if the name is malformed. */

@@ -1,7 +1,7 @@
 /** Creates resource records in wire format. Which name has which records is decided in `zones.ts`. */
 import { addressBytes, type DnsCaa, type DnsEndpoint, type DnsZone } from '@flotilla/shared';
 import { SOA_EXPIRE_S, SOA_REFRESH_S, SOA_RETRY_S, ZONE_TTL_S } from './limits.ts';
-import { wireMailbox, wireName } from './names.ts';
+import { parentOf, wireMailbox, wireName } from './names.ts';
 import type { DnsRecord } from './writer.ts';
 
 export const TYPE = {
@@ -65,17 +65,27 @@ export function caaRecord({ flags, tag, value }: DnsCaa, ttlSeconds: number): Dn
   return { type: TYPE.CAA, ttlSeconds, data };
 }
 
-export function soaRecord(zone: DnsZone, serial: number): DnsRecord {
-  const primary = wireName(zone.nameServers[0] ?? zone.name);
-  const contact = wireMailbox(zone.contact);
+/** `apex` is the name of the zone in wire format. */
+export function soaRecord(zone: DnsZone, apex: string, serial: number): DnsRecord {
+  const primary = splitAtApex(wireName(zone.nameServers[0] ?? zone.name), apex);
+  const contact = splitAtApex(wireMailbox(zone.contact), apex);
   const numbers = [serial, SOA_REFRESH_S, SOA_RETRY_S, SOA_EXPIRE_S, zone.ttlSeconds];
   return {
     type: TYPE.SOA,
     ttlSeconds: ZONE_TTL_S,
     data: (writer) => {
-      writer.name(primary);
-      writer.name(contact);
+      writer.bytes(primary.labels);
+      writer.name(primary.rest);
+      writer.bytes(contact.labels);
+      writer.name(contact.rest);
       for (const value of numbers) writer.uint32(value);
     },
   };
+}
+
+/** Encodes the labels below the apex in advance, because every negative response has them, and they rarely repeat. */
+function splitAtApex(name: string, apex: string): { readonly labels: Buffer; readonly rest: string } {
+  for (let rest: string | null = name; rest !== null; rest = parentOf(rest))
+    if (rest === apex) return { labels: Buffer.from(name.slice(0, -apex.length), 'latin1'), rest: apex };
+  return { labels: Buffer.alloc(0), rest: name };
 }

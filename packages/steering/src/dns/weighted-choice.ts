@@ -43,11 +43,10 @@ export class WeightedChoice<T> {
     const step = this.#total / count;
     const first = random() * step;
     const start = Math.floor(random() * count);
-    const picked: T[] = [];
-    for (let at = 0; at < count; at++) {
-      const value = this.#values[this.#find(first + ((start + at) % count) * step)];
-      if (value !== undefined) picked.push(value);
-    }
+    // A copy has the right size, whereas `push` would reserve room for 16 more values.
+    const picked = this.#values.slice(0, count);
+    for (let at = 0; at < count; at++)
+      picked[at] = this.#values[this.#find(first + ((start + at) % count) * step)] as T;
     return picked;
   }
 

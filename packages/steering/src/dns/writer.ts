@@ -34,6 +34,8 @@ export class Writer {
   readonly #end: number;
   /** The names written so far, for compression. Created lazily: most responses only use the question's name. */
   #suffixes: Suffix[] | null = null;
+  /** The last name that could be replaced by a pointer as a whole. */
+  #lastMatch: Suffix | null = null;
   readonly #question: string;
   readonly #counts: [number, number, number] = [0, 0, 0];
   #at: number;
@@ -92,9 +94,15 @@ export class Writer {
   }
 
   name(name: string): void {
+    // A negative response has the name of its zone three times.
+    if (name === this.#lastMatch?.name) return this.uint16(POINTER | this.#lastMatch.offset);
     const suffixes = (this.#suffixes ??= this.#questionSuffixes());
     for (let start = 0; start < name.length - 1; ) {
-      for (const known of suffixes) if (isSameSuffix(known, name, start)) return this.uint16(POINTER | known.offset);
+      for (const known of suffixes) {
+        if (!isSameSuffix(known, name, start)) continue;
+        if (start === 0) this.#lastMatch = { name, start, offset: known.offset };
+        return this.uint16(POINTER | known.offset);
+      }
       if (this.#at <= POINTER_MAX) suffixes.push({ name, start, offset: this.#at });
       for (const end = nextLabel(name, start); start < end; start++) this.#buffer[this.#at++] = name.charCodeAt(start);
     }
@@ -104,6 +112,7 @@ export class Writer {
   #rollBack(at: number): void {
     this.#at = at;
     // No later name may point into the discarded records.
+    this.#lastMatch = null;
     this.#suffixes &&= this.#suffixes.filter(({ offset }) => offset < at);
   }
 

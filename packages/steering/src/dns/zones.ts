@@ -73,6 +73,8 @@ export class Zones {
   /** They change often, so they are merged into each answer instead of the table. */
   challenges: Challenges;
   readonly #owners = new Map<string, Draft>();
+  /** The wildcards among them, by the name of their parent. */
+  readonly #wildcards = new Map<string, Draft>();
   /** Many names can point to one large pool. They share its records. */
   readonly #destinations = new Map<string, Destination>();
 
@@ -129,7 +131,7 @@ export class Zones {
     for (let parent = parentOf(name); parent !== null; parent = parentOf(parent)) {
       const closest = this.#owners.get(parent);
       // RFC 4592: only a wildcard directly below the closest existing ancestor matches.
-      if (closest !== undefined) return { owner: this.#owners.get(`\x01*${parent}`) ?? null, zone: closest.zone };
+      if (closest !== undefined) return { owner: this.#wildcards.get(parent) ?? null, zone: closest.zone };
     }
     return { owner: null, zone: null };
   }
@@ -141,6 +143,7 @@ export class Zones {
     const created: Draft = { zone, records: new Map(), alias: null, targets: [] };
     this.#owners.set(name, created);
     const parent = parentOf(name);
+    if (parent !== null && name.startsWith('\x01*')) this.#wildcards.set(parent, created);
     if (name !== zone.name && parent !== null && parent !== ROOT) this.#owner(parent, zone);
     return created;
   }
@@ -213,6 +216,7 @@ function addressChoices(endpoints: readonly DnsEndpoint[], ttlSeconds: number, m
 }
 
 function makeZone(zone: DnsZone, serial: number): Zone {
-  const soa = soaRecord(zone, serial);
-  return { name: wireName(zone.name), soa, negativeSoa: { ...soa, ttlSeconds: zone.ttlSeconds } };
+  const name = wireName(zone.name);
+  const soa = soaRecord(zone, name, serial);
+  return { name, soa, negativeSoa: { ...soa, ttlSeconds: zone.ttlSeconds } };
 }
