@@ -55,9 +55,9 @@ interface SlotMemory {
   readonly payload: Buffer;
 }
 
-const pointerTo = (view: ArrayBufferView): bigint => process.getBuiltinModule('node:ffi').getRawPointer(view);
+const pointerTo = (view: NodeJS.ArrayBufferView): bigint => process.getBuiltinModule('node:ffi').getRawPointer(view);
 
-function writePointer(words: Uint32Array, at: number, target: ArrayBufferView): void {
+function writePointer(words: Uint32Array, at: number, target: NodeJS.ArrayBufferView): void {
   const pointer = pointerTo(target);
   words.set([Number(pointer & 0xffff_ffffn), Number(pointer >> 32n)], at);
 }
