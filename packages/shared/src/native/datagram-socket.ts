@@ -7,7 +7,7 @@ import { type Datagram, DATAGRAM_MAX_BYTES, DatagramBatch, type DatagramPath } f
 import { requireFunctions } from './libc.ts';
 import { type ReadableWatch, watchReadable } from './readable-watch.ts';
 
-export type { Datagram, DatagramPath };
+export type { Datagram };
 
 /** Datagrams that wait while the kernel's send buffer is full. Further ones are dropped. */
 const QUEUE_MAX_BYTES = 4_194_304;
