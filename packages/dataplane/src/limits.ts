@@ -78,8 +78,3 @@ export const INTERIM_MAX_COUNT = 32;
 export const LOOP_MAX_HOPS = 4;
 /** Window of the retry budget. */
 export const RETRY_BUDGET_WINDOW_MS = 10_000;
-/** Datagrams that one socket reads before the other sockets get their turn. */
-export const UDP_READS_PER_TURN_COUNT = 32;
-/** Replies that wait while the send buffer of a UDP socket is full. Further ones are dropped. */
-export const UDP_SEND_QUEUE_BYTES = 4_194_304;
-export const UDP_SEND_RETRY_MS = 1;

@@ -43,7 +43,7 @@ export class NativeOutput implements BatchedWriter {
   /** The events after which `flush` can continue. */
   get awaitedEvents(): number {
     const isWaiting = this.#queue !== null || (this.isEnded && !this.isShutDown);
-    return isWaiting ? (this.#wire.tls?.writeWaitsFor ?? POLL.writable) : 0;
+    return isWaiting ? POLL.writable : 0;
   }
 
   /** Whether data may be written to the socket directly, without overtaking any. */

@@ -221,7 +221,7 @@ export class NativeWire extends EventEmitter implements IoHandler {
   resume(): void {
     if (this.destroyed) return;
     this.#isPaused = false;
-    if (this.#unread !== null || this.tls?.hasBuffered() === true) this.#readSoon();
+    if (this.#unread !== null || this.tls?.hasPending() === true) this.#readSoon();
     this.updateWatch();
   }
 

@@ -12,6 +12,8 @@
  *    fail, and never reach another object that has the same number or address.
  * 5. A proxy thread records what it owns in a `Resources` table, so that the supervisor can release it after a crash.
  */
+export * from './datagram-filter.ts';
+export * from './datagram-socket.ts';
 export { isSystemError, libcFunctions, type SystemError, systemError } from './libc.ts';
 export { hasOpenssl } from './openssl.ts';
 export * from './poller.ts';

@@ -9,8 +9,8 @@ export const TICKET_KEYS_BYTES = 80;
 
 const CTRL = { mode: 33, readAhead: 41, cacheMode: 44, ticketKeys: 59, chainCert: 89, minVersion: 123 } as const;
 const VERSIONS = { '1.2': 0x303n, '1.3': 0x304n } as const;
-/** IGNORE_UNEXPECTED_EOF, NO_COMPRESSION, CIPHER_SERVER_PREFERENCE and NO_RENEGOTIATION. */
-const OPTIONS = (1n << 7n) | (1n << 17n) | (1n << 22n) | (1n << 30n);
+/** NO_COMPRESSION, CIPHER_SERVER_PREFERENCE and NO_RENEGOTIATION. */
+const OPTIONS = (1n << 17n) | (1n << 22n) | (1n << 30n);
 /** ENABLE_PARTIAL_WRITE, ACCEPT_MOVING_WRITE_BUFFER, and RELEASE_BUFFERS, which saves 34 KiB per idle connection. */
 const MODES = 0x01n | 0x02n | 0x10n;
 const MODE_NO_AUTO_CHAIN = 0x08n;

@@ -1,16 +1,26 @@
 /**
- * The server's side of one TLS connection: an `SSL`, which reads and writes its own socket. Results are those of
- * `TcpSocket`. After EAGAIN, `readWaitsFor` or `writeWaitsFor` is the event to wait for.
+ * The server's side of one TLS connection: an `SSL`. Results are those of `TcpSocket`.
+ *
+ * OpenSSL writes to the socket itself, but reads from memory. Given the socket, it would not return for as long as the
+ * client keeps sending messages without application data, such as KeyUpdate.
  */
 import { constants } from 'node:os';
 import { alpn, memoryBio, openssl, textAt } from './openssl.ts';
 import { POLL } from './poller.ts';
 import { Region } from './region.ts';
 import { RESOURCE, type Resources } from './resources.ts';
-import { libc, type TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
+import { libc, resultOf, type TcpSocket, TRANSFER_BYTES } from './tcp-socket.ts';
 
 const [FAILED, WANT_READ, WANT_WRITE, ZERO_RETURN, BIO_NOCLOSE, X509_V_OK] = [1, 2, 3, 6, 0, 0];
+const BIO_CTRL_PENDING = 10;
 const { EAGAIN, EPROTO } = constants.errno;
+/** The most bytes that one call reads from the socket, which bounds its work. */
+const RECEIVE_BYTES = 32_768;
+const RECEIVE_SIZE = BigInt(RECEIVE_BYTES);
+/** A memory BIO never shrinks, so it is replaced once it has held more than this. */
+const RETAINED_MAX_BYTES = 4_096;
+
+let ciphertext: Region | undefined;
 
 interface Start {
   readonly socket: TcpSocket;
@@ -19,8 +29,8 @@ interface Start {
 }
 
 export class TlsSession {
+  /** The event to wait for after a read or a handshake has returned EAGAIN. */
   readWaitsFor: number = POLL.readable;
-  writeWaitsFor: number = POLL.writable;
   /** The negotiated ALPN protocol, or ''. */
   alpn = '';
   readonly #ssl = openssl();
@@ -29,9 +39,10 @@ export class TlsSession {
   readonly #resources: Resources;
   readonly #slot: number;
   #address: bigint;
-  /** False while OpenSSL reads the bytes that were received before the session began. */
-  #readsSocket = false;
-  #hasEnded = false;
+  /** The memory BIO from which the `SSL` reads. The `SSL` owns it. */
+  #input: bigint;
+  #isInputLarge = true;
+  #hasPending = true;
 
   /** Use `TlsContext.accept`. */
   constructor(address: bigint, { socket, received, protocols }: Start, resources: Resources) {
@@ -40,7 +51,8 @@ export class TlsSession {
     this.#protocols = protocols;
     this.#resources = resources;
     this.#slot = resources.add(RESOURCE.tlsSession, address);
-    this.#ssl.SSL_set_bio(address, memoryBio(received), this.#ssl.BIO_new_socket(socket.fd, BIO_NOCLOSE));
+    this.#input = memoryBio(received);
+    this.#ssl.SSL_set_bio(address, this.#input, this.#ssl.BIO_new_socket(socket.fd, BIO_NOCLOSE));
   }
 
   /** OpenSSL keeps the descriptor's number, which belongs to another connection once the socket is closed. */
@@ -49,32 +61,30 @@ export class TlsSession {
     return this.#address;
   }
 
-  /** Continues the handshake. Returns 1 when it is complete. After EAGAIN, wait for `readWaitsFor`. */
+  /** Continues the handshake. Returns 1 when it is complete. */
   handshake(): number {
+    const address = this.#live;
+    const received = this.#hasPending ? 1 : this.#receive();
+    if (received <= 0) return received;
     alpn.offered = this.#protocols;
     alpn.chosen = this.alpn;
-    const result = this.#ssl.SSL_accept(this.#live);
+    const result = this.#ssl.SSL_accept(address);
     this.alpn = alpn.chosen;
-    const outcome = this.#readOutcome(result);
-    if (this.#readsSocket || outcome !== -EAGAIN || this.readWaitsFor !== POLL.readable) return outcome;
-    this.#readsSocket = true;
-    return this.#ssl.SSL_set_rfd(this.#live, this.#socket.fd) === 1 ? outcome : -EPROTO;
+    return this.#readOutcome(result);
   }
 
   /** Decrypts at most one record into the input buffer. */
   read(start: number): number {
+    const address = this.#live;
+    const received = this.#hasPending ? 1 : this.#receive();
+    if (received <= 0) return received;
     const length = TRANSFER_BYTES - start;
-    return this.#readOutcome(this.#ssl.SSL_read(this.#live, libc().input.at(start, length), length));
+    return this.#readOutcome(this.#ssl.SSL_read(address, libc().input.at(start, length), length));
   }
 
-  /** Whether OpenSSL holds received bytes, for which the socket will report no event. */
+  /** Whether the next read continues with bytes or a close_notify for which the socket will report no event. */
   hasPending(): boolean {
-    return this.#ssl.SSL_has_pending(this.#live) === 1;
-  }
-
-  /** Like {@link hasPending}, but also true after close_notify, which the next read reports again. */
-  hasBuffered(): boolean {
-    return this.#hasEnded || this.hasPending();
+    return this.#hasPending;
   }
 
   /** Writes the start of the output buffer. The next write must begin with all bytes that this one did not take. */
@@ -90,7 +100,7 @@ export class TlsSession {
     return start;
   }
 
-  /** Sends close_notify. Returns false if it must be called again after `writeWaitsFor`. */
+  /** Sends close_notify. Returns false if it must be called again when the socket is writable. */
   shutdown(): boolean {
     const result = this.#ssl.SSL_shutdown(this.#live);
     return result >= 0 || this.#writeOutcome(result) !== -EAGAIN;
@@ -126,22 +136,35 @@ export class TlsSession {
     this.#ssl.SSL_free(address);
   }
 
+  #receive(): number {
+    const address = (ciphertext ??= new Region(RECEIVE_BYTES)).at(0, RECEIVE_BYTES);
+    const count = resultOf(libc().read(this.#socket.fd, address, RECEIVE_SIZE));
+    if (count > RETAINED_MAX_BYTES) this.#isInputLarge = true;
+    return count <= 0 || this.#ssl.BIO_write(this.#input, address, count) === count ? count : -EPROTO;
+  }
+
   #readOutcome(result: number): number {
-    this.readWaitsFor = POLL.readable;
-    if (result > 0) return result;
-    const error = this.#errorOf(result, true);
-    if (error === WANT_WRITE) this.readWaitsFor = POLL.writable;
-    this.#hasEnded = error === ZERO_RETURN;
-    if (this.#hasEnded) return 0;
+    const ssl = this.#ssl;
+    const error = result > 0 ? null : this.#errorOf(result, true);
+    this.readWaitsFor = error === WANT_WRITE ? POLL.writable : POLL.readable;
+    this.#hasPending =
+      error === null
+        ? ssl.SSL_has_pending(this.#address) === 1 || ssl.BIO_ctrl(this.#input, BIO_CTRL_PENDING, 0n, 0n) > 0
+        : error !== WANT_READ;
+    if (this.#isInputLarge && !this.#hasPending) {
+      this.#input = memoryBio(Buffer.alloc(0));
+      ssl.SSL_set0_rbio(this.#address, this.#input);
+      this.#isInputLarge = false;
+    }
+    if (error === null) return result;
+    if (error === ZERO_RETURN) return 0;
     return error === WANT_READ || error === WANT_WRITE ? -EAGAIN : -EPROTO;
   }
 
+  /** A write needs to read only in the middle of a fragmented KeyUpdate or renegotiation, which counts as a failure. */
   #writeOutcome(result: number): number {
-    this.writeWaitsFor = POLL.writable;
     if (result > 0) return result;
-    const error = this.#errorOf(result, false);
-    if (error === WANT_READ) this.writeWaitsFor = POLL.readable;
-    return error === WANT_READ || error === WANT_WRITE ? -EAGAIN : -EPROTO;
+    return this.#errorOf(result, false) === WANT_WRITE ? -EAGAIN : -EPROTO;
   }
 
   /**

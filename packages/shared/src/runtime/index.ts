@@ -13,8 +13,6 @@ export * from './ports.ts';
 export * from './regex.ts';
 export * from './tcp-exchange.ts';
 export * from './text-file.ts';
-export * from '../native/datagram-filter.ts';
-export * from '../native/datagram-socket.ts';
 export * from '../native/index.ts';
 export * from '../schema/certificate-chain.ts';
 export * from '../schema/certificates.ts';
