@@ -71,7 +71,7 @@ interface Captured {
     readonly lo: number;
     readonly hi: number;
     readonly keys: readonly string[];
-    readonly values: readonly unknown[];
+    readonly valueAt: (position: number) => unknown;
   }[];
   readonly pins: { readonly slices: Iterable<Uint8Array> };
   readonly lanes: { readonly lo: number; readonly hi: number };
@@ -87,14 +87,14 @@ function* write(head: object, captured: Captured, secrets: boolean): Generator<B
   };
   add(metaLanes(meta));
   let first = true;
-  for (const { name, keys, values, lo, hi } of tables) {
+  for (const { name, keys, valueAt, lo, hi } of tables) {
     const redact = (secrets ? ALWAYS_REDACTED : REDACTED)[name];
     // Redaction changes the digest, so recompute it from the redacted rows.
     const rest = redact === undefined ? { lo, hi } : new Table<unknown>(name);
     let text = `${first ? '' : ','}"${name}":[`;
     first = false;
     for (const [at, key] of keys.entries()) {
-      const row = redact === undefined ? values[at] : redact(values[at]);
+      const row = redact === undefined ? valueAt(at) : redact(valueAt(at));
       if (rest instanceof Table) rest.set(key, row);
       text += `${at === 0 ? '' : ','}${rowText(key, row)}`;
       if (text.length < SNAPSHOT_CHUNK_BYTES) continue;

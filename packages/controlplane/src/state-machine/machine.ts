@@ -145,6 +145,15 @@ export class ClusterStateMachine implements StateMachine {
     return stateDigest(this.#state);
   }
 
+  /**
+   * Hashes the new rows of the journals. All nodes reach a checkpoint together, so hashing a thousand rows there would
+   * pause the whole cluster. Other tables stay lazy, because their rows may be overwritten many times.
+   */
+  prepareDigest(): void {
+    this.#state.history.hashPending();
+    this.#state.audit.hashPending();
+  }
+
   /** For debugging only: corrupts one number in this replica's state to simulate a bug or a memory error. */
   diverge(by = 1): void {
     const [first] = this.#state.backends.entries();

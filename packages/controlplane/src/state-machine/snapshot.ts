@@ -11,7 +11,7 @@ import { PIN_RECORD_BYTES } from '@flotilla/shared';
 import { clusterLevel, PACKED_LEVEL } from '../state/feature-level.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_ROW_MAX_BYTES } from '../state/limits.ts';
 import type { Meta, State, TableName } from '../state/state.ts';
-import { rowText } from '../state/table.ts';
+import { type CapturedRows, rowText } from '../state/table.ts';
 import { stateDigest } from './digest.ts';
 import { emptyState, rebuildDerived, TABLE_NAMES } from './registry.ts';
 import { parseLine, RowReader, RowWriter } from './snapshot-rows.ts';
@@ -58,7 +58,7 @@ export function captureState(state: State): Captured {
   };
 }
 
-type Rows = readonly { readonly keys: readonly string[]; readonly values: readonly unknown[] }[];
+type Rows = readonly CapturedRows<unknown>[];
 
 function* chained(...parts: readonly Iterable<Uint8Array>[]): Generator<Uint8Array> {
   for (const part of parts) yield* part;
@@ -66,9 +66,9 @@ function* chained(...parts: readonly Iterable<Uint8Array>[]): Generator<Uint8Arr
 
 function* packRows(tables: Rows): Generator<Uint8Array> {
   const writer = new RowWriter();
-  for (const { keys, values } of tables) {
+  for (const { keys, valueAt } of tables) {
     for (const [at, key] of keys.entries()) {
-      const full = writer.add(key, values[at]);
+      const full = writer.add(key, valueAt(at));
       if (full !== null) yield full;
     }
   }
@@ -79,9 +79,9 @@ function* packRows(tables: Rows): Generator<Uint8Array> {
 function* writeLines(tables: Rows): Generator<Uint8Array> {
   const encoder = new TextEncoder();
   let text = '';
-  for (const { keys, values } of tables) {
+  for (const { keys, valueAt } of tables) {
     for (const [at, key] of keys.entries()) {
-      text += `${rowText(key, values[at])}\n`;
+      text += `${rowText(key, valueAt(at))}\n`;
       if (text.length < SNAPSHOT_CHUNK_BYTES) continue;
       yield encoder.encode(text);
       text = '';

@@ -11,6 +11,9 @@ export interface ChangeDescription {
   readonly undo?: UndoRow;
   /** An upper bound on the UTF-8 bytes that this adds to a history row. If absent, the row is hashed to measure it. */
   readonly maxBytes?: number;
+  /** Frequent changes hash the JSON of `summary` and `undo` without building them. */
+  writeSummary?(hash: RowHash): void;
+  writeUndo?(hash: RowHash): void;
 }
 
 /** The maximum size in bytes of one character in JSON, as in `\u001f`. */
@@ -75,7 +78,7 @@ export function auditRow(change: Change): AuditRow {
 
 /** Feeds the JSON of `[index, historyRow(change)]` into the hash without building it. */
 export function writeHistoryRow(hash: RowHash, change: Change): void {
-  const { summary, undo } = change.description;
+  const { description } = change;
   writeKey(hash, change);
   hash.raw('{"revision":');
   hash.number(change.revision);
@@ -84,16 +87,16 @@ export function writeHistoryRow(hash: RowHash, change: Change): void {
   hash.raw(',"timeMs":');
   hash.number(change.timeMs);
   writeAuthorship(hash, change);
-  hash.raw(',"summary":');
-  hash.text(summary);
+  writeSummary(hash, description);
   hash.raw(',"undo":');
-  hash.raw(JSON.stringify(undo ?? {}));
+  if (description.writeUndo === undefined) hash.raw(JSON.stringify(description.undo ?? {}));
+  else description.writeUndo(hash);
   hash.raw('}]');
 }
 
 /** Feeds the JSON of `[index, auditRow(change)]` into the hash without building it. */
 export function writeAuditRow(hash: RowHash, change: Change): void {
-  const { target, summary } = change.description;
+  const { description } = change;
   writeKey(hash, change);
   hash.raw('{"index":');
   hash.number(change.index);
@@ -101,9 +104,8 @@ export function writeAuditRow(hash: RowHash, change: Change): void {
   hash.number(change.timeMs);
   writeAuthorship(hash, change);
   hash.raw(',"target":');
-  hash.text(target);
-  hash.raw(',"summary":');
-  hash.text(summary);
+  hash.text(description.target);
+  writeSummary(hash, description);
   hash.raw(',"revision":');
   hash.number(change.revision);
   hash.raw('}]');
@@ -114,6 +116,12 @@ function writeKey(hash: RowHash, { index }: Change): void {
   hash.raw('["');
   hash.number(index);
   hash.raw('",');
+}
+
+function writeSummary(hash: RowHash, description: ChangeDescription): void {
+  hash.raw(',"summary":');
+  if (description.writeSummary === undefined) hash.text(description.summary);
+  else description.writeSummary(hash);
 }
 
 function writeAuthorship(hash: RowHash, change: Change): void {

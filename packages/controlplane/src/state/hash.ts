@@ -146,24 +146,31 @@ export class RowHash {
     this.#unit(0x7d);
   }
 
-  /** Hashes a quoted JSON string. The rare strings that need escaping fall back to `JSON.stringify`. */
+  /** Hashes a quoted JSON string. */
   text(text: string): void {
-    let a = Math.imul(this.#a ^ QUOTE, 2_654_435_761);
-    let b = Math.imul(this.#b ^ QUOTE, 1_597_334_677);
-    let bytes = text.length + 2;
+    this.#unit(QUOTE);
+    this.escaped(text);
+    this.#unit(QUOTE);
+  }
+
+  /** Hashes a JSON string without its quotes. The rare strings that need escaping fall back to `JSON.stringify`. */
+  escaped(text: string): void {
+    let a = this.#a;
+    let b = this.#b;
+    let bytes = text.length;
     for (let at = 0; at < text.length; at++) {
       const unit = unitAt(text, at);
-      if (unit < 0x20 || unit === QUOTE || unit === BACKSLASH) return this.raw(JSON.stringify(text));
+      if (unit < 0x20 || unit === QUOTE || unit === BACKSLASH) return this.raw(JSON.stringify(text).slice(1, -1));
       if (unit > 0x7f) {
         // The surrogate may be unpaired, in which case JSON escapes it.
-        if (unit >= 0xd800 && unit <= 0xdfff) return this.raw(JSON.stringify(text));
+        if (unit >= 0xd800 && unit <= 0xdfff) return this.raw(JSON.stringify(text).slice(1, -1));
         bytes += extraUtf8Bytes(unit);
       }
       a = Math.imul(a ^ unit, 2_654_435_761);
       b = Math.imul(b ^ unit, 1_597_334_677);
     }
-    this.#a = Math.imul(a ^ QUOTE, 2_654_435_761);
-    this.#b = Math.imul(b ^ QUOTE, 1_597_334_677);
+    this.#a = a;
+    this.#b = b;
     this.#bytes += bytes;
   }
 

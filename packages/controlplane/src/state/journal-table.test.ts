@@ -16,9 +16,9 @@ const config: fc.Arbitrary<BackendConfig> = fc.record({
   priority: fc.nat(100),
   tags: fc.dictionary(text, text, { maxKeys: 3 }),
 });
-const numbers = fc.tuple(text, config, fc.nat(1_000)).map(([pool, item, weight]) => {
+const numbers = fc.tuple(text, config, fc.nat(1_000), fc.boolean()).map(([pool, item, weight, drains]) => {
   const row = { pool, config: item, slot: 0, enabledSinceMs: 0 };
-  return new BackendSetPlan(`${pool}/${item.id}`, row, { ...item, weight });
+  return new BackendSetPlan(`${pool}/${item.id}`, row, { ...item, weight, state: drains ? 'draining' : item.state });
 });
 const description: fc.Arbitrary<ChangeDescription> = fc.oneof(
   numbers,
@@ -41,7 +41,9 @@ function observe(section: Section<unknown>, keys: readonly string[]): unknown {
   const rows = keys.map((key) => [section.has(key), JSON.stringify(section.get(key))]);
   const all = [...section.entries()].map((row) => JSON.stringify(row));
   const { size, bytes, lo, hi } = section;
-  return [rows, all, [...section.keys()], JSON.stringify(section.capture()), size, bytes, lo, hi];
+  const captured = section.capture();
+  const capturedRows = captured.keys.map((key, at) => JSON.stringify([key, captured.valueAt(at)]));
+  return [rows, all, [...section.keys()], capturedRows, size, bytes, lo, hi];
 }
 
 const KINDS = {
@@ -100,6 +102,22 @@ test('keeps every history row within its estimated maximum size', () => {
       );
     }),
   );
+});
+
+test('returns the captured rows after newer ones have replaced them in the ring', () => {
+  const ring = new JournalTable('audit', auditRow, writeAuditRow);
+  const origin = { timeMs: 1, author: '', source: '', action: '' };
+  const appendFrom = (first: number): void => {
+    for (let index = first; index < first + 1_500; index++) {
+      ring.append(new Change({ ...origin, index }, [0, index], { target: `t${index}`, summary: '' }), 0);
+      if (ring.size > 1_000) ring.deleteOldest();
+    }
+  };
+  appendFrom(1);
+  const expected = [...ring.entries()];
+  const { keys, valueAt } = ring.capture();
+  appendFrom(1_501);
+  expect(keys.map((key, at) => [key, valueAt(at)])).toEqual(expected);
 });
 
 test('grows the ring beyond its initial capacity', () => {

@@ -7,7 +7,7 @@
  */
 import { Change } from './change.ts';
 import { hashRow, hashText, hashWritten, newLanes, type RowWriter } from './hash.ts';
-import type { Section } from './table.ts';
+import type { CapturedRows, Section } from './table.ts';
 
 /** The ring's capacity must be a power of two. This one fits the journals' limit of 1,000 rows. */
 const FIRST_CAPACITY_COUNT = 1_024;
@@ -53,17 +53,17 @@ export class JournalTable<V extends object> implements Section<V> {
   }
 
   get bytes(): number {
-    this.#hashPending();
+    this.hashPending();
     return this.#bytes;
   }
 
   get lo(): number {
-    this.#hashPending();
+    this.hashPending();
     return this.#lo;
   }
 
   get hi(): number {
-    this.#hashPending();
+    this.hashPending();
     return this.#hi;
   }
 
@@ -121,14 +121,10 @@ export class JournalTable<V extends object> implements Section<V> {
     }
   }
 
-  capture(): { readonly keys: readonly string[]; readonly values: readonly V[] } {
-    const keys: string[] = [];
-    const values: V[] = [];
-    for (const [key, value] of this.entries()) {
-      keys.push(key);
-      values.push(value);
-    }
-    return { keys, values };
+  /** Changes are immutable, so their rows can be built later, when the snapshot is written in slices. */
+  capture(): CapturedRows<V> {
+    const rows = this.#rows.slice(this.#first).concat(this.#rows.slice(0, this.#first));
+    return { keys: [...this.keys()], valueAt: (position) => this.#built(rows[position] as V | Change) };
   }
 
   #position(nth: number): number {
@@ -136,7 +132,10 @@ export class JournalTable<V extends object> implements Section<V> {
   }
 
   #rowAt(at: number): V {
-    const row = this.#rows[at] as V | Change;
+    return this.#built(this.#rows[at] as V | Change);
+  }
+
+  #built(row: V | Change): V {
     return row instanceof Change ? this.#make(row) : row;
   }
 
@@ -163,19 +162,19 @@ export class JournalTable<V extends object> implements Section<V> {
     if (key > this.#highest) this.#highest = key;
     this.#count += 1;
     this.#pendingCount += 1;
-    if (maxBytes === Infinity) return this.#hashPending();
+    if (maxBytes === Infinity) return this.hashPending();
     this.#sizes[at] = maxBytes;
     this.#pendingMaxBytes += maxBytes;
   }
 
   #replace(at: number, row: V | Change): void {
-    this.#hashPending();
+    this.hashPending();
     this.#subtract(at);
     this.#rows[at] = row;
     this.#hash(at);
   }
 
-  #hashPending(): void {
+  hashPending(): void {
     for (let nth = this.#count - this.#pendingCount; nth < this.#count; nth++) this.#hash(this.#position(nth));
     this.#pendingCount = 0;
     this.#pendingMaxBytes = 0;

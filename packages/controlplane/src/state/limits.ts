@@ -98,8 +98,11 @@ export const WITHDRAWAL_MARGIN_MS = 500;
 /** How long a returning node must run without restarting before addresses move back to it. */
 export const STEER_BACK_MS = 3_000;
 
-/** The approximate size of a snapshot chunk, which is serialized without yielding. */
-export const SNAPSHOT_CHUNK_BYTES = 262_144;
+/**
+ * The approximate size of a snapshot chunk, which is serialized without yielding. All nodes take their snapshots at about
+ * the same index, so every write in flight waits for a chunk.
+ */
+export const SNAPSHOT_CHUNK_BYTES = 32_768;
 /** The bytes restored without yielding: about 2,000 pins, each of which may touch a new memory page. */
 export const RESTORE_SLICE_BYTES = 65_536;
 /** The maximum size of a snapshot row. The largest row is a listener with a thousand routes. */

@@ -31,6 +31,12 @@ export function rowText(key: string, value: unknown): string {
   return JSON.stringify([key, value]);
 }
 
+/** The rows of a table at one point in time. `valueAt` takes a position in `keys`, and may have to build the value. */
+export interface CapturedRows<V> {
+  readonly keys: readonly string[];
+  readonly valueAt: (position: number) => V;
+}
+
 /** The interface that all tables share for reading, hashing, snapshots and restoring. */
 export interface Section<V> {
   readonly name: string;
@@ -45,8 +51,7 @@ export interface Section<V> {
   keys(): IterableIterator<string>;
   entries(): IterableIterator<[string, V]>;
   set(key: string, value: V): void;
-  /** Captures a point-in-time copy of the rows. */
-  capture(): { readonly keys: readonly string[]; readonly values: readonly V[] };
+  capture(): CapturedRows<V>;
 }
 
 export class Table<V> implements Section<V> {
@@ -139,14 +144,14 @@ export class Table<V> implements Section<V> {
     for (const [key, slot] of this.#slots) yield [key, slot.value];
   }
 
-  capture(): { readonly keys: readonly string[]; readonly values: readonly V[] } {
+  capture(): CapturedRows<V> {
     const keys: string[] = [];
     const values: V[] = [];
     for (const [key, slot] of this.#slots) {
       keys.push(key);
       values.push(slot.value);
     }
-    return { keys, values };
+    return { keys, valueAt: (position) => values[position] as V };
   }
 
   #drop(slot: Slot<V>): void {

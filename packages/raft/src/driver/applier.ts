@@ -166,8 +166,9 @@ export class Applier {
     this.#options.onEntries(entries, results);
     const isCheckpoint = toPeriod !== null || this.index % digestEvery === 0;
     // In a long backlog, hashing costs more than applying, and the peers no longer have digests this old to compare.
-    const isCompared = isCheckpoint && this.backlog < LONG_BACKLOG_COUNT;
-    this.#options.onApplied(this.index, isCompared ? stateMachine.digest() : '');
+    const isCompared = this.backlog < LONG_BACKLOG_COUNT;
+    if (isCompared && !isCheckpoint) stateMachine.prepareDigest?.();
+    this.#options.onApplied(this.index, isCompared && isCheckpoint ? stateMachine.digest() : '');
     return entries.length;
   }
 

@@ -131,6 +131,8 @@ export interface StateMachine {
   apply(entries: readonly Entry[]): readonly ApplyResult[];
   /** Returns a hex digest of the whole state. It must be equal on all replicas at the same index. */
   digest(): string;
+  /** Does work that the next `digest` would otherwise do all at once. Called between checkpoints. */
+  prepareDigest?(): void;
   /** Captures the current state. `chunks` may be read later, while new entries are being applied. */
   capture(): { readonly sizeBytes: number; readonly digest: string; readonly chunks: AsyncIterable<Uint8Array> };
   /**

@@ -5,6 +5,7 @@
 import type { ErrorDetail, StoredBackend } from '@flotilla/shared';
 import { CHAR_MAX_BYTES, type ChangeDescription } from '../../../../state/change.ts';
 import type { Context } from '../../../../state/context.ts';
+import type { RowHash } from '../../../../state/hash.ts';
 import { recordAudit, recordRevision } from '../../../../state/journal.ts';
 import type { UndoRow } from '../../../../state/rows.ts';
 import { updatedRow } from '../backend-rows.ts';
@@ -54,6 +55,27 @@ export class BackendSetPlan implements PlannedOk, ChangeDescription {
     if (after.weight !== before.weight) parts.push(`weight ${before.weight} → ${after.weight}`);
     if (after.state !== before.state) parts.push(`state ${before.state} → ${after.state}`);
     return `${this.target}: ${parts.join(', ')}`;
+  }
+
+  writeSummary(hash: RowHash): void {
+    const [before, after] = [this.#row.config, this.#config];
+    if (after.state !== before.state || after.weight === before.weight) return hash.text(this.summary);
+    hash.raw('"backend ');
+    hash.escaped(this.#key);
+    hash.raw(': weight ');
+    hash.number(before.weight);
+    hash.raw(' → ');
+    hash.number(after.weight);
+    hash.raw('"');
+  }
+
+  writeUndo(hash: RowHash): void {
+    if (this.#isDiscovered) return hash.raw('{}');
+    hash.raw('{"backends":{');
+    hash.text(this.#key);
+    hash.raw(':');
+    hash.value(this.#row.config);
+    hash.raw('}}');
   }
 
   get undo(): UndoRow {
