@@ -193,9 +193,10 @@ export class Authenticator {
 }
 
 /** Navigation from any site is allowed. Loading a response as a script, image or frame of another site is not. */
-function isCrossOrigin({ origin, host, ...fetched }: OriginHeaders): boolean {
+function isCrossOrigin(headers: OriginHeaders): boolean {
+  const { origin, host } = headers;
   if (origin !== undefined) return origin !== `http://${host}` && origin !== `https://${host}`;
-  return FOREIGN_SITES.includes(fetched['sec-fetch-site']) && fetched['sec-fetch-dest'] !== 'document';
+  return FOREIGN_SITES.includes(headers['sec-fetch-site']) && headers['sec-fetch-dest'] !== 'document';
 }
 
 /**

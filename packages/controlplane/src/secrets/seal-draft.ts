@@ -33,6 +33,7 @@ export function sealingOf(settings: ControlSettings): Sealing {
 
 /** Throws INVALID_CONFIG if a key or secret cannot be encrypted, or was encrypted with a key that this node lacks. */
 export function sealDraft(sealing: Sealing, draft: Draft): Draft {
+  if (contentOf(draft) === null) return draft;
   const errors: ErrorDetail[] = [];
   const refuseErrors = (noun: string): void => {
     if (errors.length > 0) throw new FlotillaError('INVALID_CONFIG', `${noun} cannot be stored`, { details: errors });

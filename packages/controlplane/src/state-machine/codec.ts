@@ -9,7 +9,11 @@
 import type { ErrorDetail } from '@flotilla/shared';
 import { isPacked, pack, unpack } from '@flotilla/shared/packed';
 import { checkShape, ErrorCollector, NEWEST_LEVEL, schemaAt } from '@flotilla/shared/schema';
-import { decodeBackendSet, unpackBackendSet } from '../features/configuration/state/backend-set/codec.ts';
+import {
+  decodeBackendSet,
+  packBackendSet,
+  unpackBackendSet,
+} from '../features/configuration/state/backend-set/codec.ts';
 import { decodePinsPut, encodePinsPut, PINS_PUT_BYTE } from '../features/sessions/state/pin-codec.ts';
 import type { Command, CommandType } from '../state/commands.ts';
 import { PACKED_LEVEL } from '../state/feature-level.ts';
@@ -25,7 +29,9 @@ export type Decoded =
 /** `level` is the cluster's feature level, which ensures that every member can decode the result. */
 export function encodeCommand(command: Command, level = 0): Uint8Array {
   if (command.type === 'pins.put') return encodePinsPut(command);
-  return (level >= PACKED_LEVEL ? pack(command) : null) ?? Buffer.from(JSON.stringify(command));
+  if (level < PACKED_LEVEL) return Buffer.from(JSON.stringify(command));
+  const frequent = command.type === 'backend.set' ? packBackendSet(command) : null;
+  return frequent ?? pack(command) ?? Buffer.from(JSON.stringify(command));
 }
 
 /**

@@ -105,8 +105,8 @@ export function writeEntries(writer: ByteWriter, entries: readonly Entry[]): voi
 export function readEntries(reader: ByteReader): Entry[] {
   const count = reader.u32();
   if (count * FIXED_BYTES > reader.remaining) throw new FormatError(`${count} entries do not fit`);
-  const entries: Entry[] = Array.from({ length: count });
+  const entries: Entry[] = [];
   const read = new EntryReader();
-  for (let i = 0; i < count; i++) entries[i] = read.read(reader);
+  for (let i = 0; i < count; i++) entries.push(read.read(reader));
   return entries;
 }

@@ -66,9 +66,11 @@ function compare(s: RaftState, leading: Leadership, index: Index): void {
 export function agreedIndex(s: RaftState, leading: Leadership, id: ReplicaId): Index {
   let newest = 0;
   let agreed = 0;
-  for (const [index, reports] of leading.reports) {
-    const [ours, theirs] = [s.checkpoints.get(index), reports.get(id)];
-    if (ours === undefined || theirs === undefined || index < newest) continue;
+  // Reports arrive almost in order, so going backwards avoids nearly all lookups. Writes request the status often.
+  for (const index of [...leading.reports.keys()].reverse()) {
+    if (index < newest) continue;
+    const [ours, theirs] = [s.checkpoints.get(index), leading.reports.get(index)?.get(id)];
+    if (ours === undefined || theirs === undefined) continue;
     newest = index;
     agreed = ours === theirs ? index : 0;
   }

@@ -77,14 +77,26 @@ export class Proposals {
     return this.#batch.length > 0;
   }
 
-  submit(submission: Submission): void {
-    const bytes = this.#bytes + submission.data.length;
+  submit({ data, change, once, startedMs, deadlineMs, resolve, reject }: Submission): void {
+    const bytes = this.#bytes + data.length;
     if (this.#pending.size >= PROPOSALS_PENDING_MAX_COUNT || bytes > PROPOSALS_PENDING_MAX_BYTES) {
-      submission.reject(raftError('OVERLOADED', null));
+      reject(raftError('OVERLOADED', null));
       return;
     }
     const seq = this.#nextSeq++;
-    const pending: Pending = { ...submission, seq, state: 'waiting', term: TERM_UNKNOWN, retryAtMs: 0 };
+    const pending: Pending = {
+      data,
+      change,
+      once,
+      startedMs,
+      deadlineMs,
+      resolve,
+      reject,
+      seq,
+      state: 'waiting',
+      term: TERM_UNKNOWN,
+      retryAtMs: 0,
+    };
     this.#bytes = bytes;
     this.#pending.set(seq, pending);
     this.#batch.push(pending);

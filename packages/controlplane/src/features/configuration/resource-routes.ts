@@ -205,7 +205,8 @@ function changeWithBody(
   const write = (usesTls: boolean): Promise<WriteResult> =>
     change(context, route, exchange, (ref) => draft(ref, canonicalResource(route.schema, body, usesTls)));
   const keepsPool = route.kind === 'backend' || (route.kind === 'pool' && request.method === 'PATCH');
-  if (!keepsPool || !JSON.stringify(body['address'] ?? body['backends'] ?? '').includes('://')) return write(false);
+  const addresses = keepsPool ? (body['address'] ?? body['backends']) : undefined;
+  if (addresses === undefined || !JSON.stringify(addresses).includes('://')) return write(false);
   // The scheme of a backend's URL must agree with the stored pool, which may just have changed through another node.
   const host = context.host();
   const ref = refOf(route.kind, request);
@@ -269,8 +270,8 @@ function patchDraft(ref: ResourceRef, request: FastifyRequest, body: Body): Draf
 }
 
 function isWeightOrStateOnly(body: Body): boolean {
-  for (const [field, value] of Object.entries(body)) {
-    if (value === null || (field !== 'weight' && field !== 'state')) return false;
+  for (const field in body) {
+    if (body[field] === null || (field !== 'weight' && field !== 'state')) return false;
   }
   return true;
 }

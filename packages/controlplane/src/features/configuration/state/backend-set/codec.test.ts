@@ -1,5 +1,5 @@
-/** Checks that the fast `backend.set` decoder agrees with the general parser and the schema. */
-import { unpack } from '@flotilla/shared/packed';
+/** Checks that the fast `backend.set` codec agrees with the general codec and the schema. */
+import { pack, unpack } from '@flotilla/shared/packed';
 import { checkShape, ErrorCollector } from '@flotilla/shared/schema';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -7,7 +7,7 @@ import { encodeCommand } from '../../../../state-machine/codec.ts';
 import { COMMAND_SCHEMAS } from '../../../../state-machine/registry.ts';
 import { PACKED_LEVEL } from '../../../../state/feature-level.ts';
 import type { BackendSet } from '../commands.ts';
-import { decodeBackendSet, unpackBackendSet } from './codec.ts';
+import { decodeBackendSet, packBackendSet, unpackBackendSet } from './codec.ts';
 
 const mostly = <T>(good: fc.Arbitrary<T>, invalid: fc.Arbitrary<unknown>) =>
   fc.oneof({ arbitrary: good, weight: 9 }, { arbitrary: invalid, weight: 1 });
@@ -98,6 +98,24 @@ it.each<Partial<BackendSet>>([
   // The second pass reads the strings from the cache.
   for (let time = 0; time < 2; time++)
     for (const { level, frequent } of FORMS) expect(frequent(encodeCommand(original, level))).toEqual(original);
+});
+
+it('encodes the same bytes as the general encoder, and never overwrites an earlier result', () => {
+  const edges = fc.constantFrom(0x7f, 0x80, 0xff, 0x100, 0xffff, 0x1_0000, 2 ** 32 - 1, 2 ** 32);
+  const sized = fc.constantFrom(31, 32, 255, 256).map((length) => 'x'.repeat(length));
+  const atLimits = fc.record({ pool: sized, id: sized, weight: edges, author: sized, source: sized, ifMatch: edges });
+  const results: [Uint8Array, string][] = [];
+  const hex = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString('hex');
+  fc.assert(
+    fc.property(fc.oneof(command, atLimits), (draft) => {
+      const original = { v: 1, type: 'backend.set', ...draft } as unknown as BackendSet;
+      const bytes = packBackendSet(original);
+      if (bytes !== null) results.push([bytes, hex(pack(original))]);
+    }),
+    { numRuns: 2_000 },
+  );
+  expect(results.length).toBeGreaterThan(200);
+  for (const [bytes, expected] of results) expect(hex(bytes)).toBe(expected);
 });
 
 it('returns null for input that needs the general parser', () => {

@@ -1,6 +1,6 @@
 /**
- * Fast decoder for `backend.set`, the most frequent command. It accepts only the exact layout that `encodeCommand`
- * writes, with plain ASCII strings. Otherwise it returns null, and the caller falls back to the general decoder.
+ * Fast codec for `backend.set`, the most frequent command. It handles only the usual layout, with plain ASCII strings.
+ * Otherwise it returns null, and the caller falls back to the general codec.
  *
  * The general path (msgpackr, scan and schema) takes five times as long (`bench/encoding.ts`), on every node and for
  * every weight change.
@@ -8,6 +8,7 @@
 import { WEIGHT_MAX } from '@flotilla/shared/schema';
 import type { BackendSet } from '../commands.ts';
 import { IDS, JsonReader, PackedReader, TEXTS } from './reader.ts';
+import { PackedWriter } from './writer.ts';
 
 /** The literal bytes between the field values, in either JSON or MessagePack. */
 interface Literals {
@@ -50,6 +51,9 @@ const PACKED_LITERALS: Literals = {
   end: new Uint8Array(0),
 };
 
+const PACKED_STATE = packedBytes(packed('state'));
+const writer = new PackedWriter();
+
 /** Decodes a JSON-encoded command. */
 export function decodeBackendSet(bytes: Uint8Array): BackendSet | null {
   return readBackendSet(new JsonReader(bytes), JSON_LITERALS);
@@ -61,6 +65,23 @@ export function unpackBackendSet(bytes: Uint8Array): BackendSet | null {
   const count = reader.fields();
   const command = readBackendSet(reader, PACKED_LITERALS);
   return command === null || countFields(command) !== count ? null : command;
+}
+
+/** Encodes a command as `pack` does if its fields are in the usual order. Returns null if `pack` is needed. */
+export function packBackendSet(command: BackendSet): Uint8Array | null {
+  const { pool, id, weight, state, author, source, ifMatch } = command;
+  const count = countFields(command);
+  if (command.v !== 1 || Object.keys(command).length !== count) return null;
+  const literals = PACKED_LITERALS;
+  writer.begin(count);
+  writer.text(literals.pool, pool);
+  writer.text(literals.id, id);
+  if (weight !== undefined) writer.integer(literals.weight, weight);
+  if (state !== undefined) writer.text(PACKED_STATE, state);
+  if (author !== undefined) writer.text(literals.author, author);
+  if (source !== undefined) writer.text(literals.source, source);
+  if (ifMatch !== undefined) writer.integer(literals.ifMatch, ifMatch);
+  return writer.end();
 }
 
 function readBackendSet(reader: JsonReader | PackedReader, literals: Literals): BackendSet | null {
@@ -82,6 +103,7 @@ function readBackendSet(reader: JsonReader | PackedReader, literals: Literals): 
 
 /** Counts the fields that are present. `v`, `type`, `pool` and `id` are always present. */
 function countFields({ weight, state, author, source, ifMatch }: BackendSet): number {
-  const given = [weight, state, author, source, ifMatch].filter((field) => field !== undefined);
-  return 4 + given.length;
+  return 4 + countOf(weight) + countOf(state) + countOf(author) + countOf(source) + countOf(ifMatch);
 }
+
+const countOf = (field: unknown): number => (field === undefined ? 0 : 1);
