@@ -26,8 +26,12 @@ const { values } = parseArgs({
     at: { type: 'string', default: 'leader' },
   },
 });
-/** Long enough for the JIT to compile the write path and for the heap to reach its working size. */
-const WARM_UP_SECONDS = 12;
+/**
+ * Long enough for the JIT to compile the paths of writes and snapshots, and for the heap to reach its working size.
+ * etcd only has to create its keys.
+ */
+const WARM_UP_SECONDS = { etcd: 2, flotilla: 20 };
+const SIDES = ['etcd', 'flotilla'] as const;
 const seconds = Number(values.seconds);
 const folder = mkdtempSync(join(tmpdir(), 'flotilla-writes-'));
 
@@ -68,34 +72,49 @@ async function acceptsWrites(url: string): Promise<boolean> {
   return response.ok;
 }
 
-const ETCD = 'http://127.0.0.1:12379';
+const etcdUrl = (number: number): string => `http://127.0.0.1:${number}2379`;
+
+async function etcdLeaderNumber(): Promise<number | null> {
+  for (const number of NUMBERS) {
+    const response = await fetch(`${etcdUrl(number)}/v3/maintenance/status`, { method: 'POST', body: '{}' });
+    const { header, leader } = (await response.json()) as { header: { member_id: string }; leader?: string };
+    if (header.member_id === leader) return number;
+  }
+  return null;
+}
+
+/** Both products are loaded at a member with the same role, because forwarding costs time. */
+const targetFor = (leader: number): number => (values.at === 'leader' ? leader : (leader % NUMBERS.length) + 1);
+
 const etcd = startEtcd();
 const table: Record<string, Record<string, number>> = {};
 try {
-  await waitFor('etcd', () => acceptsWrites(ETCD), { timeoutMs: 60_000 });
+  await waitFor('etcd', () => acceptsWrites(etcdUrl(1)), { timeoutMs: 60_000 });
   const demo = await startDemo(join(folder, 'demo'));
   try {
-    const leader = await leaderNumber();
-    const number = values.at === 'leader' ? leader : (NUMBERS.find((candidate) => candidate !== leader) as number);
+    const etcdLeader = await waitFor('a leader of etcd', etcdLeaderNumber);
     const sides = {
-      etcd: { url: ETCD, lua: script('puts.lua', PUTS) },
-      flotilla: { url: api(number), lua: script('weights.lua', WEIGHTS) },
+      etcd: { url: etcdUrl(targetFor(etcdLeader)), lua: script('puts.lua', PUTS) },
+      flotilla: { url: api(targetFor(await leaderNumber())), lua: script('weights.lua', WEIGHTS) },
     };
     const write = (side: keyof typeof sides, connections: number, lastsSeconds: number): TimedLoad =>
       wrk(sides[side].url, { seconds: lastsSeconds, connections, script: sides[side].lua });
-    write('flotilla', 64, WARM_UP_SECONDS);
+    for (const side of SIDES) write(side, 64, WARM_UP_SECONDS[side]);
     for (const connections of values.connections.split(',').map(Number)) {
       const loads: Record<keyof typeof sides, TimedLoad[]> = { etcd: [], flotilla: [] };
       for (let round = 0; round < Number(values.rounds); round += 1)
-        for (const side of ['etcd', 'flotilla'] as const) loads[side].push(write(side, connections, seconds));
+        for (const side of SIDES) loads[side].push(write(side, connections, seconds));
       const medianOf = (side: keyof typeof sides, field: keyof TimedLoad): number =>
         median(loads[side].map((load) => load[field]));
-      for (const side of ['etcd', 'flotilla'] as const)
+      const ratioOf = (side: keyof typeof sides, field: keyof TimedLoad): number =>
+        Number((medianOf(side, field) / medianOf('etcd', field)).toFixed(2));
+      for (const side of SIDES)
         table[`${connections} connections, ${side}`] = {
           'writes/s': Math.round(medianOf(side, 'perSecond')),
           'p50 ms': medianOf(side, 'p50Ms'),
           'p99 ms': medianOf(side, 'p99Ms'),
-          ratio: Number((medianOf(side, 'perSecond') / medianOf('etcd', 'perSecond')).toFixed(2)),
+          'rate ratio': ratioOf(side, 'perSecond'),
+          'p99 ratio': ratioOf(side, 'p99Ms'),
         };
     }
   } finally {
