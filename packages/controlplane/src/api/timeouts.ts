@@ -6,9 +6,11 @@ import type { Server } from 'node:http';
 import { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import { apiIdleMs, apiKeepAliveMs, apiRequestTimeoutMs } from '../limits.ts';
+import { acceptInBursts } from './accept-bursts.ts';
 
-/** Applies the timeouts to new connections. */
+/** Applies the timeouts to new connections, and shortens their wait in the accept queue, which no timeout covers. */
 export function applyTimeouts(server: Server): void {
+  acceptInBursts(server);
   server.requestTimeout = apiRequestTimeoutMs;
   server.keepAliveTimeout = apiKeepAliveMs;
   server.keepAliveTimeoutBuffer = apiIdleMs - apiKeepAliveMs;
