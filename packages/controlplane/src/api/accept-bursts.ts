@@ -1,6 +1,6 @@
 /**
- * Accepts several API connections per event loop turn. libuv accepts only one, and a turn of a busy control thread takes
- * milliseconds, so the last connection of a client's pool would wait hundreds of them for its first response.
+ * Accepts several API connections per event loop turn. libuv accepts only one, and a turn of a busy control thread
+ * takes milliseconds, so the last connection of a client's pool would wait hundreds of them for its first response.
  *
  * This uses the internals of `net.Server`. With another version of Node.js, or without `node:ffi`, it does nothing.
  */
@@ -30,7 +30,7 @@ function load() {
 
 let libc: ReturnType<typeof load> | undefined;
 
-/** Call it before the TCP server listens. All connections still pass Node's own code, which enforces `maxConnections`. */
+/** Call it before the server listens. Every connection still passes Node's code, which enforces `maxConnections`. */
 export function acceptInBursts(server: Server): void {
   if (!hasKnownSocketHandles()) return;
   server.on('listening', () => {

@@ -99,8 +99,8 @@ export const WITHDRAWAL_MARGIN_MS = 500;
 export const STEER_BACK_MS = 3_000;
 
 /**
- * The approximate size of a snapshot chunk, which is serialized without yielding. All nodes take their snapshots at about
- * the same index, so every write in flight waits for a chunk.
+ * The approximate size of a snapshot chunk, which is serialized without yielding. All nodes take their snapshots at
+ * about the same index, so every write in flight waits for a chunk.
  */
 export const SNAPSHOT_CHUNK_BYTES = 32_768;
 /** The bytes restored without yielding: about 2,000 pins, each of which may touch a new memory page. */
