@@ -9,10 +9,11 @@ import {
   hasOpenssl,
   POLL_EVENTS_COUNT,
   Poller,
-  Resources,
+  type Resources,
   Ring,
   SplicePipe,
   type TcpSocket,
+  threadResources,
   transferBuffers,
 } from '@flotilla/shared/runtime';
 import { SendBatch } from './send-batch.ts';
@@ -161,7 +162,8 @@ let current: IoLoop | null = null;
  * available. `resources` is where the thread records its descriptors. Only that of the first call is used.
  */
 export function selectIo(wanted: ProxyIo, resources?: SharedArrayBuffer): ProxyIo {
-  current = wanted !== 'node' && hasNativeIo() && hasOpenssl() ? (loop ??= new IoLoop(new Resources(resources))) : null;
+  current =
+    wanted !== 'node' && hasNativeIo() && hasOpenssl() ? (loop ??= new IoLoop(threadResources(resources))) : null;
   if (current === null) return 'node';
   return current.useRing(wanted === 'io_uring') ? 'io_uring' : 'epoll';
 }

@@ -10,7 +10,7 @@
  *    offset and length is checked against it before a call.
  * 4. A descriptor, mapping or OpenSSL object has one owner, whose `close` forgets it before releasing it. Later calls
  *    fail, and never reach another object that has the same number or address.
- * 5. A proxy thread records what it owns in a `Resources` table, so that the supervisor can release it after a crash.
+ * 5. A thread records what it owns in a `Resources` table, so that the supervisor can release it after a crash.
  */
 export * from './datagram-filter.ts';
 export * from './datagram-socket.ts';
@@ -18,7 +18,7 @@ export { isSystemError, libcFunctions, type SystemError, systemError } from './l
 export { hasOpenssl } from './openssl.ts';
 export * from './poller.ts';
 export * from './readable-watch.ts';
-export { allocateResources, releaseResources, Resources } from './resources.ts';
+export { allocateResources, releaseResources, Resources, threadResources } from './resources.ts';
 export * from './ring.ts';
 export * from './splice-pipe.ts';
 export { type IpEndpoint, TcpSocket, TRANSFER_BYTES, transferBuffers } from './tcp-socket.ts';

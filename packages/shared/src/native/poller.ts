@@ -26,8 +26,8 @@ export class Poller {
   readonly #watch: ReadableWatch;
 
   /** `onReady` is called in each loop iteration in which `wait` has events. The poller lives as long as its thread. */
-  constructor(onReady: () => void) {
-    this.#watch = watchReadable(checked(this.#libc.epoll_create1(EPOLL_CLOEXEC), 'epoll_create1'), onReady);
+  constructor(onReady: (poller: Poller) => void) {
+    this.#watch = watchReadable(checked(this.#libc.epoll_create1(EPOLL_CLOEXEC), 'epoll_create1'), () => onReady(this));
     this.#watch.keepAlive(false);
   }
 

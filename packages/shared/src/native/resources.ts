@@ -41,6 +41,13 @@ export class Resources {
   }
 }
 
+let own: Resources | undefined;
+
+/** Returns this thread's table. Its first call chooses the memory: the supervisor's, or else a private one. */
+export function threadResources(memory?: SharedArrayBuffer): Resources {
+  return (own ??= new Resources(memory));
+}
+
 /** Releases what a thread has left. The thread must have exited. */
 export function releaseResources(memory: SharedArrayBuffer): void {
   const table = new Float64Array(memory);

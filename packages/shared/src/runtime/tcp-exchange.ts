@@ -1,77 +1,85 @@
 /**
- * Performs one short TCP exchange directly on a Node.js socket handle. This takes less than half the CPU time of a
- * `net.Socket`, which matters at thousands of health checks per second. Requires `hasKnownSocketHandles()`.
+ * Performs one short TCP exchange without a `net.Socket`, which would take several times the CPU time. That matters at
+ * thousands of health checks per second. Requires `hasNativeIo()`.
  */
-import { isIPv4 } from 'node:net';
-import { systemError } from '../native/libc.ts';
+import { constants } from 'node:os';
+import { POLL, Poller, systemError, TcpSocket, threadResources, transferBuffers } from '../native/index.ts';
+import { ipSocketAddress } from './native-socket.ts';
 
 export interface TcpExchangeEvents {
-  /** Returns the request as Latin-1, or null to send nothing. */
+  /** Returns the request as Latin-1, or null to send nothing. It must fit into the socket's send buffer. */
   connected(): string | null;
   received(latin1: string): void;
   /** `error` is null if the peer closed the connection. */
   ended(error: Error | null): void;
 }
 
-interface Handle {
-  onread: () => void;
-  connect(request: object, ip: string, port: number): number;
-  connect6(request: object, ip: string, port: number): number;
-  useUserBuffer(buffer: Uint8Array): void;
-  readStart(): number;
-  writeLatin1String(request: null, text: string): number | { oncomplete: () => void };
-  close(): void;
-}
-
-interface Bindings {
-  readonly TCP: new (type: number) => Handle;
-  readonly TCPConnectWrap: new () => { oncomplete: (status: number) => void };
-  readonly constants: { readonly SOCKET: number };
-  readonly streamBaseState: Int32Array;
-  readonly kReadBytesOrError: number;
-}
-
-const END_OF_STREAM = -4095;
-const READ_BYTES = 4_096;
-let shared: { readonly bindings: Bindings; readonly buffer: Buffer } | undefined;
-
-const ignore = (): void => undefined;
-
-function load(): NonNullable<typeof shared> {
-  const { binding } = process as unknown as { binding(name: string): Bindings };
-  const { streamBaseState, kReadBytesOrError } = binding('stream_wrap');
-  return { bindings: { ...binding('tcp_wrap'), streamBaseState, kReadBytesOrError }, buffer: Buffer.alloc(READ_BYTES) };
-}
+/** Open exchanges by their serial number. */
+const exchanges = new Map<number, Exchange>();
+let lastSerial = 0;
+let poller: Poller | undefined;
 
 /**
- * Connects, and returns a function that closes the connection. Events are never emitted synchronously, or after
- * closing.
+ * Connects to an address without a zone ID, and returns a function that closes the connection. Throws if it cannot
+ * start. Events are never emitted synchronously, or after closing.
  */
 export function exchangeOverTcp(ip: string, port: number, events: TcpExchangeEvents): () => void {
-  const { bindings, buffer } = (shared ??= load());
-  const handle = new bindings.TCP(bindings.constants.SOCKET);
-  const request = new bindings.TCPConnectWrap();
-  request.oncomplete = (status) => {
-    if (status !== 0) return events.ended(systemError(-status, 'connect'));
-    const text = events.connected();
-    if (text === null) return;
-    handle.useUserBuffer(buffer);
-    handle.onread = () => {
-      const length = bindings.streamBaseState[bindings.kReadBytesOrError] as number;
-      if (length > 0) events.received(buffer.toString('latin1', 0, length));
-      else if (length < 0) events.ended(length === END_OF_STREAM ? null : systemError(-length, 'read'));
-    };
-    handle.readStart();
+  poller ??= new Poller(dispatch);
+  const exchange = new Exchange(poller, TcpSocket.connect(ipSocketAddress(ip, port), threadResources()), events);
+  return () => exchange.close();
+}
+
+function dispatch(source: Poller): void {
+  const count = source.wait();
+  for (let at = 0; at < count; at++) exchanges.get(source.serialAt(at))?.ready(source.eventsAt(at));
+}
+
+class Exchange {
+  readonly #serial = (lastSerial = (lastSerial + 1) | 0);
+  readonly #poller: Poller;
+  readonly #socket: TcpSocket;
+  readonly #events: TcpExchangeEvents;
+  #watched = 0;
+
+  constructor(source: Poller, socket: TcpSocket, events: TcpExchangeEvents) {
+    this.#poller = source;
+    this.#socket = socket;
+    this.#events = events;
+    exchanges.set(this.#serial, this);
+    if (exchanges.size === 1) source.keepAlive(true);
+    this.#watch(POLL.writable);
+  }
+
+  ready(events: number): void {
+    if (this.#watched === POLL.readable) return this.#read();
+    const errno = (events & POLL.failed) === 0 ? 0 : this.#socket.takeError();
+    if (errno !== 0) return this.#end(systemError(errno, 'connect'));
+    const text = this.#events.connected();
+    if (this.#socket.fd < 0) return;
     // If the write fails, so does the read.
-    const write = handle.writeLatin1String(null, text);
-    if (typeof write === 'object') write.oncomplete = ignore;
-  };
-  const status = isIPv4(ip) ? handle.connect(request, ip, port) : handle.connect6(request, ip, port);
-  if (status !== 0) queueMicrotask(() => request.oncomplete(status));
-  return () => {
-    // These two native objects survive until a full GC. Clear their callbacks, which would retain all state of the
-    // exchange.
-    request.oncomplete = handle.onread = ignore;
-    handle.close();
-  };
+    if (text !== null) this.#socket.write(transferBuffers().output.write(text, 'latin1'));
+    this.#watch(POLL.readable);
+  }
+
+  close(): void {
+    this.#socket.close();
+    if (exchanges.delete(this.#serial) && exchanges.size === 0) this.#poller.keepAlive(false);
+  }
+
+  /** If the kernel refuses, no event follows, and the caller's timeout ends the exchange. */
+  #watch(events: number): void {
+    this.#poller.change(this.#socket, this.#serial, this.#watched, events);
+    this.#watched = events;
+  }
+
+  #read(): void {
+    const result = this.#socket.read();
+    if (result > 0) this.#events.received(transferBuffers().input.toString('latin1', 0, result));
+    else if (result !== -constants.errno.EAGAIN) this.#end(result === 0 ? null : systemError(-result, 'read'));
+  }
+
+  #end(error: Error | null): void {
+    this.close();
+    this.#events.ended(error);
+  }
 }

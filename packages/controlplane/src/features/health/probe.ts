@@ -7,7 +7,7 @@
 import { connect as connectTcp, isIP, isIPv4, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { hostText, targetText } from '@flotilla/shared';
-import { exchangeOverTcp, hasKnownSocketHandles, type TcpExchangeEvents } from '@flotilla/shared/runtime';
+import { exchangeOverTcp, hasNativeIo, type TcpExchangeEvents } from '@flotilla/shared/runtime';
 import { examinesBody } from '@flotilla/shared/schema';
 import { networkErrorText } from '../../rpc/network-error.ts';
 import { probeBodyMaxBytes, probeDetailMaxBytes } from '../../limits.ts';
@@ -27,7 +27,7 @@ const CLOSED = 'connection closed without a response';
 /** PROXY v2 header with the LOCAL command, which marks a connection as originating from the proxy itself. */
 const PROXY_V2_LOCAL = Buffer.from('0d0a0d0a000d0a515549540a20000000', 'hex');
 
-const hasHandles = hasKnownSocketHandles();
+const canUseNativeIo = hasNativeIo();
 // After an event loop stall, a response may be waiting unread. `setImmediate` lets sockets be read before timing out.
 const timeouts = new Deadlines<Probe>((due) => void setImmediate(() => due.forEach((pending) => pending.expire())));
 
@@ -87,7 +87,9 @@ function isPlain({ host, tls, proxyProtocol, http2, health }: ProbeTarget): bool
   const { protocol } = health;
   const isSimple =
     protocol === 'tcp' ? health.steps === undefined : protocol === 'http' && !http2 && !examinesBody(health);
-  return hasHandles && isSimple && tls === null && proxyProtocol === 'none' && isIP(host) !== 0;
+  return (
+    canUseNativeIo && isSimple && tls === null && proxyProtocol === 'none' && isIP(host) !== 0 && !host.includes('%')
+  );
 }
 
 class PlainProbe implements TcpExchangeEvents {
