@@ -2,10 +2,10 @@
  * The metrics of the control thread. The counters of the proxy threads are rendered by exposition.ts. Values that can
  * be read at scrape time are not tracked in between.
  */
-import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { RaftMetrics } from '@flotilla/raft';
-import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { DurationHistogram } from './duration-histogram.ts';
+import { EventLoopDelay } from './event-loop.ts';
 import { type Family, render } from './exposition.ts';
 
 const FAST_BUCKETS = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5];
@@ -15,9 +15,6 @@ const PROBES = {
   help: 'Duration of health checks by this node.',
   buckets: FAST_BUCKETS,
 };
-/** Each sample wakes the thread. At 10 ms, sampling would cause nearly half of the wake-ups of an idle node. */
-const LOOP_RESOLUTION_MS = 25;
-const NS_PER_S = 1e9;
 
 export interface RaftGauges {
   readonly isLeader: boolean;
@@ -34,7 +31,7 @@ export interface RaftGauges {
 
 export class ControlMetrics {
   readonly registry = new Registry();
-  readonly #loop = monitorEventLoopDelay({ resolution: LOOP_RESOLUTION_MS });
+  readonly #loop = new EventLoopDelay(this.registry);
   readonly #probesByPool = new Map<string, DurationHistogram>();
   readonly #commits = durations('raft_commit_seconds', 'Time from proposing a command to applying it on this node.');
   readonly #fsyncs = durations('raft_fsync_seconds', 'Duration of a synced write to the log.');
@@ -45,13 +42,11 @@ export class ControlMetrics {
   readonly #gauges: Readonly<Record<'leader' | 'known' | 'term' | 'commit' | 'applied' | 'revision' | 'fenced', Gauge>>;
   readonly #pinsSkipped: Counter;
   readonly #lag: Gauge;
-  readonly #delay: Gauge;
   /** Callbacks for the Raft node and its transport. */
   readonly raft: RaftMetrics;
 
   constructor(version: string) {
     const registers = [this.registry];
-    collectDefaultMetrics({ register: this.registry });
     const build = { name: 'flotilla_build_info', help: 'Always 1; the label is the version of the running node.' };
     new Gauge({ ...build, registers, labelNames: ['version'] }).set({ version }, 1);
     const gauge = (name: string, help: string) => new Gauge({ name: `flotilla_${name}`, help, registers });
@@ -114,13 +109,6 @@ export class ControlMetrics {
       registers,
       labelNames: ['peer'],
     });
-    this.#delay = new Gauge({
-      name: 'flotilla_event_loop_delay_seconds',
-      help: "Delay of the control thread's event loop since the last scrape.",
-      registers,
-      labelNames: ['quantile'],
-    });
-    this.#loop.enable();
   }
 
   probed(pool: string, seconds: number): void {
@@ -141,24 +129,13 @@ export class ControlMetrics {
     this.#propagation.observe(seconds);
   }
 
-  /** Mean event loop delay in ms, excluding the sampling interval. */
   get eventLoopDelayMs(): number {
-    const meanMs = this.#loop.mean / 1e6;
-    return Number.isFinite(meanMs) ? Math.max(0, Math.round((meanMs - LOOP_RESOLUTION_MS) * 100) / 100) : 0;
+    return Math.round(this.#loop.meanMs * 100) / 100;
   }
 
   async text(values: RaftGauges | null, families: readonly Family[]): Promise<string> {
     if (values !== null) this.#set(values);
-    for (const [quantile, percentile] of [
-      ['0.5', 50],
-      ['0.99', 99],
-      ['1', 100],
-    ] as const)
-      this.#delay.set(
-        { quantile },
-        Math.max(0, this.#loop.percentile(percentile) / NS_PER_S - LOOP_RESOLUTION_MS / 1000),
-      );
-    this.#loop.reset();
+    this.#loop.collect();
     const own = [this.#commits, this.#fsyncs, this.#propagation].map((histogram) => histogram.family());
     const lines = [...this.#probesByPool].flatMap(([pool, histogram]) => histogram.lines({ pool }));
     own.push({ name: PROBES.name, help: PROBES.help, type: 'histogram', lines });
@@ -166,7 +143,7 @@ export class ControlMetrics {
   }
 
   close(): void {
-    this.#loop.disable();
+    this.#loop.close();
     this.registry.clear();
   }
 
