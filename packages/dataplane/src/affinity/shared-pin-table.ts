@@ -59,13 +59,12 @@ export class SharedPinTable implements PinTable {
   #skipped = 0;
   #flush: NodeJS.Timeout | null = null;
   #confirming: IterableIterator<[string, LocalPin]> | null = null;
-  readonly #confirm: NodeJS.Timeout;
+  /** Runs only while there are local pins. */
+  #confirm: NodeJS.Timeout | null = null;
   unconfirmed = false;
 
   constructor(options: SharedPinOptions) {
     this.#options = options;
-    this.#confirm = setInterval(() => this.confirm(), CONFIRM_MS);
-    this.#confirm.unref();
   }
 
   /** Switches to the committed table in `memory`. */
@@ -106,6 +105,7 @@ export class SharedPinTable implements PinTable {
     if (local !== undefined) this.#remove(mapKey, local);
     this.#local.set(mapKey, { pool, key, backendId, isNeeded, proposedMs: nowMs, expiresMs: nowMs + ttlMs });
     this.#localKeyChars += key.length;
+    this.#confirm ??= setInterval(() => this.confirm(), CONFIRM_MS).unref();
     if (this.#local.size > LOCAL_MAX_COUNT || this.#localKeyChars > LOCAL_KEYS_MAX_CHARS) this.#evictOldest();
     this.#propose(pool, key, isNeeded ? slot | PIN_NEEDED : slot);
   }
@@ -116,7 +116,8 @@ export class SharedPinTable implements PinTable {
    * other nodes pin the session elsewhere.
    */
   confirm(): void {
-    if (this.#local.size === 0 || this.#reader === null) return;
+    if (this.#local.size === 0) return this.#stopConfirming();
+    if (this.#reader === null) return;
     const nowMs = this.#options.logNowMs();
     this.#confirming ??= this.#local.entries();
     for (let left = CONFIRM_COUNT; left > 0; left--) {
@@ -134,13 +135,18 @@ export class SharedPinTable implements PinTable {
   }
 
   close(): void {
-    clearInterval(this.#confirm);
+    this.#stopConfirming();
     if (this.#flush !== null) clearTimeout(this.#flush);
   }
 
   /** The number of local pins that have not yet been seen in the committed table. */
   get localCount(): number {
     return this.#local.size;
+  }
+
+  #stopConfirming(): void {
+    if (this.#confirm !== null) clearInterval(this.#confirm);
+    this.#confirm = null;
   }
 
   #hasChoiceChanged({ pool: name, key, backendId }: LocalPin): boolean {

@@ -1,9 +1,9 @@
-/** Tests the timer wheel with a fake clock: accuracy, restarts, cancellation and long pauses. */
+/** Tests the timer wheel with a fake clock (accuracy, restarts, cancellation, long pauses), and its sleep. */
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { waitFor } from '@flotilla/shared/testing';
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { Timers } from './timers.ts';
 
 setFlagsFromString('--expose-gc');
@@ -111,4 +111,28 @@ test('allows cancelling a timer after the wheel is closed', () => {
   const timer = timers.after(60, () => {});
   timers.close();
   expect(() => timer.cancel()).not.toThrow();
+});
+
+async function sleepingWheel(): Promise<Timers> {
+  const timers = new Timers();
+  onTestFinished(() => timers.close());
+  timers.start();
+  await waitFor('the wheel to sleep', () => timers.isAsleep);
+  return timers;
+}
+
+test('returns the current time when it is read during sleep, and sleeps again', async () => {
+  const timers = await sleepingWheel();
+  const beforeMs = performance.now();
+  expect(timers.nowMs).toBeGreaterThanOrEqual(beforeMs);
+  expect(timers.isAsleep).toBe(false);
+  await waitFor('the wheel to sleep again', () => timers.isAsleep);
+});
+
+test('wakes for a new timer, and again when the timer is due', async () => {
+  const timers = await sleepingWheel();
+  const dueMs = performance.now() + 300;
+  const fired = new Promise<number>((resolve) => timers.after(300, () => resolve(performance.now())));
+  expect(timers.isAsleep).toBe(false);
+  expect(await fired).toBeGreaterThanOrEqual(dueMs);
 });

@@ -5,10 +5,15 @@
  * A timer fires up to one tick late, never early. Extending a timer only updates its deadline; it moves to its new slot
  * when the wheel reaches the old one. Use one timer per purpose (idle, request head and so on), so that deadlines only
  * move forward, which is the cheap case.
+ *
+ * After a tick in which nothing used the wheel, it sleeps until its next occupied slot. Reading the time or queuing a
+ * timer wakes it, so callers never see an old time.
  */
 
 const TICK_MS = 20;
 const SLOT_COUNT = 512;
+/** The number of empty slots from which sleeping saves wake-ups. */
+const SLEEP_MIN_COUNT = 3;
 
 export class Timer {
   /** When the timer is due, or Infinity if it has fired or was cancelled. */
@@ -51,32 +56,44 @@ export class Timers {
   readonly #slots: Timer[][] = Array.from({ length: SLOT_COUNT }, () => []);
   readonly #now: () => number;
   readonly #onLag: (delayMs: number) => void;
+  /** An injected clock may jump, so the wheel has to poll it. */
+  readonly #maySleep: boolean;
   #interval: NodeJS.Timeout | null = null;
+  /** Replaces the interval while the wheel sleeps. */
+  #alarm: NodeJS.Timeout | null = null;
+  /** Whether the time was read or a timer was queued since the last tick. Always false during sleep. */
+  #isUsed = false;
   #tick: number;
   #nowMs: number;
+  /** When `advance` should be called next. */
+  #dueMs: number;
 
   /** `onLag` is called on every tick with the number of milliseconds by which the tick was late. */
-  constructor(now: () => number = () => performance.now(), onLag: (delayMs: number) => void = () => {}) {
-    this.#now = now;
+  constructor(now?: () => number, onLag: (delayMs: number) => void = () => {}) {
+    this.#now = now ?? (() => performance.now());
+    this.#maySleep = now === undefined;
     this.#onLag = onLag;
-    this.#nowMs = now();
+    this.#nowMs = this.#now();
+    this.#dueMs = this.#nowMs + TICK_MS;
     this.#tick = Math.floor(this.#nowMs / TICK_MS);
   }
 
   /** The time of the last tick. Up to one tick old, but avoids reading the clock. */
   get nowMs(): number {
+    if (!this.#isUsed) this.#use();
     return this.#nowMs;
   }
 
+  get isAsleep(): boolean {
+    return this.#alarm !== null;
+  }
+
   start(): void {
-    if (this.#interval !== null) return;
-    this.#interval = setInterval(() => this.advance(), TICK_MS);
-    this.#interval.unref();
+    if (this.#interval === null) this.#wake();
   }
 
   close(): void {
-    if (this.#interval !== null) clearInterval(this.#interval);
-    this.#interval = null;
+    this.#stopTicking();
     for (const slot of this.#slots) for (const timer of slot.splice(0)) timer.forget();
   }
 
@@ -97,9 +114,9 @@ export class Timers {
 
   /** Runs the timers that are due. Called by the interval, or directly by tests with a fake clock. */
   advance(): void {
-    const beforeMs = this.#nowMs;
     this.#nowMs = this.#now();
-    this.#onLag(Math.max(0, this.#nowMs - beforeMs - TICK_MS));
+    this.#onLag(Math.max(0, this.#nowMs - this.#dueMs));
+    this.#dueMs = this.#nowMs + TICK_MS;
     const target = Math.floor(this.#nowMs / TICK_MS);
     // After a pause longer than one revolution, a single revolution is enough to visit every slot.
     let tick = Math.max(this.#tick, target - SLOT_COUNT);
@@ -110,7 +127,47 @@ export class Timers {
     }
   }
 
+  #use(): void {
+    this.#isUsed = true;
+    if (this.#alarm !== null) this.#wake();
+  }
+
+  #wake(): void {
+    this.#stopTicking();
+    this.#nowMs = this.#now();
+    this.#dueMs = this.#nowMs + TICK_MS;
+    this.#interval = setInterval(() => this.#onTick(), TICK_MS).unref();
+  }
+
+  #stopTicking(): void {
+    if (this.#interval !== null) clearInterval(this.#interval);
+    if (this.#alarm !== null) clearTimeout(this.#alarm);
+    this.#interval = this.#alarm = null;
+  }
+
+  #onTick(): void {
+    const dueMs = this.#dueMs;
+    const wasUsed = this.#isUsed;
+    this.#isUsed = false;
+    this.advance();
+    // A late tick keeps the wheel awake, so that `onLag` reports when the delays have ended.
+    const isQuiet = !wasUsed && this.#nowMs - dueMs < TICK_MS;
+    // A callback may have closed the wheel.
+    if (isQuiet && this.#maySleep && this.#interval !== null) this.#sleep();
+  }
+
+  #sleep(): void {
+    let empty = 0;
+    while (empty < SLOT_COUNT && this.#slots[(this.#tick + empty) % SLOT_COUNT]?.length === 0) empty++;
+    if (empty < SLEEP_MIN_COUNT) return;
+    this.#stopTicking();
+    this.#isUsed = false;
+    // The first tick after the alarm runs the slot.
+    this.#alarm = setTimeout(() => this.#wake(), (this.#tick + empty) * TICK_MS - this.#nowMs + 1).unref();
+  }
+
   #enqueue(timer: Timer): void {
+    if (!this.#isUsed) this.#use();
     timer.queuedTick = Math.max(Math.floor(timer.deadlineMs / TICK_MS), this.#tick);
     const slot = this.#slots[timer.queuedTick % SLOT_COUNT] as Timer[];
     timer.slot = slot;

@@ -64,7 +64,10 @@ export interface SteeringOptions {
 export class Steering {
   readonly session = randomBytes(incarnationBytes).toString('hex');
   readonly #options: SteeringOptions;
-  readonly #timers: readonly NodeJS.Timeout[];
+  readonly #timer: NodeJS.Timeout;
+  readonly #takeover: EarlyTakeover;
+  /** Runs only while the kernel engine serves listeners, because it wakes the thread often. */
+  #takeoverTimer: NodeJS.Timeout | undefined;
   readonly #reporter: AgentReporter;
   readonly dns: DnsFeed;
   readonly #flowSync: FlowSync;
@@ -107,7 +110,7 @@ export class Steering {
       send: (message) => this.#port?.send(message),
       onStatusChange: () => this.reconcile(),
     });
-    const takeover = new EarlyTakeover({
+    this.#takeover = new EarlyTakeover({
       nodeId: options.host.nodeId,
       state: () => options.host.state,
       catchUp: () => options.host.read('linearizable'),
@@ -118,11 +121,8 @@ export class Steering {
         options.log.info({ addresses }, 'steering: the holder is unresponsive; the kernel engine takes over early');
       },
     });
-    this.#timers = [
-      setInterval(() => (this.#services.length === 0 ? undefined : void takeover.check()), earlyTakeoverCheckMs),
-      // The plan depends on log time, which advances without a change notification.
-      setInterval(() => this.reconcile(), steeringCheckMs),
-    ];
+    // The plan depends on log time, which advances without a change notification.
+    this.#timer = setInterval(() => this.reconcile(), steeringCheckMs);
   }
 
   /** The latest status of the steering agent, or null if it has not reported. */
@@ -162,6 +162,7 @@ export class Steering {
     }
     const isServing = !this.#hasPortOffset && isTrusted(host.state, host.nodeId);
     this.#services = isServing ? kernelServices(host.state) : [];
+    this.#watchHolders(this.#services.length > 0);
     this.#unserved.update(host.state, this.#options);
     const view = this.#view();
     const text = JSON.stringify(view);
@@ -235,7 +236,8 @@ export class Steering {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    for (const timer of this.#timers) clearInterval(timer);
+    clearInterval(this.#timer);
+    this.#watchHolders(false);
     const port = this.#port;
     this.#port = null;
     const [isRemoved] = await Promise.all([port?.close(), this.#renewals.close()]);
@@ -245,6 +247,15 @@ export class Steering {
     await host
       .proposeOwn({ type: 'steerer.leave', id: host.nodeId, session: this.session }, renewEveryMs)
       .catch(() => undefined);
+  }
+
+  #watchHolders(isNeeded: boolean): void {
+    if (isNeeded) {
+      this.#takeoverTimer ??= setInterval(() => void this.#takeover.check(), earlyTakeoverCheckMs);
+      return;
+    }
+    clearInterval(this.#takeoverTimer);
+    this.#takeoverTimer = undefined;
   }
 
   get #hasPortOffset(): boolean {
