@@ -137,7 +137,7 @@ class Control implements ControlHandle {
       coreRoutes(app, this.#node.api);
       for (const feature of this.#features) feature.routes?.(app);
     };
-    const server = (this.#server = await createServer(options, addRoutes));
+    const server = (this.#server = createServer(options, addRoutes));
     await whenAddressExists(
       () => server.listen({ host: apiListen.host, port: apiListen.port }),
       (reason) => this.#log.warn({ reason }, 'waiting for this machine to get the address in apiListen'),

@@ -50,7 +50,7 @@ it('logs rejected calls with the identity of the caller', async () => {
   const records: CallRecord[] = [];
   const authenticator = new Authenticator([testToken('viewer', 'vega', 'grafana')]);
   const options = { authenticator, tls: null, version: '0', onInternalError: () => undefined };
-  const app = await createServer({ ...options, onCallRecord: (record) => void records.push(record) }, (routes) =>
+  const app = createServer({ ...options, onCallRecord: (record) => void records.push(record) }, (routes) =>
     routes.get('/secret', { config: { role: 'admin' } }, () => 'secret'),
   );
   try {

@@ -1,81 +1,43 @@
-/** Serves the OpenAPI document at /openapi.json and Swagger UI at /docs. */
-import swagger from '@fastify/swagger';
-import swaggerUi from '@fastify/swagger-ui';
-import { type Endpoint, ErrorResponseSchema, RESPONSES, WATCH_EVENTS } from '@flotilla/shared/api';
-import type { FastifyInstance } from 'fastify';
-import type { ApiRole, StaticPage } from '../ports.ts';
-import { API_PAGE_POLICY } from './routes/dashboard.ts';
-
-/** `pages` provides the dashboard's logo and stylesheet. */
-export async function addOpenApi(app: FastifyInstance, version: string, pages: readonly StaticPage[]): Promise<void> {
-  await app.register(swagger, {
-    openapi: {
-      openapi: '3.1.0',
-      info: {
-        title: 'Flotilla',
-        version,
-        description: 'Every node serves this API with the same data. Errors have code, message, hint and retry.',
-      },
-      components: {
-        securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
-        schemas: { Error: ErrorResponseSchema as object },
-      },
-    },
-    transform: ({ schema, url, route }) => ({
-      url,
-      schema: { ...schema, ...access(route.config?.role), response: responses(`${route.method} ${url}`) },
-    }),
-  });
-  const contentOf = (path: string): string => String(pages.find((page) => page.path === path)?.body ?? '');
-  const mark = { type: 'image/svg+xml', content: contentOf('/mark.svg') };
-  await app.register(swaggerUi, {
-    routePrefix: '/docs',
-    // The default policy upgrades all requests to HTTPS, which breaks an API without TLS.
-    staticCSP: API_PAGE_POLICY,
-    logo: mark,
-    theme: {
-      title: 'Flotilla API',
-      css: [{ filename: 'flotilla.css', content: contentOf('/api-page.css') }],
-      favicon: [{ filename: 'mark.svg', rel: 'icon', sizes: 'any', ...mark }],
-    },
-    uiConfig: { requestInterceptor: withTabToken, showMutatedRequest: false, defaultModelsExpandDepth: -1 },
-  });
-  app.get('/openapi.json', { schema: { hide: true } }, () => app.swagger());
-}
-
 /**
- * Reuses the token of a user who signed in to the dashboard in this tab. Runs in the browser, so it must not reference
- * anything in this module.
+ * Serves the OpenAPI document at /openapi.json and Swagger UI at /docs. Most nodes never get such a request, so the
+ * libraries are loaded by the first one. A running server accepts no more plug-ins, so they get their own instance.
  */
-function withTabToken(request: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
-  const { url, headers } = request as { readonly url: string; readonly headers: Record<string, string> };
-  const { origin } = globalThis as unknown as { readonly origin: string };
-  const token = globalThis.sessionStorage.getItem('flotilla-token');
-  if (token !== null && new URL(url).origin === origin) headers['Authorization'] ??= `Bearer ${token}`;
-  return request;
+import { FlotillaError } from '@flotilla/shared';
+import type { FastifyInstance, RouteOptions } from 'fastify';
+import type { ClusterHost } from '../host/cluster-host.ts';
+import type { StaticPage } from '../ports.ts';
+
+const PATHS = ['/openapi.json', '/docs', '/docs/*'];
+const HOP_BY_HOP = new Set(['connection', 'transfer-encoding']);
+
+interface OpenApiOptions {
+  readonly version: string;
+  readonly pages: readonly StaticPage[];
+  readonly host: () => ClusterHost | null;
 }
 
-/** Returns the security fields of an operation. `x-role` is the minimum role required. */
-function access(role: ApiRole | undefined): object {
-  return role === undefined ? { security: [] } : { security: [{ token: [] }], 'x-role': role };
-}
-
-/** The endpoints that do not respond with JSON. */
-const OTHER_CONTENT: Readonly<Record<string, object>> = {
-  'GET /metrics': { 'text/plain': { schema: { type: 'string' } } },
-  'GET /v1/watch': {
-    'text/event-stream': {
-      schema: { type: 'object', description: 'The data of each event, by event name.', properties: WATCH_EVENTS },
-    },
-  },
-};
-
-function responses(endpoint: string): object {
-  const json = (schema: object): object => ({ 'application/json': { schema } });
-  const content = OTHER_CONTENT[endpoint] ?? json(RESPONSES[endpoint as Endpoint]);
-  return {
-    200: { description: 'Success', content },
-    ...(endpoint === 'GET /ready' ? { 503: { description: 'The node is not ready', content } } : {}),
-    default: { description: 'Error', content: json({ $ref: '#/components/schemas/Error' }) },
+/** Describes the routes that are added after this call. */
+export function addOpenApi(app: FastifyInstance, { version, pages, host }: OpenApiOptions): void {
+  const routes: RouteOptions[] = [];
+  let documents: Promise<FastifyInstance> | undefined;
+  const load = async (): Promise<FastifyInstance> => {
+    const end = host()?.announceBusy();
+    try {
+      const { buildDocuments } = await import('./openapi-documents.ts');
+      return await buildDocuments(routes, version, pages);
+    } finally {
+      end?.();
+    }
   };
+  for (const path of PATHS)
+    app.get(path, async ({ url, headers }, reply) => {
+      const response = await (await (documents ??= load())).inject({ url, headers });
+      if (response.statusCode >= 400) throw new FlotillaError('NOT_FOUND', 'the documentation has no such file');
+      for (const [name, value] of Object.entries(response.headers))
+        if (!HOP_BY_HOP.has(name)) reply.header(name, value);
+      return reply.code(response.statusCode).send(response.statusCode >= 300 ? undefined : response.rawPayload);
+    });
+  app.addHook('onRoute', (route: RouteOptions) => {
+    if (route.method !== 'HEAD') routes.push(route);
+  });
 }

@@ -8,7 +8,14 @@ import type { Socket } from 'node:net';
 import { Server as TlsServer } from 'node:tls';
 import { type ErrorCode, FlotillaError } from '@flotilla/shared';
 import { Ajv, type AnySchema, type ErrorObject, type ValidateFunction } from 'ajv';
-import { fastify, type FastifyInstance, type FastifyRequest, type RouteOptions } from 'fastify';
+import {
+  fastify,
+  type FastifyInstance,
+  type FastifyRequest,
+  type FastifySchemaCompiler,
+  type FastifyServerOptions,
+  type RouteOptions,
+} from 'fastify';
 import { CALL_FIELD } from '../rpc/node-identity.ts';
 import type { ClusterHost } from '../host/cluster-host.ts';
 import { apiConnectionsMax, bodyLimitBytes, urlParameterMaxBytes } from '../limits.ts';
@@ -57,14 +64,17 @@ export interface ServerOptions {
 
 const JSON_TYPE = 'application/json; charset=utf-8';
 
+type Compilers = NonNullable<NonNullable<FastifyServerOptions['schemaController']>['compilersFactory']>;
+
 export type Routes = (app: FastifyInstance) => void;
 
-export async function createServer(options: ServerOptions, routes: Routes): Promise<FastifyInstance> {
+export function createServer(options: ServerOptions, routes: Routes): FastifyInstance {
   const message = { IncomingMessage: RequestMessage };
   const app = fastify({
     logger: false,
     bodyLimit: bodyLimitBytes,
     forceCloseConnections: true,
+    schemaController: { compilersFactory: schemaCompilers() },
     routerOptions: { maxParamLength: urlParameterMaxBytes, ignoreTrailingSlash: true },
     clientErrorHandler: (error, socket) => rejectMalformed(error, socket),
     frameworkErrors: (error, _request, reply) => sendError(reply, toFlotillaError(error)),
@@ -73,12 +83,12 @@ export async function createServer(options: ServerOptions, routes: Routes): Prom
   app.server.maxConnections = apiConnectionsMax;
   applyTimeouts(app.server);
   app.server.on('checkExpectation', refuseExpectation);
-  addBodyParsers(app, announceLongWork(app, options.host ?? (() => null)));
-  addValidation(app);
+  const host = options.host ?? (() => null);
+  addBodyParsers(app, announceLongWork(app, host));
   addAuthentication(app, options.authenticator);
   addCommandLog(app, options.onCallRecord);
   addErrors(app, options);
-  await addOpenApi(app, options.version, options.pages ?? []);
+  addOpenApi(app, { version: options.version, pages: options.pages ?? [], host });
   routes(app);
   return app;
 }
@@ -90,8 +100,11 @@ export function renewCertificate(app: FastifyInstance, tls: TlsFiles): void {
 
 const secureContext = ({ certPem: cert, keyPem: key }: TlsFiles) => ({ cert, key, minVersion: 'TLSv1.2' as const });
 
-/** Query values are coerced from strings, but JSON bodies are not. Unknown fields are rejected. */
-function addValidation(app: FastifyInstance): void {
+/**
+ * Query values are coerced from strings, but JSON bodies are not. Unknown fields are rejected. Given these factories,
+ * Fastify does not load its own compilers.
+ */
+function schemaCompilers(): Compilers {
   const shared = {
     removeAdditional: false,
     useDefaults: false,
@@ -101,11 +114,13 @@ function addValidation(app: FastifyInstance): void {
   } as const;
   const strict = new Ajv(shared);
   const coercing = new Ajv({ ...shared, coerceTypes: true });
-  app.setValidatorCompiler<AnySchema>(({ schema, httpPart }) => {
+  const validator: FastifySchemaCompiler<AnySchema> = ({ schema, httpPart }) => {
     if (httpPart !== 'body') return onFirstUse(coercing, schema);
     return typeof schema === 'object' && VALIDATED_LATER in schema ? () => true : onFirstUse(strict, schema);
-  });
-  app.setSerializerCompiler(() => (value) => JSON.stringify(value));
+  };
+  const serializer = () => (value: unknown) => JSON.stringify(value);
+  // Fastify declares the types of its own compilers, although it accepts any.
+  return { buildValidator: () => validator, buildSerializer: () => serializer } as unknown as Compilers;
 }
 
 /**
