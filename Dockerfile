@@ -34,11 +34,13 @@ COPY --from=dependencies /opt/flotilla /opt/flotilla
 RUN install -d -o node -g node /var/lib/flotilla /var/cache/flotilla
 USER node
 # Fill the compile cache. Otherwise every start, and every health check, would strip the types of the sources again. The
-# cache is specific to the user and to V8's flags.
+# cache is specific to the user and to V8's flags. The worker threads load their code with one more flag, which
+# packages/node/src/supervisor/startup-memory.ts sets.
 RUN cd /opt/flotilla/packages \
  && flags='--single-threaded-gc --no-allocation-site-pretenuring --compaction-max-evacuated-bytes-mb=1' \
  && node $flags cli/src/main.ts --help >/dev/null \
- && node $flags -e "for (const name of ['node', 'controlplane', 'dataplane']) await import('./' + name + '/src/index.ts')"
+ && load="for (const name of ['node', 'controlplane', 'dataplane']) import('./' + name + '/src/index.ts')" \
+ && node $flags -e "v8.setFlagsFromString('--semi-space-growth-factor=1'); new worker_threads.Worker(process.argv[1], { eval: true })" "$load"
 WORKDIR /var/lib/flotilla
 EXPOSE 7400 7500 8080
 STOPSIGNAL SIGTERM

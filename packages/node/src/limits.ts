@@ -9,6 +9,9 @@ export const RESTART_BACKOFF_MAX_MS = 5_000;
 /** The backoff is reset once a thread has run for this long. */
 export const RESTART_HEALTHY_AFTER_MS = 30_000;
 
+/** A thread that has not reported by then counts as loaded. Older code, after an in-place restart, never reports. */
+export const LOADING_MAX_MS = 10_000;
+
 /** The default time that open requests get to finish when the node stops. */
 export const DRAIN_DEFAULT_MS = 4_000;
 export const DRAIN_MAX_MS = 3_600_000;

@@ -2,6 +2,7 @@
  * Runs a node until it stops: the supervisor, signal handling, the PID file and standard input. The caller exits the
  * process with the returned code.
  */
+import { flushCompileCache } from 'node:module';
 import { escapeControlCharacters, EXIT, errorText } from '@flotilla/shared';
 import { createLogger, disabledFeatures, type Logger, reserveFileTable } from '@flotilla/shared/runtime';
 import { dataDirError, tightenDataDir } from './data-dir.ts';
@@ -102,6 +103,8 @@ function superviseUntilStopped(
     if (process.env.FLOTILLA_DEBUG === 'diverge') process.on('SIGUSR2', () => supervisor.divergeControl());
     if (settings.stopOnStdinClose) watchStdin(() => stopCode === null && onSignal('stdin closed'));
     supervisor.start();
+    // Frees this thread's copy of its compiled code.
+    flushCompileCache();
     manager?.start(() => supervisor.probe());
   });
 }

@@ -4,6 +4,7 @@ import { errorText, type LivenessProbe } from '@flotilla/shared';
 import type { Logger } from '@flotilla/shared/runtime';
 import { STOP_GRACE_MS } from '../limits.ts';
 import { Backoff } from './backoff.ts';
+import { spawnCompactly } from './startup-memory.ts';
 
 export interface SupervisedThreadOptions {
   readonly name: string;
@@ -39,7 +40,7 @@ export class SupervisedThread {
   start(): void {
     this.#stopping = false;
     const startedMs = performance.now();
-    const worker = this.#options.spawn();
+    const worker = spawnCompactly(this.#options.spawn);
     let failure: unknown = null;
     this.#worker = worker;
     this.#isProbePending = this.#supportsProbes = false;

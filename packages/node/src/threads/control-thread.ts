@@ -13,15 +13,16 @@ import type { ControlToSupervisor } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { kernelChoice, startSteering } from '@flotilla/steering';
+import { finishLoading } from '../supervisor/startup-memory.ts';
 import type { ControlThreadData, ToControlThread } from './control-thread-data.ts';
 import { toControlSettings } from './control-settings.ts';
 import { exitCodeOf } from './exit-code.ts';
-import { ExternalLog } from './external-log.ts';
 
 if (parentPort === null) throw new Error('control-thread.ts is started by the supervisor, as a worker thread');
 const supervisor = parentPort;
 const { settings, memory, proxyPorts } = workerData as ControlThreadData;
-const externalLog = settings.store ? new ExternalLog(settings.store) : null;
+const externalLog = settings.store ? new (await import('./external-log.ts')).ExternalLog(settings.store) : null;
+finishLoading();
 const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'control' });
 const send = (message: ControlToSupervisor): void => supervisor.postMessage(message);
 const onEnd = (how: 'restart' | 'stop'): void => send({ type: how });
