@@ -4,7 +4,6 @@
  *
  * Connections always allow half-open: the peer can still receive after it has finished sending.
  */
-import { NativeWire } from './native-wire.ts';
 
 export interface Receiver {
   /** Receives incoming data. `buffer` is valid only during the call, so copy any data that is needed later. */
@@ -61,16 +60,4 @@ export interface Wire {
 export interface DialedWire extends Wire {
   /** Lets the thread exit while this connection is open. */
   unref(): unknown;
-}
-
-/**
- * Delivers all further data to `receiver`, replacing any previous consumer. The buffer is valid only during the call.
- */
-export function receive(wire: Wire, receiver: Receiver): void {
-  if (wire instanceof NativeWire) {
-    wire.receiver = receiver;
-    return;
-  }
-  wire.removeAllListeners('data');
-  wire.on('data', (chunk) => receiver.received(chunk, chunk.length));
 }

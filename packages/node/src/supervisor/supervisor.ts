@@ -216,7 +216,8 @@ export class Supervisor {
     const proxyPorts = this.#proxies.flatMap(({ worker }, threadId) =>
       worker === null ? [] : [{ threadId, port: connect(worker) }],
     );
-    const data: ControlThreadData = { settings: this.#settings, memory: this.#memory, proxyPorts };
+    const resources = allocateResources();
+    const data: ControlThreadData = { settings: this.#settings, memory: this.#memory, proxyPorts, resources };
     const worker = new Worker(this.#code.thread('control-thread'), {
       name: 'control',
       workerData: data,
@@ -226,6 +227,7 @@ export class Supervisor {
         maxYoungGenerationSizeMb: this.#settings.witness ? WITNESS_YOUNG_MAX_MB : CONTROL_YOUNG_MAX_MB,
       },
     });
+    worker.once('exit', () => releaseResources(resources));
     worker.on('message', (message: ControlToSupervisor) => this.#onControl(message));
     return worker;
   }

@@ -34,6 +34,8 @@ export type ThreadSettings = Pick<NodeSettings, ReleasedKey> & Partial<NodeSetti
 export interface ControlThreadData {
   readonly settings: ThreadSettings;
   readonly memory: SharedMemory;
+  /** Where the thread records the sockets of its health checks. Released supervisors omit this. */
+  readonly resources?: SharedArrayBuffer;
   readonly proxyPorts: readonly { readonly threadId: number; readonly port: MessagePort }[];
 }
 

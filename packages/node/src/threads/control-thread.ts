@@ -10,7 +10,7 @@ import { dashboardFiles } from '@flotilla/dashboard';
 import { explain } from '@flotilla/dataplane/table';
 import { errorText } from '@flotilla/shared';
 import type { ControlToSupervisor } from '@flotilla/shared';
-import { createLogger } from '@flotilla/shared/runtime';
+import { createLogger, threadResources } from '@flotilla/shared/runtime';
 import { NICENESS, setThreadNiceness } from '@flotilla/shared/thread-priority';
 import { kernelChoice, startSteering } from '@flotilla/steering';
 import { finishLoading } from '../supervisor/startup-memory.ts';
@@ -20,7 +20,8 @@ import { exitCodeOf } from './exit-code.ts';
 
 if (parentPort === null) throw new Error('control-thread.ts is started by the supervisor, as a worker thread');
 const supervisor = parentPort;
-const { settings, memory, proxyPorts } = workerData as ControlThreadData;
+const { settings, memory, proxyPorts, resources } = workerData as ControlThreadData;
+threadResources(resources);
 const externalLog = settings.store ? new (await import('./external-log.ts')).ExternalLog(settings.store) : null;
 finishLoading();
 const log = createLogger({ level: settings.logLevel, nodeId: settings.nodeId, thread: 'control' });

@@ -70,6 +70,8 @@ export class TlsSession {
     alpn.chosen = this.alpn;
     const result = this.#ssl.SSL_accept(address);
     this.alpn = alpn.chosen;
+    // An optional certificate that failed verification leaves errors, which Node.js would report on its own sockets.
+    if (result > 0) this.#ssl.ERR_clear_error();
     return this.#readOutcome(result);
   }
 
