@@ -59,8 +59,8 @@ test.each([null, 'root'])('sends the intermediate certificate with the client CA
 
 test.each(VERSIONS)('only a trusted optional certificate gives an identity, also in resumed %s', async (maxVersion) => {
   const port = await start('root');
-  const impostor = await TestAuthority.create('root');
-  for (const authority of [root, impostor]) {
+  const unknown = await TestAuthority.create('unknown');
+  for (const authority of [root, unknown]) {
     const { certPem: cert, keyPem: key } = await authority.issue('alice');
     let session: Buffer | undefined;
     for (const isResumed of [false, true]) {

@@ -1,16 +1,19 @@
 /** Tests that the I/O loop neither spins nor harms other connections if sockets, handlers or the process fail. */
 import { spawn } from 'node:child_process';
-import { createCipheriv, createHmac } from 'node:crypto';
+import { createCipheriv, createHmac, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import { Duplex } from 'node:stream';
-import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { connect as connectTls, type ConnectionOptions, type TLSSocket } from 'node:tls';
 import type { ProxyIo } from '@flotilla/shared';
-import { POLL } from '@flotilla/shared/runtime';
+import { POLL, TICKET_KEYS_BYTES } from '@flotilla/shared/runtime';
 import { CERTIFICATE_ONE, waitFor } from '@flotilla/shared/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { SocketWriter } from '../http1/socket-writer.ts';
+import { peekServerName } from '../listeners/peek-server-name.ts';
+import { TlsAcceptor } from '../listeners/tls-acceptor.ts';
+import { TestAuthority } from '../testing/certificates.ts';
 import { RawPeer, rawClient } from '../testing/raw-tcp.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import type { NativeWire } from './native-wire.ts';
@@ -21,6 +24,14 @@ const NATIVE_IO: readonly ProxyIo[] = process.platform === 'linux' ? ['io_uring'
 /** A spinning loop makes thousands of iterations while `idleIterations` waits. A slow machine only makes fewer. */
 const IDLE_ITERATIONS_MAX_COUNT = 100;
 const CORRUPT_RECORD = Buffer.concat([Buffer.from([23, 3, 3, 0, 32]), Buffer.alloc(32)]);
+const OPTIONAL_CLIENT_AUTH = {
+  minVersion: '1.3',
+  ciphers: ['TLS_AES_128_GCM_SHA256', 'ECDHE-ECDSA-AES128-GCM-SHA256'],
+  alpn: [],
+  ticketKeys: randomBytes(TICKET_KEYS_BYTES),
+  sessionIdContext: 'test',
+  requiresClientCertificate: false,
+} as const;
 
 function idleIterations(): Promise<number> {
   const count = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
@@ -63,11 +74,15 @@ async function dial(port: number): Promise<RawPeer> {
 type Send = (tcp: Socket, bytes: Buffer, done: () => void) => void;
 
 /** Starts a TLS client whose records go through `send`. */
-function dialTls(port: number, send: Send = (tcp, bytes, done) => tcp.write(bytes, done)) {
+function dialTls(
+  port: number,
+  send: Send = (tcp, bytes, done) => tcp.write(bytes, done),
+  options: ConnectionOptions = {},
+) {
   const tcp = connect({ host: '127.0.0.1', port, noDelay: true }).on('error', () => {});
   const stream = new Duplex({ read() {}, write: (bytes: Buffer, _, done) => send(tcp, bytes, done) });
   tcp.on('data', (bytes) => stream.push(bytes));
-  const peer = new RawPeer(connectTls({ socket: stream, rejectUnauthorized: false }));
+  const peer = new RawPeer(connectTls({ ...options, socket: stream, rejectUnauthorized: false }));
   onTestFinished(() => void tcp.destroy());
   return { tcp, peer };
 }
@@ -197,7 +212,10 @@ describe.each(NATIVE_IO.slice(-1))('TLS with %s', (io) => {
 
   test('delivers records and close_notify that OpenSSL has read ahead, without a further event', async () => {
     const { port, wires } = await listen(io, true, () => {});
-    const { tcp, peer } = dialTls(port, (socket, bytes, done) => void (socket.write(bytes), done()));
+    const { tcp, peer } = dialTls(port, (socket, bytes, done) => {
+      socket.write(bytes);
+      done();
+    });
     const wire = await until('the handshake', () => wires[0]);
     let text = '';
     wire.on('data', (chunk: Buffer) => {
@@ -227,6 +245,25 @@ describe.each(NATIVE_IO.slice(-1))('TLS with %s', (io) => {
     broken.tcp.write(CORRUPT_RECORD);
     healthy.peer.send('fine.');
     expect(await healthy.peer.contains('.')).toBe('fine.');
+  });
+
+  test("a client certificate with a wrong signature leaves no error for the thread's Node.js sockets", async () => {
+    const [trusted, impostor] = [await TestAuthority.create('root'), await TestAuthority.create('root')];
+    // This client shares OpenSSL's error queue with the server, as a connection to a backend does.
+    const echoing = await listen(io, true);
+    const { peer: bystander } = dialTls(echoing.port);
+    bystander.send('first.');
+    await bystander.contains('first.');
+    const secured = (): void => void echoing.wires[0]?.write('second.', 'latin1');
+    const { port } = await listen(io, false, (wire) => peekServerName(wire, () => acceptor.accept(wire, secured)));
+    const acceptor = new TlsAcceptor({ ...OPTIONAL_CLIENT_AUTH, clientCa: trusted.certPem }, [CERTIFICATE_ONE]);
+    onTestFinished(() => acceptor.close());
+    const { certPem: cert, keyPem: key } = await impostor.issue('alice');
+    // This client must not read its session tickets, which would clear the queue.
+    const { tcp, peer } = dialTls(port, undefined, { cert, key });
+    peer.socket.once('secureConnect', () => tcp.pause());
+    await until('the echo', () => bystander.received.includes('second.') || bystander.closed);
+    expect(bystander.error).toBeNull();
   });
 
   test('a corrupt record closes a connection whose send buffer has no room for the alert', async () => {
@@ -265,6 +302,11 @@ describe.each(NATIVE_IO.slice(-1))('TLS with %s', (io) => {
     const { peer } = dialTls(port, (tcp, bytes, done) => tcp.write((hello ??= bytes) && bytes, done));
     await once(peer.socket as TLSSocket, 'secureConnect');
     const burst = await Promise.all(Array.from({ length: burstCount }, () => dial(port)));
+    // The server accepts a limited number of connections per turn, so let it catch up.
+    for (const text of ['1', '2', '3']) {
+      peer.send(text);
+      await peer.contains(text);
+    }
     const answeredCount = (): number => burst.filter(({ received }) => received !== '').length;
     for (const { socket } of burst) socket.write(hello!);
     peer.send('ping');
