@@ -40,6 +40,7 @@ const IO_TESTS =
         'packages/dataplane/src/downstream/{client-disconnect,closing,http2-threads}.test.ts',
         'packages/dataplane/src/listeners/{stream,tls}-*.test.ts',
         'packages/dataplane/src/request/{keep-alive-race,random-disconnects,streaming}.test.ts',
+        'packages/dataplane/src/wire/{isolation,native-certificates}.test.ts',
         'packages/dataplane/src/upstream/{early-responses,pool}.test.ts',
       ];
 

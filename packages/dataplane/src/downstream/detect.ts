@@ -4,7 +4,7 @@
  */
 import type { Accepted, ClientConnection } from '../base/connection.ts';
 import { PREFACE } from '../http2/protocol.ts';
-import { receive } from '../wire/wire.ts';
+import { receive } from '../wire/receive.ts';
 import { Http1Connection } from './http1-connection.ts';
 import { Http2Connection } from './http2-connection.ts';
 

@@ -21,7 +21,7 @@ import type { ClientSide } from '../request/client.ts';
 import { engineOf } from '../request/engine.ts';
 import { RequestPipeline } from '../request/pipeline.ts';
 import { refuse } from '../request/refuse.ts';
-import { receive } from '../wire/wire.ts';
+import { receive } from '../wire/receive.ts';
 import type { Wire } from '../wire/wire.ts';
 import { exchangeTimeout, WATCH_MAX_MS, watchMs } from './exchange-timeout.ts';
 import { probeClient } from './half-close.ts';

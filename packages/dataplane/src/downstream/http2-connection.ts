@@ -11,7 +11,7 @@ import type { SessionOwner } from '../http2/session.ts';
 import type { Http2Stream, StreamUser } from '../http2/stream.ts';
 import { engineOf } from '../request/engine.ts';
 import type { HttpEngine } from '../request/engine.ts';
-import { receive } from '../wire/wire.ts';
+import { receive } from '../wire/receive.ts';
 import { HttpConnection } from './http-connection.ts';
 import { ServerStream } from './server-stream.ts';
 import type { StreamClient } from './server-stream.ts';

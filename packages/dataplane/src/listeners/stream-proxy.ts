@@ -8,7 +8,7 @@ import type { Accepted, ClientConnection } from '../base/connection.ts';
 import type { Timer } from '../base/timers.ts';
 import { SocketWriter } from '../http1/socket-writer.ts';
 import type { Pool } from '../routing/table.ts';
-import { receive } from '../wire/wire.ts';
+import { receive } from '../wire/receive.ts';
 import type { DialedWire, Receiver, Wire } from '../wire/wire.ts';
 import { parseClientHello } from './client-hello.ts';
 import { BACKEND_POLL_MS } from './limits.ts';

@@ -17,7 +17,8 @@ import { TestAuthority } from '../testing/certificates.ts';
 import { RawPeer, rawClient } from '../testing/raw-tcp.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import type { NativeWire } from './native-wire.ts';
-import { receive, type Wire } from './wire.ts';
+import { receive } from './receive.ts';
+import type { Wire } from './wire.ts';
 import { atEndOfTurn } from './write-turn.ts';
 
 const NATIVE_IO: readonly ProxyIo[] = process.platform === 'linux' ? ['io_uring', 'epoll'] : [];

@@ -11,7 +11,7 @@ import { TestAuthority } from '../testing/certificates.ts';
 import { listenOnLoopback } from '../testing/wire-server.ts';
 import { NativeWire } from './native-wire.ts';
 import type { WireServer } from './wire-server.ts';
-import { receive } from './wire.ts';
+import { receive } from './receive.ts';
 import type { Wire } from './wire.ts';
 
 const servers: WireServer[] = [];

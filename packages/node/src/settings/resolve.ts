@@ -216,8 +216,8 @@ class Reader {
     return defaultValue;
   }
 
-  choice(key: SettingKey, defaultValue: string, choices: readonly string[]): string {
-    const text = this.text(key) ?? defaultValue;
+  choice<T extends string>(key: SettingKey, defaultValue: T, choices: readonly T[]): T {
+    const text = (this.text(key) ?? defaultValue) as T;
     if (!choices.includes(text)) this.report(key, `"${text}" is not one of ${choices.join(', ')}`);
     return text;
   }
