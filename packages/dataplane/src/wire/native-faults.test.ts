@@ -21,8 +21,6 @@ import { receive, type Wire } from './wire.ts';
 import { atEndOfTurn } from './write-turn.ts';
 
 const NATIVE_IO: readonly ProxyIo[] = process.platform === 'linux' ? ['io_uring', 'epoll'] : [];
-/** A spinning loop makes thousands of iterations while `idleIterations` waits. A slow machine only makes fewer. */
-const IDLE_ITERATIONS_MAX_COUNT = 100;
 const CORRUPT_RECORD = Buffer.concat([Buffer.from([23, 3, 3, 0, 32]), Buffer.alloc(32)]);
 const OPTIONAL_CLIENT_AUTH = {
   minVersion: '1.3',
@@ -33,10 +31,17 @@ const OPTIONAL_CLIENT_AUTH = {
   requiresClientCertificate: false,
 } as const;
 
-function idleIterations(): Promise<number> {
+/**
+ * Resolves once the event loop is idle, which a spinning one never is. Garbage collection and earlier tests can also
+ * keep it busy, but only for a while. A child process gets the source of this function.
+ */
+async function untilIdle(): Promise<void> {
+  const [windowMs, iterationsMaxCount] = [30, 20];
   const count = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
-  const before = count();
-  return new Promise((resolve) => void setTimeout(() => resolve(count() - before), 30));
+  for (let before = -Infinity; count() - before > iterationsMaxCount; ) {
+    before = count();
+    await new Promise((resolve) => void setTimeout(resolve, windowMs));
+  }
 }
 
 const until = <T>(what: string, condition: () => T): Promise<NonNullable<T>> =>
@@ -112,7 +117,7 @@ describe.each(NATIVE_IO)('%s', (io) => {
     // Closing with unread data sends a reset.
     wire.write('unread', 'latin1');
     client.socket.destroy();
-    expect(await idleIterations()).toBeLessThan(IDLE_ITERATIONS_MAX_COUNT);
+    await untilIdle();
     wire.write('late', 'latin1');
     expect(wire.destroyed).toBe(true);
   });
@@ -124,7 +129,7 @@ describe.each(NATIVE_IO)('%s', (io) => {
     wire.end();
     client.socket.end('last');
     await until('the client to close', () => client.closed);
-    expect(await idleIterations()).toBeLessThan(IDLE_ITERATIONS_MAX_COUNT);
+    await untilIdle();
     let text = '';
     wire.on('data', (chunk: Buffer) => (text += chunk.toString())).resume();
     expect([await once(wire, 'close'), text]).toEqual([[false], 'last']);
@@ -180,7 +185,7 @@ describe.each(NATIVE_IO)('%s', (io) => {
       import { selectIo } from '${new URL('io-loop.ts', import.meta.url).href}';
       selectIo('${io}');
       const accepted = (wire) => wire.on('data', (bytes) => wire.write(bytes)).on('end', () => wire.end());
-      const failed = async ({ code }) => console.log(code, await (${idleIterations.toString()})());
+      const failed = ({ code }) => (${untilIdle.toString()})().then(() => console.log(code));
       console.log((await listenForWires({ host: '127.0.0.1', port: 0, isBindAddress: true }, { accepted, failed })).port);`;
     const command = 'ulimit -n 100 && exec "$0" --input-type=module -e "$1"';
     const child = spawn('sh', ['-c', command, process.execPath, script], { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -189,9 +194,7 @@ describe.each(NATIVE_IO)('%s', (io) => {
     const port = Number((await lines.next()).value);
     const clients: RawPeer[] = [];
     for (let count = 0; count < 110; count++) clients.push(await dial(port));
-    const [code, iterations] = String((await lines.next()).value).split(' ');
-    expect(code).toBe('EMFILE');
-    expect(Number(iterations)).toBeLessThan(IDLE_ITERATIONS_MAX_COUNT);
+    expect((await lines.next()).value).toBe('EMFILE');
     for (const [at, client] of clients.entries()) client.socket.end(`from ${at}`);
     for (const [at, client] of clients.entries()) expect(await client.toEnd()).toBe(`from ${at}`);
   });
