@@ -18,10 +18,11 @@ import type { Wire } from './wire.ts';
 /** How many connections the kernel queues while this thread is busy. */
 const BACKLOG_COUNT = 4_096;
 const ACCEPTS_PER_TURN_COUNT = 64;
-/** How long connections stay in the kernel's queue if the process has no descriptors or memory left. */
-const EXHAUSTED_PAUSE_MS = 100;
-const { EAGAIN, EMFILE, ENFILE, ENOBUFS, ENOMEM } = constants.errno;
-const EXHAUSTED = new Set([EMFILE, ENFILE, ENOBUFS, ENOMEM]);
+/** How long connections stay in the kernel's queue after an error that is likely to repeat. */
+const ERROR_PAUSE_MS = 100;
+const { EACCES, EAGAIN, EINVAL, EMFILE, ENFILE, ENOBUFS, ENOMEM, EPERM } = constants.errno;
+/** The process has no descriptors or memory left, a policy forbids accepting, or the socket was destroyed. */
+const LASTING_ERRORS = new Set([EMFILE, ENFILE, ENOBUFS, ENOMEM, EACCES, EPERM, EINVAL]);
 
 export interface WireServerEvents {
   accepted(wire: Wire): void;
@@ -64,7 +65,7 @@ class NativeServer implements WireServer, IoHandler {
   readonly #socket: TcpSocket;
   readonly #events: WireServerEvents;
   #pause: NodeJS.Timeout | undefined;
-  #isExhausted = false;
+  #isFailing = false;
 
   constructor(loop: IoLoop, address: ListeningAddress, events: WireServerEvents) {
     const socket = new TcpSocket(bindListeningSocket('tcp', address).detach(), loop.resources);
@@ -94,8 +95,8 @@ class NativeServer implements WireServer, IoHandler {
     for (let count = 0; count < ACCEPTS_PER_TURN_COUNT && this.#socket.fd >= 0; count++) {
       const socket = this.#socket.accept();
       if (typeof socket !== 'number') this.#accept(socket);
-      else if (socket === -EAGAIN) return void (this.#isExhausted = false);
-      else if (EXHAUSTED.has(-socket)) return this.#backOff(-socket);
+      else if (socket === -EAGAIN) return void (this.#isFailing = false);
+      else if (LASTING_ERRORS.has(-socket)) return this.#backOff(-socket);
       // Any other error belongs to one connection, which has already failed (accept(2)).
     }
   }
@@ -122,10 +123,10 @@ class NativeServer implements WireServer, IoHandler {
 
   /** The socket stays readable, so watching it would keep the thread spinning. */
   #backOff(errno: number): void {
-    if (!this.#isExhausted) this.#events.failed(systemError(errno, 'accept'));
-    this.#isExhausted = true;
+    if (!this.#isFailing) this.#events.failed(systemError(errno, 'accept'));
+    this.#isFailing = true;
     this.#loop.watch(this.#socket, POLL.readable, 0);
-    this.#pause = setTimeout(() => this.#watch(), EXHAUSTED_PAUSE_MS);
+    this.#pause = setTimeout(() => this.#watch(), ERROR_PAUSE_MS);
   }
 
   #watch(): void {

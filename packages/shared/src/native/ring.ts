@@ -74,7 +74,9 @@ export class Ring {
       return null;
     }
     resources.add(RESOURCE.descriptor, fd);
-    return new Ring(fd, params, rings, entries);
+    const ring = new Ring(fd, params, rings, entries);
+    // A seccomp filter may allow the setup, but not the use.
+    return ring.#enter(0, 0) < 0 ? null : ring;
   }
 
   private constructor(fd: number, params: Buffer, rings: Int32Array, entries: Int32Array) {
