@@ -7,7 +7,7 @@ import type { TlsContext, TlsSession } from '@flotilla/shared/runtime';
 import type { NativeWire } from './native-wire.ts';
 import { reportLater } from './write-turn.ts';
 
-const TURN_BUDGET_MS = 2;
+const TURN_BUDGET_MS = 1;
 const { EAGAIN } = constants.errno;
 
 /** Handshakes that can continue, oldest first. */
