@@ -11,7 +11,7 @@ export class Admission {
   readonly #open: Int32Array;
   readonly #threadId: number;
   readonly #listeners = new Map<string, number>();
-  readonly #clients = new Map<string, number>();
+  readonly #clients = new Map<string, Map<string, number>>();
 
   /** `connections` holds the node's connection count per thread. This thread's entry is reset in case it crashed. */
   constructor(connections: SharedArrayBuffer, threadId: number) {
@@ -42,19 +42,21 @@ export class Admission {
 
   /** Admits a connection from a client. A `limit` of 0 means unlimited. If true, call {@link leaveClient} later. */
   enterClient(listener: string, client: string, limit: number): boolean {
-    const key = `${listener} ${client}`;
-    const open = this.#clients.get(key) ?? 0;
+    let clients = this.#clients.get(listener);
+    if (clients === undefined) this.#clients.set(listener, (clients = new Map<string, number>()));
+    const open = clients.get(client) ?? 0;
     if (limit > 0 && open >= limit) return false;
-    this.#clients.set(key, open + 1);
+    clients.set(client, open + 1);
     return true;
   }
 
   leaveClient(listener: string, client: string): void {
-    const key = `${listener} ${client}`;
-    const open = this.#clients.get(key) ?? 0;
+    const clients = this.#clients.get(listener);
+    if (clients === undefined) return;
+    const open = clients.get(client) ?? 0;
     // Remove clients without connections, or the map would grow without bound.
-    if (open <= 1) this.#clients.delete(key);
-    else this.#clients.set(key, open - 1);
+    if (open > 1) clients.set(client, open - 1);
+    else if (clients.delete(client) && clients.size === 0) this.#clients.delete(listener);
   }
 
   #count(change: number): void {

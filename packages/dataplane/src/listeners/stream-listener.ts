@@ -207,7 +207,9 @@ export class StreamListener implements ListenerHandle {
     // Reading the PROXY header paused the socket. Resume it first, because the protocol handler may pause it again.
     if (client.socket.isPaused()) client.socket.resume();
     const connection = protocols[spec.protocol]({
-      ...client,
+      socket: client.socket,
+      endpoints: client.endpoints,
+      tls: client.tls,
       listener: this,
       context,
       backendPort: tracked.backendPort,

@@ -9,8 +9,10 @@ import {
   hasOpenssl,
   POLL_EVENTS_COUNT,
   Poller,
+  type ReadBatch,
   type Resources,
   Ring,
+  SequentialReads,
   SplicePipe,
   type TcpSocket,
   threadResources,
@@ -38,8 +40,8 @@ export class IoLoop {
   readonly pipe: SplicePipe;
   /** Null without io_uring. */
   batch: SendBatch | null = null;
-  #ring: Ring | null = null;
-  #openedRing: Ring | null | undefined;
+  #reads: ReadBatch | null = null;
+  #ring: Ring | null | undefined;
   readonly #poller = new Poller(() => this.#turn());
   /** By the slot of their socket. */
   readonly #handlers: (IoHandler | null)[] = [];
@@ -63,10 +65,11 @@ export class IoLoop {
 
   /** Returns whether io_uring is in use from now on. */
   useRing(isWanted: boolean): boolean {
-    this.#ring = isWanted ? (this.#openedRing ??= Ring.open(this.resources)) : null;
-    this.batch = this.#ring === null ? null : new SendBatch(this.#ring);
+    const ring = isWanted ? (this.#ring ??= Ring.open(this.resources)) : null;
+    this.#reads = ring ?? new SequentialReads();
+    this.batch = ring === null ? null : new SendBatch(ring);
     setWriteBatch(this.batch);
-    return this.#ring !== null;
+    return ring !== null;
   }
 
   add({ slot }: TcpSocket, handler: IoHandler): void {
@@ -105,34 +108,34 @@ export class IoLoop {
   #turn(): void {
     const poller = this.#poller;
     const count = poller.wait();
-    const ring = count > 1 ? this.#ring : null;
+    const reads = count > 1 ? this.#reads : null;
     for (let at = 0; at < count; at++) {
       const slot = poller.slotAt(at);
       const handler = this.#serials[slot] === poller.serialAt(at) ? (this.#handlers[slot] ?? null) : null;
-      const socket = ring === null || handler === null ? null : handler.socketToRead(poller.eventsAt(at));
+      const socket = reads === null || handler === null ? null : handler.socketToRead(poller.eventsAt(at));
       this.#ready[at] = handler;
-      this.#positions[at] = ring === null || socket === null ? -1 : ring.read(socket);
+      this.#positions[at] = reads === null || socket === null ? -1 : reads.read(socket);
     }
-    if (ring !== null) {
-      ring.submit();
+    if (reads !== null) {
+      reads.submit();
       // Handlers may submit writes, which replace the ring's results.
-      for (let at = 0; at < count; at++) this.#results[at] = ring.results[at] as number;
+      for (let at = 0; at < count; at++) this.#results[at] = reads.results[at] as number;
     }
     this.#willRunDeferred = true;
     beginTurn();
-    for (let at = 0; at < count; at++) this.#dispatch(at, ring);
+    for (let at = 0; at < count; at++) this.#dispatch(at, reads);
     this.#runDeferred();
     endTurn();
   }
 
-  #dispatch(at: number, ring: Ring | null): void {
+  #dispatch(at: number, reads: ReadBatch | null): void {
     const handler = this.#ready[at] as IoHandler | null;
     if (handler === null) return;
     this.#ready[at] = null;
     const position = this.#positions[at] as number;
     try {
-      if (ring === null || position < 0) handler.ready(this.#poller.eventsAt(at));
-      else handler.wasRead(this.#results[position] as number, ring.inputs[position] as Buffer);
+      if (reads === null || position < 0) handler.ready(this.#poller.eventsAt(at));
+      else handler.wasRead(this.#results[position] as number, reads.inputs[position] as Buffer);
     } catch (error) {
       reportLater(error);
       handler.crashed(error);

@@ -4,18 +4,18 @@
  *
  * Only a failure to connect emits `error`. Other errors emit `close` with `true`.
  */
-import { EventEmitter } from 'node:events';
 import { constants } from 'node:os';
-import { type IpEndpoint, POLL, RING_READ_BYTES, type TcpSocket, type TlsSession } from '@flotilla/shared/runtime';
+import { type IpEndpoint, POLL, BATCH_READ_BYTES, type TcpSocket, type TlsSession } from '@flotilla/shared/runtime';
 import type { IoHandler, IoLoop } from './io-loop.ts';
 import { NativeOutput } from './native-output.ts';
 import { beginLoan, endLoan } from './read-loan.ts';
+import { WireEmitter } from './wire-emitter.ts';
 import type { Receiver } from './wire.ts';
 
 const { EAGAIN } = constants.errno;
 const TLS_RECORD_BYTES = 16_384;
 
-export class NativeWire extends EventEmitter implements IoHandler {
+export class NativeWire extends WireEmitter implements IoHandler {
   readonly loop: IoLoop;
   readonly output: NativeOutput;
   /** If null, data is copied and emitted as `data` events. */
@@ -165,7 +165,7 @@ export class NativeWire extends EventEmitter implements IoHandler {
     if (result === 0 || result === -EAGAIN) return false;
     if (result < 0) this.#close(true);
     else {
-      this.#isBulk = result >= RING_READ_BYTES;
+      this.#isBulk = result >= BATCH_READ_BYTES;
       if (pipe.leftBytes > 0) target.output.parts([input.subarray(0, pipe.leftBytes)]);
       receiver?.spliced?.(result);
     }
@@ -174,7 +174,7 @@ export class NativeWire extends EventEmitter implements IoHandler {
 
   #handleRead(result: number, buffer: Buffer): void {
     if (result > 0) {
-      this.#isBulk = result >= RING_READ_BYTES;
+      this.#isBulk = result >= BATCH_READ_BYTES;
       this.#deliver(buffer, result);
     } else if (result === 0) {
       this.#peerEnded = true;
@@ -184,7 +184,7 @@ export class NativeWire extends EventEmitter implements IoHandler {
   }
 
   #deliver(buffer: Buffer, length: number): void {
-    if (this.receiver === null) return void this.emit('data', Buffer.from(buffer.subarray(0, length)));
+    if (this.receiver === null) return this.emit('data', Buffer.from(buffer.subarray(0, length)));
     beginLoan(buffer);
     try {
       this.receiver.received(buffer, length);

@@ -17,6 +17,7 @@ export * from './datagram-socket.ts';
 export { isSystemError, libcFunctions, type SystemError, systemError } from './libc.ts';
 export { hasOpenssl } from './openssl.ts';
 export * from './poller.ts';
+export { BATCH_READ_BYTES, type ReadBatch, SequentialReads } from './read-batch.ts';
 export * from './readable-watch.ts';
 export { allocateResources, releaseResources, Resources, threadResources } from './resources.ts';
 export * from './ring.ts';

@@ -7,16 +7,13 @@
  */
 import { constants } from 'node:os';
 import { requireFunctions } from './libc.ts';
+import { BATCH_READ_BYTES, type ReadBatch, readSlots } from './read-batch.ts';
 import { ADDRESS, Region } from './region.ts';
 import { MAPPING_BYTES, RESOURCE, type Resources } from './resources.ts';
 import { libc, type TcpSocket } from './tcp-socket.ts';
 
 /** The most operations in one batch. Their entries fill one mapping. */
 export const RING_ENTRIES_COUNT = 128;
-/** The most bytes that one read of a batch returns. */
-export const RING_READ_BYTES = 16_384;
-/** Most reads are short. With a power of two as their distance, they would compete for the same cache sets. */
-const INPUT_STRIDE_BYTES = RING_READ_BYTES + 320;
 const OUTPUT_BYTES = 262_144;
 
 const [SYS_SETUP, SYS_ENTER, OP_SEND, OP_RECV, ENTER_GETEVENTS] = [425, 426, 26, 27, 1];
@@ -31,20 +28,18 @@ const SQE = { opcode: 0, fd: 1, address: 4, length: 6, flags: 7, data: 8, end: 1
 const CQE = { data: 0, result: 2, end: 4 } as const;
 const { EAGAIN } = constants.errno;
 
-export class Ring {
-  /** The destination of the read at each position of a batch. */
-  readonly inputs: readonly Buffer[];
+export class Ring implements ReadBatch {
+  readonly #slots = readSlots(RING_ENTRIES_COUNT);
+  readonly inputs = this.#slots.inputs;
   /** The source of the writes of a batch. */
   readonly output: Buffer;
-  /** For each position of the last batch, the number of bytes or the negated errno. */
   readonly results = new Int32Array(RING_ENTRIES_COUNT);
   readonly #syscall = requireFunctions({
     syscall: { arguments: ['int32', 'int32', 'int32', 'int32', 'int32', ADDRESS, ADDRESS], return: 'int32' },
   }).syscall;
-  readonly #input = new Region(RING_ENTRIES_COUNT * INPUT_STRIDE_BYTES);
   readonly #output = new Region(OUTPUT_BYTES);
   /** Addresses have at most 48 bits, so numbers hold them exactly, and without allocation. */
-  readonly #inputAddress = Number(this.#input.at(0, 0));
+  readonly #inputAddresses = Float64Array.from(this.#slots.addresses, Number);
   readonly #outputAddress = Number(this.#output.at(0, 0));
   readonly #fd: number;
   readonly #rings: Int32Array;
@@ -93,14 +88,10 @@ export class Ring {
     };
     for (let index = 0; index < RING_ENTRIES_COUNT; index++) rings[word('sqArray') + index] = index;
     this.output = this.#output.bytes;
-    this.inputs = Array.from({ length: RING_ENTRIES_COUNT }, (_, index) =>
-      this.#input.bytes.subarray(index * INPUT_STRIDE_BYTES, index * INPUT_STRIDE_BYTES + RING_READ_BYTES),
-    );
   }
 
-  /** Adds a read to the batch, and returns its position. The socket must stay open until `submit`. */
   read(socket: TcpSocket): number {
-    return this.#add(OP_RECV, socket, this.#inputAddress + this.#count * INPUT_STRIDE_BYTES, RING_READ_BYTES);
+    return this.#add(OP_RECV, socket, this.#inputAddresses[this.#count] as number, BATCH_READ_BYTES);
   }
 
   /** Adds a write of a part of `output`, like {@link read}. */
