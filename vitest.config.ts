@@ -32,17 +32,17 @@ const COMPONENT_TESTS = [
  */
 const EXCLUSIVE_TESTS = ['test/long/pacemaker-cluster.test.ts'];
 
-/** The unit tests that also run without io_uring. A release run repeats all those of the data plane. */
-const IO_TESTS =
-  process.env['FLOTILLA_TEST_RELEASE'] === '1'
-    ? ['packages/dataplane/src/**/*.test.ts']
-    : [
-        'packages/dataplane/src/downstream/{client-disconnect,closing,http2-threads}.test.ts',
-        'packages/dataplane/src/listeners/{stream,tls}-*.test.ts',
-        'packages/dataplane/src/request/{keep-alive-race,random-disconnects,streaming}.test.ts',
-        'packages/dataplane/src/wire/{isolation,native-certificates}.test.ts',
-        'packages/dataplane/src/upstream/{early-responses,pool}.test.ts',
-      ];
+const IS_RELEASE = process.env['FLOTILLA_TEST_RELEASE'] === '1';
+
+/**
+ * The tests of the data plane that also run with the other I/O implementations. Epoll differs from io_uring only in how
+ * it reads and writes, and the sockets of Node.js also in TLS. A release run repeats all tests.
+ */
+const TRANSFER_TESTS = ['downstream/closing', 'request/{keep-alive-race,streaming}', 'wire/isolation'];
+const IO_TESTS = {
+  epoll: TRANSFER_TESTS,
+  node: [...TRANSFER_TESTS, 'listeners/{stream-tls,tls-challenge,tls-termination}', 'upstream/early-responses'],
+};
 
 const seed = (process.env['FLOTILLA_TEST_SEED'] ||= String(randomInt(2 ** 31)));
 if (!/^\d{1,10}$/.test(seed))
@@ -65,7 +65,7 @@ function project(
   timeoutMs: number,
   options: Options,
 ): TestProjectInlineConfiguration {
-  const timeout = process.env['FLOTILLA_TEST_RELEASE'] === '1' ? RELEASE_TIMEOUT_MS : timeoutMs;
+  const timeout = IS_RELEASE ? RELEASE_TIMEOUT_MS : timeoutMs;
   return {
     plugins: [gate],
     test: {
@@ -98,8 +98,11 @@ export default defineConfig({
       project('repo', FAST_GROUP, UNIT_TIMEOUT_MS, { include: ['test/{repo,runner}/**/*.test.ts'] }),
       project('smoke', FAST_GROUP, PROCESS_TIMEOUT_MS, { include: ['test/smoke/**/*.test.ts'] }),
       project('component', PROCESS_GROUP, PROCESS_TIMEOUT_MS, { include: COMPONENT_TESTS }),
-      ...['epoll', 'node'].map((io) =>
-        project(`io-${io}`, PROCESS_GROUP, UNIT_TIMEOUT_MS, { include: IO_TESTS, env: { FLOTILLA_TEST_IO: io } }),
+      ...Object.entries(IO_TESTS).map(([io, files]) =>
+        project(`io-${io}`, PROCESS_GROUP, UNIT_TIMEOUT_MS, {
+          include: (IS_RELEASE ? ['**/*'] : files).map((file) => `packages/dataplane/src/${file}.test.ts`),
+          env: { FLOTILLA_TEST_IO: io },
+        }),
       ),
       project('integration', PROCESS_GROUP, PROCESS_TIMEOUT_MS, {
         include: ['test/{fuzz,harness,integration,interop}/**/*.test.ts'],

@@ -2,7 +2,7 @@
  * Sends each request on a new TLS connection with a full handshake, which wrk and h2load cannot: both resume sessions.
  * Exits with an error if a request fails.
  *
- *   node handshake-client.ts URL SECONDS CONNECTIONS
+ * Arguments: URL SECONDS CONNECTIONS
  */
 import { text } from 'node:stream/consumers';
 import { connect, createSecureContext } from 'node:tls';

@@ -6,7 +6,9 @@ import config from '../../vitest.config.ts';
 import { codeFiles, report } from './workspace.ts';
 
 test('every test file belongs to exactly one vitest project', () => {
-  const projects = (config.test?.projects ?? []) as TestProjectInlineConfiguration[];
+  const all = (config.test?.projects ?? []) as TestProjectInlineConfiguration[];
+  // These only repeat tests of another project with another I/O implementation.
+  const projects = all.filter((project) => project.test?.env?.['FLOTILLA_TEST_IO'] === undefined);
   const files = codeFiles().filter((path) => path.endsWith('.test.ts'));
   const violations = files.filter((path) => {
     const matches = (globs: readonly string[] = []): boolean => globs.some((glob) => matchesGlob(path, glob));

@@ -105,8 +105,9 @@ export class TlsTermination {
     let isChallenge = false;
     const failed = (): void => {
       timeout.cancel();
-      if (!isChallenge)
-        done({ type: 'error', reason: this.#current?.fallback ? 'tls-handshake' : 'tls-not-configured' });
+      if (isChallenge) return;
+      if (this.#current?.fallback) done({ type: 'error', reason: 'tls-handshake' });
+      else done({ type: 'error', reason: 'tls-not-configured' });
     };
     socket.on('close', failed);
     peekServerName(socket, ({ serverName, isAcme }) => {
