@@ -147,6 +147,7 @@ export function accepts(port: number): Promise<boolean> {
 }
 
 async function stop(child: ChildProcess): Promise<void> {
+  const all = processes(child.pid as number);
   const ended = new Promise((resolve) => child.once('exit', resolve));
   if (child.exitCode !== null || child.signalCode !== null) return;
   const limit = setTimeout(() => child.kill('SIGKILL'), START_MS);
@@ -155,6 +156,9 @@ async function stop(child: ChildProcess): Promise<void> {
   signalAll(child.pid as number, 'SIGCONT');
   await ended;
   clearTimeout(limit);
+  // A wrapper script exits before the program that it has started, whose ports the next contestant may need.
+  const hasExited = (pid: number): boolean => (statOf(pid)?.[0] ?? 'Z') === 'Z';
+  await waitFor('the processes to exit', () => all.every(hasExited), { timeoutMs: START_MS });
 }
 
 /** Sends a signal to a process and all its descendants. */
