@@ -113,7 +113,7 @@ describe.each(NATIVE_IO)('%s', (io) => {
     if (state === 'paused') wire.pause();
     else {
       client.socket.end();
-      await once(wire, 'end');
+      await once(wire as Wire as Socket, 'end');
     }
     // Closing with unread data sends a reset.
     wire.write('unread', 'latin1');
@@ -133,7 +133,7 @@ describe.each(NATIVE_IO)('%s', (io) => {
     await untilIdle();
     let text = '';
     wire.on('data', (chunk: Buffer) => (text += chunk.toString())).resume();
-    expect([await once(wire, 'close'), text]).toEqual([[false], 'last']);
+    expect([await once(wire as Wire as Socket, 'close'), text]).toEqual([[false], 'last']);
   });
 
   test('a handler that throws closes its connection, and the others of its turn are served', async () => {
@@ -231,7 +231,7 @@ describe.each(NATIVE_IO.slice(-1))('TLS with %s', (io) => {
     for (const record of ['a', 'b', 'c']) await new Promise((resolve) => peer.socket.write(record, resolve));
     await new Promise<void>((resolve) => void peer.socket.end(resolve));
     tcp.uncork();
-    await once(wire, 'end');
+    await once(wire as Wire as Socket, 'end');
     expect(text).toBe('abc');
   });
 
