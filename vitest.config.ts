@@ -21,6 +21,7 @@ const RELEASE_TIMEOUT_MS = 1_800_000;
 /** Tests beside the sources that start databases, processes or many clusters, and mostly wait for them. */
 const COMPONENT_TESTS = [
   'packages/controlplane/src/{control,node/startup,features/membership/healing}.test.ts',
+  'packages/dataplane/src/{wire/isolation,wire/native-faults,thread/thousand-changes}.test.ts',
   'packages/steering/src/*.test.ts',
   'packages/store/src/{etcd/etcd,dynamodb/faults}.test.ts',
   'packages/store/src/log/{bootstrap,databases,faults,leader-election,log,restored}.test.ts',
