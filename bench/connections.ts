@@ -186,7 +186,7 @@ async function flood(port: number): Promise<Record<string, string>> {
   };
 }
 
-// The host's configuration could select other TLS groups.
+// Ignore the machine's openssl.cnf, which could make HAProxy use a slower key exchange than Flotilla.
 process.env['OPENSSL_CONF'] = '/dev/null';
 const parts = values.parts.split(',');
 const unknown = parts.find((part) => part !== 'flood' && !(part in KINDS));
@@ -195,7 +195,7 @@ execFileSync('taskset', ['-apc', '1', String(process.pid)], { stdio: 'ignore' })
 const testbed = new Testbed();
 const table: Record<string, Record<string, string>> = {};
 
-/** Runs a measurement on a new process of each contestant, and adds its rows to the table. */
+/** Starts each proxy afresh, measures it, and adds the results to the table that is printed at the end. */
 async function compare(
   contestants: readonly Contestant[],
   measure: (pid: number, port: number) => Promise<Record<string, string>>,

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 const HANDSHAKE_CLIENT = fileURLToPath(new URL('handshake-client.ts', import.meta.url));
-/** The exit code of `timeout` if the time is up. */
+/** The exit code with which timeout(1) reports that it has stopped its command. */
 const TIMED_OUT = 124;
 
 async function run(command: readonly string[]): Promise<string> {

@@ -11,9 +11,12 @@ import { startHandshake } from '../wire/native-handshake.ts';
 import { NativeWire } from '../wire/native-wire.ts';
 import type { Wire } from '../wire/wire.ts';
 
-/** Node.js has its own format for tickets, with shorter keys. They are the last bytes, so that the names differ. */
+/**
+ * Node.js encrypts session tickets differently from OpenSSL, with a shorter key block. It gets the end of our block,
+ * which gives its tickets another key name, so that each implementation ignores the tickets of the other.
+ */
 const NODE_TICKET_KEYS_BYTES = 48;
-/** The listener has its own timeout, which is shorter. */
+/** In effect disables the handshake timeout of `tls.Server`, because `TlsTermination` enforces the configured one. */
 const NODE_HANDSHAKE_TIMEOUT_MS = 2 ** 31 - 1;
 
 export interface Secured {

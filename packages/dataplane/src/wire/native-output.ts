@@ -22,7 +22,10 @@ interface Owner {
 }
 
 export class NativeOutput implements BatchedWriter {
-  /** If set, a write error calls this and discards all further data, but the wire can still be read. */
+  /**
+   * By default, a write error closes the connection. If this callback is set, it is called instead and later writes are
+   * dropped, so that a response which the peer sent before closing can still be read.
+   */
   onError: (() => void) | null = null;
   isEnded = false;
   isShutDown = false;

@@ -26,7 +26,10 @@ export class NativeWire extends WireEmitter implements IoHandler {
   tls: TlsSession | null = null;
   #peer: IpEndpoint | null = null;
   #local: IpEndpoint | null = null;
-  /** The events that the loop reports. Pausing changes them only when one occurs, which often saves two system calls. */
+  /**
+   * The events for which the socket is registered with epoll. `pause` leaves the registration in place until data
+   * arrives, so a pause that ends before then needs no `epoll_ctl` calls.
+   */
   #watched = 0;
   /** While connecting or in a handshake, this takes the place of reading and writing. */
   #setup: { readonly events: number; readonly ready: (events: number) => void } | null = null;

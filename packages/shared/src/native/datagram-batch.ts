@@ -14,7 +14,7 @@ const PAYLOAD_STRIDE_BYTES = 65_536 + 128;
 const CACHED_VIEW_BYTES = 96;
 /** The sizes of `struct sockaddr_in` and `sockaddr_in6`. */
 const [IPV4_NAME_BYTES, IPV6_NAME_BYTES] = [16, 28];
-/** Room for both IP_PKTINFO and IPV6_PKTINFO. */
+/** The size of a datagram's ancillary data. A dual-stack socket can report both IP_PKTINFO and IPV6_PKTINFO. */
 const CONTROL_BYTES = 96;
 const [NAME_OFFSET, CONTROL_OFFSET, ADDRESSING_BYTES] = [0, 32, 32 + CONTROL_BYTES];
 /** The size of `struct mmsghdr` and the positions of its fields, in 32-bit words. */

@@ -150,7 +150,10 @@ export class BatchSocket {
     }, RETRY_MS);
   }
 
-  /** Returns false if the send buffer is full. The outgoing batch must be empty. */
+  /**
+   * Sends one queued datagram, and returns false if the kernel's send buffer is still full. It uses the thread's
+   * outgoing batch, which must therefore be empty.
+   */
   #trySend(queued: Queued): boolean {
     const { outgoing } = this.#shared;
     outgoing.add(queued.payload, queued);
