@@ -73,6 +73,7 @@ export const REQUESTS: readonly RecordedRequest[] = [
   ['GET', '/v1/discoveries', 200],
   ['GET', '/v1/providers', 200],
   ['DELETE', '/v1/providers/{docker}', 200],
+  ['GET', '/v1/caller', 200],
   ['GET', '/v1/load', 200],
   ['GET', '/v1/plugins', 200],
   ['GET', '/v1/series', 200],

@@ -26,7 +26,7 @@ import {
   strings,
 } from './fields.ts';
 
-const owner = optional(
+export const owner = optional(
   object(
     { provider: string(), object: string('For example `HTTPRoute shop/cart`.') },
     'Present if a provider created this. It is then not part of the configuration, and is changed at its source.',
@@ -142,6 +142,7 @@ export const BackupSchema = object({
   digest: string(),
 });
 
+export type ResourceOwner = Static<typeof owner>;
 export type WriteResponse = Static<typeof WriteSchema>;
 export type DryRunResponse = Static<typeof DryRunSchema>;
 export type ConfigChange = Static<typeof ChangeSchema>;

@@ -16,6 +16,7 @@ export type {
   ConfigDiff,
   ConfigImpact,
   DryRunResponse,
+  ResourceOwner,
   RevisionSummary,
   WriteResponse,
 } from './configuration.ts';
@@ -24,6 +25,15 @@ export type { BackendCandidate, Explanation, PoolExplanation } from './explain.t
 export type { ProviderStatus } from './providers.ts';
 export * from './responses.ts';
 export type { AddressPlacement, DnsNameStatus, Lease, RangeUsage, SteeringNode } from './steering.ts';
+export type {
+  CurrentTraffic,
+  Topology,
+  TopologyBackend,
+  TopologyListener,
+  TopologyPool,
+  TopologyRoute,
+  Usage,
+} from './topology.ts';
 export type {
   AccessRecord,
   FailedRequest,

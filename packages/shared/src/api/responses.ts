@@ -15,6 +15,7 @@ import { ExplanationSchema } from './explain.ts';
 import { array, boolean, integer, listFields, listOf, nullable, object, string } from './fields.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
 import { FlowStateSchema, LeaseSchema, leaseFields, SteeringStatusSchema } from './steering.ts';
+import { CurrentTrafficSchema, TopologySchema } from './topology.ts';
 import * as traffic from './traffic.ts';
 
 const write = config.WriteSchema;
@@ -25,6 +26,10 @@ export const RESPONSES = {
   'GET /live': object({ live: boolean() }),
   'GET /ready': cluster.ReadySchema,
   'GET /v1/status': cluster.StatusSchema,
+  'GET /v1/caller': object({
+    role: oneOf(['viewer', 'operator', 'admin'], 'A node without API tokens treats every caller as `admin`.'),
+    name: string('The name of the caller in the audit trail.'),
+  }),
   'GET /v1/served': cluster.ServedSchema,
   'GET /v1/ports': object({ node: string(), items: array(cluster.PortErrorSchema) }),
   'GET /v1/plugins': object({
@@ -102,6 +107,8 @@ export const RESPONSES = {
   'PUT /v1/leases/:name': LeaseSchema,
   'DELETE /v1/leases/:name': object({ name: string(), released: boolean() }),
 
+  'GET /v1/topology': TopologySchema,
+  'GET /v1/traffic': CurrentTrafficSchema,
   'GET /v1/load': object({ items: array(BackendLoadSchema) }),
   'GET /v1/series': traffic.SeriesSchema,
   'GET /v1/series/own': traffic.NodeSeriesSchema,

@@ -5,7 +5,7 @@ import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../context.ts';
 import { portsCheckedMax, servedListenersMax, waitMaxMs } from '../../limits.ts';
-import { fresh, idParameter, NoQuery, ReadQuery } from '../exchange.ts';
+import { callerOf, fresh, idParameter, NoQuery, ReadQuery } from '../exchange.ts';
 import { addRoute } from '../route.ts';
 
 const ServedQuery = closed({
@@ -97,6 +97,16 @@ function statusRoutes(app: FastifyInstance, context: ApiContext): void {
     'GET /v1/status',
     { ...viewer, schema: { tags, summary: 'Status of this node', querystring: ReadQuery } },
     () => context.views.status(),
+  );
+
+  addRoute(
+    app,
+    'GET /v1/caller',
+    { ...viewer, schema: { tags, summary: 'Show the role and the name of the API token', querystring: NoQuery } },
+    (request) => {
+      const { role, actor } = callerOf(request);
+      return { role, name: actor };
+    },
   );
 
   addRoute(

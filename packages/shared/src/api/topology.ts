@@ -1,0 +1,87 @@
+/** Responses that describe the paths of requests through the cluster, and the current traffic on each part. */
+import type { Static } from 'typebox';
+import { oneOf } from '../schema/build.ts';
+import { backendState } from './backends.ts';
+import { owner } from './configuration.ts';
+import { array, integer, nullable, number, object, string, strings } from './fields.ts';
+import { peerResults } from './traffic.ts';
+
+const routeKey = string('Identifies the route in its listener. It stays the same if other routes change.');
+const filters = strings('In the order in which they run: the type, or `plugin:` and the name of the plug-in.');
+
+const RouteSchema = object({
+  key: routeKey,
+  host: nullable(string(), 'The host or server name that it matches. Null if it matches all.'),
+  path: nullable(
+    string(),
+    'A path, a prefix followed by `*`, or `~ ` and a regular expression. Null if it matches all.',
+  ),
+  conditions: strings('The other conditions, in short form, such as `method POST`.'),
+  filters,
+  action: oneOf(['pool', 'redirect', 'respond']),
+  response: string('For `redirect` and `respond`: the status and the location. Otherwise empty.'),
+  pools: array(object({ pool: string(), percent: integer() })),
+  owner,
+});
+
+const ListenerSchema = object({
+  name: string(),
+  protocol: string(),
+  ports: string('As configured, such as `443` or `8000-8009`.'),
+  addresses: strings('The IP addresses that it is bound to. Empty if it accepts connections on all.'),
+  virtualAddresses: strings('The names of the virtual addresses that lead to it.'),
+  filters,
+  routes: array(
+    RouteSchema,
+    'In the order in which they are tried. `GET /v1/explain` reports a position in this list.',
+  ),
+  owner,
+});
+
+const BackendSchema = object({ id: string(), address: string(), weight: integer(), state: backendState });
+
+const PoolSchema = object({
+  name: string(),
+  algorithm: string(),
+  backends: array(BackendSchema, 'Including those from DNS and from providers.'),
+  owner,
+});
+
+export const TopologySchema = object({
+  revision: integer(),
+  listeners: array(ListenerSchema),
+  pools: array(PoolSchema),
+});
+
+const usageFields = {
+  requests: number('Per second. For TCP, TLS and UDP: connections and flows per second.'),
+  errors: number('Failed requests per second.'),
+  p50Ms: nullable(number(), 'Median latency, or null without responses.'),
+  p99Ms: nullable(number(), '99th percentile of the latency, or null without responses.'),
+  queued: integer('Requests that are waiting now for a backend with free capacity.'),
+};
+const UsageSchema = object(usageFields);
+
+export const CurrentTrafficSchema = object(
+  {
+    windowMs: integer('The period over which the rates and latencies are measured.'),
+    listeners: array(object({ listener: string(), ...usageFields })),
+    routes: array(object({ listener: string(), route: routeKey, ...usageFields })),
+    pools: array(object({ pool: string(), ...usageFields })),
+    backends: array(object({ pool: string(), backend: string(), ...usageFields })),
+    filters: array(
+      object({ listener: string(), filter: string(), event: string(), rate: number('Per second.') }),
+      'The events of `flotilla_filter_events_total`.',
+    ),
+    nodes: peerResults,
+  },
+  'The sum over all nodes that responded. Parts without traffic are omitted.',
+);
+
+export type Topology = Static<typeof TopologySchema>;
+export type TopologyListener = Static<typeof ListenerSchema>;
+export type TopologyRoute = Static<typeof RouteSchema>;
+export type TopologyPool = Static<typeof PoolSchema>;
+export type TopologyBackend = Static<typeof BackendSchema>;
+export type Usage = Static<typeof UsageSchema>;
+export type CurrentTraffic = Static<typeof CurrentTrafficSchema>;
