@@ -4,6 +4,7 @@
  */
 export * from './errors.ts';
 export type * from './api/index.ts';
+export type { LimitedKey, LimitedKeyCount, RateLimitStatus } from './api/rate-limits.ts';
 export * from './balancing/hash.ts';
 export * from './balancing/maglev-table.ts';
 export * from './bind-address.ts';
@@ -11,6 +12,7 @@ export type * from './contract/explain.ts';
 export type * from './contract/dns.ts';
 export type * from './contract/filter.ts';
 export type * from './contract/kernel.ts';
+export * from './contract/limit-usage.ts';
 export * from './contract/message-text.ts';
 export * from './contract/reserved-headers.ts';
 export * from './contract/route.ts';
@@ -46,5 +48,6 @@ export * from './quotas/quotas.ts';
 export type { BucketKey } from './quotas/rate-cells.ts';
 export type { BucketAmount, RateDecision } from './quotas/rate-table.ts';
 export { QUOTA_LEASE_MS, sharedClockMs } from './quotas/shares.ts';
+export * from './quotas/top-counts.ts';
 export * from './stored-texts.ts';
 export * from './template.ts';

@@ -11,6 +11,7 @@ import {
   type BackendDelta,
   type ControlToProxy,
   joinStats,
+  type LimitUsage,
   type ProxyStats,
   type ProxyToControl,
   type RemovedNames,
@@ -39,6 +40,8 @@ export interface PublisherEvents {
   readonly onOutlier?: (pool: string, backend: string, consecutiveErrors: number) => void;
   /** A request ended with a status of 500 or more. */
   readonly onFailure?: (line: AccessRecord) => void;
+  /** A thread reports the limits that were used in the last `periodMs`. */
+  readonly onLimitUsage?: (limits: readonly LimitUsage[], periodMs: number) => void;
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
   /** A thread proposes pins. `skipped` is the number of sessions for which it proposed none. */
   readonly onPins?: (words: Int32Array, skipped: number) => void;
@@ -286,6 +289,9 @@ export class Publisher {
         break;
       case 'failed':
         for (const events of this.#subscribers) events.onFailure?.(message.line);
+        break;
+      case 'limit-usage':
+        for (const events of this.#subscribers) events.onLimitUsage?.(message.limits, message.periodMs);
         break;
       case 'drained':
         link.drained = message.connections;

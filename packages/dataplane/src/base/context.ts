@@ -7,6 +7,7 @@ import type { Logger } from '@flotilla/shared/runtime';
 import type { PinTable } from '../affinity/pin-table.ts';
 import type { StatsRecorder } from '../metrics/stats-recorder.ts';
 import type { Backend, RoutingTable } from '../routing/table.ts';
+import type { LimitCounters } from './limit-counters.ts';
 import type { Timers } from './timers.ts';
 import type { Traces } from './traces.ts';
 
@@ -47,6 +48,7 @@ export interface DataplaneContext {
   affinityKey(): string;
   /** Returns the node's state of cluster-wide limits. */
   quotas(): Quotas;
+  readonly limitCounters: LimitCounters;
   readonly log: Logger;
   /** Writes one access log entry. */
   accessLog(access: object): void;

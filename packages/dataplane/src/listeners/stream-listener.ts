@@ -185,6 +185,7 @@ export class StreamListener implements ListenerHandle {
     const { socket } = tracked;
     const client = clientNetwork(endpoints.clientIp);
     if (!admission.enterClient(this.name, client, spec.maxConnectionsPerClient)) {
+      this.#environment.context.limitCounters.connectionRefused(this.name, client);
       this.#reject(socket, 'max-connections-per-client');
       return;
     }

@@ -127,6 +127,7 @@ export class UdpListener {
       return null;
     }
     if (!this.#admission.enterClient(this.name, network, maxConnectionsPerClient)) {
+      this.#context.limitCounters.connectionRefused(this.name, network);
       this.stats.error('max-connections-per-client');
       return null;
     }

@@ -3,12 +3,13 @@
  * profiles show only the engine.
  */
 import { allocateQuotas, BACKEND_SLOTS_MAX, openQuotas } from '@flotilla/shared';
-import type { Quotas, RoutingSnapshot } from '@flotilla/shared';
+import type { LimitUsage, Quotas, RoutingSnapshot } from '@flotilla/shared';
 import { createLogger } from '@flotilla/shared/runtime';
 import { waitFor } from '@flotilla/shared/testing';
 import { NO_EXTENSIONS } from '../base/connection.ts';
 import type { ClientConnection, ListenerHandle } from '../base/connection.ts';
 import type { DataplaneContext } from '../base/context.ts';
+import { LimitCounters } from '../base/limit-counters.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { acceptHttp } from '../downstream/detect.ts';
@@ -39,6 +40,7 @@ export class InProcessProxy {
   );
   /** Spans of sampled requests, or null if tracing is off. */
   spans: Record<string, unknown>[] | null = null;
+  readonly limitUsage: LimitUsage[] = [];
   readonly outliers: Backend[] = [];
   readonly connections = new Set<ClientConnection>();
   #quotas: Quotas | null = null;
@@ -140,6 +142,7 @@ export class InProcessProxy {
       viaName: () => this.#table.settings.viaName,
       affinityKey: () => this.#table.settings.affinityKey,
       quotas: this.quotas,
+      limitCounters: new LimitCounters(this.timers, (limits) => this.limitUsage.push(...limits)),
       log: createLogger({ level: 'silent', nodeId: 'test', thread: 'proxy-0' }),
       shedRatio: () => this.shedRatio,
       traces: this.traces,

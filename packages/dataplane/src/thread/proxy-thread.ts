@@ -22,6 +22,7 @@ import type {
 import { createLogger } from '@flotilla/shared/runtime';
 import { SharedPinTable } from '../affinity/shared-pin-table.ts';
 import type { DataplaneContext } from '../base/context.ts';
+import { LimitCounters } from '../base/limit-counters.ts';
 import { Timers } from '../base/timers.ts';
 import { Traces } from '../base/traces.ts';
 import { Admission } from '../listeners/admission.ts';
@@ -150,6 +151,9 @@ class ProxyThread {
       viaName: () => this.#routing.table().settings.viaName,
       affinityKey: () => this.#routing.table().settings.affinityKey,
       quotas: () => this.#openQuotas(),
+      limitCounters: new LimitCounters(this.#timers, (limits, periodMs) =>
+        this.#link.send({ type: 'limit-usage', limits, periodMs }),
+      ),
       log: this.#log,
       traces: this.#traces,
       ...(this.#spans === null ? {} : { spans: this.#spans }),

@@ -6,6 +6,7 @@
  */
 import type { MessagePort } from 'node:worker_threads';
 import type { AccessRecord } from '../api/traffic.ts';
+import type { LimitUsage } from './limit-usage.ts';
 import type { RoutingUpdate } from './routing-update.ts';
 import type { BackendDelta } from './snapshot.ts';
 
@@ -142,6 +143,8 @@ export type ProxyToControl =
   | { readonly type: 'traced'; readonly trace: string; readonly line: AccessRecord; readonly skipped: number }
   /** The access log entry of a request that ended with a status of 500 or higher. */
   | { readonly type: 'failed'; readonly line: AccessRecord }
+  /** The limits that were used in the last `periodMs`. */
+  | { readonly type: 'limit-usage'; readonly limits: readonly LimitUsage[]; readonly periodMs: number }
   | { readonly type: 'drained'; readonly connections: number };
 
 /** Proxy thread → supervisor. */

@@ -1,5 +1,12 @@
 /** The `rate-limit` filter. It decides from the node's shared memory, which the control thread keeps up to date. */
-import { type FilterConfigOf, type RateDecision, sharedClockMs } from '@flotilla/shared';
+import {
+  type BucketKey,
+  type FilterConfigOf,
+  type FilterRequest,
+  type RateDecision,
+  rateLimitId,
+  sharedClockMs,
+} from '@flotilla/shared';
 import type { BuiltInFilter } from '../../filter/built-in.ts';
 import { BucketKeys } from './keys.ts';
 
@@ -13,14 +20,25 @@ export const rateLimit: BuiltInFilter<'rate-limit', State> = (config, services, 
   const name = `"${config.name ?? 'default'}"`;
   const policy = `${name};${policyParameters(config)}`;
   const status = ({ remaining, resetMs }: RateDecision): string => `${name};r=${remaining};t=${seconds(resetMs)}`;
+  const reportsAdmitted = config.mode === 'enforce' && config.headers === 'all';
+  const counter = context.limitCounters.hold(rateLimitId(services.listener, services.route, config));
+  // This is a function of its own, because a closure in `onRequest` would allocate for admitted requests too.
+  function countExceeded(request: FilterRequest, key: BucketKey): void {
+    services.count('exceeded');
+    context.limitCounters.exceeded(counter, key.high, () => keys.describe(request));
+  }
   return {
     onRequest(request, state) {
       const key = keys.of(request, context.affinityKey());
       const decision = context.quotas().rates.take(key, burst, sharedClockMs(context.nowMs()));
-      if (!decision.isAdmitted) services.count('exceeded');
+      if (decision.isAdmitted) {
+        counter.admitted++;
+        if (reportsAdmitted) state.decision = decision;
+        return undefined;
+      }
+      countExceeded(request, key);
       if (config.mode === 'count') return undefined;
-      if (!decision.isAdmitted || config.headers === 'all') state.decision = decision;
-      if (decision.isAdmitted) return undefined;
+      state.decision = decision;
       return { status: 429, reason: 'rate-limited', headers: [['Retry-After', String(seconds(decision.resetMs))]] };
     },
     onResponse(_request, { headers }, { decision }) {
@@ -28,6 +46,9 @@ export const rateLimit: BuiltInFilter<'rate-limit', State> = (config, services, 
       // Both fields are lists, so the limits of other filters and of the backend remain.
       headers.append('RateLimit-Policy', policy);
       headers.append('RateLimit', status(decision));
+    },
+    close() {
+      counter.isHeld = false;
     },
   };
 };

@@ -5,8 +5,9 @@
  * evict it, and the nodes exchange neither addresses nor API keys.
  */
 import { hash } from 'node:crypto';
-import type { BucketKey, FilterConfigOf, FilterRequest, FilterServices } from '@flotilla/shared';
+import type { BucketKey, FilterConfigOf, FilterRequest, FilterServices, LimitedKey } from '@flotilla/shared';
 import { networkKey, unmappedBytes } from '../../routing/cidr.ts';
+import { describeClient, describeHeader, ROUTE_KEY } from './describe-key.ts';
 
 const HEADER_PREFIX = 'header:';
 
@@ -38,6 +39,12 @@ export class BucketKeys {
     const key = { high: wordAt(digest, 0), low: wordAt(digest, 4), intervalMs: perMs / requests };
     this.#last = { client, secret, key };
     return key;
+  }
+
+  describe(request: FilterRequest): LimitedKey {
+    if (this.#config.key === 'route') return ROUTE_KEY;
+    const client = this.#clientOf(request);
+    return client.startsWith('h') ? describeHeader(client.slice(1)) : describeClient(request.clientIp, this.#config);
   }
 
   /** The first character shows the kind of value, so that a header cannot name another client's address. */
