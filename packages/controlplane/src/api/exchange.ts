@@ -99,9 +99,13 @@ export function watchedList<T>(
 ): List<T> | FastifyReply {
   const tag = `"${createHash('sha1').update(JSON.stringify(items)).digest('base64url')}"`;
   void reply.header('etag', tag);
+  return hasCurrentCopy(request, tag) ? reply.code(304).send() : list(host, request, items);
+}
+
+/** Returns true if the request's `If-None-Match` header names this ETag. */
+export function hasCurrentCopy({ headers }: FastifyRequest, tag: string): boolean {
   // Proxies that compress responses mark the ETag as weak.
-  const isKnown = request.headers['if-none-match']?.replace(/^W\//, '') === tag;
-  return isKnown ? reply.code(304).send() : list(host, request, items);
+  return headers['if-none-match']?.replace(/^W\//, '') === tag;
 }
 
 /** Returns the credentials for calling other nodes on the caller's behalf. The route must require a role. */

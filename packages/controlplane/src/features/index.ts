@@ -14,6 +14,7 @@ import { providers } from './providers/index.ts';
 import { quotas } from './quotas/index.ts';
 import { sessions } from './sessions/index.ts';
 import { steering } from './steering/index.ts';
+import { topology } from './topology/index.ts';
 import { traces } from './traces/index.ts';
 import { traffic } from './traffic/index.ts';
 
@@ -29,6 +30,7 @@ export const FEATURES: readonly Feature[] = [
   steering,
   locks,
   explain,
+  topology,
   traces,
   quotas,
   plugins,

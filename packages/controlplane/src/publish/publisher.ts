@@ -15,6 +15,7 @@ import {
   type ProxyStats,
   type ProxyToControl,
   type RemovedNames,
+  type RouteCounts,
   type RoutingSnapshot,
   routingUpdate,
   type TraceSpec,
@@ -45,6 +46,8 @@ export interface PublisherEvents {
   readonly onListener?: (threadId: number, report: ListenerReport) => void;
   /** A thread proposes pins. `skipped` is the number of sessions for which it proposed none. */
   readonly onPins?: (words: Int32Array, skipped: number) => void;
+  /** A thread reports the traffic of its routes. Each request is reported only once. */
+  readonly onRouteCounts?: (routes: RouteCounts) => void;
   /** All threads serve this revision, `seconds` after it was posted. */
   readonly onPropagated?: (seconds: number) => void;
 }
@@ -276,6 +279,9 @@ export class Publisher {
         if (message.hasMore === true) break;
         link.lastStats = joinStats(link.statsParts.splice(0));
         this.#stats.onResponse(message.id);
+        break;
+      case 'route-counts':
+        for (const events of this.#subscribers) events.onRouteCounts?.(message.routes);
         break;
       case 'outlier':
         for (const events of this.#subscribers)

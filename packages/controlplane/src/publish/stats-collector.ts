@@ -17,9 +17,9 @@ export class StatsCollector {
     this.#links = links;
   }
 
-  /** Keeps the counters of an ended thread, so that totals never decrease. Its gauges and open connections are dropped. */
+  /** Keeps the counters of an ended thread, so that totals never decrease. Its current values are dropped. */
   retire({ lastStats }: ThreadLink): void {
-    if (lastStats !== null) this.#retired.push({ ...lastStats, connections: [], gauges: [] });
+    if (lastStats !== null) this.#retired.push({ ...lastStats, connections: [], queued: [], gauges: [] });
   }
 
   current(): ProxyStats[] {

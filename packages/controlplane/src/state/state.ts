@@ -51,7 +51,10 @@ export interface State extends Tables {
 }
 
 /** Read-only views of the state, for all code outside the state machine. */
-export type ReadonlySection<V> = Pick<Section<V>, 'name' | 'size' | 'bytes' | 'get' | 'has' | 'keys' | 'entries'>;
+export type ReadonlySection<V> = Pick<
+  Section<V>,
+  'name' | 'size' | 'bytes' | 'lo' | 'hi' | 'get' | 'has' | 'keys' | 'entries'
+>;
 export type ReadonlyTable<V> = ReadonlySection<V> & Pick<Table<V>, 'sortedKeys'>;
 export type ReadonlyState = { readonly meta: Readonly<Meta>; readonly pins: ReadonlyPins } & {
   readonly [K in TableName]: Tables[K] extends Table<infer V>

@@ -10,6 +10,7 @@ import {
   conditionsReadPath,
   type ExplainRequest,
   type FilterConfig,
+  filterName,
   type ListenerProtocol,
   type ListenerSpec,
   type PoolExplanation,
@@ -21,7 +22,6 @@ import { decodeCookie } from '../affinity/cookie.ts';
 import { sessionKey } from '../affinity/session-key.ts';
 import { cookieValue, hashKey } from '../balancing/hash-key.ts';
 import { AccessList, CLIENT_DENIED } from '../base/access-list.ts';
-import { filterName } from '../filter/built-in.ts';
 import { ERROR } from '../http1/errors.ts';
 import { hostName } from '../http1/host.ts';
 import { canonicalAddress } from '../routing/address.ts';

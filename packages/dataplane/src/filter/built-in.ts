@@ -9,8 +9,3 @@ export interface BuiltInFilter<T extends FilterConfig['type'], State = object> {
 }
 
 export type BuiltInFilters = { readonly [T in FilterConfig['type']]: BuiltInFilter<T> };
-
-/** Returns the name of a filter in metrics, logs and explanations. */
-export function filterName(config: FilterConfig): string {
-  return config.type === 'plugin' ? `plugin:${config.name}` : config.type;
-}

@@ -3,14 +3,14 @@
  *
  * A filter is identified by its listener, route and configuration. It therefore keeps its caches if other routes change.
  */
-import { conditionsReadPath } from '@flotilla/shared';
+import { conditionsReadPath, filterName } from '@flotilla/shared';
 import type { FilterConfig, FilterServices, HttpFilter, RouteSpec } from '@flotilla/shared';
 import type { DataplaneContext } from '../base/context.ts';
 import { PerSecond } from '../base/per-second.ts';
 import type { Timer } from '../base/timers.ts';
 import { foldName } from '../http1/field-names.ts';
 import { Conditions } from '../routing/conditions.ts';
-import { type BuiltInFilter, type BuiltInFilters, filterName } from './built-in.ts';
+import type { BuiltInFilter, BuiltInFilters } from './built-in.ts';
 
 const IDLE_CLOSE_MS = 600_000;
 const SWEEP_INTERVAL_MS = 60_000;

@@ -27,6 +27,7 @@ export * from './responses.ts';
 export type { AddressPlacement, DnsNameStatus, Lease, RangeUsage, SteeringNode } from './steering.ts';
 export type {
   CurrentTraffic,
+  NodeTraffic,
   Topology,
   TopologyBackend,
   TopologyListener,

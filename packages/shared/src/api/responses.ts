@@ -15,7 +15,7 @@ import { ExplanationSchema } from './explain.ts';
 import { array, boolean, integer, listFields, listOf, nullable, object, string } from './fields.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
 import { FlowStateSchema, LeaseSchema, leaseFields, SteeringStatusSchema } from './steering.ts';
-import { CurrentTrafficSchema, TopologySchema } from './topology.ts';
+import { CurrentTrafficSchema, NodeTrafficSchema, TopologySchema } from './topology.ts';
 import * as traffic from './traffic.ts';
 
 const write = config.WriteSchema;
@@ -109,6 +109,7 @@ export const RESPONSES = {
 
   'GET /v1/topology': TopologySchema,
   'GET /v1/traffic': CurrentTrafficSchema,
+  'GET /v1/traffic/own': NodeTrafficSchema,
   'GET /v1/load': object({ items: array(BackendLoadSchema) }),
   'GET /v1/series': traffic.SeriesSchema,
   'GET /v1/series/own': traffic.NodeSeriesSchema,

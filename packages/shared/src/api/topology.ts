@@ -3,10 +3,12 @@ import type { Static } from 'typebox';
 import { oneOf } from '../schema/build.ts';
 import { backendState } from './backends.ts';
 import { owner } from './configuration.ts';
-import { array, integer, nullable, number, object, string, strings } from './fields.ts';
+import { array, integer, map, nullable, number, object, string, strings } from './fields.ts';
 import { peerResults } from './traffic.ts';
 
-const routeKey = string('Identifies the route in its listener. It stays the same if other routes change.');
+const routeKey = string(
+  'Identifies the route in its listener. It changes only if the conditions of this route change.',
+);
 const filters = strings('In the order in which they run: the type, or `plugin:` and the name of the plug-in.');
 
 const RouteSchema = object({
@@ -78,6 +80,17 @@ export const CurrentTrafficSchema = object(
   'The sum over all nodes that responded. Parts without traffic are omitted.',
 );
 
+const counts = map(
+  array(integer()),
+  'Requests, errors, queued requests, one bit for each latency bucket that is not empty, and the counts of these buckets.',
+);
+
+export const NodeTrafficSchema = object(
+  { windowMs: integer(), listeners: counts, routes: counts, backends: counts, filters: map(integer()) },
+  'The counts of one node. The keys are `listener`, `listener/route`, `pool/backend` and `listener/filter/event`. `pool/` has the requests that reached no backend.',
+);
+
+export type NodeTraffic = Static<typeof NodeTrafficSchema>;
 export type Topology = Static<typeof TopologySchema>;
 export type TopologyListener = Static<typeof ListenerSchema>;
 export type TopologyRoute = Static<typeof RouteSchema>;

@@ -1,8 +1,12 @@
 /** A route in the routing snapshot, and its conversion from the configuration. */
+import { hash } from 'node:crypto';
 import type { ConditionsConfig, ExtendedConditions } from '../schema/conditions.ts';
+import type { FilterConfig } from '../schema/filters/index.ts';
 import type { RouteConfig } from '../schema/route.ts';
 
 const WHOLE_PERCENT = 100;
+/** 66 bits. */
+const ROUTE_ID_CHARS = 11;
 
 export interface RouteSpec
   extends Pick<
@@ -68,6 +72,19 @@ function pairs(map: Readonly<Record<string, string>>): { name: string; value: st
   return Object.entries(map)
     .map(([name, value]) => ({ name, value }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+/**
+ * Identifies a route in its listener by its conditions, so that it keeps its statistics if it moves or gets another
+ * action. Of several routes with the same conditions, only the first receives requests.
+ */
+export function routeId({ match }: RouteSpec): string {
+  return hash('sha256', JSON.stringify(match), 'base64url').slice(0, ROUTE_ID_CHARS);
+}
+
+/** Returns the name of a filter in metrics, logs and explanations. */
+export function filterName(config: FilterConfig): string {
+  return config.type === 'plugin' ? `plugin:${config.name}` : config.type;
 }
 
 /** Whether the request path can affect the choice of this route, or the path that it forwards. */

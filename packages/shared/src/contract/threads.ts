@@ -136,6 +136,8 @@ export type ProxyToControl =
     }
   /** The counters of many pools come in several messages. All but the last have `hasMore`. */
   | { readonly type: 'stats'; readonly id: number; readonly stats: ProxyStats; readonly hasMore?: boolean }
+  /** Sent in response to `collect`, before `stats`. */
+  | { readonly type: 'route-counts'; readonly routes: RouteCounts }
   | { readonly type: 'outlier'; readonly pool: string; readonly backend: string; readonly consecutiveErrors: number }
   /** Proposed pins, {@link PIN_PROPOSAL_WORDS} words each. `skipped` counts proposals dropped because of overload. */
   | { readonly type: 'pin-proposals'; readonly words: Int32Array; readonly skipped: number }
@@ -187,6 +189,14 @@ export interface ProxyStats {
   readonly errors: readonly (readonly [listener: string, reason: string, count: number])[];
   readonly bytes: readonly (readonly [listener: string, direction: 'in' | 'out', count: number])[];
   readonly filters?: readonly (readonly [listener: string, filter: string, event: string, count: number])[];
+  /** The requests that are waiting now. `route` is a route ID, and `backend` is '' if any backend of the pool will do. */
+  readonly queued?: readonly (readonly [
+    listener: string,
+    route: string,
+    pool: string,
+    backend: string,
+    count: number,
+  ])[];
   /** Other values, such as sessions and idle connections. `name` is the metric name without its prefix. */
   readonly gauges: readonly (readonly [name: string, labels: Readonly<Record<string, string>>, value: number])[];
 }
@@ -201,6 +211,7 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
     errors: parts.flatMap((part) => part.errors),
     bytes: parts.flatMap((part) => part.bytes),
     filters: parts.flatMap((part) => part.filters ?? []),
+    queued: parts.flatMap((part) => part.queued ?? []),
     gauges: parts.flatMap((part) => part.gauges),
   };
 }
@@ -208,6 +219,17 @@ export function joinStats(parts: readonly ProxyStats[]): ProxyStats {
 export const DURATION_BUCKETS_SECONDS = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60,
 ] as const;
+
+/** The counts of a route are its requests, its errors, and a histogram like those in `ProxyStats.latencies`. */
+export const ROUTE_COUNTS_LENGTH = 2 + DURATION_BUCKETS_SECONDS.length + 1;
+
+/** The traffic since the previous report. Routes without any are omitted, so that they cost nothing. */
+export interface RouteCounts {
+  /** `listener/route ID`. A key can occur more than once. */
+  readonly keys: readonly string[];
+  /** {@link ROUTE_COUNTS_LENGTH} numbers for each key. */
+  readonly counts: Uint32Array;
+}
 
 /** The node status reported to a service manager. */
 export interface NodeCondition {

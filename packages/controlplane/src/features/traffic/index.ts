@@ -1,19 +1,37 @@
-/** Traffic series: recent request rates and latencies, kept in memory for the charts. */
+/** Recent request rates and latencies, kept in memory: series for the charts, and current figures for the map. */
+import { seriesCollectMs } from '../../limits.ts';
 import type { Feature } from '../../node/feature.ts';
+import { currentTrafficRoutes } from './current-routes.ts';
 import { seriesRoutes } from './routes.ts';
 import { TrafficSampler } from './sampler.ts';
+import { TrafficWindow } from './traffic-window.ts';
 
 export const traffic: Feature = ({ api, links, publisher, gate, status, scrape }) => {
+  const window = new TrafficWindow((name) => gate.member?.host.state.listeners.get(name));
+  publisher.subscribe({ onRouteCounts: (routes) => window.addRoutes(routes, performance.now()) });
   const series = new TrafficSampler({
     publisher,
     memory: links.memory,
     member: () => gate.member,
     connections: () => status.connections,
-    onStats: (stats) => scrape.sampleShares(stats),
+    onStats: (proxied, kernel) => {
+      scrape.sampleShares([...proxied, ...kernel]);
+      window.addSample({ atMs: performance.now(), proxied, kernel });
+    },
   });
   series.start();
+  const measure = async () => {
+    const proxied = await publisher.collectAll(seriesCollectMs);
+    const kernel = gate.member?.trafficStats() ?? [];
+    return window.read(performance.now(), proxied && { proxied, kernel });
+  };
   return {
-    routes: (app) => seriesRoutes(app, { ...api, series }),
+    routes: (app) => {
+      seriesRoutes(app, { ...api, series });
+      currentTrafficRoutes(app, api, measure);
+    },
+    // The first periodic sample may be seconds away, and traffic before it would be missed.
+    attach: () => ({ start: () => void measure() }),
     recentLoad: () => series.last,
     close: () => series.close(),
   };

@@ -7,7 +7,7 @@ import { seriesCollectMs, seriesStepMs } from '../../limits.ts';
 import type { Member } from '../../node/member.ts';
 import type { Publisher } from '../../publish/publisher.ts';
 import type { RecentLoad } from '../../rpc/peers.ts';
-import { type NodeGauges, SeriesIntake } from './series-intake.ts';
+import { isStreamListener, type NodeGauges, SeriesIntake } from './series-intake.ts';
 import { type SeriesSelection, type SeriesScope, SeriesStore } from './series-store.ts';
 import { WallTicker } from './wall-ticker.ts';
 
@@ -19,7 +19,7 @@ export interface TrafficSamplerOptions {
   /** Returns the number of open client connections. */
   readonly connections: () => number;
   /** Receives the raw statistics of each sample. */
-  readonly onStats: (stats: readonly ProxyStats[]) => void;
+  readonly onStats: (proxied: readonly ProxyStats[], kernel: readonly ProxyStats[]) => void;
 }
 
 interface PeerHistory {
@@ -81,12 +81,12 @@ export class TrafficSampler {
     const proxied = await this.#options.publisher.collectAll(seriesCollectMs);
     // The next sample covers this time, too.
     if (proxied === null) return;
-    const stats = [...proxied, ...(this.#options.member()?.trafficStats() ?? [])];
-    this.#options.onStats(stats);
+    const kernel = this.#options.member()?.trafficStats() ?? [];
+    this.#options.onStats(proxied, kernel);
     const nowMs = performance.now();
     const steps = Math.max(1, Math.round((nowMs - this.#sampledMs) / seriesStepMs));
     this.#sampledMs = nowMs;
-    const frame = this.#intake.take(stats, this.#now(), steps);
+    const frame = this.#intake.take([...proxied, ...kernel], this.#now(), steps);
     if (frame === null) return;
     this.#store.add(step, frame);
     this.#last = { step, total: frame.total };
@@ -103,7 +103,7 @@ export class TrafficSampler {
       connections: this.#options.connections(),
       backends,
       isDown: (key) => !['up', 'unknown', undefined].includes(state?.verdicts.get(key)?.verdict),
-      isStream: (listener) => !['http', 'https', undefined].includes(state?.listeners.get(listener)?.protocol),
+      isStream: (listener) => isStreamListener(state?.listeners.get(listener)),
     };
   }
 

@@ -2,7 +2,7 @@
  * Converts the cumulative counters of the proxy threads to per-step deltas. The first reading after the control thread
  * starts is only a baseline, because the counters may include older traffic.
  */
-import type { ProxyStats } from '@flotilla/shared';
+import type { ProxyStats, StoredListener } from '@flotilla/shared';
 import { seriesBackendsMax } from '../../limits.ts';
 import { BUCKETS_COUNT, Load, packedTraffic } from '../../metrics/load.ts';
 
@@ -15,6 +15,10 @@ export interface NodeGauges {
   readonly isDown: (key: string) => boolean;
   /** Returns true for non-HTTP listeners, whose failures have a reason but no status code. */
   readonly isStream: (listener: string) => boolean;
+}
+
+export function isStreamListener(listener: Pick<StoredListener, 'protocol'> | undefined): boolean {
+  return listener !== undefined && listener.protocol !== 'http' && listener.protocol !== 'https';
 }
 
 /** The traffic of this node in one step. */

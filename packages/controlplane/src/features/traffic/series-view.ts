@@ -146,6 +146,6 @@ function isSteps(value: unknown): value is readonly Step[] {
 const perSecond = (count: number): number => (count * 1000) / seriesStepMs;
 
 /** Rounds values below 100 to three significant digits, and others to integers. A chart cannot show more. */
-function rounded(value: number): number {
+export function rounded(value: number): number {
   return value >= 100 ? Math.round(value) : Number(value.toPrecision(3));
 }

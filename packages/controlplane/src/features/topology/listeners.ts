@@ -1,0 +1,51 @@
+/** Describes the listeners, with their configured and provided routes in the order of the routing table. */
+import { filterName, routeId, routeSpec, type StoredListener, type TopologyListener } from '@flotilla/shared';
+import { complete, listenerIps, RouteSchema, virtualAddressesOf } from '@flotilla/shared/schema';
+import { activeSteering, type ReadonlyState, servedNames } from '../../state-machine/index.ts';
+import { mergeRoutes, readProvidedRoutes } from '../providers/state/merged-routes.ts';
+import { ownerOf } from '../providers/state/reads.ts';
+import type { Owner } from '../providers/state/tables.ts';
+import { describeRoute } from './describe-route.ts';
+import { arrayJson, objectJson } from './json-pieces.ts';
+
+type StoredRoute = StoredListener['routes'][number];
+
+export function listenersJson(state: ReadonlyState): Iterable<string> {
+  const names = servedNames(state, 'listeners');
+  const rows = names.flatMap((name) => state.listeners.get(name) ?? []);
+  const provided = readProvidedRoutes(state, names);
+  const { addresses } = activeSteering(state);
+  const listeners = rows.map((row) => ({ row, owner: ownerOf(state, { kind: 'listener', name: row.name }) }));
+  return arrayJson(listeners, ({ row, owner }) => {
+    const { name, protocol, port, lastPort, filters = [] } = row;
+    const fields: Omit<TopologyListener, 'routes'> = {
+      name,
+      protocol,
+      ports: lastPort === undefined ? String(port) : `${port}-${lastPort}`,
+      addresses: listenerIps(row, addresses),
+      virtualAddresses: virtualAddressesOf(row, rows, addresses).map((address) => address.name),
+      filters: filters.map(filterName),
+      ...(owner && { owner }),
+    };
+    const owners = new Map(provided.get(name)?.map((item) => [item.route, item.owner]));
+    const routes = mergeRoutes(row.routes, [...owners.keys()]);
+    return objectJson(
+      fields,
+      'routes',
+      routesJson(routes, (route) => owners.get(route) ?? owner),
+    );
+  });
+}
+
+function routesJson(routes: readonly StoredRoute[], ownerFor: (route: StoredRoute) => Owner | undefined) {
+  const countsById = new Map<string, number>();
+  return arrayJson(routes, (route) => {
+    const spec = routeSpec(complete(RouteSchema, route));
+    const id = routeId(spec);
+    const count = (countsById.get(id) ?? 0) + 1;
+    countsById.set(id, count);
+    // Traffic is reported under the plain ID, because only the first of these routes can match.
+    const key = count === 1 ? id : `${id}.${count}`;
+    return [JSON.stringify({ key, ...describeRoute(spec), owner: ownerFor(route) })];
+  });
+}

@@ -1,0 +1,77 @@
+/** Routes for the current traffic. Like the series, it is collected from all nodes and needs no quorum. */
+import { type CurrentTraffic, FlotillaError, type NodeTraffic } from '@flotilla/shared';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import type { ApiContext } from '../../api/context.ts';
+import { ReadQuery } from '../../api/exchange.ts';
+import { fanOut, type PeerResult } from '../../api/fan-out.ts';
+import { addRoute } from '../../api/route.ts';
+import { seriesPeerTimeoutMs } from '../../limits.ts';
+import { currentView, isNodeTraffic } from './current-view.ts';
+
+/** A result is shared for this long, so that the cost does not grow with the number of open dashboards. */
+const REUSE_MS = 1_000;
+const NOT_MEASURED = 'its proxy threads do not report their counters';
+
+const tags = ['observation'];
+const config = { role: 'viewer' } as const;
+
+/** `measure` returns null if the traffic of this node is unknown. */
+export function currentTrafficRoutes(
+  app: FastifyInstance,
+  context: ApiContext,
+  measure: () => Promise<NodeTraffic | null>,
+): void {
+  const own = shared(measure);
+  const cluster = shared(async (request: FastifyRequest) =>
+    JSON.stringify(await clusterTraffic(context, request, own())),
+  );
+  const summary =
+    'Traffic of about the last 10 seconds on each listener, route, pool and backend, summed over all nodes';
+  addRoute(app, 'GET /v1/traffic', { config, schema: { tags, summary, querystring: ReadQuery } }, (request, reply) => {
+    void reply.type('application/json; charset=utf-8');
+    return cluster(request);
+  });
+  addRoute(
+    app,
+    'GET /v1/traffic/own',
+    { config, schema: { tags, summary: 'Current traffic of this node, for calls between nodes' } },
+    async () => {
+      const traffic = await own();
+      if (traffic === null) throw new FlotillaError('UNREACHABLE', NOT_MEASURED);
+      return traffic;
+    },
+  );
+}
+
+async function clusterTraffic(
+  context: ApiContext,
+  request: FastifyRequest,
+  measured: Promise<NodeTraffic | null>,
+): Promise<CurrentTraffic> {
+  const call = { method: 'GET', path: '/v1/traffic/own', timeoutMs: seriesPeerTimeoutMs } as const;
+  const [own, results] = await Promise.all([measured, fanOut(context, request, call)]);
+  const peers = context.views
+    .members()
+    .filter(({ id, witness }) => !witness && id !== context.nodeId)
+    .map(({ id }) => ({ id, ...peerTraffic(results.find((result) => result.id === id)) }));
+  const failed = own === null ? [{ id: context.nodeId, error: NOT_MEASURED }] : [];
+  return {
+    ...currentView([own, ...peers.map(({ traffic }) => traffic)].filter((traffic) => traffic !== null)),
+    nodes: [...peers.map(({ id, error }) => ({ id, error })), ...failed],
+  };
+}
+
+function peerTraffic(result: PeerResult<unknown> | undefined): { traffic: NodeTraffic | null; error: string | null } {
+  if (result === undefined) return { traffic: null, error: 'down' };
+  const { response, error, code } = result;
+  if (code === 'NOT_FOUND') return { traffic: null, error: 'its version does not report current traffic; upgrade it' };
+  if (error === null && isNodeTraffic(response)) return { traffic: response, error };
+  return { traffic: null, error: error ?? 'unknown response' };
+}
+
+/** Wraps a function so that its result is reused while it is pending, and for `REUSE_MS` afterwards. */
+function shared<A extends unknown[], T>(compute: (...parameters: A) => Promise<T>): (...parameters: A) => Promise<T> {
+  let result: Promise<T> | null = null;
+  const expire = (): void => void setTimeout(() => (result = null), REUSE_MS).unref();
+  return (...parameters) => (result ??= compute(...parameters).finally(expire));
+}

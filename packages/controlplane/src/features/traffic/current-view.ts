@@ -1,0 +1,90 @@
+/** Merges the current traffic of several nodes: sums their rates, and computes percentiles from the summed histograms. */
+import type { CurrentTraffic, NodeTraffic, Usage } from '@flotilla/shared';
+import { isPacked, Load } from '../../metrics/load.ts';
+import { rounded } from './series-view.ts';
+
+/** Just after a node has started, a few requests in a short window must not look like a high rate. */
+const WINDOW_MIN_MS = 1_000;
+
+type Rows = NodeTraffic['routes'];
+
+/** The sum of packed loads. The windows of the nodes differ, so each count is converted to a rate first. */
+class Sum {
+  readonly #load = new Load();
+  #requests = 0;
+  #errors = 0;
+
+  add(packed: readonly number[], seconds: number): void {
+    this.#load.add(packed);
+    this.#requests += (packed[0] ?? 0) / seconds;
+    this.#errors += (packed[1] ?? 0) / seconds;
+  }
+
+  usage(): Usage {
+    const p50Ms = this.#load.percentileMs(0.5);
+    const p99Ms = this.#load.percentileMs(0.99);
+    return {
+      requests: rounded(this.#requests),
+      errors: rounded(this.#errors),
+      p50Ms: p50Ms === null ? null : rounded(p50Ms),
+      p99Ms: p99Ms === null ? null : rounded(p99Ms),
+      queued: this.#load.connections,
+    };
+  }
+}
+
+const secondsOf = ({ windowMs }: NodeTraffic): number => Math.max(windowMs, WINDOW_MIN_MS) / 1000;
+const parentOf = (key: string): string => key.slice(0, key.indexOf('/'));
+const childOf = (key: string): string => key.slice(key.indexOf('/') + 1);
+
+export function currentView(nodes: readonly NodeTraffic[]): Omit<CurrentTraffic, 'nodes'> {
+  const sums = (rowsOf: (node: NodeTraffic) => Rows, groupOf = (key: string) => key): [string, Sum][] => {
+    const groups = new Map<string, Sum>();
+    for (const node of nodes)
+      for (const [key, packed] of Object.entries(rowsOf(node))) {
+        const group = groupOf(key);
+        let sum = groups.get(group);
+        if (sum === undefined) groups.set(group, (sum = new Sum()));
+        sum.add(packed, secondsOf(node));
+      }
+    return [...groups];
+  };
+  return {
+    windowMs: Math.max(0, ...nodes.map(({ windowMs }) => windowMs)),
+    listeners: sums((node) => node.listeners).map(([listener, sum]) => ({ listener, ...sum.usage() })),
+    routes: sums((node) => node.routes).map(([key, sum]) => ({
+      listener: parentOf(key),
+      route: childOf(key),
+      ...sum.usage(),
+    })),
+    pools: sums((node) => node.backends, parentOf).map(([pool, sum]) => ({ pool, ...sum.usage() })),
+    backends: sums((node) => node.backends)
+      .filter(([key]) => !key.endsWith('/'))
+      .map(([key, sum]) => ({ pool: parentOf(key), backend: childOf(key), ...sum.usage() })),
+    filters: filterRates(nodes),
+  };
+}
+
+function filterRates(nodes: readonly NodeTraffic[]): CurrentTraffic['filters'] {
+  const rates = new Map<string, number>();
+  for (const node of nodes)
+    for (const [key, count] of Object.entries(node.filters))
+      rates.set(key, (rates.get(key) ?? 0) + count / secondsOf(node));
+  return [...rates].map(([key, rate]) => {
+    // Plug-ins choose the names of their events, which may contain slashes.
+    const rest = childOf(key);
+    return { listener: parentOf(key), filter: parentOf(rest), event: childOf(rest), rate: rounded(rate) };
+  });
+}
+
+/** Validates a peer's response. An unrelated server may be listening at the peer's address. */
+export function isNodeTraffic(response: unknown): response is NodeTraffic {
+  const { windowMs, listeners, routes, backends, filters } = (response ?? {}) as Record<keyof NodeTraffic, unknown>;
+  const hasOnly = (map: unknown, isValid: (value: unknown) => boolean): boolean =>
+    typeof map === 'object' && map !== null && Object.values(map).every(isValid);
+  return (
+    Number.isSafeInteger(windowMs) &&
+    [listeners, routes, backends].every((rows) => hasOnly(rows, isPacked)) &&
+    hasOnly(filters, Number.isSafeInteger)
+  );
+}
