@@ -1,12 +1,15 @@
 /** Tests cluster-wide rate limits and connection limits on three real nodes that require tokens for their API. */
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
+import type { ApiResponse } from '@flotilla/shared';
 import { waitFor } from '@flotilla/shared/testing';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Cluster, type ClusterNode } from '../harness/cluster.ts';
 
 const TOKEN = 'a-token-for-the-rate-limit-test-0123456789';
+const VIEWER_TOKEN = 'a-viewer-token-for-the-rate-limit-test-0123';
 const DAY_MS = 86_400_000;
 const RATE = 30;
 const CONNECTIONS_COUNT = 6;
@@ -26,15 +29,19 @@ beforeAll(async () => {
     limited('/login', { requests: 5, perMs: DAY_MS }),
     limited('/once', { requests: 1, perMs: DAY_MS }),
     limited('/api', { requests: RATE }),
+    limited('/trial', { requests: 1, perMs: DAY_MS, mode: 'count', name: 'trial' }),
     { match: {}, pool: 'api' },
   ];
   const upstream = { maxConnections: CONNECTIONS_COUNT, maxConnectionsScope: 'cluster', queueTimeoutMs: 60_000 };
   const backends = [{ id: 'b1', address: `127.0.0.1:${(backend.address() as AddressInfo).port}` }];
   cluster = await Cluster.start({
     backends: 0,
-    settings: { apiTokens: `admin:${TOKEN}` },
+    settings: { apiTokens: `admin:${TOKEN},viewer:${VIEWER_TOKEN}` },
     document: {
-      listeners: [{ name: 'web', port: 8080, protocol: 'http', routes }],
+      listeners: [
+        { name: 'web', port: 8080, protocol: 'http', routes },
+        { name: 'single', port: 8081, protocol: 'http', maxConnectionsPerClient: 1, routes: [{ pool: 'api' }] },
+      ],
       pools: [{ name: 'api', upstream, backends }],
     },
   });
@@ -76,6 +83,13 @@ async function exhaust(nodes: readonly ClusterNode[], path: string, client: stri
   return admitted;
 }
 
+async function limitsOn(id: string, token = TOKEN, query = ''): Promise<ApiResponse<'GET /v1/rate-limits'>> {
+  const headers = { authorization: `Bearer ${token}` };
+  const { status, body } = await cluster.node(id).call('GET', `/v1/rate-limits${query}`, { headers });
+  expect(status).toBe(200);
+  return body;
+}
+
 it('gives a client the whole budget on one node, and the same budget on all together', async () => {
   for (const [path, requests] of Object.entries({ '/login': 5, '/once': 1 })) {
     let attempt = 0;
@@ -115,6 +129,38 @@ it('lends all connections of a backend to one node, and then moves them to anoth
   expect((await Promise.all([...first, ...second])).every(({ ok }) => ok)).toBe(true);
 });
 
+it('lists a key that exceeds a limit, with its count on all nodes, and hides it from viewers', async () => {
+  const secret = 'sk_live_0123456789abcdef0123456789';
+  for (let round = 0; round < 10; round++) await Promise.all(cluster.nodes.map((node) => get(node, '/trial', secret)));
+  // Each node admits at most one request, so more than 20 must include those of all three.
+  const trial = await waitFor('the counts of all nodes', async () =>
+    (await limitsOn('n1')).items.find((item) => item.name === 'trial' && item.exceededCount > 20 && item.admittedRate),
+  );
+  expect(trial).toMatchObject({ listener: 'web', route: { path: '/trial' }, mode: 'count', limit: 1, countError: 0 });
+  const sha256 = hash('sha256', secret, 'hex').slice(0, 12);
+  expect(trial.keys).toMatchObject([{ type: 'header', value: 'sk_live_', sha256, count: trial.exceededCount }]);
+  const headers = { authorization: `Bearer ${VIEWER_TOKEN}` };
+  const topology = await cluster.node('n1').call('GET', '/v1/topology', { headers });
+  expect(topology.body.listeners[0].routes[3].key).toBe(trial.route?.key);
+
+  const viewed = await limitsOn('n2', VIEWER_TOKEN);
+  expect(viewed.items.map(({ keys }) => keys)).toEqual(Array(5).fill(null));
+  expect(viewed.items.find(({ id }) => id === trial.id)?.exceededCount).toBeGreaterThan(20);
+  const own = await cluster.node('n2').call('GET', '/v1/rate-limits/own', { headers });
+  expect(own.body.items).toContainEqual(expect.objectContaining({ id: trial.id, keys: [] }));
+  expect(await limitsOn('n3', TOKEN, '?limit=1')).toMatchObject({ total: 5, items: [{}] });
+});
+
+it('lists a client that exceeds its connection limit', async () => {
+  const port = cluster.node('n2').webPort + 1;
+  const sockets = Array.from({ length: 8 }, () => connect(port, '127.0.0.1').on('error', () => undefined));
+  const limit = await waitFor('a refused connection', async () =>
+    (await limitsOn('n1')).items.find(({ type, exceededCount }) => type === 'connections' && exceededCount > 0),
+  );
+  for (const socket of sockets) socket.destroy();
+  expect(limit).toMatchObject({ listener: 'single', limit: 1, admittedRate: null, keys: [{ value: '127.0.0.1' }] });
+});
+
 it('accepts reports only with authentication', async () => {
   expect((await cluster.node('n1').call('POST', '/v1/quotas/reports', { body: {} })).status).toBe(401);
 });
@@ -130,3 +176,11 @@ it('keeps a client limited after a node has restarted', async () => {
   expect((await get(node, '/login', 'newcomer')).status).toBe(200);
   await waitUntilPooled();
 }, 120_000);
+
+it('lists limits and failures without a quorum, and names the nodes that are missing', async () => {
+  await Promise.all(['n2', 'n3'].map((id) => cluster.node(id).process.end('SIGKILL')));
+  const nodes = ['n2', 'n3'].map((id) => ({ id, error: expect.any(String) }));
+  expect(await limitsOn('n1')).toMatchObject({ total: 5, nodes });
+  const headers = { authorization: `Bearer ${TOKEN}` };
+  expect((await cluster.node('n1').call('GET', '/v1/failures', { headers })).body).toMatchObject({ nodes });
+});

@@ -4,7 +4,6 @@
  */
 export * from './errors.ts';
 export type * from './api/index.ts';
-export type { LimitedKey, LimitedKeyCount, RateLimitStatus } from './api/rate-limits.ts';
 export * from './balancing/hash.ts';
 export * from './balancing/maglev-table.ts';
 export * from './bind-address.ts';

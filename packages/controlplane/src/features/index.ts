@@ -12,6 +12,7 @@ import { membership } from './membership/index.ts';
 import { plugins } from './plugins/index.ts';
 import { providers } from './providers/index.ts';
 import { quotas } from './quotas/index.ts';
+import { limitUsage } from './quotas/usage.ts';
 import { sessions } from './sessions/index.ts';
 import { steering } from './steering/index.ts';
 import { topology } from './topology/index.ts';
@@ -33,6 +34,7 @@ export const FEATURES: readonly Feature[] = [
   topology,
   traces,
   quotas,
+  limitUsage,
   plugins,
   acme,
   enrollment,

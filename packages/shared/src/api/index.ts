@@ -23,6 +23,7 @@ export type {
 export { type AuditEntry, type ClusterEvent, EVENT_KINDS, WATCH_EVENTS, type WatchChange } from './events.ts';
 export type { BackendCandidate, Explanation, PoolExplanation } from './explain.ts';
 export type { ProviderStatus } from './providers.ts';
+export type { LimitedKey, LimitedKeyCount, RateLimitStatus } from './rate-limits.ts';
 export * from './responses.ts';
 export type { AddressPlacement, DnsNameStatus, Lease, RangeUsage, SteeringNode } from './steering.ts';
 export type {

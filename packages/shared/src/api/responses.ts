@@ -14,6 +14,7 @@ import { AuditEntrySchema, ClusterEventSchema } from './events.ts';
 import { ExplanationSchema } from './explain.ts';
 import { array, boolean, integer, listFields, listOf, nullable, object, string } from './fields.ts';
 import { PROVIDER_RESPONSES } from './providers.ts';
+import { RateLimitsSchema } from './rate-limits.ts';
 import { FlowStateSchema, LeaseSchema, leaseFields, SteeringStatusSchema } from './steering.ts';
 import { CurrentTrafficSchema, NodeTrafficSchema, TopologySchema } from './topology.ts';
 import * as traffic from './traffic.ts';
@@ -114,7 +115,13 @@ export const RESPONSES = {
   'GET /v1/series': traffic.SeriesSchema,
   'GET /v1/series/own': traffic.NodeSeriesSchema,
   'GET /v1/series/ranking': object({ items: array(traffic.RankingSchema) }),
-  'GET /v1/failures': object({ items: array(traffic.FailedRequestSchema), nodes: traffic.peerResults }),
+  'GET /v1/rate-limits': RateLimitsSchema,
+  'GET /v1/failures': object({
+    items: array(traffic.FailedRequestSchema),
+    keptCount: integer('The number of failed requests that each node keeps.'),
+    since: string('ISO 8601. Earlier requests may be missing, because a node has restarted or replaced them.'),
+    nodes: traffic.peerResults,
+  }),
   'GET /v1/traces': object({ items: array(traffic.TraceSchema) }),
   'POST /v1/traces': traceOnAllNodes,
   'GET /v1/traces/:id': object({

@@ -1,5 +1,6 @@
 /** Tracks which cluster-wide limits the configuration has, from full and partial routing snapshots. */
-import type { ListenerSpec, PoolSpec, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
+import type { PoolSpec, RemovedNames, RoutingSnapshot } from '@flotilla/shared';
+import { hasRateLimit } from './limit-catalog.ts';
 
 export class ConfiguredLimits {
   /** The listeners that have a rate limit. */
@@ -19,7 +20,7 @@ export class ConfiguredLimits {
     for (const name of removed?.listeners ?? this.#listeners) this.#listeners.delete(name);
     for (const name of removed?.pools ?? this.#pools.keys()) this.#pools.delete(name);
     for (const listener of listeners) {
-      if (hasRateLimit(listener)) this.#listeners.add(listener.name);
+      if ([listener, ...listener.routes].some(hasRateLimit)) this.#listeners.add(listener.name);
       else this.#listeners.delete(listener.name);
     }
     for (const pool of pools) {
@@ -28,10 +29,6 @@ export class ConfiguredLimits {
       else this.#pools.delete(pool.name);
     }
   }
-}
-
-function hasRateLimit(listener: ListenerSpec): boolean {
-  return [listener, ...listener.routes].some(({ filters }) => filters?.some(({ type }) => type === 'rate-limit'));
 }
 
 function clusterLimit({ upstream }: PoolSpec): number {

@@ -8,6 +8,7 @@ export class FailureLog {
   readonly #nodeId: string;
   /** A ring buffer. */
   readonly #lines: FailedRequest[] = [];
+  readonly #started = new Date().toISOString();
   #count = 0;
 
   constructor(nodeId: string) {
@@ -17,6 +18,12 @@ export class FailureLog {
   add(line: AccessRecord): void {
     const access = shortened(line, failureTextMaxChars);
     this.#lines[this.#count++ % failuresKeptCount] = { node: this.#nodeId, time: new Date().toISOString(), access };
+  }
+
+  /** The log has no requests from before this time, because it had not started or has replaced them. */
+  get since(): string {
+    const oldest = this.#count > failuresKeptCount ? this.#lines[this.#count % failuresKeptCount] : undefined;
+    return oldest?.time ?? this.#started;
   }
 
   /** Returns the newest matches first. */
@@ -30,9 +37,16 @@ export class FailureLog {
   }
 }
 
-function matches(access: Readonly<Record<string, unknown>>, { requestId, path, ...exact }: FailureFilter): boolean {
+function matches(access: Readonly<Record<string, unknown>>, filter: FailureFilter): boolean {
+  const { requestId, path, host, ...exact } = filter;
   const ids = [access['requestId'], access['clientRequestId'], access['traceId']];
   if (requestId !== undefined && !ids.includes(requestId)) return false;
   if (path !== undefined && !String(access['target']).startsWith(path)) return false;
+  if (host !== undefined && !isSameHost(String(access['host'] ?? ''), host)) return false;
   return Object.entries(exact).every(([field, value]) => access[field] === value);
+}
+
+/** Routes name hosts in lower case and without a port, but the log has the Host header as the client sent it. */
+function isSameHost(header: string, wanted: string): boolean {
+  return [header, header.replace(/:\d*$/, '')].some((host) => host.toLowerCase() === wanted.toLowerCase());
 }

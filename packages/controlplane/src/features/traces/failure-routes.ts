@@ -1,13 +1,14 @@
 /** Lists recent failed requests of all nodes. They are not replicated, so the receiving node queries its peers. */
-import type { FailedRequest } from '@flotilla/shared';
+import type { ApiResponse } from '@flotilla/shared';
 import { closed } from '@flotilla/shared/schema';
 import type { FastifyInstance } from 'fastify';
 import Type from 'typebox';
 import type { ApiContext } from '../../api/context.ts';
 import { fanOut } from '../../api/fan-out.ts';
 import { addRoute } from '../../api/route.ts';
-import { failuresShownCount, failuresShownMaxCount } from '../../limits.ts';
+import { failuresKeptCount, failuresShownCount, failuresShownMaxCount } from '../../limits.ts';
 import type { FailureLog } from './failure-log.ts';
+import { peerErrors } from './peer-errors.ts';
 import type { FailureFilter } from './types.ts';
 
 export interface FailureContext extends ApiContext {
@@ -18,7 +19,7 @@ const text = (description: string) => Type.Optional(Type.String({ minLength: 1, 
 const FailuresQuery = closed({
   requestId: text('`X-Request-Id` of the request or of its response, or the id of its trace.'),
   client: text('IP address of the client.'),
-  host: text('Host header.'),
+  host: text('Host header, in any case. Without a port, it matches all ports.'),
   path: text('Path prefix.'),
   pool: text('Pool.'),
   backend: text('Id of the backend.'),
@@ -47,10 +48,12 @@ export function failureRoutes(app: FastifyInstance, context: FailureContext): vo
       const entries = Object.entries({ ...filter, limit, here: true });
       const query = new URLSearchParams(entries.map(([name, value]): [string, string] => [name, String(value)]));
       const call = { method: 'GET', path: `/v1/failures?${query}` } as const;
-      const others = here ? [] : await fanOut<{ items: FailedRequest[] }>(context, request, call);
+      const others = here ? [] : await fanOut<ApiResponse<'GET /v1/failures'>>(context, request, call);
       const all = [...context.failures.find(filter, limit), ...others.flatMap(({ response }) => response?.items ?? [])];
       const items = all.sort((a, b) => b.time.localeCompare(a.time)).slice(0, limit);
-      return { items, nodes: others.map(({ id, error }) => ({ id, error })) };
+      const starts = [context.failures.since, ...others.flatMap(({ response }) => response?.since ?? [])];
+      const since = starts.reduce((latest, start) => (start > latest ? start : latest));
+      return { items, keptCount: failuresKeptCount, since, nodes: here ? [] : peerErrors(context, others) };
     },
   );
 }

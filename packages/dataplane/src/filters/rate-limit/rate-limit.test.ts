@@ -1,6 +1,6 @@
 /** Tests the `rate-limit` filter on a single node. The sharing between nodes is tested in the control plane. */
-import { allocateQuotas, type FilterInput, type ListenerInput } from '@flotilla/shared';
-import { freePorts } from '@flotilla/shared/testing';
+import { allocateQuotas, type FilterInput, LIMIT_REPORT_INTERVAL_MS, type ListenerInput } from '@flotilla/shared';
+import { freePorts, waitFor } from '@flotilla/shared/testing';
 import { expect, it, onTestFinished } from 'vitest';
 import {
   configuredSnapshot,
@@ -121,6 +121,28 @@ it('only counts requests over the limit in the mode `count`', async () => {
   expect(await statuses('/', '/')).toEqual([200, 200]);
   expect((await send(proxy.port, '/')).headers).not.toHaveProperty('ratelimit');
   expect(filterEvents(proxy, 'rate-limit')).toEqual({ applied: 3, exceeded: 2 });
+});
+
+it('reports what each limit admitted, and the keys that exceeded it, without whole header values', async () => {
+  const filters = [limit({ key: 'route', requests: 4, mode: 'count' }), limit({ key: 'header:x-api-key' })];
+  const { proxy, statuses } = await start(route('/', ...filters));
+  const keyed = { headers: { 'x-api-key': 'sk_live_0123456789abcdef' } };
+  await statuses(keyed, keyed, keyed, from('fd00::1'), from('fd00::2'));
+  // The requests may fall into two reports.
+  const exceeded = () => proxy.limitUsage.flatMap(({ keys }) => keys.flatMap(([key, count]) => Array(count).fill(key)));
+  await waitFor('the reports', () => {
+    proxy.aheadMs += LIMIT_REPORT_INTERVAL_MS;
+    return exceeded().length === 4;
+  });
+  const header = { type: 'header', value: 'sk_liv', sha256: expect.stringMatching(/^[0-9a-f]{12}$/) };
+  expect(exceeded().sort((a, b) => a.type.localeCompare(b.type))).toEqual([
+    { type: 'client', value: 'fd00::/64', sha256: null },
+    header,
+    header,
+    { type: 'route', value: '', sha256: null },
+  ]);
+  const byLimit = [...Map.groupBy(proxy.limitUsage, ({ id }) => id).values()];
+  expect(byLimit.map((reports) => reports.reduce((sum, { admitted }) => sum + admitted, 0))).toEqual([4, 2]);
 });
 
 it('keeps budgets through unrelated changes, and applies a changed limit at once', async () => {

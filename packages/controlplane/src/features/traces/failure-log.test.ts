@@ -1,0 +1,30 @@
+/** Tests the search in the log of failed requests. */
+import { waitFor } from '@flotilla/shared/testing';
+import { expect, it } from 'vitest';
+import { failuresKeptCount } from '../../limits.ts';
+import { FailureLog } from './failure-log.ts';
+
+const LINE = { listener: 'web', client: '10.0.0.1', requestId: 'a', status: 502, reason: '' };
+
+it.each([
+  ['shop.test', 'Shop.Test:8080', true],
+  ['SHOP.test:8080', 'shop.test:8080', true],
+  ['[fd00::1]', '[fd00::1]:443', true],
+  ['shop.test:80', 'shop.test:8080', false],
+  ['shop.test', 'shop.test.example', false],
+  ['shop.test', undefined, false],
+])('compares the filter %s with the host %s, ignoring case and an unspecified port', (wanted, host, isMatch) => {
+  const log = new FailureLog('n1');
+  log.add(host === undefined ? LINE : { ...LINE, host });
+  expect(log.find({ host: wanted }, 1)).toHaveLength(Number(isMatch));
+});
+
+it('reports its start, and the time of its oldest request once it has replaced one', async () => {
+  const log = new FailureLog('n1');
+  const started = log.since;
+  await waitFor('the clock to advance', () => new Date().toISOString() > started);
+  for (let at = 0; at < failuresKeptCount; at++) log.add(LINE);
+  expect(log.since).toBe(started);
+  log.add(LINE);
+  expect(log.since).toBe(log.find({}, failuresKeptCount).at(-1)?.time);
+});
