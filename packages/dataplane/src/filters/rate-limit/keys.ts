@@ -43,19 +43,24 @@ export class BucketKeys {
 
   describe(request: FilterRequest): LimitedKey {
     if (this.#config.key === 'route') return ROUTE_KEY;
-    const client = this.#clientOf(request);
-    return client.startsWith('h') ? describeHeader(client.slice(1)) : describeClient(request.clientIp, this.#config);
+    const value = this.#headerOf(request);
+    return value === '' ? describeClient(request.clientIp, this.#config) : describeHeader(value);
+  }
+
+  /** Returns '' if the request is not limited by a header. */
+  #headerOf(request: FilterRequest): string {
+    if (this.#header === null) return '';
+    // With several lines, a client could vary one of them while the backend reads the other.
+    const [value = '', second] = request.headers.getAll(this.#header);
+    return second === undefined ? value : '';
   }
 
   /** The first character shows the kind of value, so that a header cannot name another client's address. */
   #clientOf(request: FilterRequest): string {
     const { key, ipv4PrefixBits, ipv6PrefixBits } = this.#config;
     if (key === 'route') return '';
-    if (this.#header !== null) {
-      // With several lines, a client could vary one of them while the backend reads the other.
-      const [value = '', second] = request.headers.getAll(this.#header);
-      if (value !== '' && second === undefined) return `h${value}`;
-    }
+    const value = this.#headerOf(request);
+    if (value !== '') return `h${value}`;
     const { clientIp } = request;
     if (ipv4PrefixBits === 32 && !clientIp.includes(':')) return `a${clientIp}`;
     const bytes = unmappedBytes(clientIp);
