@@ -13,6 +13,7 @@ const VIEWER_TOKEN = 'a-viewer-token-for-the-rate-limit-test-0123';
 const DAY_MS = 86_400_000;
 const RATE = 30;
 const CONNECTIONS_COUNT = 6;
+const PER_CLIENT_COUNT = 100;
 
 const held: ServerResponse[] = [];
 const backend = createServer((request, response) => (request.url === '/hold' ? held.push(response) : response.end()));
@@ -38,10 +39,7 @@ beforeAll(async () => {
     backends: 0,
     settings: { apiTokens: `admin:${TOKEN},viewer:${VIEWER_TOKEN}` },
     document: {
-      listeners: [
-        { name: 'web', port: 8080, protocol: 'http', routes },
-        { name: 'single', port: 8081, protocol: 'http', maxConnectionsPerClient: 1, routes: [{ pool: 'api' }] },
-      ],
+      listeners: [{ name: 'web', port: 8080, protocol: 'http', maxConnectionsPerClient: PER_CLIENT_COUNT, routes }],
       pools: [{ name: 'api', upstream, backends }],
     },
   });
@@ -152,13 +150,15 @@ it('lists a key that exceeds a limit, with its count on all nodes, and hides it 
 });
 
 it('lists a client that exceeds its connection limit', async () => {
-  const port = cluster.node('n2').webPort + 1;
-  const sockets = Array.from({ length: 8 }, () => connect(port, '127.0.0.1').on('error', () => undefined));
+  const port = cluster.node('n2').webPort;
+  const sockets = Array.from({ length: PER_CLIENT_COUNT + 1 }, () =>
+    connect(port, '127.0.0.1').on('error', () => undefined),
+  );
   const limit = await waitFor('a refused connection', async () =>
     (await limitsOn('n1')).items.find(({ type, exceededCount }) => type === 'connections' && exceededCount > 0),
   );
   for (const socket of sockets) socket.destroy();
-  expect(limit).toMatchObject({ listener: 'single', limit: 1, admittedRate: null, keys: [{ value: '127.0.0.1' }] });
+  expect(limit).toMatchObject({ limit: PER_CLIENT_COUNT, admittedRate: null, keys: [{ value: '127.0.0.1' }] });
 });
 
 it('accepts reports only with authentication', async () => {
